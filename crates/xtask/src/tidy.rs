@@ -1,11 +1,11 @@
-//! `cargo xtask tidy`: the laws of the structure, read from `cargo metadata` and from the sources.
+//! `cargo xtask tidy`: the rules for the structure, checked with `cargo metadata` and the sources.
 //!
 //! 1. Dependencies point to lower layers only.
-//! 2. No crate of the asking half depends on a crate of the keeping half (`range` for tests excepted).
+//! 2. No crate of the SQL layer depends on a crate of the KV layer, except `range` in tests.
 //! 3. Each third-party crate that matters has one home.
 //! 4. No `common`, `util`, `core`, `testutil` crates.
 //! 5. Fuzz targets link no RocksDB: they are compiled with other flags, and it takes half an hour.
-//! 6. The top folder holds what belongs there, and no forgotten files.
+//! 6. The top folder contains only the files of a list.
 //! 7. No `todo!`, no ignored test, no sleeping test, no unwrap in what ships beyond the lints.
 //! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why.
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
@@ -69,8 +69,8 @@ const TOP: &[&str] = &[
 /// Crates that are compiled alone.
 const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 
-const ASKING: &[&str] = &["gateway", "exec", "sql", "catalog", "txn", "router"];
-const KEEPING: &[&str] = &["replica", "range", "storage", "storage-rocks"];
+const SQL_LAYER: &[&str] = &["gateway", "exec", "sql", "catalog", "txn", "router"];
+const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 
 const HOMES: &[(&str, &[&str])] = &[
     ("pgwire", &["gateway"]),
@@ -134,8 +134,8 @@ fn judge(name: &str, layer: u32, other: &str, other_layer: Option<u32>, dev: boo
             broken.push(format!("`{name}` (layer {layer}) depends on `{other}` (layer {other_layer})"));
         }
         let for_tests = dev && matches!(other, "range" | "storage");
-        if ASKING.contains(&name) && KEEPING.contains(&other) && !for_tests {
-            broken.push(format!("`{name}` of the asking half depends on `{other}` of the keeping half"));
+        if SQL_LAYER.contains(&name) && KV_LAYER.contains(&other) && !for_tests {
+            broken.push(format!("`{name}` of the SQL layer depends on `{other}` of the KV layer"));
         }
     }
     if name == "fuzz" && ROCKS.contains(&other) {
