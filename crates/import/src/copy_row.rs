@@ -5,6 +5,8 @@
 pub struct CopyRow {
     text: Vec<u8>,
     columns: usize,
+    /// Whether a value can be another one when the import is continued: that of `NOW()`, for example.
+    pub is_computed: bool,
 }
 
 impl CopyRow {
@@ -12,6 +14,7 @@ impl CopyRow {
     pub fn clear(&mut self) {
         self.text.clear();
         self.columns = 0;
+        self.is_computed = false;
     }
 
     /// Adds NULL.

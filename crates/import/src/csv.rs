@@ -8,15 +8,19 @@
 //! is possible ([`column`]). If two ways remain that give different values, the import stops and names the option that
 //! decides.
 
+mod charset;
 mod column;
 mod encoding;
 mod layout;
 mod moment;
+mod month;
 mod names;
+mod notes;
 mod number;
 mod reading;
 mod records;
 mod source;
+mod spaces;
 mod style;
 mod target;
 
@@ -41,7 +45,7 @@ pub struct Options {
     /// The encoding, for example windows-1252 [default: found from the content].
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
-    /// The separator: one character, or `tab` [default: found from the content].
+    /// The separator: one character, `tab`, or `space` for any number of spaces [default: found from the content].
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     pub delimiter: Option<u8>,
     /// In quoted values, a backslash stands before quotes, as Spark and MySQL write them.
@@ -85,10 +89,9 @@ pub enum Decimal {
 fn delimiter(text: &str) -> Result<u8, String> {
     match text.as_bytes() {
         _ if text == "tab" || text == "\\t" => Ok(b'\t'),
+        _ if text == "space" || text == " " => Ok(b' '),
         [byte] if byte.is_ascii() && !byte.is_ascii_alphanumeric() && !b"\"\n\r ".contains(byte) => Ok(*byte),
-        _ => {
-            Err("the separator must be one ASCII character, but no letter, digit, space or quote".to_owned())
-        }
+        _ => Err("the separator must be one ASCII character, but no letter, digit or quote".to_owned()),
     }
 }
 

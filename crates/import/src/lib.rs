@@ -27,6 +27,7 @@ mod scan;
 mod schema;
 mod source;
 mod sqlite;
+mod start;
 pub mod testing;
 
 pub use options::{Format, Options};

@@ -164,7 +164,7 @@ impl Output for Collector {
 
     fn row(&mut self, row: &Row<'_>) -> Result<()> {
         let values = row.values.as_bytes();
-        if self.count(values)? {
+        if self.count(if row.values.is_computed { row.raw } else { values })? {
             return Ok(());
         }
         if values.len() > self.row_bytes_max {

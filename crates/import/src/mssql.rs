@@ -28,6 +28,7 @@ use crate::report::Plan;
 use crate::scan::{self, Scanner};
 use crate::schema::Schema;
 use crate::source::{self, Output};
+use crate::start::Start;
 
 const LITERALS: Literals = Literals { backslashes: false, names: Quotes::BRACKETS };
 
@@ -36,6 +37,7 @@ pub struct Source {
     input: Input,
     script: Script,
     schema: Schema,
+    start: Start,
 }
 
 /// Takes the statements of a script that run in an empty database.
@@ -52,8 +54,8 @@ impl Source {
     ///
     /// # Errors
     /// None at present.
-    pub fn new(input: Input) -> Result<Source> {
-        Ok(Source { input, script: Script::new(), schema: Schema::default() })
+    pub fn new(input: Input, start: Start) -> Result<Source> {
+        Ok(Source { input, script: Script::new(), schema: Schema::default(), start })
     }
 }
 
@@ -79,7 +81,7 @@ impl source::Source for Source {
         for statement in self.schema.before() {
             out.statement(statement)?;
         }
-        read(&self.input, progress, &mut Emitter::new(&self.script, &self.schema, out))?;
+        read(&self.input, progress, &mut Emitter::new(&self.script, &self.schema, self.start, out))?;
         for statement in self.schema.after() {
             out.statement(statement)?;
         }

@@ -1,5 +1,7 @@
 //! [`Source`] for dumps of MySQL and MariaDB, as mysqldump, mariadb-dump, phpMyAdmin and similar programs write them.
 
+mod constant;
+mod decimal;
 mod emit;
 mod functions;
 mod plan;
@@ -17,7 +19,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use self::session::Session;
 use self::statement::What;
 use crate::dump::ddl::{Catalog, DumpName};
-use crate::dump::insert::{Insert, Row};
+use crate::dump::insert::{self, Insert, Row};
 use crate::dump::names;
 use crate::input::Input;
 use crate::progress::Progress;
@@ -25,6 +27,7 @@ use crate::report::Plan;
 use crate::scan::{self, Scanner};
 use crate::schema::Schema;
 use crate::source::{self, Output};
+use crate::start::Start;
 
 /// See the module.
 pub struct Source {
@@ -32,22 +35,23 @@ pub struct Source {
     /// The schema of the dump, and what is created for it.
     catalog: Catalog,
     schema: Schema,
+    start: Start,
 }
 
 impl Source {
-    pub fn new(input: Input) -> Result<Source> {
+    pub fn new(input: Input, start: Start) -> Result<Source> {
         let head = input.head()?;
         if head.trim_ascii_start().starts_with(b"<?xml") {
             bail!("{} is an XML dump. Dump again without --xml", input.name());
         }
-        Ok(Source { input, catalog: Catalog::default(), schema: Schema::default() })
+        Ok(Source { input, catalog: Catalog::default(), schema: Schema::default(), start })
     }
 }
 
 impl source::Source for Source {
     fn plan(&mut self, progress: &Progress) -> Result<Plan> {
         let mut planner = plan::Planner::default();
-        walk(self.input.read(progress)?, &mut planner)?;
+        walk(self.input.read(progress)?, self.start, &mut planner)?;
         let (catalog, plan) = planner.finish();
         (self.catalog, self.schema) = (catalog, plan.schema.clone());
         Ok(plan)
@@ -57,7 +61,8 @@ impl source::Source for Source {
         for statement in self.schema.before() {
             out.statement(statement)?;
         }
-        walk(self.input.read(progress)?, &mut emit::Emitter::new(&self.catalog, &self.schema, out)?)?;
+        let mut emitter = emit::Emitter::new(&self.catalog, &self.schema, out)?;
+        walk(self.input.read(progress)?, self.start, &mut emitter)?;
         for statement in self.schema.after() {
             out.statement(statement)?;
         }
@@ -78,9 +83,9 @@ trait Visitor {
 }
 
 /// Reads a dump from its beginning to its end.
-fn walk(script: impl Read, visitor: &mut dyn Visitor) -> Result<()> {
+fn walk(script: impl Read, start: Start, visitor: &mut dyn Visitor) -> Result<()> {
     let mut scanner = Scanner::new(script, scan::MYSQL)?;
-    let (mut text, mut row, mut session) = (Vec::new(), Row::default(), Session::default());
+    let (mut text, mut row, mut session) = (Vec::new(), Row::default(), Session::new(start));
     let mut is_system = false;
     while let Some(line) = scanner.statement(&mut text)? {
         let word = names::word(&text);
@@ -88,17 +93,22 @@ fn walk(script: impl Read, visitor: &mut dyn Visitor) -> Result<()> {
             continue;
         }
         if word.eq_ignore_ascii_case(b"INSERT") || word.eq_ignore_ascii_case(b"REPLACE") {
+            if let Some(values) = insert::set_as_values(&text, session.literals) {
+                text = values;
+            }
             let Some(mut insert) = Insert::parse(&text, line, session.literals) else {
                 bail!(
-                    "line {line}: only INSERT … VALUES (…) can be imported. Dump the table again with mysqldump"
+                    "line {line}: only INSERT … VALUES (…) and INSERT … SET can be imported. Dump the table again with mysqldump"
                 );
             };
             visitor.rows(&mut insert, &mut row, &session)?;
             let (rest, line) = insert.rest();
             // A second row with the same key is treated like any other.
             let words = rest.split(|byte| byte.is_ascii_whitespace()).filter(|word| !word.is_empty());
-            let is_update =
-                words.take(3).map(<[u8]>::to_ascii_uppercase).eq([&b"ON"[..], b"DUPLICATE", b"KEY"]);
+            let words: Vec<Vec<u8>> = words.take(5).map(<[u8]>::to_ascii_uppercase).collect();
+            // VALUES (…) AS new ON DUPLICATE KEY UPDATE …
+            let after_name = if words.first().is_some_and(|word| word == b"AS") { 2 } else { 0 };
+            let is_update = words.iter().skip(after_name).take(3).eq([&b"ON"[..], b"DUPLICATE", b"KEY"]);
             ensure!(
                 rest.is_empty() || is_update,
                 "line {line}: unexpected text after the rows: {}",

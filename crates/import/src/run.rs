@@ -12,6 +12,7 @@ use crate::progress::Progress;
 use crate::rejected::Rejected;
 use crate::report::Plan;
 use crate::source::Source;
+use crate::start::Start;
 use crate::{csv, detect, mssql, mysql, postgres, sqlite};
 
 /// Imports the files.
@@ -47,7 +48,7 @@ async fn import(path: &Path, options: &Options) -> Result<()> {
     };
     let source: Box<dyn Source> = match format {
         Format::Csv => Box::new(csv::Source::new(input, options, existing)?),
-        _ => open_dump(input, format)?,
+        _ => open_dump(input, format, Start::now())?,
     };
     let progress = Progress::new(&format!("reading {name}"));
     let planning = progress.clone();
@@ -90,11 +91,11 @@ async fn import(path: &Path, options: &Options) -> Result<()> {
 ///
 /// # Errors
 /// If the file does not have this format.
-pub fn open_dump(input: Input, format: Format) -> Result<Box<dyn Source>> {
+pub fn open_dump(input: Input, format: Format, start: Start) -> Result<Box<dyn Source>> {
     Ok(match format {
         Format::Csv => bail!("{} is a CSV file", input.name()),
-        Format::Mysql => Box::new(mysql::Source::new(input)?),
-        Format::Mssql => Box::new(mssql::Source::new(input)?),
+        Format::Mysql => Box::new(mysql::Source::new(input, start)?),
+        Format::Mssql => Box::new(mssql::Source::new(input, start)?),
         Format::Sqlite => Box::new(sqlite::Source::new(input)?),
         Format::Postgres => Box::new(postgres::Source::new(input)),
     })

@@ -10,6 +10,7 @@ use crate::options::Format;
 use crate::progress::Progress;
 use crate::run::open_dump;
 use crate::source::{BadRow, CopyTarget, Output, Row, Source, Statement};
+use crate::start::Start;
 
 /// Writes everything down.
 #[derive(Default)]
@@ -58,6 +59,6 @@ pub(crate) fn load(source: &mut dyn Source) -> Result<String> {
 
 /// What is made of a file of this format, or the error.
 pub fn written(path: &Path, format: Format) -> String {
-    let source = Input::open(path).and_then(|input| open_dump(input, format));
+    let source = Input::open(path).and_then(|input| open_dump(input, format, Start::fixed()));
     source.and_then(|mut source| load(&mut *source)).unwrap_or_else(|error| format!("error: {error:#}\n"))
 }

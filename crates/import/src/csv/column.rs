@@ -31,6 +31,8 @@ pub struct Column {
     pub first: Option<Place>,
     /// The value after which only text is left.
     text_since: Option<Place>,
+    /// The first dash without a unit: 0 in a column of money, otherwise text.
+    dash: Option<Place>,
 }
 
 /// A value, and its line.
@@ -122,6 +124,7 @@ impl Column {
             is_following: false,
             first: None,
             text_since: None,
+            dash: None,
         }
     }
 
@@ -143,6 +146,14 @@ impl Column {
     /// Whether further values make no difference.
     pub fn is_decided(&self) -> bool {
         self.known.is_none() && self.left | self.nearly == 0
+    }
+
+    /// Whether this is a text, but the values so far are not.
+    pub fn is_foreign(&self, reader: &Reader, value: &str) -> bool {
+        let mut column = self.clone();
+        let is_refused = column.add(reader, value, || 0, &mut String::new()).is_err();
+        value.chars().any(char::is_alphabetic)
+            && (is_refused || self.count > 0 && self.left != 0 && column.left == 0)
     }
 
     /// Whether values such as `NA` are NULL, unless the other values make it a text.
@@ -169,6 +180,16 @@ impl Column {
         out: &mut String,
     ) -> Result<(), String> {
         let place = || Place { line: line(), value: shown(value) };
+        if number::is_dash(value) && self.left & (r::POINT | r::COMMA) != 0 {
+            if self.known.is_none() {
+                self.dash.get_or_insert_with(place);
+                self.first.get_or_insert_with(place);
+                return Ok(());
+            }
+            if self.unit.is_some_and(number::is_currency) {
+                return Ok(());
+            }
+        }
         let (wanted, strictness) = match &self.known {
             Some(known) => (self.left & known.family, Strictness::Known),
             None => (self.left | self.nearly, Strictness::Propose),
@@ -190,7 +211,8 @@ impl Column {
                 return Err(self.refusal(reader, value, out));
             }
         } else if self.left != 0 && self.left & found == 0 {
-            self.text_since = Some(place());
+            // If only dashes are before it, all values are texts.
+            self.text_since = self.dash.clone().filter(|_| self.count == 0).or_else(|| Some(place()));
         }
         if self.first.is_none() {
             self.first = Some(place());
@@ -258,7 +280,7 @@ impl Column {
             left if left & r::MDY != 0 => DateOrder::Mdy,
             _ => DateOrder::Ymd,
         };
-        if let Some(Place { line, value }) = &self.ambiguous {
+        if let Some(Place { line, value }) = self.ambiguous.as_ref().filter(|_| self.text_dash().is_none()) {
             if self.left & r::POINT != 0 && self.left & r::COMMA != 0 {
                 let (mut point, mut comma) = (String::new(), String::new());
                 number::parse(value, b'.', &mut point);
@@ -290,16 +312,22 @@ impl Column {
     /// The value because of which the column is text, if most others fit another type. Numbers such as `0123` are no
     /// surprise.
     pub fn outlier(&self) -> Option<&Place> {
-        let place = self.text_since.as_ref().filter(|_| self.known.is_none())?;
+        let place = self.text_since.as_ref().or(self.text_dash()).filter(|_| self.known.is_none())?;
         let is_code =
             number::parse(&place.value, b'.', &mut String::new()).is_some_and(|number| number.is_unusual);
         let is_first = self.first.as_ref() == Some(place);
         (!is_code && (!is_first || self.nearly != 0 && self.count > 2)).then_some(place)
     }
 
+    /// The first dash, if it is a text because the others are no money.
+    fn text_dash(&self) -> Option<&Place> {
+        let is_money = self.unit.is_some_and(number::is_currency) && self.left & (r::POINT | r::COMMA) != 0;
+        self.dash.as_ref().filter(|_| !is_money)
+    }
+
     fn proposal(&self, decimal: u8, order: DateOrder) -> (Type, Conversion) {
         let text = (Type::Text, Conversion::Text(None));
-        if self.first.is_none() {
+        if self.first.is_none() || self.text_dash().is_some() {
             return text;
         }
         let numbers = if decimal == b'.' { self.left } else { self.left >> r::COMMA_SHIFT };
@@ -373,7 +401,12 @@ mod tests {
 
     #[test]
     fn proposes_a_type_from_all_values() {
-        let cases: [(&[&str], &str); 28] = [
+        let cases: [(&[&str], &str); 33] = [
+            (&["$ 5.00", "-", "$ -"], "numeric"),
+            (&["-", "12,50 €"], "numeric"),
+            (&["5.00", "-"], "text"),
+            (&["-", "-"], "text"),
+            (&["12 %", "-"], "text"),
             (&["0.000215833520009808", "6.1e-05"], "double precision"),
             (&["1.500000000000000000e+00", "2.500000000000000000e-01"], "double precision"),
             (&["0.123456789012345678"], "numeric"),
@@ -415,6 +448,7 @@ mod tests {
         assert_eq!(outlier(&["kg", "1", "2"]), Some(2));
         assert_eq!(outlier(&["Anna", "Peter", "Zoe"]), None);
         assert_eq!(outlier(&["17", "0123"]), None);
+        assert_eq!(outlier(&["17", "-", "18"]), Some(3));
         assert_eq!(outlier(&["1", "2"]), None);
     }
 

@@ -7,12 +7,17 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
+use crate::csv::charset::{Charset, DosReader};
 use crate::csv::column::shown;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// Reads text of this encoding as UTF-8, without a byte order mark. A byte order mark decides, whatever `encoding` is.
-pub fn decode(file: impl Read + Send + 'static, encoding: &'static Encoding) -> Result<Box<dyn Read + Send>> {
+/// Reads text of this encoding as UTF-8, without a byte order mark. A byte order mark decides, whatever `charset` is.
+pub fn decode(file: impl Read + Send + 'static, charset: Charset) -> Result<Box<dyn Read + Send>> {
+    let encoding = match charset {
+        Charset::Web(encoding) => encoding,
+        Charset::Dos(_, table) => return Ok(Box::new(DosReader::new(file, table))),
+    };
     let mut builder = DecodeReaderBytesBuilder::new();
     builder.bom_override(true).strip_bom(true).utf8_passthru(true);
     builder.encoding(Some(encoding).filter(|encoding| *encoding != UTF_8));
@@ -23,12 +28,12 @@ pub fn decode(file: impl Read + Send + 'static, encoding: &'static Encoding) -> 
 ///
 /// # Errors
 /// If there is none.
-pub fn by_name(name: &str) -> Result<&'static Encoding> {
-    Encoding::for_label(name.as_bytes()).with_context(|| {
+pub fn by_name(name: &str) -> Result<Charset> {
+    Charset::by_name(name).with_context(|| {
         format!(
             "--encoding {name} is unknown. Known are utf-8, utf-16le, utf-16be, windows-1250 to windows-1258, \
-             iso-8859-2 to iso-8859-16, macintosh, ibm866, koi8-r, shift_jis, euc-jp, euc-kr, gb18030 and \
-             big5. If the file has another one, convert it first, for example by \
+             iso-8859-2 to iso-8859-16, cp437, cp850 and other code pages of DOS, macintosh, koi8-r, shift_jis, \
+             euc-jp, euc-kr, gb18030 and big5. If the file has another one, convert it first, for example by \
              iconv -f {name} -t utf-8"
         )
     })
@@ -50,12 +55,12 @@ struct Evidence {
 ///
 /// # Errors
 /// If the file cannot be read, or the encoding remains unclear.
-pub fn detect(mut file: impl Read, head: &[u8]) -> Result<&'static Encoding> {
+pub fn detect(mut file: impl Read, head: &[u8]) -> Result<Charset> {
     if let Some((encoding, _)) = Encoding::for_bom(head) {
-        return Ok(encoding);
+        return Ok(Charset::Web(encoding));
     }
     if let Some(encoding) = utf_16(head) {
-        return Ok(encoding);
+        return Ok(Charset::Web(encoding));
     }
     let controls = head.iter().filter(|byte| matches!(**byte, 0..=8 | 14..=26 | 28..=31)).count();
     if controls > 4 && controls * 20 > head.len() {
@@ -63,24 +68,25 @@ pub fn detect(mut file: impl Read, head: &[u8]) -> Result<&'static Encoding> {
     }
     let evidence = Evidence::of(&mut file)?;
     if evidence.invalid_line == 0 {
-        return Ok(UTF_8);
+        return Ok(Charset::Web(UTF_8));
     }
     let (invalid, valid, guess) = (evidence.invalid_line, evidence.valid_line, evidence.guess());
-    let name = guess.name().to_lowercase();
+    let name = guess.name();
     if valid > 0 {
         bail!(
             "line {valid} is UTF-8, but line {invalid} is not. Correct line {invalid}, or name the encoding by \
              --encoding, for example --encoding {name}"
         );
     }
-    if guess != WINDOWS_1252 {
-        let (word, western) = (shown(&evidence.word(guess)), shown(&evidence.word(WINDOWS_1252)));
+    let western = Charset::Web(WINDOWS_1252);
+    if name != western.name() {
+        let (word, western) = (shown(&evidence.word(guess)), shown(&evidence.word(western)));
         bail!(
             "line {invalid} is not UTF-8, and its encoding seems to be {name}. If \"{word}\" is right, add --encoding \
              {name}. If \"{western}\" is right, add --encoding windows-1252. Otherwise name another one"
         );
     }
-    Ok(WINDOWS_1252)
+    Ok(western)
 }
 
 /// Checks that a file is UTF-8 as the user says.
@@ -151,15 +157,35 @@ impl Evidence {
     }
 
     /// The most probable encoding of text that is not UTF-8.
-    fn guess(&self) -> &'static Encoding {
+    fn guess(&self) -> Charset {
+        if let Some(charset) = Charset::dos(850).filter(|_| self.is_from_dos()) {
+            return charset;
+        }
         let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
         detector.feed(&self.sample, true);
-        detector.guess(None, Utf8Detection::Deny)
+        Charset::Web(detector.guess(None, Utf8Detection::Deny))
+    }
+
+    /// Whether there are letters of code page 850 between other letters, where Windows-1252 has signs that stand at the
+    /// beginning or the end of words: `M\x81ller`, `K\x94ln`. Code page 437 has the same ones.
+    fn is_from_dos(&self) -> bool {
+        let is_letter = |byte: u8| byte.is_ascii_alphabetic();
+        let in_words = |is_wanted: fn(u8) -> bool| {
+            let parts = self.sample.windows(3);
+            parts.filter(|part| is_letter(part[0]) && is_wanted(part[1]) && is_letter(part[2])).count()
+        };
+        // üéäçêëÄôöÿÖØ
+        let dos = in_words(|byte| {
+            matches!(byte, 0x81 | 0x82 | 0x84 | 0x87..=0x89 | 0x8d | 0x90 | 0x93 | 0x94 | 0x98 | 0x99 | 0x9d)
+        });
+        // 0xe1 is ß there. The others are lines and fractions.
+        let western = in_words(|byte| byte >= 0xc0 && byte != 0xe1);
+        dos > 0 && western == 0
     }
 
     /// The first word that is not ASCII, in this encoding.
-    fn word(&self, encoding: &'static Encoding) -> String {
-        let (text, _) = encoding.decode_without_bom_handling(&self.sample);
+    fn word(&self, charset: Charset) -> String {
+        let text = charset.decode(&self.sample);
         let mut words = text.split(|c: char| c.is_whitespace() || ",;|\"".contains(c));
         words.find(|word| !word.is_ascii()).unwrap_or_default().to_owned()
     }
@@ -175,7 +201,7 @@ mod tests {
 
     fn find(file: &[u8]) -> String {
         match detect(file, file) {
-            Ok(encoding) => encoding.name().to_owned(),
+            Ok(charset) => charset.name(),
             Err(error) => error.to_string(),
         }
     }
@@ -183,12 +209,12 @@ mod tests {
     #[test]
     fn finds_encodings() {
         let cases: [(&[u8], &str); 7] = [
-            (b"a,b\n1,2\n", "UTF-8"),
-            ("a\nMüller\n".as_bytes(), "UTF-8"),
-            (b"\xef\xbb\xbfa\n\xff", "UTF-8"),
-            (b"\xff\xfea\0", "UTF-16LE"),
-            (b"a\0,\0b\0\n\0", "UTF-16LE"),
-            (b"\0a\0,\0b\0\n", "UTF-16BE"),
+            (b"a,b\n1,2\n", "utf-8"),
+            ("a\nMüller\n".as_bytes(), "utf-8"),
+            (b"\xef\xbb\xbfa\n\xff", "utf-8"),
+            (b"\xff\xfea\0", "utf-16le"),
+            (b"a\0,\0b\0\n\0", "utf-16le"),
+            (b"\0a\0,\0b\0\n", "utf-16be"),
             (b"a\nM\xfcller\n", "windows-1252"),
         ];
         for (file, expected) in cases {
@@ -214,11 +240,13 @@ mod tests {
             ("shift_jis", "日付,内容\n2026-12-24,りんごを買いました\n", "日付"),
         ];
         for (name, text, word) in cases {
-            let (bytes, _, _) = by_name(name).unwrap().encode(text);
+            let (bytes, _, _) = Encoding::for_label(name.as_bytes()).unwrap().encode(text);
             let error = find(&bytes);
             assert!(error.contains(&format!("--encoding {name}")), "{error}");
             assert!(error.contains(word) || error.contains("Correct line"), "{error}");
         }
+        let error = find(b"name\nM\x81ller\nGr\x94\xe1e\n");
+        assert!(error.contains("If \"Müller\" is right, add --encoding cp850."), "{error}");
         // Short texts with symbols look like other languages. Then both readings are shown.
         let error = find(b"PM10 (\xb5g/m\xb3);x\n1;2\n");
         assert!(error.contains("If \"(µg/m³)\" is right, add --encoding windows-1252"), "{error}");
@@ -239,7 +267,7 @@ mod tests {
                 Ok(1)
             }
         }
-        assert_eq!(detect(Slow("a€ü😀\n".as_bytes()), b"").unwrap(), UTF_8);
-        assert_eq!(detect(Slow(b"a\xfc"), b"").unwrap(), WINDOWS_1252);
+        assert_eq!(detect(Slow("a€ü😀\n".as_bytes()), b"").unwrap().name(), "utf-8");
+        assert_eq!(detect(Slow(b"a\xfc"), b"").unwrap().name(), "windows-1252");
     }
 }

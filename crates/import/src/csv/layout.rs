@@ -1,8 +1,12 @@
 //! [`Layout`]: the separator and the header, from the first rows of a file.
 
+use std::io::Read as _;
+
 use anyhow::{Result, bail};
 
+use crate::csv::number;
 use crate::csv::records::{Format, Records};
+use crate::csv::spaces::{Gap, Spaces};
 
 /// As many rows are read to find the layout.
 const ROWS: usize = 200;
@@ -26,6 +30,10 @@ pub struct Layout {
     pub width: usize,
     /// The lines above the header, with their text.
     pub titles: Vec<(u64, String)>,
+    /// If spaces separate the values. The separator is then a tab, as [`Spaces`] writes it.
+    pub gap: Option<Gap>,
+    /// The line of the first note below the rows.
+    pub end: Option<u64>,
 }
 
 /// What the user says about the layout.
@@ -77,8 +85,17 @@ impl Head {
 pub fn find(text: &[u8], is_whole: bool, given: Given) -> Result<Layout> {
     let excel = excel_delimiter(text);
     let delimiter = match given.delimiter.or(excel) {
+        Some(b' ') => return separated_by_spaces(text, is_whole, given, Gap::any(text)),
         Some(delimiter) => delimiter,
-        None => best_delimiter(text, is_whole, given.has_backslashes)?,
+        None => {
+            let (share, delimiter) = best_delimiter(text, is_whole, given.has_backslashes)?;
+            let gap = if share < ALL { Gap::find(text, is_whole) } else { Ok(None) };
+            match gap {
+                Ok(Some(gap)) => return separated_by_spaces(text, is_whole, given, gap),
+                Err(error) if share == 0 => return Err(error),
+                _ => delimiter,
+            }
+        }
     };
     let format = Format { delimiter, has_backslashes: given.has_backslashes };
     let records = read(text, is_whole, format)?;
@@ -88,11 +105,6 @@ pub fn find(text: &[u8], is_whole: bool, given: Given) -> Result<Layout> {
     let Some(rows) = records.get(first..).filter(|rows| !rows.iter().all(Head::is_empty)) else {
         bail!("the file has no rows")
     };
-    if given.delimiter.is_none()
-        && let Some(line) = separated_by_spaces(rows)
-    {
-        bail!("line {line}: spaces separate the values. Replace them by commas or tabs");
-    }
     if given.no_header {
         layout.width = rows.iter().map(|row| row.values.len()).max().unwrap_or_default();
         return Ok(layout);
@@ -120,19 +132,6 @@ pub fn find(text: &[u8], is_whole: bool, given: Given) -> Result<Layout> {
     Ok(layout)
 }
 
-/// The first line, if spaces separate the values: `"a" "b"`, or at least three numbers after a header.
-fn separated_by_spaces(rows: &[Head]) -> Option<u64> {
-    let rows: Vec<&Head> = rows.iter().filter(|row| !row.is_empty()).collect();
-    let first = rows.first()?;
-    let is_quoted = first.is_broken && first.raw.contains("\" \"");
-    let width = first.raw.split_whitespace().count();
-    let are_numbers = width > 2
-        && rows.len() > 1
-        && rows.iter().all(|row| row.values.len() == 1 && row.raw.split_whitespace().count() == width)
-        && rows[1..].iter().all(|row| row.raw.split_whitespace().all(|value| value.parse::<f64>().is_ok()));
-    (is_quoted || are_numbers).then_some(first.line)
-}
-
 /// The separator in the first line `sep=;`, which Excel reads.
 fn excel_delimiter(text: &[u8]) -> Option<u8> {
     let rest = text.strip_prefix(b"\"").unwrap_or(text);
@@ -148,7 +147,10 @@ fn read(text: &[u8], is_whole: bool, format: Format) -> Result<Vec<Head>> {
     while out.len() < ROWS
         && let Some(record) = records.next()?
     {
-        let values = record.values().map(|value| value.text.trim().to_owned()).collect();
+        let mut values: Vec<String> = record.values().map(|value| value.text.trim().to_owned()).collect();
+        if record.is_rule() {
+            values.clear();
+        }
         let (line, raw) = (record.line, record.raw.to_owned());
         out.push(Head { line, raw, values, is_broken: record.fault.is_some() });
     }
@@ -158,24 +160,35 @@ fn read(text: &[u8], is_whole: bool, format: Format) -> Result<Vec<Head>> {
     Ok(out)
 }
 
-/// The separator that gives most rows the same number of values.
-fn best_delimiter(text: &[u8], is_whole: bool, has_backslashes: bool) -> Result<u8> {
+/// Finds the layout of a file whose values are separated by spaces.
+fn separated_by_spaces(text: &[u8], is_whole: bool, given: Given, gap: Gap) -> Result<Layout> {
+    let mut tabs = Vec::new();
+    Spaces::new(text, gap).read_to_end(&mut tabs)?;
+    let layout = find(&tabs, is_whole, Given { delimiter: Some(b'\t'), ..given })?;
+    Ok(Layout { gap: Some(gap), ..layout })
+}
+
+/// The share of all rows.
+const ALL: usize = 20;
+
+/// The separator that gives most rows the same number of values, and their share of all.
+fn best_delimiter(text: &[u8], is_whole: bool, has_backslashes: bool) -> Result<(usize, u8)> {
     let mut best = (0, b',');
     for delimiter in DELIMITERS {
         let records = read(text, is_whole, Format { delimiter, has_backslashes })?;
         let widths: Vec<usize> =
             records.iter().filter(|row| !row.is_empty()).map(|row| row.values.len()).collect();
-        let (usual, count) = most_frequent(&widths);
+        let (usual, count) = usual_width(&widths);
         if usual < 2 {
             continue;
         }
         // Differences of some rows do not matter.
-        let share = count * 20 / widths.len().max(1);
+        let share = count * ALL / widths.len().max(1);
         if share > best.0 {
             best = (share, delimiter);
         }
     }
-    Ok(best.1)
+    Ok(best)
 }
 
 /// The most frequent number, and how often it occurs. Of several, the greatest.
@@ -188,12 +201,24 @@ fn most_frequent(numbers: &[usize]) -> (usize, usize) {
         .unwrap_or_default()
 }
 
+/// The usual number of values in a row, and how often it occurs. In a short file, most lines can be titles.
+fn usual_width(widths: &[usize]) -> (usize, usize) {
+    let usual = most_frequent(widths);
+    let titles = widths.iter().take_while(|width| **width < 2).count();
+    match &widths[titles..] {
+        [width, _, ..] if usual.0 < 2 && widths[titles..].iter().all(|other| other == width) => {
+            (*width, widths.len() - titles)
+        }
+        _ => usual,
+    }
+}
+
 /// The number of rows above the header. The first of `rows` is not empty.
 ///
 /// Rows above a header have values in at most half of the columns, or an empty row separates them from it.
 fn titles(rows: &[Head]) -> usize {
     let widths: Vec<usize> = rows.iter().map(Head::width).filter(|width| *width > 0).collect();
-    let (usual, _) = most_frequent(&widths);
+    let (usual, _) = usual_width(&widths);
     if usual < 2 {
         return 0;
     }
@@ -204,7 +229,27 @@ fn titles(rows: &[Head]) -> usize {
         let has_unnamed_index = row.values.first().is_some_and(String::is_empty) && row.filled() + 1 == usual;
         row.is_empty() || row.filled() * 2 <= usual && !has_unnamed_index
     };
-    after_gap + rows[after_gap..].iter().position(|row| !is_title(row)).unwrap_or_default()
+    let header = after_gap + rows[after_gap..].iter().position(|row| !is_title(row)).unwrap_or_default();
+    // `Period;2026;` and `Currency:;EUR;` above the names of all columns.
+    let is_number = |value: &String| {
+        [b'.', b','].iter().any(|decimal| number::parse(value, *decimal, &mut String::new()).is_some())
+    };
+    let is_detail = |row: &Head| {
+        row.filled() < usual && row.values.iter().any(|value| is_number(value) || value.ends_with(':'))
+    };
+    let details = rows[header..].iter().take_while(|row| row.is_empty() || is_detail(row)).count();
+    let is_sure = header > 0 || details > 1 || rows[header].values.iter().any(|value| value.ends_with(':'));
+    match rows.get(header + details..).filter(|_| is_sure) {
+        Some([names, row, ..])
+            if names.filled() == usual
+                && !names.values.iter().any(is_number)
+                && row.filled() > 1
+                && row.values.iter().any(is_number) =>
+        {
+            header + details
+        }
+        _ => header,
+    }
 }
 
 #[cfg(test)]
@@ -234,7 +279,11 @@ mod tests {
 
     #[test]
     fn finds_headers() {
-        let cases: [(&str, u64, &[&str]); 8] = [
+        let cases: [(&str, u64, &[&str]); 12] = [
+            ("Report\nBy x\nOf today\na,b\n1,2\n", 4, &["a", "b"]),
+            ("Report\nPeriod:;2026;;\nUnit;EUR;1000;\na;b;c;d\nx;1;2;3\n", 4, &["a", "b", "c", "d"]),
+            ("region;2025;\nNord;Ost;x\nSüd;1;2\n", 1, &["region", "2025", ""]),
+            ("id;name;\n1;Anna;x\n2;Bob;y\n", 1, &["id", "name", ""]),
             ("a,b\n1,2\n", 1, &["a", "b"]),
             ("\n\n a , b\n1,2\n", 3, &["a", "b"]),
             ("Umsatz;;\n;;\nname;von;bis\nx;1;2\n", 3, &["name", "von", "bis"]),
@@ -254,9 +303,8 @@ mod tests {
     #[test]
     fn names_spaces_as_the_separator() {
         let error = |text: &str| find(text.as_bytes(), true, Given::default()).err().map(|e| e.to_string());
-        for text in ["a b c\n1 2.5 3\n  4 5 6\n", "\"a\" \"b\"\n\"x\" 1\n"] {
-            assert!(error(text).unwrap().starts_with("line 1: spaces separate the values"), "{text}");
-        }
+        let files = "total 8\n-rw-r--r--  1 root  root     11 Dec 24 notes.txt\n-rw-r--r-- 10 root  root  12345 Dec  1 b c\n";
+        assert!(error(files).unwrap().contains("spaces seem to separate the values"));
         for text in ["amount\n1 234 567\n", "first name\n1 234\n", "a b c\nd e f\n"] {
             assert_eq!(error(text), None, "{text}");
         }

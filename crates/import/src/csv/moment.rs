@@ -1,5 +1,7 @@
 //! Reads dates, times and timestamps: `31.12.2026`, `12/31/2026 1:05 PM`, `31 Dec 2026`, `2026-12-31T10:00:00Z`.
 
+use crate::csv::month;
+
 /// The order of day, month and year in dates that do not begin with a year of four digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum DateOrder {
@@ -18,9 +20,6 @@ pub enum Moment {
     Timestamp,
     TimestampTz,
 }
-
-const MONTHS: [&str; 12] =
-    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 /// Reads a date or a timestamp. Writes it to `out` as ISO 8601.
 ///
@@ -48,6 +47,12 @@ pub fn parse(text: &str, order: DateOrder, out: &mut String) -> Option<Moment> {
     let rest = rest.strip_prefix(['T', 't']).unwrap_or_else(|| rest.trim_start_matches([',', ' ']));
     out.push(' ');
     let rest = clock(rest, out)?.trim_start();
+    if out.get(11..13) == Some("24") {
+        // The end of the day is the beginning of the next one.
+        let next = date.tomorrow().ok()?;
+        out.clear();
+        out.push_str(&format!("{next} 00:00:00"));
+    }
     if rest.is_empty() {
         return Some(Moment::Timestamp);
     }
@@ -97,19 +102,22 @@ fn numeric(text: &str, order: DateOrder) -> Option<(i16, u16, u16, &str)> {
     Some((century(year), month, day, rest))
 }
 
-/// `31 Dec 2026`, `31-Dec-26`, `Dec 31, 2026`. Names of months are English.
+/// `31 Dec 2026`, `31-Dez-26`, `Dec 31, 2026`, `31 de diciembre de 2026`.
 fn named_month(text: &str) -> Option<(i16, u16, u16, &str)> {
-    if !text.as_bytes().iter().take(4).any(u8::is_ascii_alphabetic) {
+    // `31. März 2026`
+    if !text.as_bytes().iter().take(5).any(u8::is_ascii_alphabetic) {
         return None;
     }
-    let skip =
-        |text: &'_ str| -> usize { text.len() - text.trim_start_matches([' ', '-', ',', '.', '/']).len() };
+    let skip = |text: &'_ str| -> usize {
+        let rest = text.trim_start_matches([' ', '-', ',', '.', '/']);
+        text.len() - rest.strip_prefix("de ").filter(|_| text.starts_with(' ')).unwrap_or(rest).len()
+    };
     let (day, month, rest) = if text.starts_with(|c: char| c.is_ascii_digit()) {
         let (day, _, rest) = number(text)?;
-        let (month, rest) = month_name(&rest[skip(rest)..])?;
+        let (month, rest) = month::read(&rest[skip(rest)..])?;
         (day, month, rest)
     } else {
-        let (month, rest) = month_name(text)?;
+        let (month, rest) = month::read(text)?;
         let (day, _, rest) = number(&rest[skip(rest)..])?;
         (day, month, rest)
     };
@@ -122,29 +130,6 @@ fn named_month(text: &str) -> Option<(i16, u16, u16, &str)> {
         2 => Some((century(year), month, day, rest)),
         _ => None,
     }
-}
-
-fn month_name(text: &str) -> Option<(u16, &str)> {
-    let length = text.bytes().take_while(u8::is_ascii_alphabetic).count();
-    let (name, rest) = text.split_at(length);
-    let at =
-        MONTHS.iter().position(|month| name.get(..3).is_some_and(|name| name.eq_ignore_ascii_case(month)))?;
-    let full = [
-        "january",
-        "february",
-        "march",
-        "april",
-        "may",
-        "june",
-        "july",
-        "august",
-        "september",
-        "october",
-        "november",
-        "december",
-    ];
-    let is_name = length == 3 || name.eq_ignore_ascii_case(full[at]) || name.eq_ignore_ascii_case("sept");
-    is_name.then_some((u16::try_from(at).ok()? + 1, rest))
 }
 
 /// The year of two digits, as PostgreSQL reads it.
@@ -198,7 +183,8 @@ fn clock<'a>(text: &'a str, out: &mut String) -> Option<&'a str> {
         hour = hour % 12 + if name.eq_ignore_ascii_case("pm") { 12 } else { 0 };
         rest = &half[2..];
     }
-    if hour > 23 {
+    // `24:00` is the end of the day.
+    if hour > 23 && (hour, minute, second, fraction.trim_matches('0')) != (24, 0, 0, "") {
         return None;
     }
     push(out, "", hour, 2);
@@ -262,6 +248,16 @@ mod tests {
             ("31-DEC-26", "2026-12-31", "2026-12-31"),
             ("December 31, 2026", "2026-12-31", "2026-12-31"),
             ("31 Decay 2026", "-", "-"),
+            ("24-Dez-2026", "2026-12-24", "2026-12-24"),
+            ("24. März 2026", "2026-03-24", "2026-03-24"),
+            ("1 août 2026 10:00", "2026-08-01 10:00:00", "2026-08-01 10:00:00"),
+            ("24 déc. 2026", "2026-12-24", "2026-12-24"),
+            ("24 de diciembre de 2026", "2026-12-24", "2026-12-24"),
+            ("24-set-26", "2026-09-24", "2026-09-24"),
+            ("24 mei 2026", "2026-05-24", "2026-05-24"),
+            ("2026-12-31 24:00", "2027-01-01 00:00:00", "2027-01-01 00:00:00"),
+            ("2026-12-31 24:00:00Z", "2027-01-01 00:00:00+00", "2027-01-01 00:00:00+00"),
+            ("2026-12-31 24:01", "-", "-"),
             ("2026-12-31T10:00:00Z", "2026-12-31 10:00:00+00", "2026-12-31 10:00:00+00"),
             ("2026-12-31 10:00:00.5+01:00", "2026-12-31 10:00:00.5+01:00", "2026-12-31 10:00:00.5+01:00"),
             ("2026-12-31 10:00 -0530", "2026-12-31 10:00:00-05:30", "2026-12-31 10:00:00-05:30"),
@@ -293,6 +289,8 @@ mod tests {
             ("12:00 am", Some("00:00:00")),
             ("10:00:30,25", Some("10:00:30.25")),
             ("36:15", None),
+            ("24:00", Some("24:00:00")),
+            ("24:00:01", None),
             ("3:1", None),
         ] {
             assert_eq!(time(text, &mut out).map(|()| &out[..]), expected, "{text}");

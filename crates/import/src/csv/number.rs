@@ -43,6 +43,11 @@ pub fn parse(text: &str, decimal: u8, out: &mut String) -> Option<Number> {
         return (!text.is_empty()).then_some(number);
     }
     let mut rest = without_unit(text, &mut number.unit);
+    if is_dash(rest) && number.unit.is_some_and(is_currency) {
+        // Accounting formats of spreadsheets show 0 like this: `$ -`.
+        out.push('0');
+        return Some(number);
+    }
     let mut is_negative = false;
     // Grades and ranges are written like that too: `2-`.
     let mut has_late_sign = false;
@@ -138,6 +143,15 @@ fn expand(out: &mut String, exponent: &str) -> bool {
     true
 }
 
+/// Whether this is only a dash, as accounting formats show 0.
+pub fn is_dash(text: &str) -> bool {
+    matches!(text, "-" | "\u{2013}" | "\u{2212}")
+}
+
+pub fn is_currency(unit: &str) -> bool {
+    !matches!(unit, "%" | "‰")
+}
+
 /// Removes a unit before or after a number, if there was none yet.
 fn without_unit<'a>(text: &'a str, unit: &mut Option<&'static str>) -> &'a str {
     let is_bare =
@@ -208,6 +222,9 @@ mod tests {
             ("12,00 zł", "-", "12.00"),
             ("R$ 1.234,50", "-", "1234.50"),
             ("€", "-", "-"),
+            ("$ -", "0", "0"),
+            ("- €", "0", "0"),
+            ("- %", "-", "-"),
             ("", "-", "-"),
             ("-", "-", "-"),
             (".", "-", "-"),

@@ -349,6 +349,9 @@ impl Reader {
                 if let Some(special) = special_number(value) {
                     return (ty & (NUMERIC | DOUBLE) != 0).then_some(special);
                 }
+                if number::is_dash(value) && unit.is_some_and(number::is_currency) {
+                    return Some("0");
+                }
                 let number = number::parse(value, decimal, out)?;
                 let types = number_types(&number, out, strictness);
                 let is_integer = ty & (SMALLINT | INTEGER | BIGINT) != 0;

@@ -291,10 +291,26 @@ impl<'a> Record<'a> {
         (0..self.len()).map(|at| self.get(at))
     }
 
-    /// Whether it has no values: an empty line, or only separators.
+    /// Whether it has no values: an empty line, only separators, or only lines that are drawn.
     pub fn is_empty(&self) -> bool {
         self.fault.is_none()
-            && self.values().all(|value| value.text.trim().is_empty() && (self.len() > 1 || !value.is_quoted))
+            && (self.is_rule()
+                || self
+                    .values()
+                    .all(|value| value.text.trim().is_empty() && (self.len() > 1 || !value.is_quoted)))
+    }
+
+    /// Whether this is a line between the rows of a table that a program has drawn: `+----+------+`, `|---|:--:|`.
+    pub fn is_rule(&self) -> bool {
+        let is_drawn = |byte: u8| matches!(byte, b'-' | b'+' | b'=' | b':' | b'|' | b' ');
+        // Most rows end the search at their first character.
+        self.raw.bytes().next().is_some_and(is_drawn)
+            && self.raw.contains("--")
+            && (self.len() > 1 || self.raw.contains("-+"))
+            && self.values().all(|value| {
+                let text = value.text.trim();
+                text.is_empty() || text.contains("--") && text.bytes().all(is_drawn)
+            })
     }
 
     /// The line where a value begins.

@@ -3,13 +3,16 @@
 use std::io::Read;
 
 use anyhow::{Result, bail};
-use encoding_rs::{Encoding, UTF_8};
+use encoding_rs::Encoding;
 
 use crate::copy_row::CopyRow;
+use crate::csv::charset::Charset;
 use crate::csv::column::{Choice, Column, follow_clear_columns, shown};
 use crate::csv::layout::{self, Given, Layout};
+use crate::csv::notes::Notes;
 use crate::csv::reading::{Conversion, Reader};
 use crate::csv::records::{Record, Records};
+use crate::csv::spaces::Spaces;
 use crate::csv::style::{self, Style};
 use crate::csv::target::{Destination, ExistingTable};
 use crate::csv::{Decimal, Options, encoding, names, table_name};
@@ -37,7 +40,7 @@ pub struct Source {
 
 /// What [`Source::plan`](source::Source::plan) finds out for loading.
 struct Planned {
-    encoding: &'static Encoding,
+    encoding: Charset,
     layout: Layout,
     style: Style,
     /// For each value of a row.
@@ -80,13 +83,15 @@ impl Source {
         })
     }
 
-    fn encoding(&self, progress: &Progress) -> Result<&'static Encoding> {
+    fn encoding(&self, progress: &Progress) -> Result<Charset> {
         let head = self.input.head()?;
         match &self.options.encoding {
             None => encoding::detect(self.input.read(progress)?, &head),
             Some(name) => {
-                let encoding = encoding::by_name(name)?;
-                if encoding == UTF_8 && Encoding::for_bom(&head).is_none_or(|(bom, _)| bom == UTF_8) {
+                // A byte order mark decides. The file for bad rows has one.
+                let named = encoding::by_name(name)?;
+                let encoding = Encoding::for_bom(&head).map_or(named, |(mark, _)| Charset::Web(mark));
+                if encoding.is_utf_8() {
                     encoding::check_utf_8(self.input.read(progress)?)?;
                 }
                 Ok(encoding)
@@ -94,11 +99,11 @@ impl Source {
         }
     }
 
-    fn text(&self, progress: &Progress, encoding: &'static Encoding) -> Result<Box<dyn Read + Send>> {
+    fn text(&self, progress: &Progress, encoding: Charset) -> Result<Box<dyn Read + Send>> {
         encoding::decode(self.input.read(progress)?, encoding)
     }
 
-    fn layout(&self, progress: &Progress, encoding: &'static Encoding) -> Result<Layout> {
+    fn layout(&self, progress: &Progress, encoding: Charset) -> Result<Layout> {
         let mut head = Vec::new();
         self.text(progress, encoding)?.take(HEAD_BYTES).read_to_end(&mut head)?;
         let is_whole = (head.len() as u64) < HEAD_BYTES;
@@ -116,12 +121,17 @@ impl Source {
     fn rows(
         &self,
         progress: &Progress,
-        encoding: &'static Encoding,
+        encoding: Charset,
         layout: &Layout,
     ) -> Result<Records<Box<dyn Read + Send>>> {
         // The loader checks the size of each row. This limit is for quotes that are not closed.
         let bytes_max = self.row_bytes_max.saturating_mul(2);
-        let mut records = Records::new(self.text(progress, encoding)?, layout.format, bytes_max);
+        let text = self.text(progress, encoding)?;
+        let text: Box<dyn Read + Send> = match layout.gap {
+            Some(gap) => Box::new(Spaces::new(text, gap)),
+            None => text,
+        };
+        let mut records = Records::new(text, layout.format, bytes_max);
         for _ in 0..layout.skipped {
             records.next()?;
         }
@@ -157,7 +167,7 @@ impl Source {
     }
 
     /// Why a record cannot be a row.
-    fn fault(&self, record: &Record<'_>, layout: &Layout, encoding: &'static Encoding) -> Option<String> {
+    fn fault(&self, record: &Record<'_>, layout: &Layout, encoding: Charset) -> Option<String> {
         if let Some(fault) = record.fault {
             return Some(fault.to_owned());
         }
@@ -184,7 +194,7 @@ impl Source {
         if memchr::memchr(0, record.raw.as_bytes()).is_some() {
             return Some("the row has a NUL character, which a database cannot store".to_owned());
         }
-        if encoding != UTF_8 && record.raw.contains('\u{fffd}') {
+        if !encoding.is_utf_8() && record.raw.contains('\u{fffd}') {
             return Some(format!(
                 "the text is not valid {}. Name its encoding by --encoding",
                 encoding.name()
@@ -441,11 +451,22 @@ impl source::Source for Source {
         };
         let mut columns: Vec<Column> = (0..layout.width).map(column).collect();
         let (mut style, mut rows, mut out) = (Style::default(), 0, String::new());
+        let (mut notes, mut is_after_gap) = (None::<Notes>, false);
         let mut records = self.rows(progress, encoding, &layout)?;
         while let Some(record) = records.next()? {
             if record.is_empty() {
+                is_after_gap = true;
+                style.is_drawn |= record.is_rule();
                 continue;
             }
+            match notes.take() {
+                Some(before) => notes = before.continued(&record)?,
+                None if Notes::begin(&record, &columns, &self.reader, is_after_gap) => {
+                    notes = Some(Notes::new(&record, &columns, style, rows));
+                }
+                None => {}
+            }
+            is_after_gap = false;
             rows += 1;
             let refusal = match self.fault(&record, &layout, encoding) {
                 Some(why) => Some((format!("line {}", record.line), why)),
@@ -458,10 +479,20 @@ impl source::Source for Source {
                 }
             };
             if let Some((place, why)) = refusal.filter(|_| !self.skips_bad_rows) {
-                bail!(
+                let message = format!(
                     "{place}: {why}. Correct the file, or add --skip-bad-rows FILE. Nothing has been loaded"
                 );
+                match &mut notes {
+                    Some(notes) => notes.refuse(message),
+                    None => bail!("{message}"),
+                }
             }
+        }
+        drop(records);
+        let mut below = Vec::new();
+        if let Some(notes) = notes {
+            layout.end = notes.texts.first().map(|(line, _)| *line);
+            Notes { columns, style, rows, texts: below, .. } = notes;
         }
         if rows == 0 && self.existing.is_none() {
             bail!(
@@ -477,7 +508,11 @@ impl source::Source for Source {
         let target = CopyTarget { table: String::new(), columns: Vec::new(), header: Vec::new() };
         let planned =
             Planned { encoding, layout, style, columns, before: Vec::new(), after: Vec::new(), target };
-        Ok(self.finish(progress, planned, destinations.as_deref(), rows))
+        let mut plan = self.finish(progress, planned, destinations.as_deref(), rows);
+        for (line, text) in below {
+            plan.note(line, format!("the text below the rows: {}", shown(&text)));
+        }
+        Ok(plan)
     }
 
     fn emit(&mut self, progress: &Progress, out: &mut dyn Output) -> Result<()> {
@@ -492,6 +527,9 @@ impl source::Source for Source {
         let (mut values, mut text) = (CopyRow::default(), String::new());
         let mut records = self.rows(progress, planned.encoding, &planned.layout)?;
         while let Some(record) = records.next()? {
+            if planned.layout.end.is_some_and(|end| record.line >= end) {
+                break;
+            }
             if record.is_empty() {
                 continue;
             }

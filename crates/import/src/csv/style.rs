@@ -11,6 +11,8 @@ pub struct Style {
     has_unpadded: bool,
     /// Some values have a space before them.
     has_padded: bool,
+    /// A program has drawn the table, and has filled the columns with spaces.
+    pub is_drawn: bool,
 }
 
 impl Style {
@@ -35,7 +37,13 @@ impl Style {
             return Some(value.text);
         }
         let is_padded = at > 0 && self.has_padded && !self.has_unpadded && !value.is_quoted;
-        let text = if is_padded { value.text.strip_prefix(' ').unwrap_or(value.text) } else { value.text };
+        let text = if self.is_drawn {
+            value.text.trim()
+        } else if is_padded {
+            value.text.strip_prefix(' ').unwrap_or(value.text)
+        } else {
+            value.text
+        };
         (!text.is_empty() && !is_null(text, nulls)).then_some(text)
     }
 }

@@ -119,6 +119,8 @@ fn reads_encodings() {
     let (windows_1252, _, _) = encoding_rs::WINDOWS_1252.encode(CLEAN);
     assert_eq!(load(&windows_1252, &[]), LOADED);
     assert_eq!(load(b"name\nM\x81ller", &["--encoding", "macintosh"]), "name text\nMÅller");
+    assert_eq!(load(b"name\nM\x81ller\x1a", &["--encoding", "cp850"]), "name text\nMüller");
+    assert_eq!(load("\u{feff}name\nMüller", &["--encoding", "cp850"]), "name text\nMüller");
     assert_eq!(
         load(b"name\nM\xfcller", &["--encoding", "utf-8"]),
         "line 2 is not valid UTF-8. Correct it, or name another --encoding"
@@ -207,7 +209,8 @@ fn keeps_texts_as_they_are() {
 fn names_faults_before_anything_is_loaded() {
     let cases = [
         ("a,b,c\n1,2,3\n4,5\n", "line 3: too few values: 2 for 3 columns. If the missing"),
-        ("a,b\n1,2\n\nSource: x\n", "line 4: too few values: 1 for 2 columns. If it is a note, delete"),
+        ("a,b\nu,2\n\nx\n", "line 4: too few values: 1 for 2 columns. If it is a note, delete"),
+        ("a,b\n1,2\n\nSource: x\n3,4\n", "line 4: too few values: 1 for 2 columns. If it is a note, delete"),
         ("a\n", "the file has a header, but no rows."),
         ("a,b\n1,2,3\n", "line 2: too many values: 3 for 2 columns. Put values"),
         ("a,b\n1,\"x\" y\n", "line 2: text follows a closing quote."),
@@ -218,6 +221,61 @@ fn names_faults_before_anything_is_loaded() {
         let error = load(file, &[]);
         assert!(error.starts_with(expected), "{error}");
     }
+}
+
+#[test]
+fn leaves_out_notes_below_the_rows() {
+    let rows = "id,name,amount\n1,Anna,2.5\n2,Bob: b,3\n";
+    let loaded = "id integer, name text, amount numeric\n1|Anna|2.5\n2|Bob: b|3";
+    for notes in [
+        "\nSource: the office,,\n",
+        "Source: the office\n",
+        ",,\nProvisional,,\n,,\n\"* see, page 5\",,\n",
+        "\n,\"All amounts are in euros, without taxes.\",\n",
+    ] {
+        let file = format!("{rows}{notes}");
+        assert_eq!(load(&file, &[]), loaded, "{file}");
+        let (plan, _) = import(file.as_bytes(), &[], None).unwrap();
+        assert!(
+            plan.notes.iter().any(|note| note.to_string().contains("the text below the rows: ")),
+            "{file}"
+        );
+    }
+    // These are rows.
+    for row in ["\n3,,\n", "\n,Carla,\n", "\nSource: x,,\n3,,\n"] {
+        let (plan, _) = import(format!("{rows}{row}").as_bytes(), &[], None).unwrap();
+        assert!(plan.tables[0].1 > 2 && plan.notes.is_empty(), "{row}");
+    }
+}
+
+#[test]
+fn reads_columns_that_spaces_separate() {
+    let expected = "id integer, name text, amount numeric\n1|Anna|2.5\n20|Bob|13";
+    assert_eq!(load("id  name  amount\n 1  Anna     2.5\n20  Bob     13\n", &[]), expected);
+    assert_eq!(load("id name amount\n1 Anna 2.5\n20 Bob 13\n", &["--delimiter", "space"]), expected);
+    let existing = ExistingTable::for_test(&[("id", "integer"), ("day", "date")]);
+    let (_, kept) =
+        import(b"id  day\n1  x\n\n 2  2026-12-31", &["--skip-bad-rows", "b"], Some(existing)).unwrap();
+    assert_eq!((&kept.header[..], &kept.rows[0][..]), ("id\tday", "2|2026-12-31"));
+    assert!(kept.bad[0].starts_with("2 day: \"x\"") && kept.bad[0].ends_with("<1\tx>"), "{}", kept.bad[0]);
+}
+
+#[test]
+fn reads_tables_that_programs_have_drawn() {
+    let expected = "id integer, name text\n1|Anna\n2|\\N";
+    for file in [
+        // psql
+        " id | name \n----+------\n  1 | Anna\n  2 | \n(2 rows)\n\n",
+        // mysql
+        "+----+------+\n| id | name |\n+----+------+\n|  1 | Anna |\n|  2 |      |\n+----+------+\n2 rows in set (0.00 sec)\n",
+        // Markdown
+        "| id | name |\n|---:|------|\n| 1 | Anna |\n| 2 | |\n",
+        // sqlcmd -s,
+        "id,name\n--,----\n1,Anna\n2,\n\n(2 rows affected)\n",
+    ] {
+        assert_eq!(load(file, &[]), expected, "{file}");
+    }
+    assert_eq!(load("a\n---\nx\n", &[]), "a text\n---\nx");
 }
 
 #[test]
@@ -312,8 +370,17 @@ fn reads_any_text_without_a_panic() {
         let existing =
             || (round % 2 == 0).then(|| ExistingTable::for_test(&[("a", types[round / 2 % types.len()])]));
         let text = if round % 2 == 0 { format!("a\n{text}") } else { text };
-        let arguments =
-            ["--skip-bad-rows", "bad.csv", "--delimiter", ";", "--date-order", "dmy", "--decimal", "comma"];
+        let delimiter = if round % 3 == 0 { "space" } else { ";" };
+        let arguments = [
+            "--skip-bad-rows",
+            "bad.csv",
+            "--delimiter",
+            delimiter,
+            "--date-order",
+            "dmy",
+            "--decimal",
+            "comma",
+        ];
         if let Ok((plan, kept)) = import(text.as_bytes(), &arguments, existing()) {
             assert_eq!(plan.tables[0].1, (kept.rows.len() + kept.bad.len()) as u64, "{text:?}");
             loaded += kept.rows.len();

@@ -36,6 +36,8 @@ pub struct Insert<'a> {
     line: u64,
     literals: Literals,
     is_at_end: bool,
+    /// `DEFAULT VALUES`: one row without values. All columns get their defaults.
+    pub is_default: bool,
 }
 
 /// A value, as it was before it was written as a literal.
@@ -113,40 +115,23 @@ impl Row {
 impl<'a> Insert<'a> {
     /// Reads the beginning of a statement. `None` if this is no INSERT or REPLACE with VALUES.
     pub fn parse(statement: &'a [u8], line: u64, literals: Literals) -> Option<Insert<'a>> {
-        let word = names::word(statement);
-        if !word.eq_ignore_ascii_case(b"INSERT") && !word.eq_ignore_ascii_case(b"REPLACE") {
-            return None;
-        }
-        let (mut at, mut has_table) = (word.len(), false);
-        loop {
+        let Range { start, end: mut at } = source(statement, literals)?;
+        let is = |word: &[u8], other: &str| word.eq_ignore_ascii_case(other.as_bytes());
+        let word = &statement[start..at];
+        let is_default = is(word, "DEFAULT");
+        if is_default {
             at += names::space(&statement[at..]);
-            let rest = &statement[at..];
-            match rest.first()? {
-                b'(' => at += parentheses(rest, literals)?,
-                b'.' | b',' => at += 1,
-                quote if literals.names.close(*quote).is_some() => {
-                    at += names::quoted_len(rest)?;
-                    has_table = true;
-                }
-                _ => {
-                    let word = names::word(rest);
-                    at += word.len();
-                    let is = |words: &[&str]| {
-                        words.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes()))
-                    };
-                    if word.is_empty() || (has_table && is(&["SELECT", "SET", "DEFAULT"])) {
-                        return None;
-                    }
-                    if has_table && is(&["VALUES", "VALUE"]) {
-                        break;
-                    }
-                    has_table |= !is(BEFORE_TABLE);
-                }
+            let word = names::word(&statement[at..]);
+            at += word.len();
+            if !is(word, "VALUES") {
+                return None;
             }
+        } else if !is(word, "VALUES") && !is(word, "VALUE") {
+            return None;
         }
         let header = &statement[..at];
         let line = line + newlines(header);
-        Some(Insert { header, text: statement, at, line, literals, is_at_end: false })
+        Some(Insert { header, text: statement, at, line, literals, is_at_end: false, is_default })
     }
 
     /// The name of the table, which may have a schema before it, and the names of the columns; none if all are meant.
@@ -178,6 +163,10 @@ impl<'a> Insert<'a> {
             }
         }
         let mut columns = Vec::new();
+        // INSERT INTO t () VALUES ()
+        if rest.strip_prefix(b"(").is_some_and(|rest| rest.trim_ascii_start().starts_with(b")")) {
+            return Ok((table, columns));
+        }
         while let [b'(' | b',', after @ ..] = rest {
             let Some((name, after)) = names::name(after, quotes) else {
                 bail!("cannot read the names of the columns in {header}");
@@ -198,9 +187,20 @@ impl<'a> Insert<'a> {
         if self.is_at_end {
             return Ok(false);
         }
+        if self.is_default {
+            (row.line, row.raw) = (self.line, self.at..self.at);
+            self.space();
+            self.is_at_end = true;
+            return Ok(true);
+        }
         self.space();
         row.line = self.line;
         let begin = self.at;
+        let word = names::word(&self.text[self.at..]);
+        if word.eq_ignore_ascii_case(b"ROW") {
+            // VALUES ROW(1, 2), ROW(3, 4)
+            self.at += word.len() + names::space(&self.text[self.at + word.len()..]);
+        }
         if self.peek() != Some(b'(') {
             return self.unexpected("a row in parentheses");
         }
@@ -387,6 +387,122 @@ impl<'a> Insert<'a> {
     }
 }
 
+/// Where the word is that says what follows the table of an INSERT or REPLACE: VALUES, VALUE, SELECT, SET or DEFAULT.
+fn source(statement: &[u8], literals: Literals) -> Option<Range<usize>> {
+    let word = names::word(statement);
+    if !word.eq_ignore_ascii_case(b"INSERT") && !word.eq_ignore_ascii_case(b"REPLACE") {
+        return None;
+    }
+    let (mut at, mut has_table) = (word.len(), false);
+    loop {
+        at += names::space(&statement[at..]);
+        let rest = &statement[at..];
+        match rest.first()? {
+            b'(' => at += parentheses(rest, literals)?,
+            b'.' | b',' => at += 1,
+            quote if literals.names.close(*quote).is_some() => {
+                at += names::quoted_len(rest)?;
+                has_table = true;
+            }
+            _ => {
+                let word = names::word(rest);
+                if word.is_empty() {
+                    return None;
+                }
+                let begin = at;
+                at += word.len();
+                let is =
+                    |words: &[&str]| words.iter().any(|other| word.eq_ignore_ascii_case(other.as_bytes()));
+                if has_table && is(&["VALUES", "VALUE", "SELECT", "SET", "DEFAULT"]) {
+                    return Some(begin..at);
+                }
+                has_table |= !is(BEFORE_TABLE);
+            }
+        }
+    }
+}
+
+/// `INSERT INTO t SET a = 1, b = 2` of MySQL as `INSERT INTO t (a,b) VALUES (1,2)`. `None` if it is another statement.
+pub fn set_as_values(statement: &[u8], literals: Literals) -> Option<Vec<u8>> {
+    let word = source(statement, literals)?;
+    if !statement[word.clone()].eq_ignore_ascii_case(b"SET") {
+        return None;
+    }
+    let rest = &statement[word.end..];
+    let end = on_duplicate(rest, literals).unwrap_or(rest.len());
+    // An expression ends before a comma or a parenthesis.
+    let assignments = [&rest[..end], b")"].concat();
+    let (mut columns, mut values) = (Vec::new(), Vec::new());
+    let mut at = 0;
+    loop {
+        at += names::space(&assignments[at..]);
+        let rest = &assignments[at..];
+        let length = match literals.names.close(*rest.first()?) {
+            Some(_) => names::quoted_len(rest)?,
+            None => names::word(rest).len(),
+        };
+        let name = &rest[..length];
+        at += length + names::space(&rest[length..]);
+        match assignments.get(at)? {
+            // `t.a = 1`
+            b'.' if length > 0 => {
+                at += 1;
+                continue;
+            }
+            b'=' if length > 0 => at += 1,
+            _ => return None,
+        }
+        let length = expression_len(&assignments[at..], literals)?;
+        if !columns.is_empty() {
+            columns.push(b',');
+            values.push(b',');
+        }
+        columns.extend_from_slice(name);
+        values.extend_from_slice(assignments[at..at + length].trim_ascii());
+        at += length + 1;
+        if at == assignments.len() {
+            break;
+        }
+    }
+    let parts = [
+        &statement[..word.start],
+        b"(",
+        &columns,
+        b") VALUES (",
+        &values,
+        b") ",
+        &statement[word.end + end..],
+    ];
+    Some(parts.concat())
+}
+
+/// Where `ON DUPLICATE KEY` begins, outside of quotes.
+fn on_duplicate(text: &[u8], literals: Literals) -> Option<usize> {
+    let mut at = 0;
+    while let Some(byte) = text.get(at) {
+        let word = names::word(&text[at..]);
+        if word.eq_ignore_ascii_case(b"ON") {
+            let rest = &text[at + word.len()..];
+            if names::word(&rest[names::space(rest)..]).eq_ignore_ascii_case(b"DUPLICATE") {
+                return Some(at);
+            }
+        }
+        at += match byte {
+            _ if !word.is_empty() => word.len(),
+            quote if literals.names.close(*quote).is_some() => names::quoted_len(&text[at..])?,
+            quote @ (b'\'' | b'"') => {
+                let mut end = at + 1;
+                while text.get(end)? != quote {
+                    end += if text[end] == b'\\' && literals.backslashes { 2 } else { 1 };
+                }
+                end + 1 - at
+            }
+            _ => 1,
+        };
+    }
+    None
+}
+
 /// Counts line breaks.
 pub fn newlines(text: &[u8]) -> u64 {
     memchr::memchr_iter(b'\n', text).count() as u64
@@ -553,6 +669,32 @@ mod tests {
         let mut row = Row::default();
         while insert.next(&mut row).unwrap() {}
         assert_eq!(insert.rest(), (&b"INSERT [u] VALUES (1)"[..], 8));
+    }
+
+    #[test]
+    fn reads_other_forms() {
+        for (statement, expected) in [
+            (
+                "INSERT t SET a=1, `b,c` = 'x, y' , t.d = f(1, 2)",
+                "INSERT t (a,`b,c`,d) VALUES (1,'x, y',f(1, 2)) ",
+            ),
+            (
+                "REPLACE INTO `set` SET a='on duplicate \\' key' ON DUPLICATE KEY UPDATE a=VALUES(a), b=2",
+                "REPLACE INTO `set` (a) VALUES ('on duplicate \\' key') ON DUPLICATE KEY UPDATE a=VALUES(a), b=2",
+            ),
+        ] {
+            let found = set_as_values(statement.as_bytes(), MYSQL).unwrap();
+            assert_eq!(String::from_utf8(found).unwrap(), expected);
+        }
+        for statement in
+            ["INSERT t SET", "INSERT t SET a", "INSERT t SET a=1,", "INSERT t VALUES (1)", "SET a=1"]
+        {
+            assert_eq!(set_as_values(statement.as_bytes(), MYSQL), None, "{statement}");
+        }
+        assert_eq!(rows("INSERT INTO t VALUES ROW(1,2), row (3,4)", MYSQL).len(), 2);
+        assert_eq!(rows("INSERT INTO t\nDEFAULT VALUES\n", MSSQL), [(2, Vec::new())]);
+        assert_eq!(Insert::target("INSERT INTO t ( ) VALUES", Quotes::BACKQUOTES).unwrap().1.len(), 0);
+        assert!(Insert::parse(b"INSERT INTO t DEFAULT", 1, MSSQL).is_none());
     }
 
     #[test]

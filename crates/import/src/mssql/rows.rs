@@ -14,6 +14,7 @@ use crate::dump::insert::{Insert, Row, Value};
 use crate::dump::names::fold;
 use crate::schema::{Name, Schema, Type};
 use crate::source::{self, BadRow, CopyTarget, Output};
+use crate::start::Start;
 
 /// The file for bad rows begins like a script, so that its format is recognized.
 const REJECTED_HEADER: &[u8] = b"SET NOCOUNT ON\nGO";
@@ -22,6 +23,9 @@ const REJECTED_HEADER: &[u8] = b"SET NOCOUNT ON\nGO";
 pub struct Emitter<'a> {
     script: &'a Script,
     schema: &'a Schema,
+    start: Start,
+    /// The number of values so far, for random ones.
+    values_written: u64,
     out: &'a mut dyn Output,
     last: Option<Mapping>,
     /// The last value of the identity column of each table.
@@ -38,12 +42,22 @@ struct Mapping {
     copy: CopyTarget,
     /// The place of the table; `None` if the script does not create it.
     table: Option<usize>,
-    /// For each column of the target, its type and where its value comes from. Empty if the table is not known.
-    columns: Vec<(Type, From)>,
+    /// The columns of the target. Empty if the table is not known.
+    columns: Vec<Target>,
     /// The number of values in a row.
     given: usize,
+    /// `DEFAULT VALUES`
+    is_default: bool,
     /// The place of the identity column among the values.
     identity: Option<usize>,
+}
+
+/// A column of the target.
+struct Target {
+    ty: Type,
+    from: From,
+    /// The expression that `DEFAULT` stands for.
+    default: Option<String>,
 }
 
 /// Where a value comes from.
@@ -62,6 +76,11 @@ pub fn existing(catalog: &Catalog, name: &DumpName) -> Name {
     Name { schema: schema.map(|schema| fold(schema)), name: fold(&name.name) }
 }
 
+/// Whether this is the word `DEFAULT`.
+fn is_default(value: Value<'_>) -> bool {
+    matches!(value, Value::Expression(sql) if sql.eq_ignore_ascii_case(b"DEFAULT"))
+}
+
 /// Whether a row has no value for this column, because the server computes it.
 fn is_filled(column: &Column) -> bool {
     column.generated.is_some() || is_row_version(&column.data_type)
@@ -69,10 +88,10 @@ fn is_filled(column: &Column) -> bool {
 
 impl<'a> Emitter<'a> {
     /// Begins to load rows.
-    pub fn new(script: &'a Script, schema: &'a Schema, out: &'a mut dyn Output) -> Emitter<'a> {
+    pub fn new(script: &'a Script, schema: &'a Schema, start: Start, out: &'a mut dyn Output) -> Emitter<'a> {
         let (last_ids, values, scratch, raw) =
             (BTreeMap::new(), CopyRow::default(), String::new(), Vec::new());
-        Emitter { script, schema, out, last: None, last_ids, values, scratch, raw }
+        Emitter { script, schema, start, values_written: 0, out, last: None, last_ids, values, scratch, raw }
     }
 
     fn mapping(&self, insert: &Insert<'_>) -> Result<Mapping> {
@@ -89,6 +108,7 @@ impl<'a> Emitter<'a> {
                 table: None,
                 columns: Vec::new(),
                 given: names.len(),
+                is_default: false,
                 identity: None,
             });
         };
@@ -122,24 +142,30 @@ impl<'a> Emitter<'a> {
                 None => default(),
             };
             if let Some(from) = from {
-                columns.push((new.ty.clone(), from));
+                let default = column.default.as_ref().map(ToString::to_string);
+                columns.push(Target { ty: new.ty.clone(), from, default });
                 loaded.push(new.name.clone());
             }
         }
         let identity = given.iter().position(|at| table.columns[*at].identity);
         let copy = copy(new.name.to_string(), loaded);
-        Ok(Mapping { header, copy, table: Some(place), columns, given: given.len(), identity })
+        let (given, is_default) = (given.len(), insert.is_default);
+        Ok(Mapping { header, copy, table: Some(place), columns, given, is_default, identity })
     }
 
     /// Converts a row. Otherwise returns the place of the column and what is wrong.
     fn convert(&mut self, mapping: &Mapping, row: &Row) -> Result<(), (Option<usize>, String)> {
         self.values.clear();
         let (values, scratch) = (&mut self.values, &mut self.scratch);
-        if mapping.given > 0 && row.len() != mapping.given {
+        if mapping.given > 0 && row.len() != mapping.given && !mapping.is_default {
             return Err((None, format!("the row has {} values instead of {}", row.len(), mapping.given)));
         }
         let Some(table) = mapping.table else {
             for (at, value) in row.iter().enumerate() {
+                self.values_written += 1;
+                let computed = value::now_or_new(value, None, &self.start, self.values_written);
+                values.is_computed |= computed.is_some();
+                let value = computed.as_ref().map_or(value, |text| Value::Text(text.as_bytes()));
                 value::write(values, None, value, scratch).map_err(|why| (Some(at), why))?;
             }
             return Ok(());
@@ -150,10 +176,13 @@ impl<'a> Emitter<'a> {
             let last = self.last_ids.entry(table).or_insert(id);
             *last = id.max(*last);
         }
-        for (at, (ty, from)) in mapping.columns.iter().enumerate() {
+        for (at, Target { ty, from, default }) in mapping.columns.iter().enumerate() {
             let number;
             let value = match from {
-                From::Row(place) => row.get(*place).unwrap_or(Value::Null),
+                From::Row(place) => match row.get(*place) {
+                    Some(value) if !is_default(value) => value,
+                    _ => default.as_ref().map_or(Value::Null, |sql| Value::Expression(sql.as_bytes())),
+                },
                 From::Default(text) => Value::Text(text.as_bytes()),
                 From::Identity(first, step) => {
                     let next = self.last_ids.get(&table).map_or(*first, |last| last.saturating_add(*step));
@@ -162,6 +191,10 @@ impl<'a> Emitter<'a> {
                     Value::Number(&number)
                 }
             };
+            self.values_written += 1;
+            let computed = value::now_or_new(value, Some(ty), &self.start, self.values_written);
+            values.is_computed |= computed.is_some();
+            let value = computed.as_ref().map_or(value, |text| Value::Text(text.as_bytes()));
             value::write(values, Some(ty), value, scratch).map_err(|why| (Some(at), why))?;
         }
         Ok(())

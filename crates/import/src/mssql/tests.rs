@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::Source;
 use crate::input::Input;
+use crate::start::Start;
 use crate::testing::load;
 
 /// Management Studio writes UTF-16 with a byte order mark, and Windows line breaks.
@@ -15,7 +16,8 @@ fn utf_16() {
     let units: Vec<u8> =
         format!("\u{feff}{}", text.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();
     std::fs::write(temporary.path(), units).unwrap();
-    let found = load(&mut Source::new(Input::open(temporary.path()).unwrap()).unwrap()).unwrap();
-    let expected = load(&mut Source::new(Input::open(&path).unwrap()).unwrap()).unwrap();
+    let found =
+        load(&mut Source::new(Input::open(temporary.path()).unwrap(), Start::fixed()).unwrap()).unwrap();
+    let expected = load(&mut Source::new(Input::open(&path).unwrap(), Start::fixed()).unwrap()).unwrap();
     assert_eq!(found.replace("\\r\\n", "\\n"), expected);
 }

@@ -5,11 +5,13 @@ use std::fmt::Write as _;
 
 use jiff::Span;
 use jiff::civil::Date;
+use jiff::tz::Offset;
 
 use crate::copy_row::CopyRow;
 use crate::dump::insert::{self, Value};
 use crate::dump::names;
 use crate::schema::Type;
+use crate::start::Start;
 
 /// Adds a value to a row, for a column of this type. `None` if the type is not known.
 ///
@@ -34,6 +36,36 @@ pub fn write(
         value => add(row, ty, value, scratch)?,
     }
     Ok(())
+}
+
+/// The result of a function that gives the present time or a new UUID, if the value is one of them. `place` is that of the
+/// value among all.
+pub fn now_or_new(value: Value<'_>, ty: Option<&Type>, start: &Start, place: u64) -> Option<String> {
+    let Value::Expression(sql) = value else { return None };
+    let mut sql = sql.trim_ascii();
+    while let Some(inner) = sql.strip_prefix(b"(").and_then(|sql| sql.strip_suffix(b")")) {
+        sql = inner.trim_ascii();
+    }
+    let name = names::word(sql);
+    let arguments: Vec<u8> =
+        sql[name.len()..].iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect();
+    let name = name.to_ascii_lowercase();
+    let has_fraction = match (&name[..], &arguments[..]) {
+        (b"newid" | b"newsequentialid", b"()") => return Some(start.uuid(place)),
+        (b"getdate" | b"getutcdate", b"()") | (b"current_timestamp", b"") => false,
+        (b"sysdatetime" | b"sysutcdatetime" | b"sysdatetimeoffset", b"()") => true,
+        _ => return None,
+    };
+    let moment = Offset::UTC.to_datetime(start.time);
+    let digits = if has_fraction { 1000 } else { 1_000_000 };
+    let nanosecond = moment.subsec_nanosecond() / digits * digits;
+    let moment = moment.with().subsec_nanosecond(nanosecond).build().unwrap_or(moment);
+    Some(match ty {
+        Some(Type::Date) => moment.date().to_string(),
+        Some(Type::Time) => moment.time().to_string(),
+        Some(Type::TimestampTz) => format!("{} {}Z", moment.date(), moment.time()),
+        _ => format!("{} {}", moment.date(), moment.time()),
+    })
 }
 
 fn add(row: &mut CopyRow, ty: Option<&Type>, value: Value<'_>, scratch: &mut String) -> Result<(), String> {
@@ -303,6 +335,21 @@ mod tests {
         let mut row = CopyRow::default();
         write(&mut row, Some(ty), Value::Expression(sql.as_bytes()), &mut String::new())?;
         Ok(String::from_utf8(row.as_bytes().to_vec()).unwrap())
+    }
+
+    #[test]
+    fn gives_the_present_time() {
+        for (sql, ty, expected) in [
+            ("GETDATE()", Type::Timestamp, Some("2026-01-02 03:04:05")),
+            ("(getdate ( ))", Type::Date, Some("2026-01-02")),
+            ("SYSDATETIMEOFFSET()", Type::TimestampTz, Some("2026-01-02 03:04:05Z")),
+            ("CURRENT_TIMESTAMP", Type::Time, Some("03:04:05")),
+            ("(1)+(2)", Type::Integer, None),
+            ("DATEADD(day, 1, GETDATE())", Type::Date, None),
+        ] {
+            let found = now_or_new(Value::Expression(sql.as_bytes()), Some(&ty), &Start::fixed(), 1);
+            assert_eq!(found.as_deref(), expected, "{sql}");
+        }
     }
 
     #[test]

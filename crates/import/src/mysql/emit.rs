@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use sqlparser::ast::Expr;
 
+use super::constant::Constant;
 use super::plan::place_columns;
 use super::rows::Conversion;
 use super::session::Session;
@@ -35,11 +37,22 @@ pub struct Emitter<'a> {
 struct Last {
     header: Vec<u8>,
     target: CopyTarget,
-    /// For each value, how it is converted, and the name of its column. Empty if the columns are not known.
-    columns: Vec<(Conversion, String)>,
+    /// The column of each value. Empty if the columns are not known.
+    columns: Vec<Column>,
     /// The place of the table, and where its AUTO_INCREMENT column gets its value from.
     identity: Option<(usize, Identity)>,
 }
+
+/// A column that gets values.
+struct Column {
+    conversion: Conversion,
+    name: String,
+    /// What `DEFAULT` stands for.
+    default: Option<Expr>,
+}
+
+/// A row without a value for any column: `VALUES ()`.
+const DEFAULT: Value<'_> = Value::Expression(b"DEFAULT");
 
 /// Where an AUTO_INCREMENT column gets its value from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,18 +123,19 @@ impl<'a> Emitter<'a> {
         };
         let (table, schema) = (&self.catalog.tables[at], &self.schema.tables[at]);
         let places = place_columns(table, &names)?;
-        let columns: Vec<(Conversion, String)> = places
+        let columns: Vec<Column> = places
             .iter()
             .map(|place| {
                 let column = &schema.columns[*place];
                 let is_generated = column.generated.is_some();
                 let conversion =
                     if is_generated { Conversion::Skip } else { Conversion::of(&table.columns[*place]) };
-                (conversion, column.name.clone())
+                let default = table.columns[*place].default.clone();
+                Column { conversion, name: column.name.clone(), default }
             })
             .collect();
-        let loaded = columns.iter().filter(|(conversion, _)| *conversion != Conversion::Skip);
-        let mut loaded: Vec<String> = loaded.map(|(_, name)| name.clone()).collect();
+        let loaded = columns.iter().filter(|column| column.conversion != Conversion::Skip);
+        let mut loaded: Vec<String> = loaded.map(|column| column.name.clone()).collect();
         let identity = schema.columns.iter().position(|column| column.identity).map(|column| {
             let given = places.iter().position(|place| *place == column);
             if given.is_none() {
@@ -146,19 +160,23 @@ impl Visitor for Emitter<'_> {
             }
         };
         while insert.next(row)? {
+            session.next_row();
             self.raw.clear();
             for part in [insert.header, b" ", insert.raw(row), b";"] {
                 self.raw.extend_from_slice(part);
             }
             self.values.clear();
             let mut wrong = None;
-            if !last.columns.is_empty() && row.len() != last.columns.len() {
+            let count = if row.len() == 0 { last.columns.len() } else { row.len() };
+            if !last.columns.is_empty() && count != last.columns.len() {
                 let why = format!("the row has {} values for {} columns", row.len(), last.columns.len());
                 wrong = Some((None, why));
             } else {
-                for (at, value) in row.iter().enumerate() {
+                for at in 0..count {
+                    session.begin_value(at);
+                    let value = row.get(at).unwrap_or(DEFAULT);
                     let column = last.columns.get(at);
-                    let conversion = column.map_or(Conversion::Unknown, |(conversion, _)| *conversion);
+                    let conversion = column.map_or(Conversion::Unknown, |column| column.conversion);
                     let id = match last.identity {
                         Some((table, Identity::Row(place))) if place == at => {
                             self.next_id(table, value, session)
@@ -166,8 +184,19 @@ impl Visitor for Emitter<'_> {
                         _ => None,
                     };
                     let value = id.as_deref().map_or(value, Value::Number);
-                    if let Err(why) = conversion.write(value, session, &mut self.values) {
-                        let name = column.map(|(_, name)| name).or(last.target.columns.get(at));
+                    let written = match (value, column) {
+                        (Value::Expression(text), Some(column)) if text.eq_ignore_ascii_case(b"DEFAULT") => {
+                            let default = column.default.as_ref();
+                            let default =
+                                default.map_or(Ok(Constant::Null), |sql| Constant::of(sql, session));
+                            let default =
+                                default.map_err(|why| format!("its default cannot be computed: {why}"));
+                            default.and_then(|value| conversion.constant(&value, session, &mut self.values))
+                        }
+                        _ => conversion.write(value, session, &mut self.values),
+                    };
+                    if let Err(why) = written {
+                        let name = column.map(|column| &column.name).or(last.target.columns.get(at));
                         wrong = Some((name.map(String::as_str), why));
                         break;
                     }

@@ -7,13 +7,14 @@ use sqlparser::ast::{
     ColumnOption, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Statement, Value as Literal,
 };
 
+use super::constant::Constant;
 use super::rows::{Found, Watch};
 use super::session::{INVALID, Session};
 use super::statement::{What, prepare};
 use super::types::Mysql;
 use super::{Visitor, target};
 use crate::dump::ddl::{Catalog, Column, DumpName, Table, parse};
-use crate::dump::insert::{Insert, Row};
+use crate::dump::insert::{Insert, Row, Value};
 use crate::dump::names::Quotes;
 use crate::report::Plan;
 use crate::schema::Type;
@@ -127,12 +128,12 @@ impl Planner {
             );
             plan.tables.push((self.catalog.target(name).to_string(), *rows));
         }
-        // The rows do not need the expressions.
+        // The rows need only the defaults.
         self.catalog.views.clear();
         for table in &mut self.catalog.tables {
             table.checks.clear();
             table.keys.clear();
-            table.columns.iter_mut().for_each(|column| (column.default, column.generated) = (None, None));
+            table.columns.iter_mut().for_each(|column| column.generated = None);
         }
         (self.catalog, plan)
     }
@@ -152,9 +153,18 @@ impl Visitor for Planner {
         };
         while insert.next(row)? {
             rows += 1;
+            session.next_row();
             for (place, column, watch) in &last.watched {
-                if let (Some(value), Some(found)) = (row.get(*place), found.get_mut(*column)) {
-                    watch.see(value, row.line, found);
+                let (Some(value), Some(found)) = (row.get(*place), found.get_mut(*column)) else { continue };
+                match value {
+                    // If it cannot be computed, the row is refused later.
+                    Value::Expression(sql) => {
+                        session.begin_value(*place);
+                        if let Ok(constant) = Constant::read(sql, session) {
+                            constant.with(|value| watch.see(value, row.line, found));
+                        }
+                    }
+                    value => watch.see(value, row.line, found),
                 }
             }
         }

@@ -1,12 +1,13 @@
 //! [`Conversion`]: how the values of a column of MySQL are written for COPY, and [`Watch`]: what the plan learns from them.
 
 use encoding_rs::{Encoding, UTF_8};
-use sqlparser::ast::{DataType, Expr, Value as Literal};
+use sqlparser::ast::DataType;
 
+use super::constant::Constant;
 use super::session::Session;
-use super::types::{Mysql, is_spatial};
+use super::types::is_spatial;
 use crate::copy_row::CopyRow;
-use crate::dump::ddl::{Column, parse_expression};
+use crate::dump::ddl::Column;
 use crate::dump::insert::Value;
 use crate::schema::Type;
 
@@ -109,6 +110,8 @@ pub enum Conversion {
     Bits,
     Bytes,
     Spatial,
+    /// Zero dates become NULL, and a time after a date is cut.
+    Day,
     /// Zero dates become NULL.
     Date,
     /// The same, with the time zone of the dump.
@@ -124,7 +127,8 @@ impl Conversion {
             Type::Boolean => Conversion::Boolean,
             Type::Bytea if is_spatial(&column.data_type) => Conversion::Spatial,
             Type::Bytea => Conversion::Bytes,
-            Type::Date | Type::Timestamp => Conversion::Date,
+            Type::Date => Conversion::Day,
+            Type::Timestamp => Conversion::Date,
             Type::TimestampTz => Conversion::TimestampTz,
             _ if matches!(column.data_type, DataType::Bit(_)) => Conversion::Bits,
             _ => Conversion::Plain,
@@ -140,8 +144,9 @@ impl Conversion {
             (Conversion::Skip, _) => {}
             (_, Value::Null) => row.null(),
             (_, Value::Expression(expression)) => {
-                let text = literal_of(expression, session)?;
-                self.write(Value::Text(text.as_bytes()), &session.with_utf8(), row)?;
+                let constant = Constant::read(expression, session)
+                    .map_err(|why| format!("{} cannot be computed: {why}", show(value)))?;
+                self.constant(&constant, session, row)?;
             }
             (Conversion::Boolean, value) => row.text(match value {
                 Value::Boolean(true)
@@ -172,8 +177,18 @@ impl Conversion {
                     None => return Err(format!("{} is not a spatial value", show(value))),
                 }
             }
-            (Conversion::Date | Conversion::TimestampTz, Value::Text(text)) if is_zero_date(text) => {
-                row.null()
+            (Conversion::Day | Conversion::Date | Conversion::TimestampTz, Value::Text(text))
+                if is_zero_date(text) =>
+            {
+                row.null();
+            }
+            (Conversion::Day, Value::Text([day @ .., b' ' | b'T', _, _, b':', _, _, b':', _, _]))
+                if day.len() == 10 =>
+            {
+                self.write(Value::Text(day), session, row)?;
+            }
+            (Conversion::TimestampTz, Value::Text(day)) if day.len() == "2026-12-31".len() => {
+                self.write(Value::Text(&[day, b" 00:00:00"].concat()), session, row)?;
             }
             (Conversion::TimestampTz, Value::Text(text)) => {
                 let Ok(text) = std::str::from_utf8(text) else {
@@ -193,6 +208,18 @@ impl Conversion {
             (_, Value::Text(text) | Value::Bytes(text)) => self::text(text, session.encoding, row)?,
         }
         Ok(())
+    }
+}
+
+impl Conversion {
+    /// Adds a value that was computed.
+    ///
+    /// # Errors
+    /// Why the value cannot be loaded.
+    pub fn constant(self, constant: &Constant, session: &Session, row: &mut CopyRow) -> Result<(), String> {
+        row.is_computed = true;
+        let session = session.with_utf8();
+        constant.with(|value| self.write(value, &session, row))
     }
 }
 
@@ -223,27 +250,6 @@ fn text(text: &[u8], encoding: &'static Encoding, row: &mut CopyRow) -> Result<(
     Ok(())
 }
 
-/// The value of an expression that is a literal in another form: `_utf8mb4'x'`.
-fn literal_of(expression: &[u8], session: &Session) -> Result<String, String> {
-    let unknown =
-        || format!("{} is an expression; only plain values can be loaded", show(Value::Text(expression)));
-    let sql = session.decode(expression).map_err(|_| unknown())?;
-    let mut parsed = parse_expression(&Mysql, &sql).map_err(|_| unknown())?;
-    loop {
-        parsed = match parsed {
-            Expr::Nested(inner) => *inner,
-            Expr::Prefixed { prefix, value } if !prefix.value.eq_ignore_ascii_case("_binary") => *value,
-            Expr::Convert { expr, data_type: None, charset: Some(_), .. } => *expr,
-            Expr::Value(value) => match value.value {
-                Literal::SingleQuotedString(text) | Literal::DoubleQuotedString(text) => return Ok(text),
-                Literal::Number(text, _) => return Ok(text),
-                _ => return Err(unknown()),
-            },
-            _ => return Err(unknown()),
-        }
-    }
-}
-
 /// A value for a message, shortened.
 fn show(value: Value<'_>) -> String {
     let text = match value {
@@ -265,9 +271,10 @@ fn show(value: Value<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::start::Start;
 
     fn write(conversion: Conversion, value: Value<'_>) -> Result<String, String> {
-        let mut session = Session::default();
+        let mut session = Session::new(Start::fixed());
         session.set("SET time_zone = '+02:00'").unwrap();
         let mut row = CopyRow::default();
         conversion.write(value, &session, &mut row)?;
@@ -299,8 +306,8 @@ mod tests {
             (Conversion::Boolean, Value::Number("2"), "\"2\" is not 0 or 1"),
             (
                 Conversion::Plain,
-                Value::Expression(b"NOW()"),
-                "\"NOW()\" is an expression; only plain values can be loaded",
+                Value::Expression(b"VERSION()"),
+                "\"VERSION()\" cannot be computed: the function version is unknown",
             ),
         ] {
             assert_eq!(write(conversion, value).unwrap_err(), expected);

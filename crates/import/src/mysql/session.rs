@@ -1,6 +1,7 @@
 //! [`Session`]: the settings that a dump of MySQL changes, as far as they decide how the rest of it is read.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
@@ -8,6 +9,7 @@ use encoding_rs::{Encoding, UTF_8};
 
 use crate::dump::insert::Literals;
 use crate::dump::names::Quotes;
+use crate::start::Start;
 
 /// Character sets whose characters can contain the byte of a backslash or a quote.
 const AMBIGUOUS: &[&str] = &["big5", "gbk", "gb18030", "sjis", "cp932"];
@@ -26,20 +28,44 @@ pub struct Session {
     pub literals: Literals,
     /// The offset of the time zone of TIMESTAMP values: `+00:00`. `None` if the dump does not say it.
     pub time_zone: Option<String>,
+    /// For functions such as `NOW()`.
+    pub start: Start,
+    /// The number of rows so far.
+    rows: Cell<u64>,
+    /// The place of the next random value.
+    place: Cell<u64>,
 }
 
-impl Default for Session {
-    fn default() -> Session {
+impl Session {
+    /// The session at the beginning of a dump.
+    pub fn new(start: Start) -> Session {
         Session {
             values: BTreeMap::new(),
             encoding: UTF_8,
             literals: Literals { backslashes: true, names: Quotes::BACKQUOTES },
             time_zone: None,
+            start,
+            rows: Cell::new(0),
+            place: Cell::new(0),
         }
     }
-}
 
-impl Session {
+    /// Begins a row.
+    pub fn next_row(&self) {
+        self.rows.set(self.rows.get() + 1);
+    }
+
+    /// Begins a value of the row. Its random numbers depend only on its place, because the plan does not compute all
+    /// values.
+    pub fn begin_value(&self, at: usize) {
+        self.place.set(self.rows.get() << 24 | (at as u64) << 8);
+    }
+
+    /// The place of the next random number.
+    pub fn next_place(&self) -> u64 {
+        self.place.replace(self.place.get() + 1)
+    }
+
     /// Applies a SET statement.
     ///
     /// # Errors
@@ -105,7 +131,7 @@ impl Session {
 
     /// The same session for text that has been decoded.
     pub fn with_utf8(&self) -> Session {
-        Session { time_zone: self.time_zone.clone(), ..Session::default() }
+        Session { time_zone: self.time_zone.clone(), ..Session::new(self.start) }
     }
 
     /// The name of the character set in MySQL.
@@ -202,7 +228,7 @@ mod tests {
 
     #[test]
     fn restores_settings_from_variables() {
-        let mut session = Session::default();
+        let mut session = Session::new(Start::fixed());
         for statement in [
             "SET NAMES latin1",
             "SET @saved_cs_client     = @@character_set_client",
@@ -224,7 +250,7 @@ mod tests {
 
     #[test]
     fn refuses_ambiguous_character_sets() {
-        let error = Session::default().set("SET NAMES gbk").unwrap_err().to_string();
+        let error = Session::new(Start::fixed()).set("SET NAMES gbk").unwrap_err().to_string();
         assert!(error.contains("--default-character-set=utf8mb4"), "{error}");
     }
 }

@@ -2,13 +2,14 @@
 
 use super::Source;
 use crate::input::Input;
+use crate::start::Start;
 use crate::testing::load;
 
 /// Loads a dump from a temporary file.
 fn load_text(dump: &str) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), dump).unwrap();
-    load(&mut Source::new(Input::open(file.path()).unwrap()).unwrap())
+    load(&mut Source::new(Input::open(file.path()).unwrap(), Start::fixed()).unwrap())
         .unwrap_or_else(|error| format!("error: {error:#}"))
 }
 

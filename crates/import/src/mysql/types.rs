@@ -223,7 +223,11 @@ fn small(value: u64, max: u64) -> u32 {
     u32::try_from(value.min(max)).unwrap_or(u32::MAX)
 }
 
-fn unit(interval: &Interval) -> Result<&'static str, String> {
+/// The unit of an interval, in lower case.
+///
+/// # Errors
+/// If it has several.
+pub fn unit(interval: &Interval) -> Result<&'static str, String> {
     Ok(match &interval.leading_field {
         Some(DateTimeField::Microsecond | DateTimeField::Microseconds) => "microsecond",
         Some(DateTimeField::Second | DateTimeField::Seconds) => "second",

@@ -62,6 +62,8 @@ struct Given<'a> {
     values: Result<&'a [ValueRef<'a>], (Option<&'a str>, String)>,
     /// The row in parentheses.
     raw: &'a [u8],
+    /// Whether SQLite has computed a value, such as `datetime('now')`.
+    is_computed: bool,
 }
 
 /// Takes the rows of a script.
@@ -124,6 +126,7 @@ impl Take for Emit<'_> {
         self.raw.extend_from_slice(row.raw);
         self.raw.push(b';');
         self.values.clear();
+        self.values.is_computed = row.is_computed;
         let mut bad = None;
         match row.values {
             Ok(values) => {
@@ -137,6 +140,10 @@ impl Take for Emit<'_> {
                 }
             }
             Err(why) => bad = Some(why),
+        }
+        if !self.omitted.is_empty() && self.omitted.len() == target.columns.len() {
+            let why = "the row has only defaults that depend on the time. Write a value for a column";
+            bad = Some((None, why.to_owned()));
         }
         match bad {
             Some((column, why)) => self.out.bad_row(BadRow { line: row.line, column, why, raw: &self.raw }),
@@ -260,7 +267,10 @@ impl Script {
                     continue;
                 }
                 place = self.place(&table, &columns, line)?;
-                given = self.tables[place].given(&columns).with_context(|| format!("line {line}"))?;
+                given = match insert.is_default {
+                    true => Vec::new(),
+                    false => self.tables[place].given(&columns).with_context(|| format!("line {line}"))?,
+                };
                 header = insert.header.to_vec();
                 take.begin(&self.tables[place], &given)?;
             }
@@ -272,7 +282,8 @@ impl Script {
                     Ok(values) => Ok(&values[..]),
                     Err((column, why)) => Err((*column, why.clone())),
                 };
-                let row = Given { line: row.line, values: found, raw };
+                let is_computed = row.iter().any(|value| matches!(value, insert::Value::Expression(_)));
+                let row = Given { line: row.line, values: found, raw, is_computed };
                 take.row(values, target.as_ref(), row)?;
             }
             let (rest, line) = insert.rest();

@@ -68,6 +68,9 @@ impl Target {
             let place = self.columns.iter().position(|(column, _)| column == at)?;
             Some(quote(&self.copy.columns[place]))
         };
+        if given.is_empty() {
+            return format!("INSERT INTO {} DEFAULT VALUES", self.copy.table);
+        }
         let columns: Vec<String> = given.iter().filter_map(name).collect();
         format!("INSERT INTO {}({}) VALUES", self.copy.table, columns.join(","))
     }
