@@ -10,7 +10,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use datum::row::{KeyColumn, ValueColumn};
-use datum::{Datum, RowLayout};
+use datum::{Buckets, Datum, RowLayout};
 
 use crate::{ColumnId, IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
 
@@ -133,5 +133,14 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
             }
         }
     }
-    Some(RowLayout { prefix: index_prefix(table.storage_id, index), key, unique_prefix, value, width })
+    let columns = descriptor.keys.len() as u32;
+    let buckets = descriptor.buckets.map(|count| Buckets { count, columns });
+    Some(RowLayout {
+        prefix: index_prefix(table.storage_id, index),
+        buckets,
+        key,
+        unique_prefix,
+        value,
+        width,
+    })
 }

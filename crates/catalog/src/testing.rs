@@ -36,6 +36,7 @@ pub fn table() -> TableDescriptor {
                 desc: true,
                 nulls_first: true,
             }],
+            buckets: None,
             include: vec![1],
             predicate: Some("a > 'b'".into()),
             primary: true,

@@ -37,7 +37,7 @@ pub use expr::{EvalContext, Expr};
 pub use json::Jsonb;
 pub use numeric::Numeric;
 pub use program::{Program, RowUpdate};
-pub use row::RowLayout;
+pub use row::{Buckets, RowLayout};
 pub use settings::FormatSettings;
 pub use types::{ColumnType, Type};
 pub use value::Datum;

@@ -2,7 +2,7 @@
 //!
 //! A row of the primary index: `prefix · key columns (order-preserving) → format version · the other columns by id`.
 //! An entry of a secondary index: `prefix · indexed columns · (primary key columns that are missing, unless unique and
-//! without NULLs) → stored columns`. A column that was added later is absent in older rows and reads as its `missing`
+//! without NULLs) → stored columns`. With [`Buckets`], one byte with the bucket follows the prefix. A column that was added later is absent in older rows and reads as its `missing`
 //! value; a dropped column is skipped.
 //!
 //! ```text
@@ -50,11 +50,41 @@ pub struct ValueColumn {
     pub missing: Datum,
 }
 
+/// Spreads the rows of an index with sequential keys over several parts of the key space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Buckets {
+    /// Their number, at most [`Buckets::MAX`].
+    pub count: u16,
+    /// The bucket of a row depends on so many of the first key columns.
+    pub columns: u32,
+}
+
+impl Buckets {
+    /// The bucket is one byte of the key.
+    pub const MAX: u16 = 256;
+    /// Their number if a statement does not say it.
+    pub const DEFAULT: u16 = 16;
+
+    /// The bucket for the encoded columns: FNV-1a with the final mix of MurmurHash3. Stored keys contain the result, so
+    /// this never changes.
+    fn of(self, columns: &[u8]) -> u8 {
+        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+        for byte in columns {
+            hash = (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+        }
+        hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
+        hash ^= hash >> 33;
+        (hash % u64::from(self.count.max(1))) as u8
+    }
+}
+
 /// How rows are encoded in keys and values.
 #[derive(Clone, Debug)]
 pub struct RowLayout {
     /// The prefix of every key.
     pub prefix: Bytes,
+    /// The buckets of the index, if it has any.
+    pub buckets: Option<Buckets>,
     /// Columns in the key, in order.
     pub key: Vec<KeyColumn>,
     /// How many of the key columns make the key unique where none of them is NULL. Fewer than `key.len()` only in
@@ -78,23 +108,56 @@ impl RowLayout {
     pub fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
         let start = out.len();
         out.extend_from_slice(&self.prefix);
-        for column in &self.key[..self.columns_in_key(row)] {
-            let datum = &row[column.ordinal as usize];
-            check_type(datum, column.ty)?;
-            key::encode(datum, column.desc, column.nulls_first, out)?;
+        let columns = &self.key[..self.columns_in_key(row)];
+        for column in columns {
+            check_type(&row[column.ordinal as usize], column.ty)?;
         }
+        self.encode_columns(columns.iter().map(|column| &row[column.ordinal as usize]), out)?;
         check_key_size(&out[start..])
     }
 
     /// The prefix and the first `values.len()` key columns: a bound of a scan. All keys of rows that have these
-    /// values begin with it, and no others do.
+    /// values begin with it, and no others do. XX000 if the bucket depends on more columns: see
+    /// [`RowLayout::key_prefixes`].
     pub fn encode_key_prefix(&self, values: &[Datum]) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(self.prefix.len() + 9 * values.len() + 8);
         out.extend_from_slice(&self.prefix);
-        for (column, value) in self.key.iter().zip(values) {
-            key::encode(value, column.desc, column.nulls_first, &mut out)?;
-        }
+        self.encode_columns(values.iter(), &mut out)?;
         Ok(out)
+    }
+
+    /// As [`RowLayout::encode_key_prefix`], but one prefix for each bucket that can contain such rows.
+    pub fn key_prefixes(&self, values: &[Datum]) -> Result<Vec<Vec<u8>>> {
+        let Some(buckets) = self.buckets.filter(|buckets| values.len() < buckets.columns as usize) else {
+            return Ok(vec![self.encode_key_prefix(values)?]);
+        };
+        let mut columns = Vec::with_capacity(9 * values.len() + 8);
+        for (column, value) in self.key.iter().zip(values) {
+            key::encode(value, column.desc, column.nulls_first, &mut columns)?;
+        }
+        let with = |bucket: u16| [&self.prefix[..], &[bucket as u8], &columns].concat();
+        Ok((0..buckets.count).map(with).collect())
+    }
+
+    /// Appends the bucket and the first key columns.
+    fn encode_columns<'d>(&self, values: impl Iterator<Item = &'d Datum>, out: &mut Vec<u8>) -> Result<()> {
+        let mut unknown = self.buckets.map(|buckets| (buckets, out.len()));
+        if unknown.is_some() {
+            out.push(0);
+        }
+        for ((n, column), value) in (1_u32..).zip(&self.key).zip(values) {
+            key::encode(value, column.desc, column.nulls_first, out)?;
+            if let Some((buckets, at)) = unknown
+                && buckets.columns == n
+            {
+                out[at] = buckets.of(&out[at + 1..]);
+                unknown = None;
+            }
+        }
+        match unknown {
+            Some(_) => Err(Error::internal("the bucket of an incomplete key is unknown")),
+            None => Ok(()),
+        }
     }
 
     /// The value of a row (all `width` columns).
@@ -151,7 +214,7 @@ impl RowLayout {
         value.sort_by_key(|column| column.id);
         let last_key = key.iter().rposition(|step| step.needed).map_or(0, |at| at + 1);
         Decoder {
-            prefix: self.prefix.len(),
+            prefix: self.prefix.len() + usize::from(self.buckets.is_some()),
             key,
             last_key,
             unique_prefix: self.unique_prefix.map(|n| n as usize),

@@ -276,6 +276,7 @@ fn layout() -> Arc<RowLayout> {
     let value = |ordinal, ty| ValueColumn { ordinal, id: ordinal + 1, ty, missing: Datum::Null };
     Arc::new(RowLayout {
         prefix: bytes::Bytes::from_static(b"t"),
+        buckets: None,
         key: vec![key],
         unique_prefix: None,
         value: vec![value(1, Type::Int4), value(2, Type::Text)],

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use datum::row::{KeyColumn, ValueColumn};
 use datum::value::Array;
-use datum::{Datum, FormatSettings, Interval, Jsonb, Numeric, RowLayout, Type, codec, key, text};
+use datum::{Buckets, Datum, FormatSettings, Interval, Jsonb, Numeric, RowLayout, Type, codec, key, text};
 use proptest::prelude::*;
 
 fn numeric() -> BoxedStrategy<Datum> {
@@ -233,15 +233,19 @@ proptest! {
         in_key in 0usize..4,
         unique in prop::option::of(0u32..4),
         needed in prop::collection::vec(any::<bool>(), 7),
+        buckets in prop::option::of(1..=Buckets::MAX),
         seed in prop::collection::vec(any::<u64>(), 1..2),
     ) {
         let in_key = in_key.min(columns.len());
+        let unique = unique.map(|n| n.min(in_key as u32));
+        let hashed = unique.unwrap_or(in_key as u32);
         let layout = RowLayout {
             prefix: Bytes::from_static(b"\x89\x8a"),
+            buckets: buckets.filter(|_| hashed > 0).map(|count| Buckets { count, columns: hashed }),
             key: (0..in_key)
                 .map(|i| KeyColumn { ordinal: i as u32, ty: columns[i].0, desc: columns[i].1, nulls_first: columns[i].2 })
                 .collect(),
-            unique_prefix: unique.map(|n| n.min(in_key as u32)),
+            unique_prefix: unique,
             value: (in_key..columns.len())
                 // Ids that do not follow the order of the columns.
                 .map(|i| ValueColumn { ordinal: i as u32, id: (20 - i * 2) as u32, ty: columns[i].0, missing: Datum::Null })
@@ -274,8 +278,10 @@ proptest! {
             let expected = if needed[i] { datum } else { &Datum::Null };
             prop_assert!(identical(&some[i], expected, columns[i].0), "column {}", i);
         }
-        let prefix = layout.encode_key_prefix(&row[..in_key.min(1)]).unwrap();
-        prop_assert!(in_key == 0 || unique == Some(0) || key.starts_with(&prefix));
+        for columns in 0..=unique.unwrap_or(in_key as u32) {
+            let prefixes = layout.key_prefixes(&row[..columns as usize]).unwrap();
+            prop_assert_eq!(prefixes.iter().filter(|prefix| key.starts_with(prefix)).count(), 1);
+        }
         // Damage is an error or another row, never a panic.
         for cut in 0..value.len() {
             let _ = layout.decoder(None).decode(&key, &value[..cut], &mut Vec::new());
@@ -286,6 +292,7 @@ proptest! {
 fn layout(value: &[(u32, Type, Datum)]) -> RowLayout {
     RowLayout {
         prefix: Bytes::new(),
+        buckets: None,
         key: vec![KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false }],
         unique_prefix: None,
         value: value
@@ -337,6 +344,7 @@ fn added_columns_read_as_missing_and_dropped_ones_are_skipped() {
 fn equal_values_share_a_key_and_keep_their_form() {
     let layout = RowLayout {
         prefix: Bytes::new(),
+        buckets: None,
         key: vec![KeyColumn { ordinal: 0, ty: Type::Numeric, desc: false, nulls_first: false }],
         unique_prefix: None,
         value: Vec::new(),
@@ -354,6 +362,7 @@ fn equal_values_share_a_key_and_keep_their_form() {
 fn unique_indexes_keep_the_rest_in_the_value_unless_there_are_nulls() {
     let layout = RowLayout {
         prefix: Bytes::new(),
+        buckets: None,
         key: vec![
             KeyColumn { ordinal: 0, ty: Type::Text, desc: false, nulls_first: false },
             KeyColumn { ordinal: 1, ty: Type::Int8, desc: false, nulls_first: false },
@@ -404,4 +413,19 @@ fn values_of_another_type_are_refused() {
     narrow.key[0].ty = Type::Int4;
     let (key, value) = (layout.encode_key(&good).unwrap(), layout.encode_value(&good).unwrap());
     assert_eq!(narrow.decoder(None).decode(&key, &value, &mut Vec::new()).unwrap_err().code(), "XX001");
+}
+
+/// Existing tables contain these keys.
+#[test]
+fn the_bucket_of_a_key_does_not_change() {
+    let mut layout = layout(&[]);
+    layout.buckets = Some(Buckets { count: 16, columns: 1 });
+    let bucket = |id: i64| layout.encode_key(&[Datum::Int8(id)]).unwrap()[0];
+    assert_eq!((1..=8).map(bucket).collect::<Vec<_>>(), [0, 0, 0, 0, 0, 0, 0, 0]);
+    // Also keys with a constant distance come into all buckets.
+    for distance in [1, 16, 256, 1000, 65_536] {
+        let mut rows = [0; 16];
+        (0..16_000).for_each(|i| rows[usize::from(bucket(i * distance))] += 1);
+        assert!(rows.iter().all(|rows| (800..1200).contains(rows)), "{distance}: {rows:?}");
+    }
 }

@@ -11,9 +11,7 @@ pub(crate) fn spans(layout: &RowLayout, bounds: &[KeyBounds], eval: &EvalContext
     let bounds = unfolded(bounds, eval)?;
     let mut spans = Vec::with_capacity(bounds.len());
     for bound in &*bounds {
-        if let Some(span) = span(layout, bound, eval)? {
-            spans.push(span);
-        }
+        spans_of(layout, bound, eval, &mut spans)?;
     }
     if spans.len() > 1 {
         // Alternatives from parameters come in any order, and may overlap.
@@ -84,17 +82,40 @@ fn unfolded<'b>(bounds: &'b [KeyBounds], eval: &EvalContext<'_>) -> Result<Cow<'
     Ok(Cow::Owned(all))
 }
 
-fn span(layout: &RowLayout, bound: &KeyBounds, eval: &EvalContext<'_>) -> Result<Option<Span>> {
+/// Appends the spans of one bound: one for each bucket that can contain such rows.
+fn spans_of(
+    layout: &RowLayout,
+    bound: &KeyBounds,
+    eval: &EvalContext<'_>,
+    spans: &mut Vec<Span>,
+) -> Result<()> {
+    if bound.is_whole() {
+        spans.push(Span::prefix(Key::from(layout.prefix.clone())));
+        return Ok(());
+    }
     let mut values = Vec::with_capacity(bound.eq.len() + 1);
     for expr in &bound.eq {
         let value = expr.eval(&[], eval)?;
         if value.is_null() {
-            return Ok(None);
+            return Ok(());
         }
         values.push(value);
     }
-    let prefix = layout.encode_key_prefix(&values)?;
-    let Some(next) = layout.key.get(values.len()) else {
+    for prefix in layout.key_prefixes(&values)? {
+        spans.extend(span(layout, prefix, values.len(), bound, eval)?);
+    }
+    Ok(())
+}
+
+/// The span behind a prefix of the key. `columns` are part of the prefix; the bound limits the next one.
+fn span(
+    layout: &RowLayout,
+    prefix: Vec<u8>,
+    columns: usize,
+    bound: &KeyBounds,
+    eval: &EvalContext<'_>,
+) -> Result<Option<Span>> {
+    let Some(next) = layout.key.get(columns) else {
         return Ok(Some(Span::prefix(Key::from(prefix))));
     };
     let with = |value: &Datum| -> Result<Key> {

@@ -1,7 +1,7 @@
 //! [`TableKey`]: a key of a table, decoded for error messages and SHOW RANGES.
 
 use base::Key;
-use base::encoding::take_u32;
+use base::encoding::{take_u8, take_u32};
 use catalog::{IndexDescriptor, SessionCatalog, TableDescriptor, layout::TABLE_PREFIX};
 use datum::{Datum, FormatSettings, Type};
 use sql::deparse::{self, Style};
@@ -11,6 +11,8 @@ pub(crate) struct TableKey<'c> {
     pub table: &'c TableDescriptor,
     /// `None`: the key is a prefix of all keys of the table.
     pub index: Option<&'c IndexDescriptor>,
+    /// The bucket, if the index has buckets.
+    pub bucket: Option<u8>,
     /// The values in the order of the index, with their types. An entry of a secondary index ends with the primary key.
     pub values: Vec<(Datum, Type)>,
 }
@@ -22,10 +24,11 @@ impl<'c> TableKey<'c> {
         let storage = take_u32(&mut rest).ok()?;
         let table = catalog.snapshot.tables(catalog.database).find(|table| table.storage_id == storage)?;
         if rest.is_empty() {
-            return Some(TableKey { table, index: None, values: Vec::new() });
+            return Some(TableKey { table, index: None, bucket: None, values: Vec::new() });
         }
         let index = table.index(take_u32(&mut rest).ok()?)?;
         let layout = catalog::layout::row_layout(table, index.id)?;
+        let bucket = layout.buckets.and_then(|_| take_u8(&mut rest).ok());
         let mut values = Vec::with_capacity(layout.key.len());
         for column in &layout.key {
             if rest.is_empty() {
@@ -34,7 +37,7 @@ impl<'c> TableKey<'c> {
             let value = datum::key::decode(&mut rest, column.ty, column.desc, column.nulls_first).ok()?;
             values.push((value, column.ty));
         }
-        Some(TableKey { table, index: Some(index), values })
+        Some(TableKey { table, index: Some(index), bucket, values })
     }
 
     /// The text `(a, b)=(1, 2)` of an index's key, as PostgreSQL shows it. `None` for a prefix, and for the hidden key of

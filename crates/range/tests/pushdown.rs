@@ -22,7 +22,14 @@ fn layout() -> Arc<RowLayout> {
     let key = KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false };
     let value = ValueColumn { ordinal: 1, id: 2, ty: Type::Int8, missing: Datum::Null };
     let prefix = bytes::Bytes::from_static(b"t/");
-    Arc::new(RowLayout { prefix, key: vec![key], unique_prefix: None, value: vec![value], width: 2 })
+    Arc::new(RowLayout {
+        prefix,
+        buckets: None,
+        key: vec![key],
+        unique_prefix: None,
+        value: vec![value],
+        width: 2,
+    })
 }
 
 fn row_key(id: i64) -> Key {

@@ -12,7 +12,7 @@ mod query;
 mod tree;
 
 use catalog::{
-    CheckDescriptor, ColumnId, ForeignKeyDescriptor, IndexDescriptor, IndexKey, IndexKeyKind,
+    BUCKET_COUNT, CheckDescriptor, ColumnId, ForeignKeyDescriptor, IndexDescriptor, IndexKey, IndexKeyKind,
     ReferentialAction, TableDescriptor,
 };
 
@@ -160,10 +160,23 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
     if !index.include.is_empty() {
         out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
     }
+    out.push_str(&storage_parameters(index));
     if let Some(predicate) = &index.predicate {
         out.push_str(&format!(" WHERE {}", reprint(predicate, style)));
     }
     out
+}
+
+/// The storage parameters of an index, with their values. `pg_dump` writes them back.
+pub fn index_options(index: &IndexDescriptor) -> Vec<(String, String)> {
+    let buckets = index.buckets.map(|count| (BUCKET_COUNT.to_owned(), count.to_string()));
+    buckets.into_iter().collect()
+}
+
+fn storage_parameters(index: &IndexDescriptor) -> String {
+    let options = index_options(index);
+    let shown: Vec<String> = options.iter().map(|(name, value)| format!("{name}='{value}'")).collect();
+    if shown.is_empty() { String::new() } else { format!(" WITH ({})", shown.join(", ")) }
 }
 
 /// `PRIMARY KEY (a)` or `UNIQUE (a, b) INCLUDE (c)`.
@@ -177,6 +190,7 @@ pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> Strin
     if !index.include.is_empty() {
         out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
     }
+    out.push_str(&storage_parameters(index));
     out
 }
 

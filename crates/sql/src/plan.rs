@@ -88,6 +88,17 @@ pub struct KeyBounds {
     pub is_null: bool,
 }
 
+impl KeyBounds {
+    /// Whether this is the whole index.
+    pub fn is_whole(&self) -> bool {
+        self.eq.is_empty()
+            && self.any.is_none()
+            && self.lower.is_none()
+            && self.upper.is_none()
+            && !self.is_null
+    }
+}
+
 /// PostgreSQL's row locks in a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowLock {

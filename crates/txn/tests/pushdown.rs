@@ -20,7 +20,14 @@ fn layout() -> Arc<RowLayout> {
     let key = KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false };
     let value = ValueColumn { ordinal: 1, id: 2, ty: Type::Int8, missing: Datum::Null };
     let prefix = Bytes::from_static(b"t/");
-    Arc::new(RowLayout { prefix, key: vec![key], unique_prefix: None, value: vec![value], width: 2 })
+    Arc::new(RowLayout {
+        prefix,
+        buckets: None,
+        key: vec![key],
+        unique_prefix: None,
+        value: vec![value],
+        width: 2,
+    })
 }
 
 fn row(id: i64, n: i64) -> (Key, Bytes) {

@@ -119,6 +119,9 @@ pub struct ColumnDescriptor {
     pub owned_sequence: Option<DescriptorId>,
 }
 
+/// The storage parameter with the number of buckets of an index.
+pub const BUCKET_COUNT: &str = "bucket_count";
+
 /// An index.
 #[derive(Clone, Debug)]
 pub struct IndexDescriptor {
@@ -132,6 +135,8 @@ pub struct IndexDescriptor {
     pub unique: bool,
     /// Keys in order.
     pub keys: Vec<IndexKey>,
+    /// USING HASH: the number of buckets over which its rows are spread.
+    pub buckets: Option<u16>,
     /// INCLUDE columns.
     pub include: Vec<ColumnId>,
     /// WHERE, as SQL text.

@@ -1,7 +1,7 @@
 //! Reads descriptors in the format that the parent module describes.
 
 use datum::enums::EnumDefinition;
-use datum::{ColumnType, Datum, Result, Type};
+use datum::{Buckets, ColumnType, Datum, Result, Type};
 
 use super::writer::{ENUM, ENUM_ARRAY};
 use crate::corrupt;
@@ -186,7 +186,7 @@ impl<'a> Reader<'a> {
     }
 
     pub fn index(&mut self) -> Result<IndexDescriptor> {
-        Ok(IndexDescriptor {
+        let mut index = IndexDescriptor {
             id: self.small()?,
             oid: self.id()?,
             name: self.text()?,
@@ -206,13 +206,27 @@ impl<'a> Reader<'a> {
             predicate: self.option(|r| r.text())?,
             primary: self.flag()?,
             constraint: self.flag()?,
-            state: match self.byte()? {
-                0 => IndexState::DeleteOnly,
-                1 => IndexState::WriteOnly,
-                2 => IndexState::Public,
-                other => return Err(corrupt(format!("descriptor has unknown index state {other}"))),
-            },
-        })
+            buckets: None,
+            state: IndexState::Public,
+        };
+        let state = self.byte()?;
+        index.state = match state % 3 {
+            0 => IndexState::DeleteOnly,
+            1 => IndexState::WriteOnly,
+            _ => IndexState::Public,
+        };
+        match state {
+            0..3 => {}
+            3..6 => {
+                let count = u16::try_from(self.uint()?).ok();
+                index.buckets = count.filter(|count| (1..=Buckets::MAX).contains(count));
+                if index.buckets.is_none() {
+                    return Err(corrupt("descriptor has an invalid number of buckets"));
+                }
+            }
+            other => return Err(corrupt(format!("descriptor has unknown index state {other}"))),
+        }
+        Ok(index)
     }
 
     pub fn action(&mut self) -> Result<ReferentialAction> {

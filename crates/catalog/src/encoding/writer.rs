@@ -197,11 +197,18 @@ impl Writer {
         self.option(i.predicate.as_ref(), |w, text| w.text(text));
         self.flag(i.primary);
         self.flag(i.constraint);
-        self.byte(match i.state {
+        let state = match i.state {
             IndexState::DeleteOnly => 0,
             IndexState::WriteOnly => 1,
             IndexState::Public => 2,
-        });
+        };
+        match i.buckets {
+            None => self.byte(state),
+            Some(count) => {
+                self.byte(state + 3);
+                self.uint(u64::from(count));
+            }
+        }
     }
 
     pub fn foreign_key(&mut self, f: &ForeignKeyDescriptor) {

@@ -557,14 +557,15 @@ impl Ddl<'_> {
         let old = self.table(id)?;
         let mut new = (*old).clone();
         match &spec.kind {
-            ConstraintKind::PrimaryKey { columns, .. } => {
+            ConstraintKind::PrimaryKey { columns, buckets, .. } => {
                 if old.indexes.iter().any(|index| index.primary) {
                     return Err(Error::new(
                         sqlstate::INVALID_TABLE_DEFINITION,
                         format!("multiple primary keys for table \"{}\" are not allowed", old.name),
                     ));
                 }
-                let index = self.primary_key(&mut new, spec.name.as_deref(), columns).await?;
+                let mut index = self.primary_key(&mut new, spec.name.as_deref(), columns).await?;
+                index.buckets = *buckets;
                 let hidden = old.columns.iter().position(|c| c.hidden && c.name == ROWID);
                 let mut values = Self::same_columns(&old);
                 if let Some(hidden) = hidden {
@@ -642,7 +643,7 @@ impl Ddl<'_> {
         self.remove_index(table.id, index.id)?;
         let spec = ConstraintSpec {
             name: Some(spec.name.clone().unwrap_or_else(|| index.name.clone())),
-            kind: ConstraintKind::PrimaryKey { columns, include },
+            kind: ConstraintKind::PrimaryKey { columns, include, buckets: index.buckets },
             ..spec.clone()
         };
         Box::pin(self.alter_add_constraint(table.id, &spec)).await

@@ -32,8 +32,11 @@ impl Ddl<'_> {
         self.check_generated_columns(&table)?;
         let keyed = create.constraints.iter().find(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
         match keyed {
-            Some(ConstraintSpec { name, kind: ConstraintKind::PrimaryKey { columns, .. }, .. }) => {
-                let index = self.primary_key(&mut table, name.as_deref(), columns).await?;
+            Some(ConstraintSpec {
+                name, kind: ConstraintKind::PrimaryKey { columns, buckets, .. }, ..
+            }) => {
+                let mut index = self.primary_key(&mut table, name.as_deref(), columns).await?;
+                index.buckets = *buckets;
                 table.indexes.push(index);
             }
             _ => self.add_rowid(&mut table).await?,
@@ -204,6 +207,7 @@ impl Ddl<'_> {
             name: String::new(),
             unique: true,
             keys: vec![IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false }],
+            buckets: None,
             include: Vec::new(),
             predicate: None,
             primary: false,
@@ -242,6 +246,7 @@ impl Ddl<'_> {
             name,
             unique: true,
             keys,
+            buckets: None,
             include: Vec::new(),
             predicate: None,
             primary: true,
@@ -260,7 +265,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         match &spec.kind {
             ConstraintKind::PrimaryKey { .. } => Ok(()),
-            ConstraintKind::Unique { columns, include } => {
+            ConstraintKind::Unique { columns, include, buckets } => {
                 let index = IndexSpec {
                     name: spec.name.clone(),
                     unique: true,
@@ -272,6 +277,7 @@ impl Ddl<'_> {
                             nulls_first: false,
                         })
                         .collect(),
+                    buckets: *buckets,
                     include: include.clone(),
                     predicate: None,
                 };

@@ -96,6 +96,7 @@ impl Ddl<'_> {
             name,
             unique: spec.unique,
             keys,
+            buckets: spec.buckets,
             include,
             predicate: spec.predicate.as_ref().map(|predicate| predicate.text.clone()),
             primary: false,

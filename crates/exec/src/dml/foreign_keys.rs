@@ -459,7 +459,7 @@ async fn rows_where(
         index.state == IndexState::Public
             && index.predicate.is_none()
             && keys.len() == index.keys.len()
-            && keys.len() >= columns.len()
+            && (keys.len() == columns.len() || (keys.len() > columns.len() && index.buckets.is_none()))
             && keys[..columns.len()].iter().all(|id| columns.contains(id))
     };
     let index = table.indexes.iter().find(usable);

@@ -54,8 +54,12 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Relation::Table(t) => Some(*t),
             _ => None,
         };
-        let options: Vec<Datum> =
-            table.map_or(&[][..], |t| &t.options).iter().map(|(k, v)| text(format!("{k}={v}"))).collect();
+        let options = match &relation {
+            Relation::Table(t) => t.options.clone(),
+            Relation::Index(_, i) => sql::deparse::index_options(i),
+            Relation::Sequence(_) => Vec::new(),
+        };
+        let options: Vec<Datum> = options.iter().map(|(k, v)| text(format!("{k}={v}"))).collect();
         rows.push([
             ("oid", oid(id)),
             ("relname", text(name)),

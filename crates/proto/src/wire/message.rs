@@ -66,6 +66,7 @@ mod tests {
     fn scan() -> Request {
         let layout = RowLayout {
             prefix: Bytes::from_static(b"\x03abc"),
+            buckets: None,
             key: Vec::new(),
             unique_prefix: None,
             value: Vec::new(),

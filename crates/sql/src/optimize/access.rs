@@ -205,9 +205,13 @@ fn path(
         break;
     }
     narrowed |= !enforced.is_empty();
-    // For an array, the estimate of the condition includes the number of elements.
-    let alternatives = bounds.len() * if bounds.iter().any(|b| b.any.is_some()) { 10 } else { 1 };
     let complete = pinned == index.keys.len();
+    // For an array, the estimate of the condition includes the number of elements.
+    let mut alternatives = bounds.len() * if bounds.iter().any(|b| b.any.is_some()) { 10 } else { 1 };
+    if let Some(buckets) = index.buckets.filter(|_| !complete) {
+        // Every bucket has its own order.
+        alternatives *= usize::from(buckets);
+    }
     let mut matched = (rows * kept).max(1.0);
     if unique && complete {
         matched = matched.min(bounds.len() as f64);
@@ -233,7 +237,8 @@ fn path(
         (false, true) => NARROW,
         (false, false) => 1.0 + FETCH,
     };
-    let mut cost = SEEK * alternatives as f64 + scanned * per_row;
+    let seeks = if narrowed { alternatives } else { 1 };
+    let mut cost = SEEK * seeks as f64 + scanned * per_row;
     if wanted.order.is_some() && direction.is_none() {
         let sorted = (matched * rest).max(1.0);
         cost += sorted * (sorted.log2().max(1.0)) * 0.2;

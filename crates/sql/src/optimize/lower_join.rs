@@ -1,6 +1,6 @@
 //! The join algorithm for two inputs: index lookup, hash join, or nested loops.
 
-use catalog::{IndexKeyKind, IndexState};
+use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
 use datum::function::Comparison;
 use datum::{Expr, Result, Type};
 
@@ -242,7 +242,8 @@ impl Lowering<'_, '_> {
                 wanted && theirs.touches(other) && !mine.touches(other) && access::as_key(other, ty).is_some()
             })
         };
-        table.indexes.iter().filter(|i| i.state == IndexState::Public && i.predicate.is_none()).any(|index| {
+        let ordered = |i: &&IndexDescriptor| i.predicate.is_none() && i.buckets.is_none();
+        table.indexes.iter().filter(|i| i.state == IndexState::Public).filter(ordered).any(|index| {
             let Some(IndexKeyKind::Column(id)) = index.keys.first().map(|key| &key.what) else {
                 return false;
             };
@@ -296,7 +297,7 @@ impl Lowering<'_, '_> {
                     None => break,
                 }
             }
-            if used.is_empty() {
+            if used.is_empty() || (index.buckets.is_some() && used.len() < index.keys.len()) {
                 continue;
             }
             let matched = if index.unique && used.len() == index.keys.len() {

@@ -9,7 +9,7 @@ use super::lexer::Tok;
 use super::parser::Parser;
 
 impl Parser<'_> {
-    fn is_word(&self, n: usize, word: &str) -> bool {
+    pub(super) fn is_word(&self, n: usize, word: &str) -> bool {
         let t = self.peek_at(n);
         t.tok == Tok::Word && self.text(t).eq_ignore_ascii_case(word)
     }

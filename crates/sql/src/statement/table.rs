@@ -86,6 +86,8 @@ pub enum ConstraintKind {
         columns: Vec<String>,
         /// INCLUDE.
         include: Vec<String>,
+        /// USING HASH: the number of buckets.
+        buckets: Option<u16>,
     },
     /// UNIQUE.
     Unique {
@@ -93,6 +95,8 @@ pub enum ConstraintKind {
         columns: Vec<String>,
         /// INCLUDE.
         include: Vec<String>,
+        /// USING HASH: the number of buckets.
+        buckets: Option<u16>,
     },
     /// PRIMARY KEY or UNIQUE … USING INDEX.
     UsingIndex {
@@ -164,6 +168,8 @@ pub struct IndexSpec {
     pub unique: bool,
     /// Keys.
     pub keys: Vec<IndexKeySpec>,
+    /// USING HASH: the number of buckets.
+    pub buckets: Option<u16>,
     /// INCLUDE.
     pub include: Vec<String>,
     /// WHERE.

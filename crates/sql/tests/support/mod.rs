@@ -217,6 +217,7 @@ impl TestCatalog {
             name: spec.name.clone().unwrap_or_else(|| format!("{}_i{id}", table.name)),
             unique: spec.unique,
             keys,
+            buckets: spec.buckets,
             include,
             predicate: spec.predicate.as_ref().map(|p| p.text.clone()),
             primary,
@@ -264,6 +265,7 @@ fn index_of(name: Option<String>, columns: &[String]) -> IndexSpec {
                 nulls_first: false,
             })
             .collect(),
+        buckets: None,
         include: Vec::new(),
         predicate: None,
     }

@@ -100,7 +100,7 @@ impl Binder<'_> {
                     let value = self.generated_text(table, known, &name, ty, e)?;
                     spec.generated = GeneratedSpec::Stored(value);
                 }
-                ColumnConstraintKind::PrimaryKey => {
+                ColumnConstraintKind::PrimaryKey(buckets) => {
                     if null_at.is_some() {
                         return null_conflict();
                     }
@@ -109,10 +109,18 @@ impl Binder<'_> {
                         return Err(if this.is_some() { error } else { error.at(pos) });
                     }
                     spec.not_null = true;
-                    push(ConstraintKind::PrimaryKey { columns: vec![name.clone()], include: Vec::new() });
+                    push(ConstraintKind::PrimaryKey {
+                        columns: vec![name.clone()],
+                        include: Vec::new(),
+                        buckets: *buckets,
+                    });
                 }
-                ColumnConstraintKind::Unique => {
-                    push(ConstraintKind::Unique { columns: vec![name.clone()], include: Vec::new() });
+                ColumnConstraintKind::Unique(buckets) => {
+                    push(ConstraintKind::Unique {
+                        columns: vec![name.clone()],
+                        include: Vec::new(),
+                        buckets: *buckets,
+                    });
                 }
                 ColumnConstraintKind::Check(e) => {
                     let expr = self.check_text(table, known, e, Clause::Check, "CHECK")?;

@@ -47,13 +47,21 @@ impl Binder<'_> {
             Ok(())
         };
         let kind = match &constraint.kind {
-            TableConstraintKind::PrimaryKey(columns, include) => {
+            TableConstraintKind::PrimaryKey(ast::KeyConstraint { columns, include, buckets }) => {
                 keys(columns, include, "primary key")?;
-                ConstraintKind::PrimaryKey { columns: strings(columns), include: strings(include) }
+                ConstraintKind::PrimaryKey {
+                    columns: strings(columns),
+                    include: strings(include),
+                    buckets: *buckets,
+                }
             }
-            TableConstraintKind::Unique(columns, include) => {
+            TableConstraintKind::Unique(ast::KeyConstraint { columns, include, buckets }) => {
                 keys(columns, include, "unique")?;
-                ConstraintKind::Unique { columns: strings(columns), include: strings(include) }
+                ConstraintKind::Unique {
+                    columns: strings(columns),
+                    include: strings(include),
+                    buckets: *buckets,
+                }
             }
             TableConstraintKind::UsingIndex(primary, name) => {
                 let index = this.and_then(|t| t.indexes.iter().find(|i| i.name == name.text.as_str()));

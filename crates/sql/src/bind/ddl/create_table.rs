@@ -209,10 +209,11 @@ impl Binder<'_> {
                     return Err(multiple_primary_keys(&table));
                 }
                 *primary |= index.primary;
+                let buckets = index.buckets;
                 let kind = if index.primary {
-                    ConstraintKind::PrimaryKey { columns, include }
+                    ConstraintKind::PrimaryKey { columns, include, buckets }
                 } else {
-                    ConstraintKind::Unique { columns, include }
+                    ConstraintKind::Unique { columns, include, buckets }
                 };
                 out.constraints.push(ConstraintSpec {
                     name: None,
@@ -248,7 +249,14 @@ impl Binder<'_> {
                 }
                 None => None,
             };
-            out.indexes.push(IndexSpec { name: None, unique: index.unique, keys, include, predicate });
+            out.indexes.push(IndexSpec {
+                name: None,
+                unique: index.unique,
+                keys,
+                buckets: index.buckets,
+                include,
+                predicate,
+            });
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! CREATE INDEX.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Result, Type};
+use datum::{Buckets, ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
 
 use super::Columns;
@@ -17,10 +17,11 @@ pub(super) const INDEX_KEYS_MAX: usize = 32;
 impl Binder<'_> {
     pub(crate) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<Statement> {
         let table = self.stored_table(&create.table)?;
-        if let Some(method) = &create.method
-            && !matches!(&*method.text, "btree")
-        {
-            let error = if matches!(&*method.text, "hash" | "gin" | "gist" | "brin" | "spgist") {
+        let method = create.method.as_ref();
+        // PostgreSQL writes `USING hash` before the keys, CockroachDB behind them.
+        let hashed = method.is_some_and(|method| method.text == "hash").then_some(Buckets::DEFAULT);
+        if let Some(method) = method.filter(|method| !matches!(&*method.text, "btree" | "hash")) {
+            let error = if matches!(&*method.text, "gin" | "gist" | "brin" | "spgist") {
                 Error::unsupported(format!("access method \"{}\"", method.text))
             } else {
                 Error::new(
@@ -107,6 +108,7 @@ impl Binder<'_> {
                 name: create.name.as_ref().map(|n| n.text.to_string()),
                 unique: create.unique,
                 keys,
+                buckets: create.buckets.or(hashed),
                 include: strings(&create.include),
                 predicate,
             },

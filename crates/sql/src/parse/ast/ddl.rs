@@ -80,10 +80,10 @@ pub enum ColumnConstraintKind {
     Identity(bool, Vec<SeqOption>),
     /// GENERATED ALWAYS AS (…) STORED
     Stored(Expr),
-    /// PRIMARY KEY
-    PrimaryKey,
-    /// UNIQUE
-    Unique,
+    /// PRIMARY KEY, with the number of buckets
+    PrimaryKey(Option<u16>),
+    /// UNIQUE, with the number of buckets
+    Unique(Option<u16>),
     /// CHECK
     Check(Expr),
     /// REFERENCES
@@ -133,13 +133,24 @@ pub struct TableConstraint {
     pub pos: Pos,
 }
 
+/// The index of a key constraint.
+#[derive(Clone, Debug)]
+pub struct KeyConstraint {
+    /// Key
+    pub columns: Vec<Name>,
+    /// INCLUDE
+    pub include: Vec<Name>,
+    /// USING HASH: the number of buckets
+    pub buckets: Option<u16>,
+}
+
 /// Kinds of table constraints.
 #[derive(Clone, Debug)]
 pub enum TableConstraintKind {
     /// PRIMARY KEY
-    PrimaryKey(Vec<Name>, Vec<Name>),
+    PrimaryKey(KeyConstraint),
     /// UNIQUE
-    Unique(Vec<Name>, Vec<Name>),
+    Unique(KeyConstraint),
     /// PRIMARY KEY/UNIQUE USING INDEX
     UsingIndex(bool, Name),
     /// CHECK
@@ -213,6 +224,8 @@ pub struct CreateIndex {
     pub method: Option<Name>,
     /// Keys.
     pub keys: Vec<IndexElement>,
+    /// USING HASH behind the keys: the number of buckets
+    pub buckets: Option<u16>,
     /// INCLUDE
     pub include: Vec<Name>,
     /// WHERE

@@ -35,14 +35,12 @@ impl Parser<'_> {
                 K::PRIMARY => {
                     self.next();
                     self.expect(K::KEY)?;
-                    self.index_parameters()?;
-                    ColumnConstraintKind::PrimaryKey
+                    ColumnConstraintKind::PrimaryKey(self.index_parameters()?)
                 }
                 K::UNIQUE => {
                     self.next();
                     self.nulls_not_distinct()?;
-                    self.index_parameters()?;
-                    ColumnConstraintKind::Unique
+                    ColumnConstraintKind::Unique(self.index_parameters()?)
                 }
                 K::CHECK => {
                     self.next();
@@ -91,8 +89,8 @@ impl Parser<'_> {
                                 && !matches!(
                                     last.kind,
                                     ColumnConstraintKind::References(_)
-                                        | ColumnConstraintKind::Unique
-                                        | ColumnConstraintKind::PrimaryKey
+                                        | ColumnConstraintKind::Unique(_)
+                                        | ColumnConstraintKind::PrimaryKey(_)
                                 )
                             {
                                 return Err(Error::new(

@@ -1,8 +1,8 @@
 //! Constraints of tables, and what constraints of columns and tables share: REFERENCES, DEFERRABLE.
 
-use catalog::ReferentialAction;
+use catalog::{BUCKET_COUNT, ReferentialAction};
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Buckets, Error, Result};
 
 use crate::parse::ast::*;
 use crate::parse::keywords::K;
@@ -34,11 +34,11 @@ impl Parser<'_> {
                 } else {
                     let columns = self.name_list()?;
                     let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
-                    self.index_parameters()?;
+                    let key = KeyConstraint { columns, include, buckets: self.index_parameters()? };
                     if primary {
-                        TableConstraintKind::PrimaryKey(columns, include)
+                        TableConstraintKind::PrimaryKey(key)
                     } else {
-                        TableConstraintKind::Unique(columns, include)
+                        TableConstraintKind::Unique(key)
                     }
                 }
             }
@@ -165,15 +165,41 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// WITH (…), USING INDEX TABLESPACE.
-    pub(super) fn index_parameters(&mut self) -> Result<()> {
-        if self.is(K::WITH) && self.is_punct_at(1, b'(') {
-            self.next();
-            self.relation_options()?;
-        }
+    /// USING HASH, WITH (…), USING INDEX TABLESPACE. Returns the number of buckets.
+    pub(super) fn index_parameters(&mut self) -> Result<Option<u16>> {
+        let buckets = self.buckets()?;
         if self.eat_all(&[K::USING, K::INDEX, K::TABLESPACE]) {
             self.col_id()?;
         }
-        Ok(())
+        Ok(buckets)
+    }
+
+    /// Behind the keys of an index: [USING HASH] [WITH (bucket_count = …)]. `None` if it has no buckets.
+    pub(super) fn buckets(&mut self) -> Result<Option<u16>> {
+        let mut buckets = None;
+        if self.is(K::USING) && self.is_word(1, "hash") {
+            self.next();
+            self.next();
+            buckets = Some(Buckets::DEFAULT);
+        }
+        if self.is(K::WITH) && self.is_punct_at(1, b'(') {
+            self.next();
+            let pos = self.pos();
+            let options = self.relation_options()?;
+            if let Some((name, value)) = options.iter().find(|(name, _)| name == BUCKET_COUNT) {
+                let count = value.parse::<i64>().map_err(|_| {
+                    let message = format!("invalid value for integer option \"{name}\": {value}");
+                    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message).at(pos as usize)
+                })?;
+                let valid = u16::try_from(count).ok().filter(|count| (2..=Buckets::MAX).contains(count));
+                buckets = Some(valid.ok_or_else(|| {
+                    let message = format!("value {count} out of bounds for option \"{name}\"");
+                    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+                        .detail(format!("Valid values are between \"2\" and \"{}\".", Buckets::MAX))
+                        .at(pos as usize)
+                })?);
+            }
+        }
+        Ok(buckets)
     }
 }

@@ -24,10 +24,7 @@ impl Parser<'_> {
         let keys = self.paren_list(Self::index_element)?;
         let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
         self.nulls_not_distinct()?;
-        if self.is(K::WITH) {
-            self.next();
-            self.relation_options()?;
-        }
+        let buckets = self.buckets()?;
         if self.eat(K::TABLESPACE) {
             self.col_id()?;
         }
@@ -40,6 +37,7 @@ impl Parser<'_> {
             table,
             method,
             keys,
+            buckets,
             include,
             predicate,
         })))
