@@ -1,6 +1,7 @@
 //! The layout of the keyspace (its first level is defined in [`layout`]).
 //!
 //! ```text
+//!   02 a d                         the nodes that leave or have left the cluster
 //!   02 a i                         the next free id
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
@@ -22,7 +23,7 @@
 use base::encoding::{put_u32, put_u64, take_u32, take_u64};
 use base::{Key, NodeId, Span};
 
-use crate::layout::{self, SYSTEM_PREFIX};
+use crate::layout::{self, SYSTEM_PREFIX, TABLE_PREFIX};
 use crate::{DescriptorId, IndexId, corrupt};
 
 /// The number of bytes before the id in a system key.
@@ -91,6 +92,16 @@ pub fn next_node() -> Key {
 /// The next free id of a range.
 pub fn next_range() -> Key {
     Key::from(apart(b'r'))
+}
+
+/// The nodes that leave or have left the cluster.
+pub fn departures() -> Key {
+    Key::from(apart(b'd'))
+}
+
+/// The smallest key of a row. Smaller keys belong to the system.
+pub fn first_row() -> Key {
+    Key::from(vec![TABLE_PREFIX])
 }
 
 /// A sequence's state.

@@ -52,8 +52,8 @@ mod waits;
 pub use api::{ClientGone, Completion, Field, Format, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;
 pub use catalog::keys::{
-    decode_u64 as decode_counter, encode_u64 as encode_counter, next_node as next_node_key,
-    next_range as next_range_key,
+    decode_u64 as decode_counter, departures as departures_key, encode_u64 as encode_counter,
+    first_row as first_row_key, next_node as next_node_key, next_range as next_range_key,
 };
 pub use gateways::{Gateways, may_be_at, process_id};
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};

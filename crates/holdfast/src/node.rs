@@ -3,11 +3,15 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
-use server::cluster::join_service::{Answer, Question, decode_answer, encode_question};
+use base::NodeId;
+use server::cluster::join_service::{Answer, NodeStatus, Question, decode_answer, encode_question};
+use server::placement::overview::Summary;
 
-use crate::options::{NodeCommand, NodeOptions};
+use crate::options::{DepartureOptions, NodeCommand, NodeOptions};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// Interval between two looks at the progress of a removal.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Sends the command to a node and prints the answer.
 pub fn run(command: NodeCommand) -> Result<()> {
@@ -18,13 +22,15 @@ pub fn run(command: NodeCommand) -> Result<()> {
                 Answer::Nodes(nodes) => {
                     println!("{:>4}  {:<6}  address", "node", "state");
                     for node in nodes {
-                        let state = match (node.live, node.entry.process.0) {
-                            (true, _) => "live",
-                            (false, 0) => "new",
-                            (false, _) => "silent",
-                        };
-                        println!("{:>4}  {state:<6}  {}", node.entry.node.0, node.entry.addr);
+                        println!("{:>4}  {:<6}  {}", node.entry.node.0, state(&node), node.entry.addr);
                     }
+                    Ok(())
+                }
+                other => Err(unexpected(&other)),
+            },
+            NodeCommand::Status(options) => match answer(&options, Question::Nodes).await? {
+                Answer::Nodes(nodes) => {
+                    show_placement(&nodes, &placement(&options).await?);
                     Ok(())
                 }
                 other => Err(unexpected(&other)),
@@ -36,8 +42,82 @@ pub fn run(command: NodeCommand) -> Result<()> {
                 }
                 other => Err(unexpected(&other)),
             },
+            NodeCommand::Decommission(options) => decommission(&options).await,
+            NodeCommand::Recommission(options) => {
+                match answer(&options.through, Question::SetLeaving(ids(&options), false)).await? {
+                    Answer::Changed => {
+                        println!("the nodes stay in the cluster");
+                        Ok(())
+                    }
+                    other => Err(unexpected(&other)),
+                }
+            }
         }
     })
+}
+
+fn state(node: &NodeStatus) -> &'static str {
+    match (node.live, node.entry.process.0) {
+        (true, _) => "live",
+        (false, 0) => "new",
+        (false, _) => "silent",
+    }
+}
+
+fn show_placement(nodes: &[NodeStatus], placement: &Summary) {
+    println!("node  state    replicas  leaders       size  locality");
+    for node in nodes {
+        let Some(known) = placement.nodes.iter().find(|known| known.node == node.entry.node) else {
+            println!("{:>4}  {}", node.entry.node.0, state(node));
+            continue;
+        };
+        let state = if known.leaving { "leaving" } else { state(node) };
+        let (size, locality) = (known.bytes as f64 / 1e6, known.locality.to_string());
+        let (id, replicas, leaders) = (known.node.0, known.replicas, known.leaders);
+        let line = format!("{id:>4}  {state:<7}  {replicas:>8}  {leaders:>7}  {size:>6.0} MB  {locality}");
+        println!("{}", line.trim_end());
+    }
+}
+
+fn ids(options: &DepartureOptions) -> Vec<NodeId> {
+    options.nodes.iter().copied().map(NodeId).collect()
+}
+
+/// Starts to remove nodes, and shows how many replicas they still have until they have left.
+async fn decommission(options: &DepartureOptions) -> Result<()> {
+    match answer(&options.through, Question::SetLeaving(ids(options), true)).await? {
+        Answer::Changed => {}
+        other => return Err(unexpected(&other)),
+    }
+    let mut shown = None;
+    loop {
+        // The node that answers may be one of those that leave, and stop.
+        let placement = placement(&options.through).await?;
+        let left: Vec<NodeId> =
+            ids(options).into_iter().filter(|node| !placement.left.contains(node)).collect();
+        if left.is_empty() {
+            println!("done: the nodes have left the cluster. Their data directories can be deleted");
+            return Ok(());
+        }
+        let replicas = |node: &NodeId| {
+            let known = placement.nodes.iter().find(|known| known.node == *node);
+            known.map_or_else(|| "?".to_owned(), |known| known.replicas.to_string())
+        };
+        let now: Vec<String> =
+            left.iter().map(|node| format!("node {}: {} replicas left", node.0, replicas(node))).collect();
+        if shown.as_ref() != Some(&now) {
+            println!("{}", now.join(", "));
+            shown = Some(now);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+async fn placement(options: &NodeOptions) -> Result<Summary> {
+    match answer(options, Question::Placement).await? {
+        Answer::Placement(summary) => Ok(summary),
+        other => Err(unexpected(&other)),
+    }
 }
 
 async fn answer(options: &NodeOptions, question: Question) -> Result<Answer> {

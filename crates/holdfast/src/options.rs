@@ -34,7 +34,7 @@ pub enum Command {
     Demo(DemoOptions),
     /// Load a dump of MySQL, SQLite, SQL Server or PostgreSQL, a SQLite database file, or a CSV file.
     Import(Box<import::Options>),
-    /// List the nodes of a cluster, or stop a node.
+    /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.
     #[command(subcommand)]
     Node(NodeCommand),
 }
@@ -44,8 +44,26 @@ pub enum Command {
 pub enum NodeCommand {
     /// List the nodes of the cluster.
     Ls(NodeOptions),
+    /// Show how many replicas, leaders and bytes each node has.
+    Status(NodeOptions),
     /// Stop a node: it lets open transactions finish and transfers its leaseholders to other nodes first.
     Drain(NodeOptions),
+    /// Remove nodes from the cluster. Their replicas move to the other nodes first, while they continue to serve. Then they
+    /// stop. The command waits until that is done; Ctrl-C ends only the waiting.
+    Decommission(DepartureOptions),
+    /// Keep nodes that `decommission` has not removed yet.
+    Recommission(DepartureOptions),
+}
+
+/// Options of the commands that remove nodes.
+#[derive(Args, Debug)]
+pub struct DepartureOptions {
+    /// The ids of the nodes, as `holdfast node ls` shows them.
+    #[arg(required = true, value_name = "ID")]
+    pub nodes: Vec<u64>,
+    /// Any node of the cluster.
+    #[command(flatten)]
+    pub through: NodeOptions,
 }
 
 /// The node that a command is for.
@@ -82,8 +100,8 @@ pub struct StartOptions {
     /// Create a new cluster when this many nodes have found each other. Ignored after the first start.
     #[arg(long, env = "HOLDFAST_BOOTSTRAP_EXPECT", value_name = "N")]
     pub bootstrap_expect: Option<u32>,
-    /// Location of the node, from the largest area to the smallest, such as region=eu,zone=a. Not used yet to place
-    /// replicas.
+    /// Location of the node, from the largest area to the smallest, such as region=eu,zone=a. The replicas of a range are
+    /// placed in different areas.
     #[arg(long, env = "HOLDFAST_LOCALITY", value_name = "KEY=VALUE,...")]
     pub locality: Option<String>,
     /// Greatest allowed difference between the clocks of two nodes [default: 250ms].
@@ -116,6 +134,15 @@ pub struct StartOptions {
     /// How long a node may be silent before its replicas are rebuilt on other nodes [default: 5min].
     #[arg(long, env = "HOLDFAST_DEAD_AFTER", value_name = "DURATION")]
     pub dead_after: Option<String>,
+    /// Size at which a range is split, in bytes on disk [default: 268435456].
+    #[arg(long, env = "HOLDFAST_RANGE_MAX_BYTES", value_name = "BYTES")]
+    pub range_max_bytes: Option<u64>,
+    /// Requests per second at which a range is split, if the cluster has several nodes; 0 means never [default: 2500].
+    #[arg(long, env = "HOLDFAST_RANGE_MAX_REQUESTS", value_name = "N")]
+    pub range_max_requests: Option<u64>,
+    /// How fast the node sends data to new replicas, in bytes per second; 0 means no limit [default: 33554432].
+    #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES")]
+    pub rebalance_rate: Option<u64>,
     /// Write logs as JSON, one object per line.
     #[arg(long, env = "HOLDFAST_LOG_JSON")]
     pub log_json: bool,
@@ -166,6 +193,9 @@ impl StartOptions {
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             drain_timeout: self.drain_timeout.or(file.drain_timeout),
             dead_after: self.dead_after.or(file.dead_after),
+            range_max_bytes: self.range_max_bytes.or(file.range_max_bytes),
+            range_max_requests: self.range_max_requests.or(file.range_max_requests),
+            rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
             log_json: self.log_json || file.log_json,
             config: Some(path),
         })

@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
+use server::placement::Locality;
+use server::placement::splitter::Limits;
 use server::{Config, Node};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -16,6 +18,8 @@ use crate::options::{StartOptions, WrongOption, duration};
 const SQL_ADDR: &str = "127.0.0.1:5433";
 const RPC_ADDR: &str = "127.0.0.1:7433";
 const HTTP_ADDR: &str = "127.0.0.1:8433";
+/// Smaller ranges would cost more than they hold.
+const RANGE_BYTES_MIN: u64 = 1 << 20;
 
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
@@ -54,6 +58,9 @@ struct Chosen {
     gc_ttl: Duration,
     drain_timeout: Duration,
     dead_after: Duration,
+    locality: Locality,
+    split_above: Limits,
+    rebalance_rate: u64,
 }
 
 impl Chosen {
@@ -68,11 +75,11 @@ impl Chosen {
             }
             (true, None) => {}
         }
-        if let Some(locality) = &options.locality {
-            let pair = |p: &str| p.split_once('=').is_some_and(|(k, v)| !k.is_empty() && !v.is_empty());
-            if !locality.split(',').all(pair) {
-                return Err(wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"));
-            }
+        let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
+            .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
+        let range_max_bytes = options.range_max_bytes.unwrap_or(256 << 20);
+        if range_max_bytes < RANGE_BYTES_MIN {
+            return Err(wrong("--range-max-bytes must be at least 1048576"));
         }
         let max_offset = options.max_offset.as_deref().map(|t| duration("max-offset", t)).transpose()?;
         let gc_ttl = options.gc_ttl.as_deref().map(|t| duration("gc-ttl", t)).transpose()?;
@@ -98,6 +105,12 @@ impl Chosen {
             // Kubernetes kills a process 30 s after SIGTERM, and the rest of the stop takes some seconds.
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
+            locality,
+            split_above: Limits {
+                bytes: range_max_bytes,
+                requests: options.range_max_requests.unwrap_or(2_500),
+            },
+            rebalance_rate: options.rebalance_rate.unwrap_or(32 << 20),
         })
     }
 }
@@ -138,6 +151,9 @@ async fn serve(chosen: Chosen) -> Result<()> {
         bootstrap_expect: chosen.bootstrap_expect,
         identity: known,
         dead_after: chosen.dead_after,
+        locality: chosen.locality,
+        split_above: chosen.split_above,
+        rebalance_rate: chosen.rebalance_rate,
         max_offset: chosen.max_offset,
         connections_max: chosen.connections_max,
         statement_bytes_max: chosen.statement_bytes_max,

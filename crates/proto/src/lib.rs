@@ -13,6 +13,6 @@ pub use error::KvError;
 pub use kv::*;
 pub use records::*;
 pub use traits::{
-    BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeMode, RangeSender,
-    RangeStatus, SessionSignal, SessionStatus,
+    BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeEvent, RangeLoad,
+    RangeMode, RangeSender, RangeStatus, SessionSignal, SessionStatus,
 };

@@ -91,8 +91,21 @@ impl RangeMode {
     }
 }
 
+/// How busy a range is: averages over about ten seconds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RangeLoad {
+    /// Requests per second: reads, commits and prepares.
+    pub requests: f64,
+    /// Those of them that write.
+    pub writes: f64,
+    /// The node from which most requests come, if at least two thirds of them do.
+    pub gateway: Option<NodeId>,
+    /// The key that most requests use, if at least a third of them do.
+    pub hot_key: Option<Key>,
+}
+
 /// The status of a range for operators.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RangeStatus {
     /// The keys and replicas of the range.
     pub descriptor: RangeDescriptor,
@@ -102,6 +115,31 @@ pub struct RangeStatus {
     pub mode: RangeMode,
     /// The approximate size of one replica on disk, in bytes.
     pub bytes: u64,
+    /// Its load, if the leaseholder has reported it. Not a part of the message, which older versions understand.
+    #[serde(skip)]
+    pub load: Option<RangeLoad>,
+    /// The locations of its voters, in the order of the descriptor; empty if they are not known.
+    #[serde(skip)]
+    pub localities: Vec<String>,
+}
+
+/// A change of a range that a node decided on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RangeEvent {
+    /// When it was complete, in nanoseconds of the node's clock since 1970.
+    pub at: u64,
+    /// The node that decided.
+    pub node: NodeId,
+    /// The range.
+    pub range: RangeId,
+    /// What changed, for people.
+    pub change: String,
+    /// The key of a split.
+    pub key: Option<Key>,
+    /// Why, for people.
+    pub reason: String,
+    /// Why it failed, if it did.
+    pub error: Option<String>,
 }
 
 /// Operations on ranges for SQL.
@@ -111,6 +149,9 @@ pub trait RangeAdmin: Send + Sync + 'static {
 
     /// The ranges that overlap this span, in key order.
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>>;
+
+    /// The last changes of ranges that the live nodes decided on, the oldest first.
+    fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>>;
 }
 
 /// A signal to a session from outside, maybe from another node.

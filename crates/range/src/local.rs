@@ -22,8 +22,8 @@ use parking_lot::RwLock;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
-    BoxFuture, KvError, KvSender, Partition, Piece, RangeAdmin, RangeDescriptor, RangeMode, RangeStatus,
-    Request, Response, SplitRequest,
+    BoxFuture, KvError, KvSender, Partition, Piece, RangeAdmin, RangeDescriptor, RangeEvent, RangeMode,
+    RangeStatus, Request, Response, SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -285,10 +285,20 @@ impl RangeAdmin for LocalKv {
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>> {
         let ranges = self.descriptors().into_iter().filter(|range| range.span.overlaps(span));
         // There are no nodes and no disks here.
-        let status =
-            |descriptor| RangeStatus { descriptor, leaseholder: None, mode: RangeMode::Target, bytes: 0 };
+        let status = |descriptor| RangeStatus {
+            descriptor,
+            leaseholder: None,
+            mode: RangeMode::Target,
+            bytes: 0,
+            load: None,
+            localities: Vec::new(),
+        };
         let statuses = ranges.map(status).collect();
         Box::pin(async move { Ok(statuses) })
+    }
+
+    fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>> {
+        Box::pin(async { Vec::new() })
     }
 }
 

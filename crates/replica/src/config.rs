@@ -31,6 +31,8 @@ pub struct Config {
     pub log_bytes_flush: u64,
     /// A range's log is kept for slow followers until it is longer than this.
     pub log_bytes_kept: u64,
+    /// How many bytes of snapshots this node sends per second; 0 = no limit.
+    pub snapshot_bytes_per_second: u64,
     /// How many keys have their newest version cached ([`storage::HeadCache`]).
     pub heads: usize,
     /// How long a request waits for this replica to become leaseholder before it fails.
@@ -56,6 +58,7 @@ impl Default for Config {
             log_bytes_max: 16 << 20,
             log_bytes_flush: 128 << 20,
             log_bytes_kept: 1 << 30,
+            snapshot_bytes_per_second: 0,
             heads: 1 << 16,
             leaseholder_wait_max: Duration::from_secs(2),
         }

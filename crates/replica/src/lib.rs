@@ -23,6 +23,7 @@ mod election_timer;
 mod evaluator;
 mod incoming_snapshots;
 mod lease;
+mod load;
 mod metrics;
 mod missing_spans;
 mod pending_splits;
@@ -43,6 +44,7 @@ mod tests;
 pub use closed_ts::Closed;
 pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
+pub use load::Indivisible;
 pub use planted::Bugs;
 #[cfg(any(test, feature = "planted-bugs"))]
 pub use planted::{Bug, plant};

@@ -27,6 +27,7 @@ mod message;
 mod network;
 mod runtime;
 mod snapshot;
+mod snapshot_rate;
 mod state_machine;
 mod types;
 
@@ -36,6 +37,7 @@ pub(crate) use log_writer::LogWriter;
 pub(crate) use network::NoTransport;
 pub use network::{Message, Reply, Transport, TransportError};
 pub(crate) use snapshot::{Staging, range_spans, recover_snapshots};
+pub(crate) use snapshot_rate::SnapshotRate;
 pub(crate) use state_machine::{Changes, Listeners, LogGrown, StateMachine, beginning};
 #[cfg(test)]
 pub(crate) use types::Verdicts;

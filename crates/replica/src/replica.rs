@@ -33,6 +33,7 @@ use crate::config::rounded;
 use crate::election_timer::ElectionTimer;
 use crate::evaluator::{Begin, Evaluator};
 use crate::lease::Lease;
+use crate::load::LoadRecorder;
 use crate::planted::Bug;
 use crate::proposer::{self, Limits, Log, RaftProposer};
 use crate::quiescence::Quiescence;
@@ -81,6 +82,19 @@ pub(crate) struct Replica {
     requested: Notify,
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     closed_ts: ClosedTs,
+    /// The requests to this leaseholder.
+    pub(crate) load: LoadRecorder,
+    /// The size of the data on disk when it was last estimated.
+    pub(crate) size: Mutex<Option<Size>>,
+}
+
+/// An estimate of the size of a range.
+#[derive(Clone, Copy)]
+pub(crate) struct Size {
+    pub(crate) bytes: u64,
+    /// The last applied entry at that time.
+    pub(crate) applied: Option<u64>,
+    pub(crate) at: tokio::time::Instant,
 }
 
 /// Whether a replica can serve requests.
@@ -151,6 +165,7 @@ impl Replica {
             env: env.clone(),
             staging,
             transport: shared.transport.clone(),
+            snapshot_rate: shared.snapshot_rate.clone(),
             lease: lease.clone(),
             quiescent: quiescence.flag(),
             bugs,
@@ -172,6 +187,8 @@ impl Replica {
             progress: Progress::default(),
             requested: Notify::new(),
             closed_ts: ClosedTs::default(),
+            load: LoadRecorder::default(),
+            size: Mutex::default(),
             group,
             shared,
         });
@@ -194,11 +211,11 @@ impl Replica {
         let this = self.clone();
         tasks.push(env.spawn("replica", async move { this.run(changes).await }));
         let this = self.clone();
-        tasks.push(env.spawn("vigil", async move { this.run_election_timer().await }));
+        tasks.push(env.spawn("election-timer", async move { this.run_election_timer().await }));
         if self.group.is_voting_suspended() {
             let this = self.clone();
             let suspension = self.shared.config.lease;
-            tasks.push(env.spawn("replica-silence", async move {
+            tasks.push(env.spawn("voting-suspension", async move {
                 tokio::select! {
                     biased;
                     () = this.stopping.notified() => {}
@@ -319,6 +336,7 @@ impl Replica {
         self.quiescence.begin();
         self.quorum.reset();
         self.progress.begin();
+        self.load.begin();
         self.group.allow_heartbeats(true);
         // T7: the handoff state of the parent's leaseholder is valid only for the first leader of a range, whose first
         // entry follows the split. An earlier leader would have had an entry applied there.
@@ -432,8 +450,8 @@ impl Replica {
         bytes.map(|b| RangeDescriptor::decode(&b)).transpose().map_err(|e| KvError::Corrupt(e.to_string()))
     }
 
-    /// Evaluates a request here, if this replica leads or is about to lead.
-    pub(crate) async fn send(&self, request: Request) -> Result<Response, KvError> {
+    /// Evaluates a request of a gateway node here, if this replica leads or is about to lead.
+    pub(crate) async fn send(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
         let is_read = request.is_read();
         let was_quiescent = self.wake();
         if was_quiescent {
@@ -465,6 +483,7 @@ impl Replica {
                 return Err(self.unavailable(&why));
             }
         }
+        self.load.record(&request, gateway);
         self.while_quorum(is_read, incarnation.evaluator.execute(request)).await
     }
 
@@ -475,6 +494,11 @@ impl Replica {
             self.group.tick(true);
         }
         was_quiescent
+    }
+
+    /// Whether this leaseholder has had no requests for some seconds.
+    pub(crate) fn is_quiescent(&self) -> bool {
+        self.quiescence.is_quiescent()
     }
 
     /// Whether this replica leads.

@@ -40,10 +40,11 @@ use crate::missing_spans;
 use crate::pending_splits::{self, PendingSplits};
 use crate::planted::{Bug, Bugs};
 use crate::quiescence::{Beat, HeartbeatRotation};
-use crate::raft::{LogGrown, LogWriter, NoTransport, Transport, beginning, recover_snapshots};
+use crate::raft::{LogGrown, LogWriter, NoTransport, SnapshotRate, Transport, beginning, recover_snapshots};
 use crate::replica::{Candidates, Replica};
 
 mod create_replica;
+mod load;
 mod quarantine;
 mod removal;
 
@@ -121,6 +122,7 @@ pub(crate) struct Shared {
     /// Notified when a range that is led here may have new intents or records.
     pub(crate) laid: watch::Sender<()>,
     pub(crate) candidates: Candidates,
+    pub(crate) snapshot_rate: Arc<SnapshotRate>,
     failure: watch::Sender<Option<String>>,
 }
 
@@ -237,6 +239,7 @@ impl Store {
             transport: parts.transport.unwrap_or_else(|| Arc::new(NoTransport)),
             metrics: Metrics::register(&parts.metrics),
             log_grown: Arc::new(LogGrown::new(parts.config.log_bytes_max)),
+            snapshot_rate: Arc::new(SnapshotRate::new(parts.config.snapshot_bytes_per_second)),
             config: parts.config,
             pending_splits: Arc::new(PendingSplits::new()),
             bugs: parts.bugs,
@@ -331,7 +334,7 @@ impl Store {
             }
         });
         let persisting = pending_splits::persist(Arc::downgrade(&store.0.shared));
-        let persister = store.0.shared.env.spawn("newborn-keeper", persisting);
+        let persister = store.0.shared.env.spawn("pending-splits", persisting);
         *store.0.tasks.lock() = vec![truncator, beating, heartbeats, persister];
         Ok(store)
     }
@@ -411,7 +414,7 @@ impl Store {
         let Some(replica) = self.0.get(range).filter(|replica| !replica.is_sole_voter()) else { return };
         let Some(parent) = self.0.shared.evaluators.parent(range).and_then(|parent| self.0.get(parent))
         else {
-            self.0.shared.env.spawn("newborn", async move { replica.announce().await });
+            self.0.shared.env.spawn("new-replica", async move { replica.announce().await });
             return;
         };
         self.0.shared.env.spawn("first-election", async move {
@@ -440,6 +443,11 @@ impl Store {
         self.0.shared.clock.id()
     }
 
+    /// The time on this node, in nanoseconds since 1970.
+    pub fn wall_time(&self) -> u64 {
+        self.0.shared.clock.physical()
+    }
+
     /// This node.
     pub fn node(&self) -> NodeId {
         self.0.shared.node
@@ -451,6 +459,19 @@ impl Store {
     /// `RangeChanged` if this node has no replica of the range, `NotLeader` if the replica does not lead, or an error
     /// of the evaluation.
     pub async fn send(&self, range: RangeId, request: Request) -> Result<Response, KvError> {
+        self.send_from(self.node(), range, request).await
+    }
+
+    /// [`Store::send`] for a request of another node.
+    ///
+    /// # Errors
+    /// As [`Store::send`].
+    pub async fn send_from(
+        &self,
+        gateway: NodeId,
+        range: RangeId,
+        request: Request,
+    ) -> Result<Response, KvError> {
         let replica = self.find(range).await.ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         if let Some(answer) = replica.read_closed(&request).await {
             return answer;
@@ -458,7 +479,7 @@ impl Store {
         let admitted = self.0.disk_admission.admit(&request)?;
         tokio::select! {
             biased;
-            answer = replica.send(request) => answer,
+            answer = replica.send(gateway, request) => answer,
             refusal = self.0.disk_admission.stalled(admitted) => Err(refusal),
         }
     }
@@ -512,7 +533,14 @@ impl Store {
             let (start, end) = keys::mvcc_span(&descriptor.span);
             let bytes = self.0.shared.engines.data.approximate_size(Space::Mvcc, &start, &end);
             let bytes = bytes.map_err(|e| e.into_kv(descriptor.id))?;
-            out.push(RangeStatus { descriptor, leaseholder, mode, bytes });
+            out.push(RangeStatus {
+                descriptor,
+                leaseholder,
+                mode,
+                bytes,
+                load: None,
+                localities: Vec::new(),
+            });
         }
         Ok(out)
     }

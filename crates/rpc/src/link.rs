@@ -129,10 +129,10 @@ impl Link {
         self.down_since.lock().elapsed()
     }
 
-    /// Connects, and reconnects whenever the connection breaks. Never returns.
+    /// Connects, and reconnects whenever the connection breaks. Returns when the node is not listed any more.
     pub async fn run(self: Arc<Self>, shared: Arc<Shared>) {
         let mut logged = None;
-        loop {
+        while shared.directory.get(self.node).is_some() {
             let connected = match self.connect(&shared).await {
                 // Outside of the time limit of a connection, because it may wait for a slow disk.
                 Ok((stream, latest, remembered)) => shared
@@ -159,9 +159,14 @@ impl Link {
                 }
             };
             // Repeated failures for the same reason are logged once.
+            let refused = why.kind() == io::ErrorKind::PermissionDenied;
             let why = why.to_string();
             if logged.as_ref() != Some(&why) {
-                tracing::debug!(node = %self.node, %why, "cannot connect");
+                if refused {
+                    tracing::warn!(node = %self.node, %why, "the connection was refused");
+                } else {
+                    tracing::debug!(node = %self.node, %why, "cannot connect");
+                }
                 logged = Some(why);
             }
             tokio::time::sleep(shared.timing.dial_every).await;
@@ -198,7 +203,8 @@ impl Link {
         match frames.first() {
             Some(Frame { kind: Kind::Hello, body, .. }) => decode(body).map_err(io::Error::other),
             Some(Frame { kind: Kind::Refusal, body, .. }) => {
-                Err(io::Error::other(String::from_utf8_lossy(body).into_owned()))
+                let why = String::from_utf8_lossy(body).into_owned();
+                Err(io::Error::new(io::ErrorKind::PermissionDenied, why))
             }
             _ => Err(malformed("no greeting")),
         }
@@ -214,7 +220,7 @@ impl Link {
         let broken = tokio::select! {
             broken = self.receive(shared, &conn, from, &last_received, latest) => broken,
             broken = send(shared, &conn.outbox, to) => broken,
-            broken = watch(shared, &conn, &last_received) => broken,
+            broken = self.watch(shared, &conn, &last_received) => broken,
         };
         *self.down_since.lock() = Instant::now();
         *self.conn.write() = None;
@@ -246,6 +252,30 @@ impl Link {
             }
         }
     }
+
+    /// Sends pings and new addresses. Returns when the other node has been silent for too long, or is not listed any more.
+    async fn watch(&self, shared: &Shared, conn: &Conn, last_received: &Mutex<Instant>) -> io::Result<()> {
+        let mut changes = shared.directory.watch();
+        loop {
+            if last_received.lock().elapsed() > shared.timing.silent_max {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            if shared.directory.get(self.node).is_none() {
+                return Err(io::Error::other("the node was removed"));
+            }
+            conn.outbox.push(Kind::Ping, shared.clock.physical(), &[]);
+            let next = tokio::time::sleep(shared.timing.ping_every);
+            tokio::pin!(next);
+            loop {
+                tokio::select! {
+                    biased;
+                    () = &mut next => break,
+                    // `shared` owns the sender, so this never fails.
+                    _ = changes.changed() => conn.outbox.push(Kind::NodeDirectory, 0, &encode(&shared.directory.all())),
+                }
+            }
+        }
+    }
 }
 
 pub(crate) fn physical(body: &[u8]) -> io::Result<u64> {
@@ -260,26 +290,5 @@ pub(crate) async fn send(shared: &Shared, outbox: &Outbox, mut to: WriteHalf<Str
         packet::seal(&mut packet, shared.clock.now().unwrap_or_else(|_| shared.clock.last()));
         to.write_all(&packet).await?;
         to.flush().await?;
-    }
-}
-
-/// Sends pings and new addresses. Returns when the other node has been silent for too long.
-async fn watch(shared: &Shared, conn: &Conn, last_received: &Mutex<Instant>) -> io::Result<()> {
-    let mut changes = shared.directory.watch();
-    loop {
-        if last_received.lock().elapsed() > shared.timing.silent_max {
-            return Err(io::ErrorKind::TimedOut.into());
-        }
-        conn.outbox.push(Kind::Ping, shared.clock.physical(), &[]);
-        let next = tokio::time::sleep(shared.timing.ping_every);
-        tokio::pin!(next);
-        loop {
-            tokio::select! {
-                biased;
-                () = &mut next => break,
-                // `shared` owns the sender, so this never fails.
-                _ = changes.changed() => conn.outbox.push(Kind::NodeDirectory, 0, &encode(&shared.directory.all())),
-            }
-        }
     }
 }

@@ -184,8 +184,14 @@ impl Shared {
         if known.is_some_and(|known| known.process > hello.me.process) {
             return Err(format!("node {} has restarted since then", hello.me.node.0));
         }
+        if self.directory.is_removed(hello.me.node) {
+            return Err(format!(
+                "node {} was removed from the cluster. To add this machine again, start it with an empty data directory",
+                hello.me.node.0
+            ));
+        }
         self.learn(hello.directory);
-        self.directory.learn([hello.me.clone()]);
+        self.directory.met(hello.me.clone());
         Ok(hello.me)
     }
 
@@ -298,6 +304,8 @@ impl Network {
     fn link_all(&self) {
         let shared = &self.0.shared;
         let mut links = self.0.links.lock();
+        // Their tasks end by themselves.
+        links.retain(|node, _| shared.directory.get(*node).is_some());
         for entry in shared.directory.all() {
             if entry.node != shared.me.node && !links.contains_key(&entry.node) {
                 let link = Arc::new(Link::new(entry.node));
@@ -335,6 +343,16 @@ impl Network {
     /// Learns addresses of nodes of this cluster.
     pub fn learn(&self, entries: Vec<NodeEntry>) {
         self.0.shared.learn(entries);
+    }
+
+    /// Removes a node from the cluster: it is not listed any more, and can never connect again.
+    pub fn remove(&self, node: NodeId) {
+        self.0.shared.directory.remove(node);
+    }
+
+    /// Stops listing a node that was lost, until it connects again. `process` is the last run of its process.
+    pub fn forget(&self, node: NodeId, process: ProcessId) {
+        self.0.shared.directory.forget(node, process);
     }
 
     /// All known nodes, including this one.

@@ -24,21 +24,29 @@ pub struct NodeEntry {
 /// The known nodes. See the module.
 pub(crate) struct NodeDirectory {
     entries: RwLock<BTreeMap<NodeId, NodeEntry>>,
+    /// Nodes that are not listed any more, with the last run of their process. Other nodes may still list them.
+    forgotten: RwLock<BTreeMap<NodeId, ProcessId>>,
     changed: watch::Sender<()>,
 }
 
 impl NodeDirectory {
     pub fn new(entries: impl IntoIterator<Item = NodeEntry>) -> NodeDirectory {
-        let directory = NodeDirectory { entries: RwLock::default(), changed: watch::Sender::new(()) };
+        let directory = NodeDirectory {
+            entries: RwLock::default(),
+            forgotten: RwLock::default(),
+            changed: watch::Sender::new(()),
+        };
         directory.learn(entries);
         directory
     }
 
     /// Adds new nodes and later runs of known ones.
     pub fn learn(&self, entries: impl IntoIterator<Item = NodeEntry>) {
+        let forgotten = self.forgotten.read();
         let mut known = self.entries.write();
         let mut changed = false;
-        for entry in entries {
+        let listed = |entry: &NodeEntry| forgotten.get(&entry.node).is_none_or(|last| entry.process > *last);
+        for entry in entries.into_iter().filter(listed) {
             if known.get(&entry.node).is_none_or(|before| before.process < entry.process) {
                 known.insert(entry.node, entry);
                 changed = true;
@@ -48,6 +56,38 @@ impl NodeDirectory {
         if changed {
             self.changed.send_replace(());
         }
+    }
+
+    /// A node has connected: it is listed again if it was forgotten.
+    pub fn met(&self, entry: NodeEntry) {
+        self.forgotten.write().remove(&entry.node);
+        self.learn([entry]);
+    }
+
+    /// Removes a node from the list, until a later run of its process is known or it connects.
+    pub fn forget(&self, node: NodeId, process: ProcessId) {
+        let known = self.forgotten.write().insert(node, process) == Some(process);
+        let removed = {
+            let mut entries = self.entries.write();
+            let old = entries.get(&node).is_some_and(|entry| entry.process <= process);
+            old && entries.remove(&node).is_some()
+        };
+        if removed && !known {
+            tracing::info!(%node, "this node is not listed any more");
+        }
+        if removed {
+            self.changed.send_replace(());
+        }
+    }
+
+    /// Removes a node for good.
+    pub fn remove(&self, node: NodeId) {
+        self.forget(node, ProcessId(u64::MAX));
+    }
+
+    /// Whether [`NodeDirectory::remove`] was called for this node.
+    pub fn is_removed(&self, node: NodeId) -> bool {
+        self.forgotten.read().get(&node) == Some(&ProcessId(u64::MAX))
     }
 
     pub fn get(&self, node: NodeId) -> Option<NodeEntry> {
@@ -84,5 +124,24 @@ mod tests {
         assert!(changes.has_changed().expect("open"));
         changes.mark_unchanged();
         assert_eq!(directory.all(), [entry("d:1", 4)]);
+    }
+
+    #[test]
+    fn a_forgotten_node_is_listed_again_when_it_returns() {
+        let entry =
+            |process| NodeEntry { node: NodeId(1), addr: "a:1".to_owned(), process: ProcessId(process) };
+        let directory = NodeDirectory::new([entry(3)]);
+        directory.forget(NodeId(1), ProcessId(3));
+        directory.learn([entry(3)]);
+        assert_eq!(directory.all(), []);
+        directory.learn([entry(4)]);
+        assert_eq!(directory.all(), [entry(4)]);
+        directory.forget(NodeId(1), ProcessId(4));
+        directory.met(entry(4));
+        assert_eq!(directory.all(), [entry(4)]);
+        directory.remove(NodeId(1));
+        directory.learn([entry(5)]);
+        assert_eq!(directory.all(), []);
+        assert!(directory.is_removed(NodeId(1)));
     }
 }

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::cluster::Identity;
+use crate::placement::Locality;
+use crate::placement::splitter::Limits;
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -24,6 +26,12 @@ pub struct Config {
     pub identity: Option<Identity>,
     /// When a node has been silent for this long, its replicas are rebuilt on other nodes.
     pub dead_after: Duration,
+    /// Where this node is. The replicas of a range are on nodes that are far from each other.
+    pub locality: Locality,
+    /// When ranges are split.
+    pub split_above: Limits,
+    /// How many bytes of snapshots this node sends to new replicas per second; 0 = no limit.
+    pub rebalance_rate: u64,
     /// The greatest allowed difference between two clocks. Cloud machines with NTP stay far below 250 ms.
     pub max_offset: Duration,
     /// The greatest number of connections.

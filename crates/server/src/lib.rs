@@ -14,6 +14,7 @@ mod gc;
 mod http;
 mod listen;
 mod node;
+pub mod placement;
 mod ranges;
 mod recovery;
 

@@ -22,6 +22,7 @@ use crate::cluster::Identity;
 use crate::cluster::call_service::CallService;
 use crate::cluster::join_service::JoinService;
 use crate::config::Config;
+use crate::placement::overview::Overview;
 use crate::{http, listen};
 
 /// Interval between two checks whether the engines can still be written.
@@ -98,6 +99,7 @@ pub struct Node {
     tasks: Vec<JoinHandle<()>>,
     env: Env,
     running: StopOnDrop,
+    overview: Overview,
 }
 
 /// Ends the tasks of a node whose start fails or that is dropped without a drain. Also breaks a reference cycle: the store
@@ -147,10 +149,27 @@ impl Node {
         &self.sql
     }
 
-    /// Resolves when an operator has asked the node to drain.
+    /// Resolves when the node should drain: an operator has asked for it, or the node was removed from the cluster.
     pub async fn asked_to_stop(&self) {
-        // `self` owns the sender, so this never fails.
-        drop(self.join_service.drain().wait_for(|drain| *drain).await);
+        let mut drain = self.join_service.drain();
+        tokio::select! {
+            // `self` owns the sender, so this never fails.
+            _ = drain.wait_for(|drain| *drain) => {}
+            () = self.overview.left() => tracing::info!("this node was removed from the cluster"),
+        }
+    }
+
+    /// Resolves when the node has left the cluster.
+    pub async fn left(&self) {
+        self.overview.left().await;
+    }
+
+    /// Decommissions this node, or takes that back.
+    ///
+    /// # Errors
+    /// If the rest of the cluster cannot hold the replicas, or the record of nodes that leave cannot be changed.
+    pub async fn set_leaving(&self, leaving: bool) -> Result<(), String> {
+        self.join_service.set_leaving(&self.network, &[self.identity.node], leaving).await
     }
 
     /// Resolves with the reason when the node has failed and its process must stop.

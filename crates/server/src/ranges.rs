@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Key, RangeId, Span};
-use proto::{BoxFuture, KvError, RangeAdmin, RangeStatus, Request, SplitRequest};
+use proto::{BoxFuture, KvError, RangeAdmin, RangeEvent, RangeStatus, Request, SplitRequest};
 use txn::{Coordinator, TxnOptions};
 
 use crate::cluster::range_status::RangeStatuses;
@@ -72,5 +72,9 @@ impl RangeAdmin for Ranges {
 
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>> {
         Box::pin(self.statuses.all(span))
+    }
+
+    fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>> {
+        Box::pin(self.statuses.events())
     }
 }

@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::{Blocking, Env, Rng};
+use server::placement::Locality;
+use server::placement::splitter::Limits;
 use server::{Config, Node};
 use storage::MemEngine;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use crate::clock::SimClock;
 use crate::disk::Disk;
@@ -23,6 +25,8 @@ pub const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
 
 /// A node that has stopped by itself is restarted after this time.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
+/// Pause between two attempts to change whether a node leaves.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// A node may still notice a fault until this long after its end.
 const AFTERMATH: Duration = Duration::from_millis(500);
 
@@ -43,6 +47,8 @@ pub struct Settings {
     pub dead_after: Duration,
     /// See [`Config::max_offset`].
     pub max_offset: Duration,
+    /// See [`Config::split_above`].
+    pub split_above: Limits,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -59,6 +65,8 @@ struct Machine {
     drain: Arc<Notify>,
     /// Asks the node to transfer its leaderships.
     transfer: Arc<Notify>,
+    /// Whether the node should leave the cluster.
+    leaving: watch::Sender<bool>,
     start_at: Option<Duration>,
     /// When the process was started.
     started: Duration,
@@ -73,6 +81,8 @@ struct Machine {
 /// How a node has stopped.
 enum End {
     Drained,
+    /// It was decommissioned.
+    Left,
     Failed(String),
 }
 
@@ -95,6 +105,7 @@ impl Cluster {
             ended: Rc::default(),
             drain: Arc::default(),
             transfer: Arc::default(),
+            leaving: watch::Sender::new(false),
             start_at: None,
             started: Duration::ZERO,
             excuses: 0,
@@ -146,6 +157,7 @@ impl Cluster {
         let (config, journal) =
             (config(&self.temp_dir.join(NODES[node]), self.settings), self.journal.clone());
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
+        let mut leaving = machine.leaving.subscribe();
         let process = Process::new();
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
@@ -158,14 +170,29 @@ impl Cluster {
                             running.hand_over().await;
                         }
                     };
-                    let failed = tokio::select! {
+                    let departing = async {
+                        let mut left = false;
+                        loop {
+                            if leaving.wait_for(|leaving| *leaving != left).await.is_err() {
+                                return;
+                            }
+                            // Fails while the range of the record is unavailable.
+                            if running.set_leaving(!left).await.is_ok() {
+                                left = !left;
+                            }
+                            tokio::time::sleep(RETRY_AFTER).await;
+                        }
+                    };
+                    let ended = tokio::select! {
                         biased;
-                        why = running.failed() => Some(why),
+                        why = running.failed() => Some(End::Failed(why)),
+                        () = running.left() => Some(End::Left),
                         () = drain.notified() => None,
                         () = transferring => None,
+                        () = departing => None,
                     };
-                    match failed {
-                        Some(why) => End::Failed(why),
+                    match ended {
+                        Some(end) => end,
                         None => match running.drain(std::future::ready(())).await {
                             Ok(()) => End::Drained,
                             Err(error) => End::Failed(error.to_string()),
@@ -205,6 +232,12 @@ impl Cluster {
     pub fn hand_over(&mut self, node: Host) {
         self.note(node, "transfers its leaderships");
         self.machines[node].transfer.notify_one();
+    }
+
+    /// Decommissions a node, or takes that back.
+    pub fn set_leaving(&mut self, node: Host, leaving: bool) {
+        self.note(node, if leaving { "is to leave the cluster" } else { "may stay in the cluster" });
+        self.machines[node].leaving.send_replace(leaving);
     }
 
     /// Pauses the process, while time continues.
@@ -294,6 +327,14 @@ impl Cluster {
                     self.start(node);
                     continue;
                 }
+                Some(End::Left) => {
+                    machine.process = None;
+                    machine.disk = Disk::new(machine.rng.child());
+                    machine.leaving = watch::Sender::new(false);
+                    machine.start_at = Some(now + RESTART_AFTER);
+                    self.note(node, "has left the cluster, and will join with an empty disk");
+                    continue;
+                }
                 Some(End::Failed(why)) if machine.excuses > 0 || machine.excused > machine.started => {
                     machine.process = None;
                     machine.start_at = Some(now + RESTART_AFTER);
@@ -322,6 +363,9 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         bootstrap_expect: Some(3),
         identity: None,
         dead_after: settings.dead_after,
+        locality: Locality::default(),
+        split_above: settings.split_above,
+        rebalance_rate: 0,
         max_offset: settings.max_offset,
         connections_max: 100,
         statement_bytes_max: 64 << 20,

@@ -8,6 +8,7 @@ mod bad_clock;
 mod blackout;
 mod broken_disk;
 pub mod clock_jump;
+mod departure;
 mod full_disk;
 mod hand_over;
 mod held;
@@ -77,6 +78,7 @@ const KINDS: &[(&str, Draw)] = &[
     ("usurper", usurper::draw),
     ("understudy", understudy::draw),
     ("hand-over", hand_over::draw),
+    ("departure", departure::draw),
     ("pause", pause::draw),
     ("isolation", isolation::draw),
     ("one-way", one_way::draw),

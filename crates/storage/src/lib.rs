@@ -27,6 +27,7 @@ pub mod keys;
 pub mod mem;
 pub mod mvcc;
 pub mod overlay;
+pub mod split_key;
 
 pub use batch::{Op, WriteBatch};
 pub use engine::{Cursor, CursorOptions, Engine, EngineStats, Engines, Health, Snapshot, Space};

@@ -148,7 +148,7 @@ impl Session {
                 let name = crate::settings::definition(name).map_or(name.as_str(), |d| d.name);
                 (Some(text(name)), Vec::new())
             }
-            Statement::SplitAt { .. } | Statement::ShowRanges(_) => {
+            Statement::SplitAt { .. } | Statement::ShowRanges { .. } | Statement::ShowRangeLog => {
                 (Some(super::ranges::fields(&statement)), Vec::new())
             }
             Statement::Fetch { name, only_move: false, .. } => {

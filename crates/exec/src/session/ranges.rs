@@ -1,4 +1,4 @@
-//! ALTER TABLE … SPLIT AT and SHOW RANGES.
+//! ALTER TABLE … SPLIT AT, SHOW RANGES, SHOW HOT RANGES and SHOW RANGE LOG.
 //!
 //! A split changes no data: it happens at once, outside of the transaction that asks for it, and a rollback does not
 //! undo it.
@@ -9,7 +9,7 @@ use base::{Key, Span};
 use catalog::{SessionCatalog, keys};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, EvalContext, Expr, FormatSettings, Result, Type};
-use proto::KvError;
+use proto::{KvError, RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
 
@@ -18,7 +18,7 @@ use crate::api::Field;
 use crate::table_key::TableKey;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
-const RANGE_COLUMNS: [(&str, Type); 7] = [
+const RANGE_COLUMNS: [(&str, Type); 11] = [
     ("range_id", Type::Int8),
     ("start_key", Type::Text),
     ("end_key", Type::Text),
@@ -26,12 +26,28 @@ const RANGE_COLUMNS: [(&str, Type); 7] = [
     ("leaseholder", Type::Int8),
     ("mode", Type::Text),
     ("bytes", Type::Int8),
+    ("requests_per_second", Type::Float8),
+    ("writes_per_second", Type::Float8),
+    ("hot_key", Type::Text),
+    ("replica_localities", Type::Text),
 ];
+const LOG_COLUMNS: [(&str, Type); 6] = [
+    ("time", Type::TimestampTz),
+    ("node_id", Type::Int8),
+    ("range_id", Type::Int8),
+    ("change", Type::Text),
+    ("reason", Type::Text),
+    ("error", Type::Text),
+];
+
+/// A range with fewer requests per second is not hot.
+const HOT_MIN: f64 = 0.1;
 
 /// The columns that these statements return.
 pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     let columns = match statement {
         Statement::SplitAt { .. } => &SPLIT_COLUMNS[..],
+        Statement::ShowRangeLog => &LOG_COLUMNS,
         _ => &RANGE_COLUMNS[..],
     };
     let field = |(name, ty): &(&str, Type)| Field {
@@ -68,7 +84,7 @@ impl Session {
         let mut splits = Vec::with_capacity(values.len());
         for row in values {
             let row = row.iter().map(|value| value.eval(&[], &context)).collect::<Result<Vec<Datum>>>()?;
-            splits.push(Key::from(layout.encode_key_prefix(&row)?));
+            splits.extend(layout.key_prefixes(&row)?.into_iter().map(Key::from));
         }
         let mut rows = Batch::new(SPLIT_COLUMNS.len());
         for at in splits {
@@ -79,7 +95,29 @@ impl Session {
         Ok(rows)
     }
 
-    pub(super) async fn show_ranges(&mut self, of: Option<&RangesOf>) -> Result<Batch> {
+    pub(super) async fn show_range_log(&mut self) -> Result<Batch> {
+        let state = self.statement_state(Arc::default())?;
+        let catalog = self.session_catalog();
+        let mut rows = Batch::new(LOG_COLUMNS.len());
+        for event in self.node.ranges.events().await {
+            let change = match &event.key {
+                Some(key) => format!("{} at {}", event.change, pretty(key, &catalog, &state.session.format)),
+                None => event.change,
+            };
+            rows.push([
+                Datum::TimestampTz(crate::time::to_postgres(event.at)),
+                int8(event.node.0),
+                int8(event.range.0),
+                Datum::text(change),
+                Datum::text(event.reason),
+                event.error.map_or(Datum::Null, Datum::text),
+            ]);
+        }
+        Ok(rows)
+    }
+
+    /// `hot`: only ranges with requests, the busiest first.
+    pub(super) async fn show_ranges(&mut self, of: Option<&RangesOf>, hot: bool) -> Result<Batch> {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
         let span = match of {
@@ -87,12 +125,24 @@ impl Session {
             Some(RangesOf { table, index: None }) => keys::storage_span(table.storage_id),
             Some(RangesOf { table, index: Some(index) }) => keys::index_span(table.storage_id, *index),
         };
-        let ranges = self.node.ranges.statuses(&span).await.map_err(|error| failed(&error))?;
+        let mut ranges = self.node.ranges.statuses(&span).await.map_err(|error| failed(&error))?;
+        if hot {
+            let requests = |range: &RangeStatus| range.load.as_ref().map_or(0.0, |load| load.requests);
+            ranges.retain(|range| requests(range) >= HOT_MIN);
+            ranges.sort_by(|a, b| requests(b).total_cmp(&requests(a)));
+        }
         let mut rows = Batch::new(RANGE_COLUMNS.len());
         for range in ranges {
             let show = |key: &Key| Datum::text(pretty(key, &catalog, &state.session.format));
             // Only voters are shown: a learner that is still catching up does not protect the data yet.
             let replicas: Vec<String> = range.descriptor.voters().map(|node| node.0.to_string()).collect();
+            let rate = |of: fn(&RangeLoad) -> f64| {
+                let rounded = |load: &RangeLoad| Datum::Float8((of(load) * 10.0).round() / 10.0);
+                range.load.as_ref().map_or(Datum::Null, rounded)
+            };
+            let hot_key = range.load.as_ref().and_then(|load| load.hot_key.as_ref());
+            let is_known = range.localities.iter().any(|locality| !locality.is_empty());
+            let localities = is_known.then(|| Datum::text(format!("{{{}}}", range.localities.join(";"))));
             rows.push([
                 int8(range.descriptor.id.0),
                 show(&range.descriptor.span.start),
@@ -101,6 +151,10 @@ impl Session {
                 range.leaseholder.map_or(Datum::Null, |node| int8(node.0)),
                 Datum::text(range.mode.name()),
                 int8(range.bytes),
+                rate(|load| load.requests),
+                rate(|load| load.writes),
+                hot_key.map_or(Datum::Null, show),
+                localities.unwrap_or(Datum::Null),
             ]);
         }
         Ok(rows)
@@ -115,7 +169,7 @@ fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> Strin
     if *key == Key::MAX {
         return "<max>".to_owned();
     }
-    let Some(TableKey { table, index, values }) = TableKey::decode(key, catalog) else {
+    let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
         let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
         return format!("/\\x{bytes}");
     };
@@ -123,6 +177,7 @@ fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> Strin
         Datum::Null => "NULL".to_owned(),
         value => datum::text::to_string(value, *ty, format),
     });
-    let names = [Some(table.name.clone()), index.map(|index| index.name.clone())];
+    let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
+    let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
     names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
 }

@@ -81,8 +81,12 @@ impl Session {
                 let rows = self.split_at(of, values).await?;
                 give(portal, bound, rows, tag)
             }
-            Statement::ShowRanges(of) => {
-                let rows = self.show_ranges(of.as_ref()).await?;
+            Statement::ShowRanges { of, hot } => {
+                let rows = self.show_ranges(of.as_ref(), *hot).await?;
+                give(portal, bound, rows, tag)
+            }
+            Statement::ShowRangeLog => {
+                let rows = self.show_range_log().await?;
                 give(portal, bound, rows, tag)
             }
             Statement::SetTransaction { session: false, modes } => {

@@ -95,6 +95,8 @@ pub struct Cluster {
     nodes: Vec<Option<Node>>,
     /// The current or last SQL address of each node.
     sql_addrs: Arc<Mutex<Vec<String>>>,
+    /// More options of all nodes.
+    options: Vec<String>,
 }
 
 /// An address on loopback that no other process uses. Nodes need each other's addresses before they start, and a free
@@ -122,17 +124,24 @@ fn copy_all(from: &Path, to: &Path) {
 impl Cluster {
     /// Starts this many nodes, which create a cluster together.
     pub fn start(nodes: usize) -> Cluster {
+        Cluster::start_with(nodes, &[])
+    }
+
+    /// [`Cluster::start`] with more options for all nodes.
+    pub fn start_with(nodes: usize, options: &[&str]) -> Cluster {
         let dir = tempfile::tempdir().expect("a directory");
         let rpc_addrs = (0..nodes).map(|_| own_addr()).collect();
         let sql_addrs = Arc::new(Mutex::new(vec![String::new(); nodes]));
-        let mut cluster = Cluster { dir, rpc_addrs, nodes: (0..nodes).map(|_| None).collect(), sql_addrs };
+        let (nodes, options) = ((0..nodes).map(|_| None).collect(), options.iter().map(|o| (*o).to_owned()));
+        let mut cluster = Cluster { dir, rpc_addrs, nodes, sql_addrs, options: options.collect() };
         cluster.restart_all();
         cluster
     }
 
     fn spawn(&self, node: usize) -> Node {
         let (expect, join) = (self.rpc_addrs.len().to_string(), self.rpc_addrs.join(","));
-        let arguments = ["--bootstrap-expect", &expect, "--join", &join];
+        let arguments = ["--bootstrap-expect", &expect, "--join", &join].into_iter();
+        let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
         Node::spawn(&self.dir.path().join(node.to_string()), &self.rpc_addrs[node], &arguments)
     }
 
@@ -199,6 +208,17 @@ impl Cluster {
         String::from_utf8(done.stdout).expect("text")
     }
 
+    /// Removes a node with `holdfast node decommission` at another one, and waits until its process has ended.
+    pub fn decommission(&mut self, node: usize, through: usize) {
+        let id = self.id(node).to_string();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast"));
+        let command = command.args(["node", "decommission", &id, "--rpc-addr", &self.rpc_addrs[through]]);
+        let done = command.output().expect("it runs");
+        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+        let mut node = self.nodes[node].take().expect("it runs");
+        assert!(node.child.wait().expect("it ends").success());
+    }
+
     /// Stops a node with `holdfast node drain`.
     pub fn drain_by_command(&mut self, node: usize) {
         self.command(node, "drain");
@@ -248,7 +268,9 @@ impl Cluster {
         self.rpc_addrs.push(own_addr());
         let node = self.nodes.len();
         let dir = self.dir.path().join(node.to_string());
-        let mut new = Node::spawn(&dir, &self.rpc_addrs[node], &["--join", &join]);
+        let arguments = ["--join", &join].into_iter();
+        let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
+        let mut new = Node::spawn(&dir, &self.rpc_addrs[node], &arguments);
         new.wait_until_ready();
         self.nodes.push(Some(new));
     }

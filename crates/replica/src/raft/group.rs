@@ -26,6 +26,7 @@ use super::log_store::LogStore;
 use super::network::{Head, Message, Peers, Piece, Reply, Request, Response, Transport};
 use super::runtime::scope;
 use super::snapshot::{RangeSnapshot, Staging};
+use super::snapshot_rate::SnapshotRate;
 use super::state_machine::StateMachine;
 use super::types::{Completion, RaftVote, SharedProposal, SnapshotMeta, Types, Verdicts, WriteResult};
 use crate::config::Config;
@@ -55,6 +56,8 @@ pub(crate) struct GroupConfig<'a> {
     pub(crate) staging: Staging,
     /// How to reach the other replicas.
     pub(crate) transport: Arc<dyn Transport>,
+    /// Limits the snapshots of this node.
+    pub(crate) snapshot_rate: Arc<SnapshotRate>,
     /// Renewed by the acknowledgements of followers.
     pub(crate) lease: Arc<Lease>,
     /// Sent to the followers with every message.
@@ -173,6 +176,7 @@ impl Group {
         let peers = Peers {
             range,
             log_retention: log_retention.clone(),
+            snapshot_rate: with.snapshot_rate,
             transport: with.transport,
             lease: with.lease,
             quiescent: with.quiescent,

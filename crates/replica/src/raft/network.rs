@@ -28,6 +28,7 @@ use proto::{BoxFuture, RangeDescriptor};
 use super::commit_notifier::{CommitNotifier, Then};
 use super::log_retention::LogRetention;
 use super::snapshot::{Pieces, RangeSnapshot};
+use super::snapshot_rate::SnapshotRate;
 use super::types::{RaftVote, Types};
 use crate::closed_ts::Closed;
 use crate::incoming_snapshots::Claim;
@@ -277,6 +278,7 @@ pub(super) struct Peers {
     pub(super) lease: Arc<Lease>,
     pub(super) quiescent: Arc<AtomicBool>,
     pub(super) log_retention: LogRetention,
+    pub(super) snapshot_rate: Arc<SnapshotRate>,
     pub(super) env: Env,
 }
 
@@ -288,6 +290,7 @@ pub(super) struct Peer {
     lease: Arc<Lease>,
     quiescent: Arc<AtomicBool>,
     log_retention: LogRetention,
+    snapshot_rate: Arc<SnapshotRate>,
     env: Env,
     /// Makes ids of snapshots.
     rng: Rng,
@@ -308,6 +311,7 @@ impl RaftNetworkFactory<Types> for Peers {
             lease,
             quiescent,
             log_retention: self.log_retention.clone(),
+            snapshot_rate: self.snapshot_rate.clone(),
             env,
             rng,
             commit_notifier: CommitNotifier::default(),
@@ -404,6 +408,7 @@ impl Peer {
             pieces = back;
             let Some(piece) = piece.map_err(unreadable)? else { break };
             let writes = Bytes::from(piece.into_bytes());
+            self.snapshot_rate.pay(writes.len()).await;
             match self.call(Request::Piece(Piece { id, number, writes }), REPLY_WAIT_MAX).await? {
                 Response::Piece(true) => number += 1,
                 Response::Piece(false) => {

@@ -14,6 +14,8 @@ use super::calls::Call;
 use super::gateways::OtherGateways;
 use super::range_status::RangeStatuses;
 use super::txn_status::TxnStatus;
+use crate::placement::balancer;
+use crate::placement::mover::Mover;
 
 /// The parts of this node that answer calls.
 pub struct Handlers {
@@ -25,6 +27,8 @@ pub struct Handlers {
     pub txns: Arc<TxnStatus>,
     /// Notifications from other nodes.
     pub gateways: OtherGateways,
+    /// Moves replicas of ranges that this node leads.
+    pub mover: Mover,
 }
 
 /// Answers calls between [`CallService::open`] and [`CallService::close`]. Other calls have no effect, and their callers
@@ -45,11 +49,11 @@ impl CallService {
 }
 
 impl rpc::Service for CallService {
-    fn call(&self, _from: NodeId, message: Bytes) -> BoxFuture<'static, Vec<u8>> {
+    fn call(&self, from: NodeId, message: Bytes) -> BoxFuture<'static, Vec<u8>> {
         let handlers = self.0.read().clone();
         Box::pin(async move {
             match handlers {
-                Some(handlers) => handlers.answer(message).await,
+                Some(handlers) => handlers.answer(from, message).await,
                 // An empty answer means that the call had no effect.
                 None => Vec::new(),
             }
@@ -58,7 +62,7 @@ impl rpc::Service for CallService {
 }
 
 impl Handlers {
-    async fn answer(&self, message: Bytes) -> Vec<u8> {
+    async fn answer(&self, from: NodeId, message: Bytes) -> Vec<u8> {
         let call = match decode(&message) {
             Ok(call) => call,
             Err(error) => {
@@ -73,7 +77,7 @@ impl Handlers {
                 if let (Some(there), Some(ts)) = (request.begun_mut(), begun) {
                     *there = Some(Reading { clock: store.clock(), ts });
                 }
-                encode(&store.send(range, request).await)
+                encode(&store.send_from(from, range, request).await)
             }
             Call::Raft { range, message } => {
                 let reply = match Message::decode(&message) {
@@ -101,6 +105,20 @@ impl Handlers {
                 }
                 encode(&())
             }
+            Call::Placement(summary) => {
+                let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
+                overview.learn(peers.network(), summary);
+                match balancer::report(store, peers, overview) {
+                    Ok(report) => encode(&report),
+                    Err(error) => {
+                        tracing::warn!(%error, "cannot report the ranges of this node");
+                        vec![u8::MAX]
+                    }
+                }
+            }
+            Call::Move(step) => encode(&self.mover.execute(&step).await),
+            Call::Loads => encode(&store.loads()),
+            Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {
                 encode(&self.txns.sql.get().is_some_and(|sql| sql.signal_here(pid, signal)))
             }

@@ -9,6 +9,8 @@ use replica::Closed;
 use serde::{Deserialize, Serialize};
 
 use super::gateways::Notices;
+use crate::placement::overview::Summary;
+use crate::placement::plan::Move;
 
 /// A message from one node to another. The comment of each one begins with the type of its answer.
 #[derive(Serialize, Deserialize)]
@@ -60,6 +62,15 @@ pub enum Call {
     Without(NodeId, Vec<RangeId>),
     /// `Vec<RangeId>`: those of these ranges that the node leads and in which the given node has no vote.
     WithoutVoteOf(NodeId, Vec<RangeId>),
+    /// `NodeReport`: the ranges that the node leads. The caller is the planner, and tells what it knows.
+    Placement(Summary),
+    /// `Result<(), String>`: moves a replica or the leadership of a range that the node leads. The answer comes when this is
+    /// complete; the string says why it failed.
+    Move(Move),
+    /// `Vec<(RangeId, RangeLoad)>`: the load of the ranges that the node leads.
+    Loads,
+    /// `Vec<RangeEvent>`: the last changes of ranges that the node decided on.
+    RangeLog,
 }
 
 /// The state of a transaction, as its coordinator knows it.

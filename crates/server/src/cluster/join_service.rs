@@ -14,6 +14,9 @@ use txn::{Coordinator, TxnOptions};
 
 use super::bootstrap::{Bootstrap, Founder};
 use super::identity::Identity;
+use super::replication;
+use crate::placement::departures::{self, Departure};
+use crate::placement::overview::{Overview, Summary};
 
 /// An admin call.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,6 +39,10 @@ pub enum Question {
     Nodes,
     /// Asks the node to drain and stop.
     Drain,
+    /// Asks for the replicas of each node.
+    Placement,
+    /// Asks to move all replicas off these nodes and to remove them from the cluster; `false` takes that back.
+    SetLeaving(Vec<NodeId>, bool),
 }
 
 /// The answer to an admin call.
@@ -55,6 +62,10 @@ pub enum Answer {
     Draining,
     /// The node cannot do this now; the text says why.
     Refused(String),
+    /// Answers [`Question::Placement`].
+    Placement(Summary),
+    /// Answers [`Question::SetLeaving`].
+    Changed,
 }
 
 /// The state of a node, as another one sees it.
@@ -99,6 +110,8 @@ pub struct JoinService {
     /// Called before a node joins, which may then serve SQL.
     on_join: Mutex<Option<Box<dyn Fn() + Send>>>,
     drain: watch::Sender<bool>,
+    /// Set when the node serves.
+    overview: Mutex<Option<Overview>>,
 }
 
 impl Default for JoinService {
@@ -108,6 +121,7 @@ impl Default for JoinService {
             coordinator: Mutex::default(),
             on_join: Mutex::default(),
             drain: watch::Sender::new(false),
+            overview: Mutex::default(),
         }
     }
 }
@@ -124,7 +138,13 @@ impl JoinService {
     }
 
     /// The cluster serves, so other nodes may join. `on_join` is called before each one does.
-    pub fn set_open(&self, coordinator: Arc<Coordinator>, on_join: impl Fn() + Send + 'static) {
+    pub fn set_open(
+        &self,
+        coordinator: Arc<Coordinator>,
+        overview: Overview,
+        on_join: impl Fn() + Send + 'static,
+    ) {
+        *self.overview.lock() = Some(overview);
         *self.on_join.lock() = Some(Box::new(on_join));
         *self.coordinator.lock() = Some(coordinator);
     }
@@ -162,6 +182,14 @@ impl JoinService {
                 self.drain.send_replace(true);
                 Answer::Draining
             }
+            Question::Placement => match &*self.overview.lock() {
+                Some(overview) => Answer::Placement(overview.summary()),
+                None => Answer::Refused("the node is starting".to_owned()),
+            },
+            Question::SetLeaving(nodes, leaving) => self
+                .set_leaving(&network, &nodes, leaving)
+                .await
+                .map_or_else(Answer::Refused, |()| Answer::Changed),
         }
     }
 
@@ -183,6 +211,52 @@ impl JoinService {
             Ok(node) => Answer::Joined(Identity { node, ..identity }, nodes),
             Err(error) => Answer::Refused(format!("cannot get an id for a new node: {error}")),
         }
+    }
+}
+
+impl JoinService {
+    /// Decommissions these nodes, or takes that back.
+    ///
+    /// # Errors
+    /// If the rest of the cluster cannot hold the replicas, or the record of nodes that leave cannot be changed.
+    pub async fn set_leaving(
+        &self,
+        network: &Network,
+        nodes: &[NodeId],
+        leaving: bool,
+    ) -> Result<(), String> {
+        if leaving {
+            self.check_departure(network, nodes)?;
+        }
+        let coordinator = self.coordinator.lock().clone().ok_or("the cluster does not serve yet")?;
+        let to = leaving.then_some(Departure::Leaving);
+        let departures = departures::change(&coordinator, nodes, to).await;
+        let departures =
+            departures.map_err(|error| format!("cannot change the list of nodes that leave: {error}"))?;
+        match nodes.iter().find(|node| departures.get(node) == Some(&Departure::Left)) {
+            Some(left) => Err(format!("node {} has left the cluster", left.0)),
+            None => Ok(()),
+        }
+    }
+
+    fn check_departure(&self, network: &Network, nodes: &[NodeId]) -> Result<(), String> {
+        let all = network.nodes();
+        if let Some(unknown) = nodes.iter().find(|node| !all.iter().any(|entry| entry.node == **node)) {
+            return Err(format!("the cluster has no node {}", unknown.0));
+        }
+        let summary = self.overview.lock().as_ref().map(Overview::summary).unwrap_or_default();
+        let is_leaving =
+            |node: NodeId| nodes.contains(&node) || summary.nodes.iter().any(|n| n.node == node && n.leaving);
+        let stays = |node: &NodeId| network.is_live(*node) && !is_leaving(*node);
+        let staying = all.iter().map(|entry| entry.node).filter(stays).count();
+        // Ranges have as many replicas as the cluster can hold now.
+        let needed = replication::wanted(all.len());
+        if staying < needed {
+            return Err(format!(
+                "the ranges need {needed} nodes, and only {staying} would be left. Add nodes first"
+            ));
+        }
+        Ok(())
     }
 }
 

@@ -1,14 +1,15 @@
 //! [`RangeStatuses`]: how well the ranges of the cluster are served.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use base::{Key, NodeId, Span};
-use proto::{ClusterView as _, KvError, RangeDescriptor, RangeMode, RangeStatus};
+use base::{Key, NodeId, RangeId, Span};
+use proto::{ClusterView as _, KvError, RangeDescriptor, RangeEvent, RangeLoad, RangeMode, RangeStatus};
 use replica::Store;
 
 use super::calls::Call;
 use super::peers::Peers;
 use super::replication;
+use crate::placement::overview::Overview;
 
 /// The status of ranges. Cheap to clone.
 #[derive(Clone)]
@@ -17,6 +18,8 @@ pub struct RangeStatuses {
     pub peers: Peers,
     /// The replicas of this node.
     pub store: Store,
+    /// Knows where the nodes are.
+    pub overview: Overview,
 }
 
 impl RangeStatuses {
@@ -47,7 +50,43 @@ impl RangeStatuses {
             all = known.into_iter().map(|(_, range)| range).collect();
             all.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
         }
+        self.add_loads(&mut all).await;
+        self.add_localities(&mut all);
         Ok(all)
+    }
+
+    /// The last changes of ranges that the live nodes decided on, the oldest first.
+    pub async fn events(&self) -> Vec<RangeEvent> {
+        let others = self.peers.live().into_iter();
+        let others = others.map(|node| self.peers.look_up::<Vec<RangeEvent>>(node, &Call::RangeLog));
+        let others = futures::future::join_all(others).await;
+        let mut events = self.overview.log().events();
+        events.extend(others.into_iter().flatten().flatten());
+        events.sort_by_key(|event| event.at);
+        events
+    }
+
+    /// Asks the leaseholders for the load of their ranges.
+    async fn add_loads(&self, ranges: &mut [RangeStatus]) {
+        let mut loads: BTreeMap<RangeId, RangeLoad> = self.store.loads().into_iter().collect();
+        let others: BTreeSet<NodeId> = ranges.iter().filter_map(|range| range.leaseholder).collect();
+        for node in others.into_iter().filter(|node| *node != self.store.node()) {
+            let there: Option<Vec<(RangeId, RangeLoad)>> = self.peers.look_up(node, &Call::Loads).await;
+            loads.extend(there.into_iter().flatten());
+        }
+        for range in ranges {
+            range.load = loads.remove(&range.descriptor.id);
+        }
+    }
+
+    fn add_localities(&self, ranges: &mut [RangeStatus]) {
+        let known = self.overview.summary().nodes;
+        let known: BTreeMap<NodeId, String> =
+            known.into_iter().map(|node| (node.node, node.locality.to_string())).collect();
+        for range in ranges {
+            let at = range.descriptor.voters().map(|node| known.get(&node).cloned().unwrap_or_default());
+            range.localities = at.collect();
+        }
     }
 
     /// The status of the ranges that have a replica on this node, as this node knows it.

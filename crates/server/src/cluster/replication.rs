@@ -1,17 +1,21 @@
 //! Keeps three replicas on live nodes of every range that this node leads, if there are three nodes.
 //!
-//! [`plan`] decides on the next change and does no I/O; [`run`] carries it out. Replicas are not balanced by load or
-//! location.
+//! [`plan`] decides on the next change and does no I/O; [`run`] carries it out. This works without the planner, which
+//! later moves replicas to better places ([`crate::placement`]).
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::NodeId;
-use proto::{KvError, RangeDescriptor};
+use proto::{KvError, RangeDescriptor, RangeEvent};
 use replica::Store;
 use rpc::Network;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+use crate::placement::Locality;
+use crate::placement::overview::{NodeSummary, Overview, Summary};
 
 /// The number of voters of a range.
 const REPLICATION_FACTOR: usize = 3;
@@ -41,6 +45,8 @@ pub struct Seen {
     pub lost: bool,
     /// A new replica on it did not catch up recently.
     pub unfit: bool,
+    /// It leaves the cluster, and is not the leaseholder.
+    pub leaving: bool,
 }
 
 /// The voters that a range should have instead, if a change is needed and possible. `broken` are the nodes whose
@@ -53,8 +59,9 @@ pub fn plan(range: &RangeDescriptor, nodes: &[Seen], broken: &BTreeSet<NodeId>) 
         return Some(voters.iter().copied().filter(|node| Some(node) != one).collect());
     }
     let is_learner = |node: NodeId| range.replicas.iter().any(|replica| replica.node == node);
-    let free = nodes.iter().filter(|seen| seen.live && !seen.lost && !voters.contains(&seen.node));
-    let mut free: Vec<&Seen> = free.collect();
+    let is_free = |seen: &&Seen| seen.live && !seen.lost && !seen.leaving && !voters.contains(&seen.node);
+    // In the order of preference: nodes in other areas, with little data.
+    let mut free: Vec<&Seen> = nodes.iter().filter(is_free).collect();
     // Learners first: they have a part of the data.
     free.sort_by_key(|seen| (seen.unfit, !is_learner(seen.node)));
     let mut free = free.into_iter();
@@ -65,6 +72,16 @@ pub fn plan(range: &RangeDescriptor, nodes: &[Seen], broken: &BTreeSet<NodeId>) 
         let replacement = free.next()?;
         wanted.remove(&gone);
         wanted.insert(replacement.node);
+        return Some(wanted);
+    }
+    let staying = nodes.iter().filter(|seen| !seen.lost && !seen.leaving).count();
+    let leaving = |node: &NodeId| nodes.iter().any(|seen| seen.node == *node && seen.leaving);
+    if voters.len() == 2
+        && self::wanted(staying) == 1
+        && let Some(left) = voters.iter().copied().find(leaving)
+    {
+        // The planner has moved a range with one replica: it has the new one and the old one.
+        wanted.remove(&left);
         return Some(wanted);
     }
     if voters.len() >= REPLICATION_FACTOR {
@@ -111,13 +128,13 @@ pub async fn mind_losses(store: Store, network: Network, stop: CancellationToken
     stop.run_until_cancelled(minding).await;
 }
 
-/// Runs until `stop`. A node that has been silent for `dead_after` is given up.
-pub async fn run(store: Store, network: Network, dead_after: Duration, stop: CancellationToken) {
+/// Runs until `stop`. A node that has been silent for [`Overview::dead_after`] is given up.
+pub async fn run(store: Store, network: Network, overview: Overview, stop: CancellationToken) {
     let looking = async {
         let mut unfit = BTreeMap::new();
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
-            if let Err(error) = pass(&store, &network, dead_after, &mut unfit).await {
+            if let Err(error) = pass(&store, &network, &overview, &mut unfit).await {
                 tracing::debug!(%error, "cannot check the replicas of ranges now");
             }
         }
@@ -125,16 +142,42 @@ pub async fn run(store: Store, network: Network, dead_after: Duration, stop: Can
     stop.run_until_cancelled(looking).await;
 }
 
-fn look(network: &Network, dead_after: Duration, unfit: &BTreeMap<NodeId, Instant>) -> Vec<Seen> {
-    let nodes = network.nodes();
+/// The state of all nodes, in the order in which they are preferred for a new replica beside these voters.
+fn look(
+    network: &Network,
+    overview: &Overview,
+    unfit: &BTreeMap<NodeId, Instant>,
+    voters: &BTreeSet<NodeId>,
+) -> Vec<Seen> {
+    let (mut nodes, summary) = (network.nodes(), overview.summary());
+    let known = |node: NodeId| summary.nodes.iter().find(|known| known.node == node);
+    nodes.sort_by_key(|entry| {
+        let closeness = |known: &NodeSummary| {
+            let others = voters
+                .iter()
+                .filter(|voter| **voter != entry.node)
+                .filter_map(|voter| known_at(&summary, *voter));
+            others.map(|other| known.locality.closeness(other)).sum::<u32>()
+        };
+        known(entry.node).map_or((0, 0), |known| (closeness(known), known.bytes))
+    });
+    let is_leaving =
+        |node: NodeId| node != network.me().node && known(node).is_some_and(|known| known.leaving);
+    // A node that leaves and does not respond will not come back.
+    let dead_after = |node| if is_leaving(node) { GONE_AFTER } else { overview.dead_after() };
     let seen = |entry: &rpc::NodeEntry| Seen {
         node: entry.node,
         live: network.is_live(entry.node),
-        lost: network.silent_for(entry.node).is_some_and(|silent| silent > dead_after)
+        lost: network.silent_for(entry.node).is_some_and(|silent| silent > dead_after(entry.node))
             || nodes.iter().any(|other| other.addr == entry.addr && other.node > entry.node),
         unfit: unfit.get(&entry.node).is_some_and(|since| since.elapsed() < UNFIT_FOR),
+        leaving: is_leaving(entry.node),
     };
     nodes.iter().map(seen).collect()
+}
+
+fn known_at(summary: &Summary, node: NodeId) -> Option<&Locality> {
+    summary.nodes.iter().find(|known| known.node == node).map(|known| &known.locality)
 }
 
 /// Returns when a planned change is no longer useful: a voter that was to be replaced is back, or a new one has been
@@ -146,17 +189,35 @@ async fn obsolete(network: &Network, had: &BTreeSet<NodeId>, planned: &BTreeSet<
     }
 }
 
+/// Why the voters of a range change, for people.
+fn reason(before: &BTreeSet<NodeId>, after: &BTreeSet<NodeId>, broken: &BTreeSet<NodeId>) -> &'static str {
+    match after.len().cmp(&before.len()) {
+        _ if !before.is_disjoint(broken) => "a replica has lost a part of its log",
+        Ordering::Greater => "the range has too few replicas",
+        Ordering::Less => "the range has too many replicas",
+        Ordering::Equal => "a node is lost",
+    }
+}
+
 /// Checks each range once. `unfit` records the nodes on which a new replica did not catch up, and when.
 async fn pass(
     store: &Store,
     network: &Network,
-    dead_after: Duration,
+    overview: &Overview,
     unfit: &mut BTreeMap<NodeId, Instant>,
 ) -> Result<(), KvError> {
-    let mut nodes = look(network, dead_after, unfit);
+    let mut seen: Option<(BTreeSet<NodeId>, Vec<Seen>)> = None;
     for range in store.led_ranges()? {
-        let broken = store.lost_log(range.id);
-        let Some(voters) = plan(&range, &nodes, &broken) else { continue };
+        // A move in progress adds a replica that is no voter yet.
+        let Some(_claim) = overview.claim(range.id) else { continue };
+        let voters: BTreeSet<NodeId> = range.voters().collect();
+        // Neighbours often have the same replicas.
+        if seen.as_ref().is_none_or(|(of, _)| *of != voters) {
+            seen = Some((voters.clone(), look(network, overview, unfit, &voters)));
+        }
+        let Some((_, nodes)) = &seen else { continue };
+        let (broken, before) = (store.lost_log(range.id), voters);
+        let Some(voters) = plan(&range, nodes, &broken) else { continue };
         tracing::info!(range = %range.id, ?voters, "changing the voters of a range");
         // A broken replica is replaced even if its node is live.
         let had: BTreeSet<NodeId> = range.voters().filter(|node| !broken.contains(node)).collect();
@@ -167,6 +228,20 @@ async fn pass(
             () = obsolete => None,
             () = tokio::time::sleep(WAIT_MAX) => None,
         };
+        if let Some(changed) = &changed {
+            let list = |nodes: &BTreeSet<NodeId>| {
+                nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(", ")
+            };
+            overview.log().add(RangeEvent {
+                at: store.wall_time(),
+                node: store.node(),
+                range: range.id,
+                change: format!("move replicas from nodes {} to nodes {}", list(&before), list(&voters)),
+                key: None,
+                reason: reason(&before, &voters, &broken).to_owned(),
+                error: changed.as_ref().err().map(ToString::to_string),
+            });
+        }
         match changed {
             Some(Ok(())) => tracing::info!(range = %range.id, ?voters, "changed the voters of a range"),
             Some(Err(error)) => {
@@ -178,7 +253,7 @@ async fn pass(
             }
         }
         // The change may have taken long, so look at the nodes again.
-        nodes = look(network, dead_after, unfit);
+        seen = None;
     }
     Ok(())
 }
@@ -195,11 +270,11 @@ mod tests {
         RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 }
     }
 
-    /// One node per character: `+` is live, `~` is live but unfit, `-` is silent, `x` is lost.
+    /// One node per character: `+` is live, `~` is live but unfit, `>` is live and leaving, `-` is silent, `x` is lost.
     fn nodes(states: &str) -> Vec<Seen> {
         let seen = |(node, state)| {
-            let (live, lost, unfit) = (matches!(state, '+' | '~'), state == 'x', state == '~');
-            Seen { node: NodeId(node), live, lost, unfit }
+            let (live, lost, unfit) = (matches!(state, '+' | '~' | '>'), state == 'x', state == '~');
+            Seen { node: NodeId(node), live, lost, unfit, leaving: state == '>' }
         };
         (1..).zip(states.chars()).map(seen).collect()
     }
@@ -247,6 +322,14 @@ mod tests {
         assert_eq!(planned(&[1, 2, 3], "+x++"), Some(vec![1, 3, 4]));
         assert_eq!(planned(&[1, 2, 3], "+x+-"), None);
         assert_eq!(planned(&[1, 2, 3], "xx+++"), Some(vec![2, 3, 4]), "one at a time");
+    }
+
+    #[test]
+    fn a_leaving_node_gets_no_replica() {
+        assert_eq!(planned(&[1], "+>++"), Some(vec![1, 3, 4]));
+        assert_eq!(planned(&[1, 2, 3], "+x+>"), None);
+        assert_eq!(planned(&[1, 2, 3], "++>+"), None, "the planner moves it");
+        assert_eq!(planned(&[1, 2], "+>"), Some(vec![1]), "the last node keeps the range");
     }
 
     #[test]

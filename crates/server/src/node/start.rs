@@ -41,6 +41,10 @@ use crate::cluster::{
 };
 use crate::config::Config;
 use crate::listen::Port;
+use crate::placement::balancer::Balancer;
+use crate::placement::mover::Mover;
+use crate::placement::overview::Overview;
+use crate::placement::splitter;
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::{clock, gc, http, listen};
@@ -114,6 +118,7 @@ struct LocalRanges {
     waits: Arc<WaitGraph>,
     txns: Arc<TxnStatus>,
     gateways: OtherGateways,
+    overview: Overview,
     /// How long versions and transaction records are kept at least (T5a, T9).
     retention: Duration,
 }
@@ -123,6 +128,7 @@ struct Sql {
     coordinator: Arc<txn::Coordinator>,
     node: Arc<exec::Node>,
     memory: Account,
+    ranges: Arc<RangesOfCluster>,
 }
 
 impl Start {
@@ -183,11 +189,11 @@ impl Start {
             "last-clocks",
             old_copy::keep_clocks(env.clone(), log.clone(), network.clone(), self.stop()),
         );
-        self.spawn("node-book", identity::keep_nodes(env.clone(), log, network.clone(), self.stop()));
+        self.spawn("node-directory", identity::keep_nodes(env.clone(), log, network.clone(), self.stop()));
         let join = self.config.join.clone();
         let rediscovering =
             rediscovery::run(env.child(), identity.cluster, network.clone(), join, self.stop());
-        self.spawn("reunion", rediscovering);
+        self.spawn("rediscovery", rediscovering);
         Ok(Member { identity, processes, history, clock, peers: Peers::new(network) })
     }
 
@@ -218,6 +224,7 @@ impl Start {
                 log_bytes_max,
                 log_bytes_flush: log_bytes_max.saturating_mul(8),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
+                snapshot_bytes_per_second: self.config.rebalance_rate,
                 ..replica::Config::default()
             },
             metrics: self.metrics.clone(),
@@ -230,13 +237,15 @@ impl Start {
             old_copy::quarantine(&store, network, history).await;
         }
         self.spawn("old-copy", old_copy::watch(store.clone(), network.clone(), history.clone(), self.stop()));
-        let status = RangeStatuses { peers: peers.clone(), store: store.clone() };
+        let overview = Overview::new(self.config.locality.clone(), self.config.dead_after);
+        let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
         let gateways = OtherGateways::new(peers.clone());
         self.running.calls.open(Handlers {
             ranges: status.clone(),
             waits: waits.clone(),
             txns: txns.clone(),
             gateways: gateways.clone(),
+            mover: Mover { store: store.clone(), overview: overview.clone() },
         });
         store.tell_leaders();
         if *earlier == ProcessId(0) && identity.node == NodeId(1) {
@@ -245,7 +254,7 @@ impl Start {
             self.spawn("first-election", async move { electing.stand(FIRST_RANGE).await });
         }
         self.wait_for_ranges(&store, peers.network()).await?;
-        Ok(LocalRanges { status, waits, txns, gateways, retention })
+        Ok(LocalRanges { status, waits, txns, gateways, overview, retention })
     }
 
     /// Waits until all ranges of this node are served, or another node can be reached.
@@ -275,7 +284,7 @@ impl Start {
     /// Starts transactions and sessions, and prepares the system tables.
     async fn start_sql(&mut self, member: &Member, ranges: &LocalRanges) -> Result<Sql, StartError> {
         let Member { identity, processes: (_, process), clock, peers, .. } = member;
-        let LocalRanges { status, waits, txns, gateways, .. } = ranges;
+        let LocalRanges { status, waits, txns, gateways, overview, .. } = ranges;
         let transport = Arc::new(RangeTransport { peers: peers.clone(), store: status.store.clone() });
         let router = Router::new(
             identity.node,
@@ -307,9 +316,10 @@ impl Start {
             memory: memory.clone(),
             peers: Some(txns.clone()),
         })?;
+        let ranges = Arc::new(RangesOfCluster::new(status.clone(), coordinator.clone()));
         let node = exec::Node::new(exec::NodeParts {
             coordinator: coordinator.clone(),
-            ranges: Arc::new(RangesOfCluster::new(status.clone(), coordinator.clone())),
+            ranges: ranges.clone(),
             env: self.env.child(),
             memory: memory.clone(),
             metrics: self.metrics.clone(),
@@ -328,8 +338,9 @@ impl Start {
         // The only node of a cluster is its only gateway, until another node joins.
         node.set_sole_gateway(peers.network().nodes().len() == 1);
         let joined = node.clone();
-        self.join_service.set_open(coordinator.clone(), move || joined.set_sole_gateway(false));
-        Ok(Sql { coordinator, node, memory })
+        self.join_service
+            .set_open(coordinator.clone(), overview.clone(), move || joined.set_sole_gateway(false));
+        Ok(Sql { coordinator, node, memory, ranges })
     }
 
     /// Starts the background tasks, and opens the HTTP port and the SQL port for clients.
@@ -343,8 +354,8 @@ impl Start {
         sql: Sql,
     ) -> Node {
         let Member { identity, clock, peers, .. } = member;
-        let LocalRanges { status, waits, retention, .. } = ranges;
-        let Sql { coordinator, node, memory } = sql;
+        let LocalRanges { status, waits, retention, overview, .. } = ranges;
+        let Sql { coordinator, node, memory, ranges } = sql;
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
             connections_max: self.config.connections_max,
@@ -373,9 +384,25 @@ impl Start {
         self.spawn("dropped-tables", async move {
             stopping.run_until_cancelled(dropped.collect_garbage()).await;
         });
-        self.spawn("losses", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
-        let dead_after = self.config.dead_after;
-        self.spawn("replicas", replication::run(store.clone(), network.clone(), dead_after, stop.clone()));
+        self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
+        let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());
+        self.spawn("replicas", replicating);
+        let splitting = splitter::run(
+            store.clone(),
+            peers.clone(),
+            ranges,
+            overview.clone(),
+            self.config.split_above,
+            stop.clone(),
+        );
+        self.spawn("splitter", splitting);
+        let balancer = Balancer {
+            store: store.clone(),
+            peers: peers.clone(),
+            coordinator: coordinator.clone(),
+            overview: overview.clone(),
+        };
+        self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
         self.spawn("deadlocks", deadlocks::run(peers, waits, stop));
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
@@ -407,6 +434,7 @@ impl Start {
             tasks,
             env,
             running,
+            overview,
         }
     }
 }

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use server::placement::Locality;
+use server::placement::splitter::Limits;
 use server::{Config, Node, StartError};
 use storage::{Engines, MemEngine};
 use tokio::task::JoinHandle;
@@ -70,6 +72,9 @@ pub async fn start(
         bootstrap_expect: Some(1),
         identity: None,
         dead_after: Duration::from_secs(300),
+        locality: Locality::default(),
+        split_above: Limits { bytes: 256 << 20, requests: 0 },
+        rebalance_rate: 0,
         sql_addr: any(),
         rpc_addr: any(),
         http_addr: any(),

@@ -163,10 +163,11 @@ impl Binder<'_> {
             }),
             Ast::Grant(grant) => self.grant(grant),
             Ast::SplitAt { of, values } => self.split_at(of, values),
-            Ast::ShowRanges(of) => {
+            Ast::ShowRanges { of, hot } => {
                 let of = of.as_ref().map(|of| self.ranges_of(of)).transpose()?;
-                Ok(Statement::ShowRanges(of))
+                Ok(Statement::ShowRanges { of, hot: *hot })
             }
+            Ast::ShowRangeLog => Ok(Statement::ShowRangeLog),
             Ast::Analyze(names) => Ok(Statement::Analyze(self.maintained(names)?)),
             Ast::Vacuum { tables, analyze } => {
                 Ok(Statement::Vacuum { tables: self.maintained(tables)?, analyze: *analyze })

@@ -27,20 +27,29 @@ impl Parser<'_> {
         Ok(Statement::SplitAt { of: RangesOf { index, name }, values })
     }
 
-    /// Behind `SHOW`: RANGES [FROM {TABLE t | INDEX i}].
+    /// Behind `SHOW`: RANGE LOG, or [HOT] RANGES [FROM {TABLE t | INDEX i}].
     pub(crate) fn show_ranges(&mut self) -> Result<Option<Statement>> {
-        let ends = matches!(self.peek_at(1).tok, Tok::End | Tok::Punct(b';'));
-        if !self.is_word(0, "ranges") || !(ends || self.kw_at(1) == K::FROM) {
+        let ends = |p: &Self, n| matches!(p.peek_at(n).tok, Tok::End | Tok::Punct(b';'));
+        if self.is_word(0, "range") && self.is_word(1, "log") && ends(self, 2) {
+            self.next();
+            self.next();
+            return Ok(Some(Statement::ShowRangeLog));
+        }
+        let hot = self.is_word(0, "hot") && self.is_word(1, "ranges");
+        let at = usize::from(hot);
+        if !self.is_word(at, "ranges") || !(ends(self, at + 1) || self.kw_at(at + 1) == K::FROM) {
             return Ok(None);
         }
-        self.next();
+        for _ in 0..=at {
+            self.next();
+        }
         if !self.eat(K::FROM) {
-            return Ok(Some(Statement::ShowRanges(None)));
+            return Ok(Some(Statement::ShowRanges { of: None, hot }));
         }
         let index = self.eat(K::INDEX);
         if !index {
             self.expect(K::TABLE)?;
         }
-        Ok(Some(Statement::ShowRanges(Some(RangesOf { index, name: self.qname()? }))))
+        Ok(Some(Statement::ShowRanges { of: Some(RangesOf { index, name: self.qname()? }), hot }))
     }
 }

@@ -266,8 +266,15 @@ pub enum Statement {
         /// Rows of values for the first columns of the key. They read no columns.
         values: Vec<Vec<Expr>>,
     },
-    /// SHOW RANGES; `None` is the whole cluster.
-    ShowRanges(Option<RangesOf>),
+    /// SHOW RANGES, SHOW HOT RANGES
+    ShowRanges {
+        /// `None` is the whole cluster.
+        of: Option<RangesOf>,
+        /// Only ranges with requests, the busiest first.
+        hot: bool,
+    },
+    /// SHOW RANGE LOG
+    ShowRangeLog,
     /// ANALYZE; no tables means all.
     Analyze(Vec<Arc<TableDescriptor>>),
     /// VACUUM: accepted; with `analyze`, as ANALYZE.

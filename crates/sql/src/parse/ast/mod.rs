@@ -218,8 +218,15 @@ pub enum Statement {
         of: RangesOf,
         values: Vec<Vec<Expr>>,
     },
-    /// SHOW RANGES
-    ShowRanges(Option<RangesOf>),
+    /// SHOW RANGES, SHOW HOT RANGES
+    ShowRanges {
+        /// `None` is the whole cluster.
+        of: Option<RangesOf>,
+        /// Only ranges with requests, the busiest first.
+        hot: bool,
+    },
+    /// SHOW RANGE LOG
+    ShowRangeLog,
     Analyze(Vec<QName>),
     Vacuum {
         tables: Vec<QName>,

@@ -1,0 +1,54 @@
+//! [`SnapshotRate`]: how fast this node sends snapshots, so that they leave room for requests.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// A limit for all snapshots of a node together.
+pub(crate) struct SnapshotRate {
+    bytes_per_second: u64,
+    /// When everything that was sent so far has used up its time.
+    paid: Mutex<Instant>,
+}
+
+impl SnapshotRate {
+    /// 0 means no limit.
+    pub(crate) fn new(bytes_per_second: u64) -> SnapshotRate {
+        SnapshotRate { bytes_per_second, paid: Mutex::new(Instant::now()) }
+    }
+
+    /// Waits until this many more bytes may be sent.
+    pub(super) async fn pay(&self, bytes: usize) {
+        if self.bytes_per_second == 0 {
+            return;
+        }
+        let takes = Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64);
+        let begin = {
+            let paid = &mut *self.paid.lock();
+            let begin = (*paid).max(Instant::now());
+            *paid = begin + takes;
+            begin
+        };
+        tokio::time::sleep_until(begin).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn all_snapshots_share_the_rate() {
+        let (rate, begun) = (SnapshotRate::new(1_000), Instant::now());
+        let send = || async {
+            for _ in 0..5 {
+                rate.pay(500).await;
+            }
+        };
+        tokio::join!(send(), send());
+        // The last of ten pieces waits for the other nine.
+        assert_eq!(begun.elapsed().as_secs_f64().round(), 5.0);
+        SnapshotRate::new(0).pay(usize::MAX).await;
+    }
+}

@@ -1,0 +1,98 @@
+//! The size and the load of the ranges that this node leads, and where they can be split.
+
+use std::time::Duration;
+
+use base::{Key, NodeId, RangeId, Span};
+use proto::{KvError, RangeDescriptor, RangeLoad};
+use storage::{Space, keys, split_key};
+
+use super::Store;
+use crate::load::Indivisible;
+use crate::replica::{Replica, Size};
+
+/// A size is estimated again after this time even without writes, because data move from memory to files.
+const ESTIMATED_AGAIN: Duration = Duration::from_secs(60);
+
+impl Store {
+    /// The load of the ranges that this node leads, in the order of their ids.
+    pub fn loads(&self) -> Vec<(RangeId, RangeLoad)> {
+        let led = self.0.all_that(Replica::is_leading);
+        led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
+    }
+
+    /// The same for those ranges that have had requests in the last seconds.
+    pub fn active_loads(&self) -> Vec<(RangeId, RangeLoad)> {
+        let led = self.0.all_that(|replica| replica.is_leading() && !replica.is_quiescent());
+        led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
+    }
+
+    /// Whether this node leads the range.
+    pub fn is_leading(&self, range: RangeId) -> bool {
+        self.0.get(range).is_some_and(|replica| replica.is_leading())
+    }
+
+    /// The descriptor of a range, if this node leads it.
+    ///
+    /// # Errors
+    /// If the engine cannot be read.
+    pub fn led_range(&self, range: RangeId) -> Result<Option<RangeDescriptor>, KvError> {
+        let replica = self.0.get(range).filter(|replica| replica.is_leading());
+        replica.map(|replica| replica.descriptor()).transpose()
+    }
+
+    /// The approximate size of a range on this disk, in bytes.
+    ///
+    /// # Errors
+    /// If the engine cannot be read, or this node has no replica of the range.
+    pub fn size(&self, range: RangeId) -> Result<u64, KvError> {
+        let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+        let applied = replica.applied_index();
+        let known = *replica.size.lock();
+        if let Some(known) = known
+            && known.applied == applied
+            && known.at.elapsed() < ESTIMATED_AGAIN
+        {
+            return Ok(known.bytes);
+        }
+        let (start, end) = keys::mvcc_span(&replica.descriptor()?.span);
+        let bytes = self.0.shared.engines.data.approximate_size(Space::Mvcc, &start, &end);
+        let bytes = bytes.map_err(|e| e.into_kv(range))?;
+        *replica.size.lock() = Some(Size { bytes, applied, at: tokio::time::Instant::now() });
+        Ok(bytes)
+    }
+
+    /// A key that divides the data of a span into two similar parts, if there is one.
+    ///
+    /// # Errors
+    /// If the engine cannot be read.
+    pub async fn split_key_by_size(&self, range: RangeId, span: Span) -> Result<Option<Key>, KvError> {
+        let data = self.0.shared.engines.data.clone();
+        let found = self.0.shared.env.run_blocking(move || split_key::middle_key(&*data, &span)).await;
+        found.map_err(|e| e.into_kv(range))
+    }
+
+    /// A key that divides the requests to a span of a range that is led here.
+    ///
+    /// # Errors
+    /// If there is none.
+    pub fn split_key_by_load(&self, range: RangeId, span: &Span) -> Result<Key, Indivisible> {
+        self.0.get(range).map_or(Err(Indivisible::Idle), |replica| replica.load.split_key(span))
+    }
+
+    /// Counts the requests of a range anew: it was split.
+    pub fn reset_load(&self, range: RangeId) {
+        if let Some(replica) = self.0.get(range) {
+            replica.load.begin();
+            *replica.size.lock() = None;
+        }
+    }
+
+    /// Transfers the leadership of one range to another voter.
+    pub async fn transfer_leadership(&self, range: RangeId, to: NodeId) {
+        let Some(replica) = self.0.get(range) else { return };
+        // In a task of its own: a transfer that stops in the middle would leave the range without a leaseholder for the
+        // length of a lease.
+        let transferring = async move { replica.transfer_leadership(to).await };
+        drop(self.0.shared.env.spawn("leadership-transfer", transferring).await);
+    }
+}

@@ -1,0 +1,163 @@
+//! [`Overview`]: what this node knows about the placement of replicas. The planner sends it to all nodes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{NodeId, ProcessId, RangeId};
+use parking_lot::{Mutex, RwLock};
+use proto::{RangeDescriptor, RangeLoad};
+use rpc::Network;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+use super::locality::Locality;
+use super::range_log::RangeLog;
+
+/// What the planner tells all nodes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Summary {
+    /// The nodes of the cluster, in the order of their ids.
+    pub nodes: Vec<NodeSummary>,
+    /// Nodes that have left the cluster for good.
+    pub left: Vec<NodeId>,
+    /// Nodes that were lost and have been replaced, with the last run of their process. They need no longer be listed.
+    pub replaced: Vec<(NodeId, ProcessId)>,
+}
+
+/// The replicas of a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeSummary {
+    /// The node.
+    pub node: NodeId,
+    /// Where it is.
+    pub locality: Locality,
+    /// The number of its replicas.
+    pub replicas: u64,
+    /// The number of ranges that it leads.
+    pub leaders: u64,
+    /// The size of its replicas in bytes.
+    pub bytes: u64,
+    /// Its replicas move to other nodes, because it leaves the cluster.
+    pub leaving: bool,
+}
+
+/// What a node tells the planner.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeReport {
+    /// Where the node is.
+    pub locality: Locality,
+    /// The ranges that it leads.
+    pub led: Vec<LedRange>,
+    /// Nodes that have been silent for so long that their replicas are replaced.
+    pub lost: Vec<NodeId>,
+}
+
+/// A range that a node leads.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LedRange {
+    /// Its keys and replicas.
+    pub descriptor: RangeDescriptor,
+    /// The size of a replica in bytes.
+    pub bytes: u64,
+    /// Its load.
+    pub load: RangeLoad,
+}
+
+/// See the module. Cheap to clone.
+#[derive(Clone)]
+pub struct Overview(Arc<Inner>);
+
+struct Inner {
+    locality: Locality,
+    dead_after: Duration,
+    summary: RwLock<Summary>,
+    /// Whether this node has left the cluster.
+    left: watch::Sender<bool>,
+    moving: Mutex<BTreeSet<RangeId>>,
+    log: RangeLog,
+}
+
+/// While this exists, nothing else changes the replicas of the range.
+pub struct Claim {
+    overview: Overview,
+    range: RangeId,
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.overview.0.moving.lock().remove(&self.range);
+    }
+}
+
+impl Overview {
+    /// For a node at this place. A node is lost when it has been silent for `dead_after`.
+    pub fn new(locality: Locality, dead_after: Duration) -> Overview {
+        Overview(Arc::new(Inner {
+            locality,
+            dead_after,
+            summary: RwLock::default(),
+            left: watch::Sender::new(false),
+            moving: Mutex::default(),
+            log: RangeLog::default(),
+        }))
+    }
+
+    /// Where this node is.
+    pub fn locality(&self) -> &Locality {
+        &self.0.locality
+    }
+
+    /// The last changes that this node decided on.
+    pub fn log(&self) -> &RangeLog {
+        &self.0.log
+    }
+
+    /// After this time, the replicas of a silent node are replaced.
+    pub fn dead_after(&self) -> Duration {
+        self.0.dead_after
+    }
+
+    /// Replaces what is known.
+    pub fn set(&self, summary: Summary) {
+        *self.0.summary.write() = summary;
+    }
+
+    /// Learns from the planner. Nodes that have left or were replaced are not listed any more.
+    pub fn learn(&self, network: &Network, summary: Summary) {
+        self.apply(network, &summary);
+        self.set(summary);
+    }
+
+    /// Stops listing the nodes that have left or were replaced.
+    pub fn apply(&self, network: &Network, summary: &Summary) {
+        for node in &summary.left {
+            if *node == network.me().node {
+                self.0.left.send_replace(true);
+            } else {
+                network.remove(*node);
+            }
+        }
+        for (node, process) in &summary.replaced {
+            if !network.is_live(*node) {
+                network.forget(*node, *process);
+            }
+        }
+    }
+
+    /// Resolves when this node has left the cluster.
+    pub async fn left(&self) {
+        // `self` owns the sender, so this never fails.
+        drop(self.0.left.subscribe().wait_for(|left| *left).await);
+    }
+
+    /// What is known.
+    pub fn summary(&self) -> Summary {
+        self.0.summary.read().clone()
+    }
+
+    /// Claims a range; `None` if its replicas are being changed.
+    pub fn claim(&self, range: RangeId) -> Option<Claim> {
+        self.0.moving.lock().insert(range).then(|| Claim { overview: self.clone(), range })
+    }
+}
