@@ -118,3 +118,9 @@ def test_an_import_that_is_killed_continues(database, large):
     assert 0 < before < 4000
     load(database, large)
     assert query(database, "SELECT count(*), count(DISTINCT id), min(length(text)) FROM large") == "4000|4000|2800\n"
+
+
+def test_a_pipe_with_a_path(database):
+    """As in `holdfast import <(mysqldump shop)`."""
+    load(database, "/dev/stdin", stdin=b"CREATE TABLE `t` (a int); INSERT INTO t VALUES (1), (2);")
+    assert query(database, "SELECT sum(a) FROM t") == "3\n"

@@ -30,17 +30,22 @@ enum Packing {
 }
 
 impl Input {
-    /// Opens a file. `-` is standard input, which is copied to a temporary file, because an import reads its input twice.
+    /// Opens a file. `-` is standard input. It is copied to a temporary file, because an import reads its input twice. Any
+    /// other pipe is treated in the same way.
     ///
     /// # Errors
     /// If it cannot be read, or is packed in an unknown way.
     pub fn open(path: &Path) -> Result<Input> {
-        if path == Path::new("-") {
-            let mut temporary = temporary()?;
-            io::copy(&mut io::stdin().lock(), &mut temporary).context("cannot copy standard input")?;
-            return Input::new("standard input".to_owned(), temporary.path().to_owned(), Some(temporary));
-        }
-        Input::new(path.display().to_string(), path.to_owned(), None)
+        let mut pipe: Box<dyn Read> = if path == Path::new("-") {
+            Box::new(io::stdin().lock())
+        } else if path.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
+            Box::new(open(path)?)
+        } else {
+            return Input::new(path.display().to_string(), path.to_owned(), None);
+        };
+        let mut temporary = temporary()?;
+        io::copy(&mut pipe, &mut temporary).context("cannot copy standard input")?;
+        Input::new("standard input".to_owned(), temporary.path().to_owned(), Some(temporary))
     }
 
     fn new(name: String, path: PathBuf, temporary: Option<NamedTempFile>) -> Result<Input> {
