@@ -124,3 +124,22 @@ def test_a_pipe_with_a_path(database):
     """As in `holdfast import <(mysqldump shop)`."""
     load(database, "/dev/stdin", stdin=b"CREATE TABLE `t` (a int); INSERT INTO t VALUES (1), (2);")
     assert query(database, "SELECT sum(a) FROM t") == "3\n"
+
+
+@pytest.mark.parametrize(
+    ("first", "last"),
+    [
+        ("-- MariaDB dump 10.19", "-- Dump completed"),
+        ("-- PostgreSQL database dump", "-- PostgreSQL database dump complete"),
+        ("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;", "COMMIT;"),
+    ],
+    ids=["mysql", "postgres", "sqlite"],
+)
+def test_a_cut_dump(database, tmp_path, first, last):
+    file = tmp_path / "cut.sql"
+    text = f"{first}\nCREATE TABLE t (a int);\nINSERT INTO t VALUES (1);\n"
+    file.write_text(text)
+    assert f'not complete: it ends without "{last}"' in refused(database, file)
+    assert query(database, "SELECT to_regclass('t')") == "\n"
+    file.write_text(text + last)
+    assert "imported 1 row" in load(database, file)

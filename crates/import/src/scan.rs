@@ -39,6 +39,15 @@ pub struct Syntax {
     pub conditional_comments: bool,
     /// A line that begins with a backslash is a command of its own.
     pub psql_commands: bool,
+    /// The comments around a whole dump.
+    pub frame: Option<Frame>,
+}
+
+/// The comments that a program writes at the beginning and at the end of a dump. A dump without the second one is cut.
+#[derive(Clone, Copy, Debug)]
+pub struct Frame {
+    begins: &'static [&'static str],
+    end: &'static str,
 }
 
 /// The syntax of scripts for MySQL and MariaDB.
@@ -54,6 +63,7 @@ pub const MYSQL: Syntax = Syntax {
     insert_lines: false,
     conditional_comments: true,
     psql_commands: false,
+    frame: Some(Frame { begins: &["-- MySQL dump 10.", "-- MariaDB dump 10."], end: "-- Dump completed" }),
 };
 
 /// The syntax of scripts for psql.
@@ -69,6 +79,10 @@ pub const POSTGRES: Syntax = Syntax {
     insert_lines: false,
     conditional_comments: false,
     psql_commands: true,
+    frame: Some(Frame {
+        begins: &["-- PostgreSQL database dump"],
+        end: "-- PostgreSQL database dump complete",
+    }),
 };
 
 /// The syntax of the output of SQLite's `.dump`.
@@ -90,6 +104,7 @@ const NONE: Syntax = Syntax {
     insert_lines: false,
     conditional_comments: false,
     psql_commands: false,
+    frame: None,
 };
 
 /// See the module.
@@ -110,6 +125,8 @@ pub struct Scanner<R> {
     is_conditional: bool,
     /// Whether only a line `GO` ends the present statement.
     reads_batch: bool,
+    /// The comment that must still follow, after the first one of a [`Frame`].
+    awaited: Option<&'static str>,
 }
 
 impl<R: Read> Scanner<R> {
@@ -130,6 +147,7 @@ impl<R: Read> Scanner<R> {
             separator: b";".to_vec(),
             is_conditional: false,
             reads_batch: false,
+            awaited: None,
         };
         scanner.fill()?;
         if scanner.ahead().starts_with(b"\xef\xbb\xbf") {
@@ -143,14 +161,19 @@ impl<R: Read> Scanner<R> {
     /// statement. Returns the line where it begins.
     ///
     /// # Errors
-    /// If the script cannot be read, or a statement is too long.
+    /// If the script cannot be read, a statement is too long, or the dump is cut.
     pub fn statement(&mut self, text: &mut Vec<u8>) -> Result<Option<u64>> {
         text.clear();
         let mut begin = 0;
         loop {
             self.fill()?;
             let ahead = self.ahead();
-            let Some(&byte) = ahead.first() else { return Ok((!text.is_empty()).then_some(begin)) };
+            let Some(&byte) = ahead.first() else {
+                if let Some(end) = self.awaited {
+                    bail!("line {}: {}", self.line, incomplete(end));
+                }
+                return Ok((!text.is_empty()).then_some(begin));
+            };
             if text.is_empty() {
                 if byte.is_ascii_whitespace() {
                     self.consume(1, None);
@@ -424,8 +447,19 @@ impl<R: Read> Scanner<R> {
         }
     }
 
+    /// Looks at the comment that begins here.
+    fn follow_frame(&mut self) {
+        let Some(Frame { begins, end }) = self.syntax.frame else { return };
+        if self.ahead().starts_with(end.as_bytes()) {
+            self.awaited = None;
+        } else if begins.iter().any(|begin| self.ahead().starts_with(begin.as_bytes())) {
+            self.awaited = Some(end);
+        }
+    }
+
     fn skip_comment(&mut self, comment: Comment) -> Result<()> {
         if comment == Comment::Line {
+            self.follow_frame();
             // The line break stays: it may be followed by `GO`.
             loop {
                 self.fill()?;
@@ -464,6 +498,14 @@ impl<R: Read> Scanner<R> {
 enum Comment {
     Line,
     Block,
+}
+
+/// The message for a dump that lacks this last line.
+pub fn incomplete(end: &str) -> String {
+    format!(
+        "the dump is not complete: it ends without \"{end}\". Dump again. To import this part of it, add that line \
+         to its end"
+    )
 }
 
 /// The word at the beginning.

@@ -240,6 +240,7 @@ impl Script {
         let mut scanner = Scanner::new(reader, scan::SQLITE)?;
         let (mut text, mut row, mut computed) = (Vec::new(), insert::Row::default(), Vec::new());
         let (mut header, mut place, mut given) = (Vec::new(), 0, Vec::new());
+        let mut is_in_transaction = false;
         while let Some(line) = scanner.statement(&mut text)? {
             if text.starts_with(b".") {
                 // `.recover` begins with a command for sqlite3: `.dbconfig defensive off`.
@@ -248,6 +249,11 @@ impl Script {
             }
             unquote_names(&mut text);
             let Some(mut insert) = Insert::parse(&text, line, LITERALS) else {
+                match &names::word(&text).to_ascii_uppercase()[..] {
+                    b"BEGIN" => is_in_transaction = true,
+                    b"COMMIT" | b"END" | b"ROLLBACK" => is_in_transaction = false,
+                    _ => {}
+                }
                 if is_first {
                     self.define(&mut scanner, &mut text, line)?;
                 }
@@ -290,6 +296,9 @@ impl Script {
             if !rest.is_empty() {
                 bail!("line {line}: cannot import rows with \"{}\": {ADVICE}", String::from_utf8_lossy(rest));
             }
+        }
+        if is_in_transaction {
+            bail!("line {}: {}", scanner.line_number(), scan::incomplete("COMMIT;"));
         }
         Ok(())
     }
