@@ -143,3 +143,14 @@ def test_a_cut_dump(database, tmp_path, first, last):
     assert query(database, "SELECT to_regclass('t')") == "\n"
     file.write_text(text + last)
     assert "imported 1 row" in load(database, file)
+
+
+@pytest.mark.parametrize(
+    "first", ["/*!40101 SET NAMES latin1 */;", "SET client_encoding = 'LATIN1';"], ids=["mysql", "postgres"]
+)
+def test_utf_16(database, tmp_path, first):
+    """PowerShell converts the output of a program."""
+    file = tmp_path / "shop.sql"
+    file.write_bytes(f"{first}\r\nCREATE TABLE t (a text);\r\nINSERT INTO t VALUES ('Köln');\r\n".encode("utf-16"))
+    load(database, file)
+    assert query(database, "SELECT a FROM t") == "Köln\n"

@@ -5,6 +5,7 @@ use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
@@ -88,6 +89,22 @@ impl Input {
         let file = open(&self.path)?;
         progress.begin(file.metadata()?.len());
         Ok(self.unpack(progress.count(file))?)
+    }
+
+    /// Reads a SQL script. UTF-16, which PowerShell and Management Studio write, becomes UTF-8. Other bytes stay.
+    ///
+    /// # Errors
+    /// If it cannot be opened.
+    pub fn read_script(&self, progress: &Progress) -> Result<impl Read + use<>> {
+        Ok(DecodeReaderBytesBuilder::new().utf8_passthru(true).build(self.read(progress)?))
+    }
+
+    /// Whether [`Input::read_script`] converts the text. The encoding that the script names is then outdated.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn is_utf_16(&self) -> Result<bool> {
+        Ok(matches!(self.head()?[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]))
     }
 
     fn unpack(&self, file: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {

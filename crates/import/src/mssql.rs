@@ -145,10 +145,7 @@ fn table_name(parts: &[String]) -> DumpName {
 
 /// Reads a script.
 fn read(input: &Input, progress: &Progress, visitor: &mut impl Visitor) -> Result<()> {
-    // Management Studio writes UTF-16 by default.
-    let reader =
-        encoding_rs_io::DecodeReaderBytesBuilder::new().utf8_passthru(true).build(input.read(progress)?);
-    let mut scanner = Scanner::new(reader, scan::MSSQL)?;
+    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MSSQL)?;
     let (mut text, mut row) = (Vec::new(), Row::default());
     while let Some(line) = scanner.statement(&mut text)? {
         if batch::is_open(&text) {

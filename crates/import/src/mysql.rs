@@ -12,8 +12,6 @@ mod statement;
 mod tests;
 mod types;
 
-use std::io::Read;
-
 use anyhow::{Context as _, Result, bail, ensure};
 
 use self::session::Session;
@@ -51,7 +49,7 @@ impl Source {
 impl source::Source for Source {
     fn plan(&mut self, progress: &Progress) -> Result<Plan> {
         let mut planner = plan::Planner::default();
-        walk(self.input.read(progress)?, self.start, &mut planner)?;
+        walk(&self.input, progress, self.start, &mut planner)?;
         let (catalog, plan) = planner.finish();
         (self.catalog, self.schema) = (catalog, plan.schema.clone());
         Ok(plan)
@@ -62,7 +60,7 @@ impl source::Source for Source {
             out.statement(statement)?;
         }
         let mut emitter = emit::Emitter::new(&self.catalog, &self.schema, out)?;
-        walk(self.input.read(progress)?, self.start, &mut emitter)?;
+        walk(&self.input, progress, self.start, &mut emitter)?;
         for statement in self.schema.after() {
             out.statement(statement)?;
         }
@@ -83,9 +81,10 @@ trait Visitor {
 }
 
 /// Reads a dump from its beginning to its end.
-fn walk(script: impl Read, start: Start, visitor: &mut dyn Visitor) -> Result<()> {
-    let mut scanner = Scanner::new(script, scan::MYSQL)?;
+fn walk(input: &Input, progress: &Progress, start: Start, visitor: &mut dyn Visitor) -> Result<()> {
+    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MYSQL)?;
     let (mut text, mut row, mut session) = (Vec::new(), Row::default(), Session::new(start));
+    session.is_decoded = input.is_utf_16()?;
     let mut is_system = false;
     while let Some(line) = scanner.statement(&mut text)? {
         let word = names::word(&text);

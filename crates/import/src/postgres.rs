@@ -26,12 +26,12 @@ impl Source {
 impl source::Source for Source {
     fn plan(&mut self, progress: &Progress) -> Result<Plan> {
         let (mut counting, mut notes) = (Counting::default(), BTreeSet::new());
-        run(self.0.read(progress)?, &mut counting, &mut notes)?;
+        run(&self.0, progress, &mut counting, &mut notes)?;
         Ok(Plan { notes, ..counting.0 })
     }
 
     fn emit(&mut self, progress: &Progress, out: &mut dyn Output) -> Result<()> {
-        run(self.0.read(progress)?, out, &mut BTreeSet::new())
+        run(&self.0, progress, out, &mut BTreeSet::new())
     }
 }
 
@@ -69,9 +69,10 @@ impl Output for Counting {
     }
 }
 
-fn run(script: impl Read, out: &mut dyn Output, notes: &mut BTreeSet<Note>) -> Result<()> {
+fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTreeSet<Note>) -> Result<()> {
     let mut database = None;
-    let mut scanner = Scanner::new(script, scan::POSTGRES)?;
+    let is_decoded = input.is_utf_16()?;
+    let mut scanner = Scanner::new(input.read_script(progress)?, scan::POSTGRES)?;
     let (mut text, mut encoding) = (Vec::new(), UTF_8);
     while let Some(line) = scanner.statement(&mut text)? {
         let sql = decode(encoding, &text).with_context(|| format!("line {line}"))?.trim().to_owned();
@@ -92,6 +93,7 @@ fn run(script: impl Read, out: &mut dyn Output, notes: &mut BTreeSet<Note>) -> R
                 database = Some(name);
             }
             What::Command => command(&sql, line)?,
+            What::Encoding(_) if is_decoded => {}
             What::Encoding(name) => encoding = encoding_of(&name).with_context(|| format!("line {line}"))?,
             What::Transaction => {}
             What::Rows => rows(&mut scanner, &sql, encoding, out)?,

@@ -24,6 +24,8 @@ pub struct Session {
     values: BTreeMap<String, String>,
     /// The character set of strings and names.
     pub encoding: &'static Encoding,
+    /// Whether the text has been converted to UTF-8, whatever it says.
+    pub is_decoded: bool,
     /// How literals are written.
     pub literals: Literals,
     /// The offset of the time zone of TIMESTAMP values: `+00:00`. `None` if the dump does not say it.
@@ -42,6 +44,7 @@ impl Session {
         Session {
             values: BTreeMap::new(),
             encoding: UTF_8,
+            is_decoded: false,
             literals: Literals { backslashes: true, names: Quotes::BACKQUOTES },
             time_zone: None,
             start,
@@ -98,6 +101,7 @@ impl Session {
 
     fn assign(&mut self, name: &str, value: String) -> Result<()> {
         match name {
+            "character_set_client" if self.is_decoded => return Ok(()),
             "character_set_client" => self.encoding = encoding(&value)?,
             "sql_mode" => {
                 let upper = value.to_ascii_uppercase();

@@ -234,10 +234,7 @@ impl Script {
         take: &mut impl Take,
         is_first: bool,
     ) -> Result<()> {
-        // PowerShell writes UTF-16.
-        let reader =
-            encoding_rs_io::DecodeReaderBytesBuilder::new().utf8_passthru(true).build(input.read(progress)?);
-        let mut scanner = Scanner::new(reader, scan::SQLITE)?;
+        let mut scanner = Scanner::new(input.read_script(progress)?, scan::SQLITE)?;
         let (mut text, mut row, mut computed) = (Vec::new(), insert::Row::default(), Vec::new());
         let (mut header, mut place, mut given) = (Vec::new(), 0, Vec::new());
         let mut is_in_transaction = false;
