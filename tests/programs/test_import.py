@@ -154,3 +154,48 @@ def test_utf_16(database, tmp_path, first):
     file.write_bytes(f"{first}\r\nCREATE TABLE t (a text);\r\nINSERT INTO t VALUES ('Köln');\r\n".encode("utf-16"))
     load(database, file)
     assert query(database, "SELECT a FROM t") == "Köln\n"
+
+
+def test_several_files_continue(database, tmp_path):
+    first, same, wrong = tmp_path / "a.csv", tmp_path / "b.csv", tmp_path / "c.csv"
+    first.write_text("x,y\n1,2\n")
+    same.write_text("x,y\n1,2\n")
+    wrong.write_text("x,y\n3,4\n5\n")
+    assert "c.csv: line 3" in refused(database, first, same, wrong)
+    wrong.write_text("x,y\n3,4\n5,6\n")
+    assert load(database, first, same, wrong).count("already been imported") == 2
+    assert query(database, "SELECT (SELECT sum(x) FROM a), (SELECT sum(x) FROM b), sum(x) FROM c") == "1|1|8\n"
+
+
+def test_each_file_has_its_own_bad_rows(database, tmp_path):
+    files = [tmp_path / "a.csv", tmp_path / "b.csv"]
+    files[0].write_text("x,y\n1,2\n3,4,5\n6,7\n")
+    files[1].write_text("v;w\n1;2\n3;4;5\n6;7\n")
+    load(database, *files, "--skip-bad-rows", tmp_path / "bad.csv")
+    assert (tmp_path / "bad.csv").read_text() == "x,y\n3,4,5\n"
+    assert (tmp_path / "bad-2.csv").read_text() == "v;w\n3;4;5\n"
+
+
+def test_bad_rows_of_an_interrupted_import(database, tmp_path):
+    """The import stops twice, at tables that do not exist yet: before it has committed a bad row, and after it."""
+    file, bad, other = tmp_path / "rows.sql", tmp_path / "bad.sql", tmp_path / "other.txt"
+    file.write_text("INSERT INTO `a` VALUES (1), (nothing());\nINSERT INTO `b` VALUES (2), (nothing());\n")
+    options = [file, "--format", "mysql", "--skip-bad-rows"]
+    assert '"a" does not exist' in refused(database, *options, bad)
+    query(database, "CREATE TABLE a (x int)")
+    assert '"b" does not exist' in refused(database, *options, bad)
+    query(database, "CREATE TABLE b (x int)")
+    other.write_text("precious\n" * 100)
+    assert "exists already" in refused(database, *options, other)
+    assert other.read_text() == "precious\n" * 100
+    assert "skipped 2 rows" in load(database, *options, bad)
+    assert bad.read_text().count("nothing()") == 2
+
+
+def test_bad_rows_of_pg_dump(database, tmp_path):
+    file, bad = tmp_path / "shop.sql", tmp_path / "bad.sql"
+    file.write_text("CREATE TABLE t (a int);\nCOPY t (a) FROM stdin;\n1\ntwo\n3\n\\.\n")
+    load(database, file, "--skip-bad-rows", bad)
+    bad.write_text(bad.read_text().replace("two", "2"))
+    load(database, bad)
+    assert query(database, "SELECT sum(a) FROM t") == "6\n"

@@ -104,7 +104,11 @@ fn booleans(text: &str) -> Result<(String, String), String> {
     }
 }
 
-fn table_name(input: &Input, options: &Options) -> Result<Name> {
+/// The table for a file.
+///
+/// # Errors
+/// If neither the options nor the name of the file give a name.
+pub fn table_name(input: &Input, options: &Options) -> Result<Name> {
     match &options.table {
         Some(name) => match names::table(name) {
             Some(name) => Ok(name),

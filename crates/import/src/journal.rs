@@ -20,6 +20,7 @@ CREATE TABLE IF NOT EXISTS holdfast_import.files (
     hash bigint NOT NULL DEFAULT 0,
     rows bigint NOT NULL DEFAULT 0,
     bad_rows bigint NOT NULL DEFAULT 0,
+    rejected_file text,
     rejected_bytes bigint NOT NULL DEFAULT 0,
     notes text[] NOT NULL DEFAULT '{}',
     first_table text,
@@ -29,7 +30,7 @@ CREATE TABLE IF NOT EXISTS holdfast_import.files (
 )";
 
 const COLUMNS: &str = "id, position, hash, rows, bad_rows, rejected_bytes, notes, finished IS NOT NULL AS finished, \
-                       first_table IS NOT NULL AS has_table";
+                       first_table IS NOT NULL AS has_table, rejected_file";
 
 /// How far an import is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -58,6 +59,8 @@ pub struct Journal {
     pub finished: bool,
     /// Whether [`Journal::set_first_table`] has succeeded.
     pub has_table: bool,
+    /// The absolute path of the file with the skipped rows.
+    pub rejected_file: Option<String>,
 }
 
 /// The hash of all items, with one more.
@@ -128,6 +131,7 @@ impl Journal {
             notes: get(&row, "notes"),
             finished: get(&row, "finished"),
             has_table: get(&row, "has_table"),
+            rejected_file: get(&row, "rejected_file"),
         })
     }
 
@@ -190,6 +194,21 @@ impl Journal {
             )
             .await?;
         self.has_table = changed == 1;
+        Ok(())
+    }
+
+    /// Stores that this empty file takes the skipped rows from now on.
+    ///
+    /// # Errors
+    /// If it cannot be stored.
+    pub async fn set_rejected_file(&mut self, client: &Client, path: String) -> Result<()> {
+        client
+            .execute(
+                "UPDATE holdfast_import.files SET rejected_file = $2, rejected_bytes = 0 WHERE id = $1",
+                &[&self.id, &path],
+            )
+            .await?;
+        (self.rejected_file, self.position.rejected_bytes) = (Some(path), 0);
         Ok(())
     }
 

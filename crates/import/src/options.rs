@@ -24,7 +24,8 @@ pub struct Options {
     /// Print what would be created, and load nothing.
     #[arg(long)]
     pub dry_run: bool,
-    /// Write rows that cannot be loaded to this file, and load the others.
+    /// Write rows that cannot be loaded to this file, and load the others. With several files, the second one gets
+    /// `bad-2.csv` for `bad.csv`, and so on.
     #[arg(long, value_name = "FILE")]
     pub skip_bad_rows: Option<PathBuf>,
     /// Import files again that were already imported.

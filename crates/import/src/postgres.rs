@@ -168,7 +168,7 @@ fn rows(
         bail!("line {begin}: COPY with options cannot be imported. Run the script with psql");
     }
     out.copy(&target)?;
-    let (mut line, mut values) = (Vec::new(), CopyRow::default());
+    let (mut line, mut raw, mut values) = (Vec::new(), Vec::new(), CopyRow::default());
     // The rest of the line with the statement.
     scanner.line(&mut line)?;
     loop {
@@ -181,7 +181,12 @@ fn rows(
         }
         let text = decode(encoding, &line).with_context(|| format!("line {number}"))?;
         values.line(text.as_bytes());
-        out.row(&Row { line: number, values: &values, raw: &line })?;
+        // The file for bad rows is a script, too.
+        raw.clear();
+        for part in [sql, ";\n", &text, "\n\\."] {
+            raw.extend_from_slice(part.as_bytes());
+        }
+        out.row(&Row { line: number, values: &values, raw: &raw })?;
     }
 }
 

@@ -2,23 +2,34 @@
 
 use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
+use tokio_postgres::Client;
+
+use crate::journal::Journal;
 
 /// See the module.
 pub struct Rejected(File);
 
 impl Rejected {
-    /// Opens the file. `length` is its length if an import continues, otherwise 0.
+    /// Opens the file. It must be empty, unless the journal says that this import has written it.
     ///
     /// # Errors
-    /// If the file cannot be written, or if an import that begins would overwrite it.
-    pub fn open(path: &Path, length: u64) -> Result<Rejected> {
+    /// If the file cannot be written, or if the import would overwrite other content.
+    pub async fn open(path: &Path, journal: &mut Journal, client: &Client) -> Result<Rejected> {
         let context = || format!("cannot write {}", path.display());
         let file =
             File::options().create(true).truncate(false).write(true).open(path).with_context(context)?;
-        if length == 0 && file.metadata().with_context(context)?.len() > 0 {
+        let absolute = path.canonicalize().with_context(context)?.display().to_string();
+        let (length, committed) =
+            (file.metadata().with_context(context)?.len(), journal.position.rejected_bytes);
+        if length == 0 {
+            journal.set_rejected_file(client, absolute).await?;
+        } else if journal.rejected_file == Some(absolute) && length >= committed {
+            // The transaction of the rest was not committed.
+            file.set_len(committed).with_context(context)?;
+        } else {
             bail!("{} exists already; rename or delete it", path.display());
         }
         Ok(Rejected(file))
@@ -42,4 +53,15 @@ impl Rejected {
         self.0.write_all(&text)?;
         Ok(length + text.len() as u64)
     }
+}
+
+/// The file for the bad rows of the input at this place, from 0: `bad.csv`, `bad-2.csv`. Inputs differ in their headers
+/// and formats, so they cannot share one.
+pub fn numbered(path: &Path, at: usize) -> PathBuf {
+    if at == 0 {
+        return path.to_owned();
+    }
+    let mut name = path.file_stem().unwrap_or_default().to_owned();
+    name.push(format!("-{}", at + 1));
+    path.with_file_name(name).with_added_extension(path.extension().unwrap_or_default())
 }

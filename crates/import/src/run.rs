@@ -9,11 +9,13 @@ use crate::journal::Journal;
 use crate::load::{self, Settings};
 use crate::options::{Format, Options};
 use crate::progress::Progress;
-use crate::rejected::Rejected;
+use crate::rejected::{self, Rejected};
 use crate::report::Plan;
 use crate::source::Source;
 use crate::start::Start;
 use crate::{csv, detect, mssql, mysql, postgres, sqlite};
+
+const IMPORTED: &str = "this file has already been imported. To import it once more, add --again";
 
 /// Imports the files.
 ///
@@ -22,8 +24,18 @@ use crate::{csv, detect, mssql, mysql, postgres, sqlite};
 pub fn run(options: &Options) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let done = runtime.block_on(async {
-        for path in &options.files {
-            import(path, options).await.with_context(|| format!("cannot import {}", path.display()))?;
+        let mut has_imported = false;
+        for (at, path) in options.files.iter().enumerate() {
+            let context = || format!("cannot import {}", path.display());
+            let skipped = options.skip_bad_rows.as_ref().map(|file| rejected::numbered(file, at));
+            if import(path, skipped.as_deref(), options).await.with_context(context)? {
+                has_imported = true;
+            } else if has_imported || at + 1 < options.files.len() {
+                // The command may have been interrupted in a later file.
+                println!("{}: {IMPORTED}", path.display());
+            } else {
+                bail!("{}: {IMPORTED}", context());
+            }
         }
         Ok(())
     });
@@ -32,7 +44,8 @@ pub fn run(options: &Options) -> Result<()> {
     done
 }
 
-async fn import(path: &Path, options: &Options) -> Result<()> {
+/// Imports a file. `skipped` is the file for its bad rows. Returns false if it has already been imported.
+async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Result<bool> {
     // Before a large file is read.
     let client = if options.dry_run { None } else { Some(load::connect(&options.url).await?) };
     let path = path.to_owned();
@@ -41,7 +54,10 @@ async fn import(path: &Path, options: &Options) -> Result<()> {
         Some(format) => format,
         None => detect::format(&input.head()?, input.name())?,
     };
-    let (name, id) = (input.name().to_owned(), input.digest(&format!("{format:?} {:?}", options.csv))?);
+    // Two CSV files with the same content can be meant for two tables.
+    let table = if format == Format::Csv { Some(csv::table_name(&input, &options.csv)?) } else { None };
+    let (name, id) =
+        (input.name().to_owned(), input.digest(&format!("{format:?} {table:?} {:?}", options.csv))?);
     let existing = match (&client, format) {
         (Some(client), Format::Csv) => csv::existing_table(client, &input, &id, options).await?,
         _ => None,
@@ -61,18 +77,20 @@ async fn import(path: &Path, options: &Options) -> Result<()> {
     progress.finish();
     let Some(client) = client else {
         print_plan(&name, &plan);
-        return Ok(());
+        return Ok(true);
     };
 
-    let journal = Journal::open(&client, &id, &name, options.again).await?;
+    let mut journal = Journal::open(&client, &id, &name, options.again).await?;
     if journal.finished {
-        bail!("this file has already been imported. To import it once more, add --again");
+        return Ok(false);
     }
     if journal.position.items > 0 {
         eprintln!("{name}: continuing after {}", count(journal.position.rows, "row"));
     }
-    let length = journal.position.rejected_bytes;
-    let rejected = options.skip_bad_rows.as_ref().map(|file| Rejected::open(file, length)).transpose()?;
+    let rejected = match skipped {
+        Some(file) => Some(Rejected::open(file, &mut journal, &client).await?),
+        None => None,
+    };
     let settings = Settings {
         url: options.url.clone(),
         file: name.clone(),
@@ -83,8 +101,8 @@ async fn import(path: &Path, options: &Options) -> Result<()> {
     let progress = Progress::new(&format!("loading {name}"));
     let loaded = load::load(source, &progress, client, journal, settings).await;
     progress.finish();
-    print_result(&name, &plan, &loaded?, options);
-    Ok(())
+    print_result(&name, &plan, &loaded?, skipped);
+    Ok(true)
 }
 
 /// A source for any format but CSV, which has options.
@@ -117,11 +135,11 @@ fn print_plan(name: &str, plan: &Plan) {
     }
 }
 
-fn print_result(name: &str, plan: &Plan, journal: &Journal, options: &Options) {
+fn print_result(name: &str, plan: &Plan, journal: &Journal, skipped: Option<&Path>) {
     let (tables, rows) = (plan.tables.len(), journal.position.rows);
     let into = if tables == 0 { String::new() } else { format!(" into {}", count(tables as u64, "table")) };
     println!("{name}: imported {}{into}", count(rows, "row"));
-    if let (bad @ 1.., Some(file)) = (journal.position.bad_rows, &options.skip_bad_rows) {
+    if let (bad @ 1.., Some(file)) = (journal.position.bad_rows, skipped) {
         println!("skipped {}, now in {}", count(bad, "row"), file.display());
     }
     let notes = plan.notes.iter().map(ToString::to_string).chain(journal.notes.iter().cloned());
