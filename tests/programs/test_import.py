@@ -199,3 +199,12 @@ def test_bad_rows_of_pg_dump(database, tmp_path):
     bad.write_text(bad.read_text().replace("two", "2"))
     load(database, bad)
     assert query(database, "SELECT sum(a) FROM t") == "6\n"
+
+
+def test_a_continued_csv_file(database, tmp_path):
+    """A dash is 0 in a column of money. The first run stops at a row that is too large as COPY data."""
+    file = tmp_path / "sales.csv"
+    file.write_text("net,note\n-,a\n$5,b\n$7," + "\\" * 30 + "\n")
+    assert "line 4" in refused(database, file, "--max-row-bytes", 50)
+    load(database, file)
+    assert query(database, "SELECT count(*), sum(net) FROM sales") == "3|12\n"

@@ -436,8 +436,9 @@ fn column_label(layout: &Layout, at: usize) -> String {
     layout.names.get(at).filter(|name| !name.is_empty()).cloned().unwrap_or_else(|| (at + 1).to_string())
 }
 
-impl source::Source for Source {
-    fn plan(&mut self, progress: &Progress) -> Result<Plan> {
+impl Source {
+    /// Reads all rows, for the existing table or for a new one.
+    fn read(&mut self, progress: &Progress) -> Result<Plan> {
         let encoding = self.encoding(progress)?;
         let mut layout = self.layout(progress, encoding)?;
         let skipped = self.remove_skipped(&mut layout)?;
@@ -513,6 +514,25 @@ impl source::Source for Source {
             plan.note(line, format!("the text below the rows: {}", shown(&text)));
         }
         Ok(plan)
+    }
+}
+
+impl source::Source for Source {
+    fn plan(&mut self, progress: &Progress) -> Result<Plan> {
+        // Values for an existing table are read by other rules. A continued import must get the same rows as before, so it
+        // proposes the table again. Only a corrected file can give another one.
+        if let Some(table) = self.existing.take_if(|table| table.is_continued) {
+            let created = |table: &Table| -> Vec<(String, Type)> {
+                table.columns.iter().map(|column| (column.name.clone(), column.ty.clone())).collect()
+            };
+            if let Ok(plan) = self.read(progress)
+                && plan.schema.tables.first().map(created) == Some(created(&table.definition(&self.table)))
+            {
+                return Ok(plan);
+            }
+            self.existing = Some(table);
+        }
+        self.read(progress)
     }
 
     fn emit(&mut self, progress: &Progress, out: &mut dyn Output) -> Result<()> {
