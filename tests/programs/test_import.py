@@ -208,3 +208,12 @@ def test_a_continued_csv_file(database, tmp_path):
     assert "line 4" in refused(database, file, "--max-row-bytes", 50)
     load(database, file)
     assert query(database, "SELECT count(*), sum(net) FROM sales") == "3|12\n"
+
+
+def test_dry_run_and_table(database, tmp_path):
+    file = tmp_path / "shop.sql"
+    file.write_text("CREATE TABLE t (a int);\nCREATE INDEX i ON t (a);\n")
+    assert file.read_text() in load(database, file, "--dry-run")
+    # It would not choose a table of the dump.
+    assert "for CSV files only" in refused(database, file, "--table", "t")
+    assert query(database, "SELECT to_regclass('t')") == "\n"

@@ -35,7 +35,7 @@ use crate::input::Input;
 use crate::schema::Name;
 
 /// Options for CSV files.
-#[derive(Args, Clone, Debug, Default)]
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 #[group(id = "csv")]
 #[command(next_help_heading = "Options for CSV files")]
 pub struct Options {

@@ -35,7 +35,7 @@ impl source::Source for Source {
     }
 }
 
-/// Counts the rows, and lists what the script does not need here.
+/// Counts the rows, and keeps the statements that change the schema, for `--dry-run`.
 #[derive(Default)]
 struct Counting(Plan);
 
@@ -43,6 +43,9 @@ impl Output for Counting {
     fn statement(&mut self, statement: Statement) -> Result<()> {
         if let Some(table) = created_table(&statement.sql) {
             self.0.tables.push((table.to_owned(), 0));
+        }
+        if ["CREATE", "ALTER", "DROP", "COMMENT"].iter().any(|word| without(&statement.sql, word).is_some()) {
+            self.0.schema.later.push(statement);
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::schema::Schema;
 /// What [`Source::plan`](crate::source::Source::plan) finds out.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// What will be created. Empty for formats whose statements run as they are.
+    /// What will be created.
     pub schema: Schema,
     /// The tables, as they are written in SQL, with their numbers of rows.
     pub tables: Vec<(String, u64)>,

@@ -54,6 +54,11 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
         Some(format) => format,
         None => detect::format(&input.head()?, input.name())?,
     };
+    if format != Format::Csv && options.files.len() == 1 && options.csv != csv::Options::default() {
+        bail!(
+            "this is a dump, but --table, --encoding and similar options are for CSV files only. Remove them"
+        );
+    }
     // Two CSV files with the same content can be meant for two tables.
     let table = if format == Format::Csv { Some(csv::table_name(&input, &options.csv)?) } else { None };
     let (name, id) =
