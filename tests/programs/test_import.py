@@ -217,3 +217,30 @@ def test_dry_run_and_table(database, tmp_path):
     # It would not choose a table of the dump.
     assert "for CSV files only" in refused(database, file, "--table", "t")
     assert query(database, "SELECT to_regclass('t')") == "\n"
+
+
+def test_mysql_rows_for_existing_tables(database, tmp_path):
+    query(database, "CREATE TABLE t (b bytea, s text, at timestamptz)")
+    file = tmp_path / "rows.sql"
+    file.write_text(
+        r"""/*!40103 SET TIME_ZONE='+02:00' */;
+        INSERT INTO t VALUES ('a\\\\b', 0x4142, '2026-01-01 12:00:00');
+        INSERT INTO t (at, b) VALUES (NULL, '\\x41');"""
+    )
+    load(database, file)
+    rows = query(database, "SELECT encode(b, 'hex'), s, at AT TIME ZONE 'UTC' FROM t ORDER BY 1")
+    assert rows == "5c783431||\n615c5c62|AB|2026-01-01 10:00:00\n"
+
+
+def test_mysql_changes_columns(database, tmp_path):
+    file = tmp_path / "shop.sql"
+    script = """CREATE TABLE `t` (id serial, price int, a text, day date);
+        ALTER TABLE t MODIFY price decimal(5,2), ADD b text AFTER price;
+        INSERT INTO t VALUES (NULL, 1.25, 'b', 'a', '2010-11-12');
+        """
+    for change in ["MODIFY price int", "MODIFY a text FIRST", "CHANGE a c text"]:
+        file.write_text(f"{script} ALTER TABLE t {change};")
+        assert "line 4: cannot apply" in refused(database, file)
+    file.write_text(script + "INSERT INTO t (day) VALUES ('10-11-12');")
+    assert 'column day: "10-11-12" does not begin with a year' in refused(database, file)
+    assert query(database, "SELECT id, price, a, b FROM t") == "1|1.25|a|b\n"

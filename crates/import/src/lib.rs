@@ -12,6 +12,7 @@ mod copy_row;
 mod csv;
 mod detect;
 mod dump;
+mod existing;
 mod input;
 mod journal;
 mod load;

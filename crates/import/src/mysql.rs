@@ -14,11 +14,13 @@ mod types;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
+use self::emit::Existing;
 use self::session::Session;
 use self::statement::What;
 use crate::dump::ddl::{Catalog, DumpName};
 use crate::dump::insert::{self, Insert, Row};
 use crate::dump::names;
+use crate::existing::ExistingColumn;
 use crate::input::Input;
 use crate::progress::Progress;
 use crate::report::Plan;
@@ -33,6 +35,8 @@ pub struct Source {
     /// The schema of the dump, and what is created for it.
     catalog: Catalog,
     schema: Schema,
+    /// The columns of the tables that the dump does not create.
+    existing: Existing,
     start: Start,
 }
 
@@ -42,7 +46,13 @@ impl Source {
         if head.trim_ascii_start().starts_with(b"<?xml") {
             bail!("{} is an XML dump. Dump again without --xml", input.name());
         }
-        Ok(Source { input, catalog: Catalog::default(), schema: Schema::default(), start })
+        Ok(Source {
+            input,
+            catalog: Catalog::default(),
+            schema: Schema::default(),
+            existing: Existing::new(),
+            start,
+        })
     }
 }
 
@@ -55,11 +65,15 @@ impl source::Source for Source {
         Ok(plan)
     }
 
+    fn set_existing(&mut self, table: &str, columns: Vec<ExistingColumn>) {
+        self.existing.insert(table.to_owned(), columns);
+    }
+
     fn emit(&mut self, progress: &Progress, out: &mut dyn Output) -> Result<()> {
         for statement in self.schema.before() {
             out.statement(statement)?;
         }
-        let mut emitter = emit::Emitter::new(&self.catalog, &self.schema, out)?;
+        let mut emitter = emit::Emitter::new(&self.catalog, &self.schema, &self.existing, out)?;
         walk(&self.input, progress, self.start, &mut emitter)?;
         for statement in self.schema.after() {
             out.statement(statement)?;

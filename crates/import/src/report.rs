@@ -12,6 +12,8 @@ pub struct Plan {
     pub schema: Schema,
     /// The tables, as they are written in SQL, with their numbers of rows.
     pub tables: Vec<(String, u64)>,
+    /// The tables that the file does not create, if the conversion of its rows depends on their types.
+    pub existing: Vec<String>,
     /// What has no equivalent.
     pub notes: BTreeSet<Note>,
     /// How the file is understood. Printed by `--dry-run` only.

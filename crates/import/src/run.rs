@@ -13,7 +13,7 @@ use crate::rejected::{self, Rejected};
 use crate::report::Plan;
 use crate::source::Source;
 use crate::start::Start;
-use crate::{csv, detect, mssql, mysql, postgres, sqlite};
+use crate::{csv, detect, existing, mssql, mysql, postgres, sqlite};
 
 const IMPORTED: &str = "this file has already been imported. To import it once more, add --again";
 
@@ -73,7 +73,7 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
     };
     let progress = Progress::new(&format!("reading {name}"));
     let planning = progress.clone();
-    let (source, plan) = tokio::task::spawn_blocking(move || {
+    let (mut source, plan) = tokio::task::spawn_blocking(move || {
         let mut source = source;
         let plan = source.plan(&planning)?;
         anyhow::Ok((source, plan))
@@ -91,6 +91,9 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
     }
     if journal.position.items > 0 {
         eprintln!("{name}: continuing after {}", count(journal.position.rows, "row"));
+    }
+    for table in &plan.existing {
+        source.set_existing(table, existing::columns(&client, table).await?);
     }
     let rejected = match skipped {
         Some(file) => Some(Rejected::open(file, &mut journal, &client).await?),

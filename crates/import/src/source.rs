@@ -3,6 +3,7 @@
 use anyhow::Result;
 
 use crate::copy_row::CopyRow;
+use crate::existing::ExistingColumn;
 use crate::progress::Progress;
 use crate::report::Plan;
 
@@ -13,6 +14,9 @@ pub trait Source: Send {
     /// # Errors
     /// If the file is not valid, or a choice is left to the user. The message says what to do.
     fn plan(&mut self, progress: &Progress) -> Result<Plan>;
+
+    /// Takes the columns of a table of [`Plan::existing`], before the rows are given.
+    fn set_existing(&mut self, _table: &str, _columns: Vec<ExistingColumn>) {}
 
     /// Gives all statements and rows, always in the same order: an interrupted import skips as many as it has loaded.
     ///

@@ -5,6 +5,7 @@ use tokio_postgres::Client;
 
 use crate::csv::column::Known;
 use crate::csv::names;
+use crate::existing::{self, ExistingColumn};
 use crate::schema::{Column, Name, Table, Type};
 
 /// A table that exists already.
@@ -13,18 +14,6 @@ pub struct ExistingTable {
     columns: Vec<ExistingColumn>,
     /// Whether an interrupted import of the same file has created it.
     pub is_continued: bool,
-}
-
-/// Its columns.
-#[derive(Clone, Debug)]
-pub struct ExistingColumn {
-    pub name: String,
-    /// The type as `format_type` writes it.
-    pub ty: String,
-    /// Whether it refuses NULL.
-    pub is_not_null: bool,
-    /// Whether it is computed from other columns.
-    pub is_generated: bool,
 }
 
 /// What a column of the file is loaded into.
@@ -44,10 +33,6 @@ SELECT EXISTS (SELECT FROM holdfast_import.files
     WHERE (id = $1 OR (file = $2 AND file <> 'standard input')) AND finished IS NULL AND position > rows + bad_rows
     AND (first_table IS NULL OR to_regclass(first_table)::oid = first_oid))";
 
-const COLUMNS: &str = "\
-SELECT attname::text, format_type(atttypid, atttypmod), attnotnull, attgenerated <> '' FROM pg_attribute
-WHERE attrelid = to_regclass($1)::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
-
 impl ExistingTable {
     /// Finds a table. `id` and `file` are those of the journal.
     ///
@@ -61,15 +46,7 @@ impl ExistingTable {
         let Some(kind) = kind else { return Ok(None) };
         let kind: String = kind.try_get(0)?;
         ensure!(kind == "r" || kind == "p", "{name} exists and is not a table. Name another one by --table");
-        let mut columns = Vec::new();
-        for row in client.query(COLUMNS, &[&name]).await? {
-            columns.push(ExistingColumn {
-                name: row.try_get(0)?,
-                ty: row.try_get(1)?,
-                is_not_null: row.try_get(2)?,
-                is_generated: row.try_get(3)?,
-            });
-        }
+        let columns = existing::columns(client, &name).await?;
         let has_journal =
             client.query_one("SELECT to_regclass('holdfast_import.files') IS NOT NULL", &[]).await?;
         let is_continued =

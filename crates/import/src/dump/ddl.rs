@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, bail};
 use sqlparser::ast::{
     AlterColumnOperation, AlterTableOperation, ColumnDef, ColumnOption, ColumnOptionDef, CommentDef,
     CreateIndex, CreateTable, CreateTableOptions, CreateView, DataType, EnumMember, Expr,
-    ForeignKeyConstraint, Ident, IndexColumn, IndexOption, ObjectName, ObjectType, Query, Spanned as _,
-    SqlOption, Statement, TableConstraint, Value,
+    ForeignKeyConstraint, Ident, IndexColumn, IndexOption, MySQLColumnPosition, ObjectName, ObjectType,
+    Query, Spanned as _, SqlOption, Statement, TableConstraint, Value,
 };
 use sqlparser::tokenizer::Span;
 
@@ -17,6 +17,9 @@ use super::names::fold;
 pub use super::parse::{parse, parse_expression};
 use crate::report::{Note, Plan};
 use crate::schema::{Name, Type};
+
+/// What to do with a script that only its own database can run.
+const RUN_FIRST: &str = "run the script in its own database, and import a dump of the result";
 
 /// The schema of a dump.
 #[derive(Debug, Default)]
@@ -251,26 +254,12 @@ impl Catalog {
 
     fn add_column(&mut self, dialect: &dyn Dialect, at: usize, column: ColumnDef, line: u64) {
         let line = line_of(line, column.name.span);
-        let (ty, note) = dialect.column_type(&column.data_type);
-        if let Some(note) = note {
-            let table = &self.tables[at].name.name;
-            self.note(line, format!("column {}.{}: {note}", table, column.name.value));
-        }
-        let labels = match &column.data_type {
-            DataType::Enum(members, _) => members
-                .iter()
-                .map(|member| match member {
-                    EnumMember::Name(name) | EnumMember::NamedValue(name, _) => name.clone(),
-                })
-                .collect(),
-            _ => Vec::new(),
-        };
         self.tables[at].columns.push(Column {
             name: column.name.value.clone(),
             line,
-            data_type: column.data_type,
-            ty,
-            labels,
+            data_type: DataType::Text,
+            ty: Type::Text,
+            labels: Vec::new(),
             not_null: false,
             default: None,
             identity: false,
@@ -278,7 +267,19 @@ impl Catalog {
             comment: None,
         });
         let column_at = self.tables[at].columns.len() - 1;
+        self.set_type(dialect, at, column_at, column.data_type);
         self.set_options(at, column_at, column.options, line);
+    }
+
+    fn set_type(&mut self, dialect: &dyn Dialect, at: usize, column_at: usize, data_type: DataType) {
+        let table = &mut self.tables[at];
+        let column = &mut table.columns[column_at];
+        let (ty, note) = dialect.column_type(&data_type);
+        (column.ty, column.labels, column.data_type) = (ty, labels(&data_type), data_type);
+        if let Some(note) = note {
+            let what = format!("column {}.{}: {note}", table.name.name, column.name);
+            self.notes.push(Note { line: column.line, what });
+        }
     }
 
     fn set_options(&mut self, at: usize, column_at: usize, options: Vec<ColumnOptionDef>, line: u64) {
@@ -429,30 +430,49 @@ impl Catalog {
         line: u64,
     ) -> Result<()> {
         let text = operation.to_string();
-        let find = |table: &Table, name: &Ident| {
-            let found = table.columns.iter().position(|column| column.name.eq_ignore_ascii_case(&name.value));
-            found.with_context(|| format!("there is no column {name} in table {}", table.name.name))
-        };
         match operation {
             AlterTableOperation::AddConstraint { constraint, .. } => {
                 self.add_constraint(at, constraint, line)
             }
-            AlterTableOperation::AddColumn { column_def, .. } if self.tables[at].rows == 0 => {
+            AlterTableOperation::AddColumn { column_def, column_position, .. }
+                if self.tables[at].rows == 0 =>
+            {
                 self.add_column(dialect, at, column_def, line);
+                let last = self.tables[at].columns.len() - 1;
+                self.tables[at].move_column(last, column_position)?;
             }
-            AlterTableOperation::ModifyColumn { col_name: name, options, .. }
-            | AlterTableOperation::ChangeColumn { old_name: name, options, .. } => {
+            // Keys and rows use the old name.
+            AlterTableOperation::ChangeColumn { old_name, new_name, .. }
+                if !old_name.value.eq_ignore_ascii_case(&new_name.value) =>
+            {
+                bail!("cannot apply {text} to table {}: {RUN_FIRST}", self.tables[at].name.name);
+            }
+            AlterTableOperation::ModifyColumn { col_name: name, data_type, options, column_position }
+            | AlterTableOperation::ChangeColumn {
+                old_name: name, data_type, options, column_position, ..
+            } => {
                 // phpMyAdmin adds AUTO_INCREMENT in this way, and repeats the rest of the column.
-                let column_at = find(&self.tables[at], &name)?;
+                let column_at = self.tables[at].find_column(&name)?;
+                let table = &self.tables[at];
+                let column = &table.columns[column_at];
+                let is_same =
+                    dialect.column_type(&data_type).0 == column.ty && labels(&data_type) == column.labels;
+                if table.rows > 0 && (!is_same || column_position.is_some()) {
+                    bail!("cannot apply {text} to the rows of table {}: {RUN_FIRST}", table.name.name);
+                }
+                if table.rows == 0 {
+                    self.set_type(dialect, at, column_at, data_type);
+                }
                 let options =
                     options.into_iter().map(|option| ColumnOptionDef { name: None, option }).collect();
                 self.set_options(at, column_at, options, line);
+                self.tables[at].move_column(column_at, column_position)?;
             }
             AlterTableOperation::AutoIncrement { value, .. } => {
                 self.tables[at].next = value.to_string().parse().ok();
             }
             AlterTableOperation::AlterColumn { column_name, op } => {
-                let column_at = find(&self.tables[at], &column_name)?;
+                let column_at = self.tables[at].find_column(&column_name)?;
                 let column = &mut self.tables[at].columns[column_at];
                 match op {
                     AlterColumnOperation::SetNotNull => column.not_null = true,
@@ -475,6 +495,31 @@ impl Catalog {
         super::target::translate(self, dialect, plan);
         plan.notes.extend(self.notes.iter().cloned());
     }
+}
+
+impl Table {
+    fn find_column(&self, name: &Ident) -> Result<usize> {
+        let found = self.columns.iter().position(|column| column.name.eq_ignore_ascii_case(&name.value));
+        found.with_context(|| format!("there is no column {name} in table {}", self.name.name))
+    }
+
+    /// Applies `FIRST` or `AFTER`. Rows that do not name their columns depend on the order.
+    fn move_column(&mut self, from: usize, position: Option<MySQLColumnPosition>) -> Result<()> {
+        let Some(position) = position else { return Ok(()) };
+        let column = self.columns.remove(from);
+        let to = match position {
+            MySQLColumnPosition::First => 0,
+            MySQLColumnPosition::After(name) => self.find_column(&name)? + 1,
+        };
+        self.columns.insert(to, column);
+        Ok(())
+    }
+}
+
+/// The labels of an enum. Other types have none.
+fn labels(ty: &DataType) -> Vec<String> {
+    let DataType::Enum(members, _) = ty else { return Vec::new() };
+    members.iter().map(|(EnumMember::Name(name) | EnumMember::NamedValue(name, _))| name.clone()).collect()
 }
 
 /// The line of a part of a statement. The parser counts from the beginning of the statement.

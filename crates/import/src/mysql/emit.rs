@@ -15,13 +15,18 @@ use crate::copy_row::CopyRow;
 use crate::dump::ddl::Catalog;
 use crate::dump::insert::{Insert, Row, Value};
 use crate::dump::names::fold;
+use crate::existing::ExistingColumn;
 use crate::schema::Schema;
 use crate::source::{self, BadRow, CopyTarget, Kind, Output, Statement};
+
+/// The columns of tables in the database, by the names of the tables in SQL.
+pub type Existing = BTreeMap<String, Vec<ExistingColumn>>;
 
 /// See the module.
 pub struct Emitter<'a> {
     catalog: &'a Catalog,
     schema: &'a Schema,
+    existing: &'a Existing,
     out: &'a mut dyn Output,
     /// The present database of the dump.
     database: Option<String>,
@@ -39,6 +44,8 @@ struct Last {
     target: CopyTarget,
     /// The column of each value. Empty if the columns are not known.
     columns: Vec<Column>,
+    /// For each value, if the dump does not create the table.
+    existing: Vec<Conversion>,
     /// The place of the table, and where its AUTO_INCREMENT column gets its value from.
     identity: Option<(usize, Identity)>,
 }
@@ -68,13 +75,19 @@ impl<'a> Emitter<'a> {
     ///
     /// # Errors
     /// Those of `out`.
-    pub fn new(catalog: &'a Catalog, schema: &'a Schema, out: &'a mut dyn Output) -> Result<Emitter<'a>> {
+    pub fn new(
+        catalog: &'a Catalog,
+        schema: &'a Schema,
+        existing: &'a Existing,
+        out: &'a mut dyn Output,
+    ) -> Result<Emitter<'a>> {
         // For times in tables that the dump does not create.
         out.statement(Statement { sql: "SET TimeZone = 'UTC'".to_owned(), line: 0, kind: Kind::Session })?;
         let (values, raw) = (CopyRow::default(), Vec::new());
         Ok(Emitter {
             catalog,
             schema,
+            existing,
             out,
             database: None,
             last: None,
@@ -107,6 +120,24 @@ impl<'a> Emitter<'a> {
         }
     }
 
+    /// The conversion of each value for a table that the dump does not create.
+    fn conversions(&self, target: &CopyTarget) -> Vec<Conversion> {
+        let columns = self.existing.get(&target.table).map_or(&[][..], Vec::as_slice);
+        if target.columns.is_empty() {
+            return columns
+                .iter()
+                .filter(|column| !column.is_generated)
+                .map(Conversion::of_existing)
+                .collect();
+        }
+        let find = |name: &String| columns.iter().find(|column| column.name == *name);
+        target
+            .columns
+            .iter()
+            .map(|name| find(name).map_or(Conversion::Unknown, Conversion::of_existing))
+            .collect()
+    }
+
     fn find(&self, insert: &Insert<'_>, session: &Session) -> Result<Last> {
         let (name, names) = target(insert, session, self.database.as_ref())?;
         let header = insert.header.to_vec();
@@ -119,7 +150,8 @@ impl<'a> Emitter<'a> {
             let table = self.catalog.target(&name);
             let columns = names.iter().map(|name| fold(name)).collect();
             let target = CopyTarget { table: table.to_string(), columns, header: settings.into_bytes() };
-            return Ok(Last { header, target, columns: Vec::new(), identity: None });
+            let existing = self.conversions(&target);
+            return Ok(Last { header, target, columns: Vec::new(), existing, identity: None });
         };
         let (table, schema) = (&self.catalog.tables[at], &self.schema.tables[at]);
         let places = place_columns(table, &names)?;
@@ -145,7 +177,7 @@ impl<'a> Emitter<'a> {
         });
         let target =
             CopyTarget { table: schema.name.to_string(), columns: loaded, header: settings.into_bytes() };
-        Ok(Last { header, target, columns, identity })
+        Ok(Last { header, target, columns, existing: Vec::new(), identity })
     }
 }
 
@@ -176,7 +208,9 @@ impl Visitor for Emitter<'_> {
                     session.begin_value(at);
                     let value = row.get(at).unwrap_or(DEFAULT);
                     let column = last.columns.get(at);
-                    let conversion = column.map_or(Conversion::Unknown, |column| column.conversion);
+                    let conversion =
+                        column.map(|column| column.conversion).or(last.existing.get(at).copied());
+                    let conversion = conversion.unwrap_or(Conversion::Unknown);
                     let id = match last.identity {
                         Some((table, Identity::Row(place))) if place == at => {
                             self.next_id(table, value, session)

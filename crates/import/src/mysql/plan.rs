@@ -104,6 +104,12 @@ impl Planner {
         if columns().any(is_narrowed) {
             plan.note(0, "bigint unsigned: the columns become bigint, because all values fit");
         }
+        if columns().any(|column| column.ty == Type::Boolean) {
+            plan.note(
+                0,
+                "tinyint(1) and bit(1) with only 0 and 1 become boolean: compare them with true and false",
+            );
+        }
         if columns().any(|column| column.ty == Type::TimestampTz) && !self.has_time_zone {
             plan.note(0, "the file does not say the time zone of its TIMESTAMP values; they are read as UTC");
         }
@@ -126,7 +132,9 @@ impl Planner {
                     name.name
                 ),
             );
-            plan.tables.push((self.catalog.target(name).to_string(), *rows));
+            let table = self.catalog.target(name).to_string();
+            plan.existing.push(table.clone());
+            plan.tables.push((table, *rows));
         }
         // The rows need only the defaults.
         self.catalog.views.clear();

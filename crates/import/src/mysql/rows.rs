@@ -9,6 +9,7 @@ use super::types::is_spatial;
 use crate::copy_row::CopyRow;
 use crate::dump::ddl::Column;
 use crate::dump::insert::Value;
+use crate::existing::ExistingColumn;
 use crate::schema::Type;
 
 /// The SRID before each spatial value.
@@ -135,6 +136,19 @@ impl Conversion {
         }
     }
 
+    /// That of a column that the dump does not create.
+    pub fn of_existing(column: &ExistingColumn) -> Conversion {
+        match &column.ty[..] {
+            "boolean" => Conversion::Boolean,
+            "bytea" => Conversion::Bytes,
+            "date" => Conversion::Day,
+            ty if ty.starts_with("timestamp") && ty.ends_with("with time zone") => Conversion::TimestampTz,
+            ty if ty.starts_with("timestamp") && ty.ends_with("without time zone") => Conversion::Date,
+            ty if ty == "text" || ty.starts_with("character") => Conversion::Plain,
+            _ => Conversion::Unknown,
+        }
+    }
+
     /// Adds a value to a row.
     ///
     /// # Errors
@@ -181,6 +195,12 @@ impl Conversion {
                 if is_zero_date(text) =>
             {
                 row.null();
+            }
+            // MySQL reads `10-11-12` with the year first, and PostgreSQL with the month first.
+            (Conversion::Day | Conversion::Date | Conversion::TimestampTz, Value::Text(text))
+                if text.iter().take_while(|byte| byte.is_ascii_digit()).count() < 4 =>
+            {
+                return Err(format!("{} does not begin with a year of four digits", show(value)));
             }
             (Conversion::Day, Value::Text([day @ .., b' ' | b'T', _, _, b':', _, _, b':', _, _]))
                 if day.len() == 10 =>

@@ -95,6 +95,9 @@ fn unquote(name: &str) -> String {
     name.trim_matches(['`', '"', ';']).replace("``", "`").replace("`.`", ".")
 }
 
+/// Words in a table that can have a name after them, where a column has its type.
+const KEYS: &[&str] = &["KEY", "INDEX", "UNIQUE", "CONSTRAINT", "FULLTEXT", "SPATIAL"];
+
 /// A piece of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Token<'a> {
@@ -243,6 +246,14 @@ pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
                 Token::Other(text) => text == ")",
             };
         match token {
+            _ if !is_view
+                && token.is("SERIAL")
+                && depth == 1
+                && at == item + 1
+                && !KEYS.iter().any(|word| tokens[solid[item]].is(word)) =>
+            {
+                out.push_str("bigint unsigned NOT NULL AUTO_INCREMENT UNIQUE");
+            }
             // `a MOD b`
             _ if token.is("MOD") && is_operand_before => out.push('%'),
             // `!` binds more than NOT.
