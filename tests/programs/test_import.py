@@ -244,3 +244,17 @@ def test_mysql_changes_columns(database, tmp_path):
     file.write_text(script + "INSERT INTO t (day) VALUES ('10-11-12');")
     assert 'column day: "10-11-12" does not begin with a year' in refused(database, file)
     assert query(database, "SELECT id, price, a, b FROM t") == "1|1.25|a|b\n"
+
+
+def test_sql_server_dates_and_identity(database, tmp_path):
+    file = tmp_path / "shop.sql"
+    script = """CREATE TABLE [dbo].[a] (id int IDENTITY(1000, 5), x int)
+        CREATE TABLE [dbo].[b] (born datetime)
+        GO
+        INSERT [b] VALUES ('03/04/55'), ('03/04/49')"""
+    file.write_text("SET DATEFORMAT dmy\n" + script)
+    assert 'line 1: cannot import dates after "SET DATEFORMAT dmy"' in refused(database, file)
+    file.write_text("SET DATEFORMAT mdy\n" + script)
+    assert "line 2: column a.id: IDENTITY(1000, 5)" in load(database, file)
+    assert query(database, "SELECT born::date FROM b ORDER BY 1") == "1955-03-04\n2049-03-04\n"
+    assert query(database, "INSERT INTO a (x) VALUES (1) RETURNING id") == "1000\n"

@@ -60,6 +60,19 @@ impl Script {
             ["CREATE", "TYPE", ..] => return self.create_type(sql, line),
             ["EXEC" | "EXECUTE", ..] => return self.execute(sql, line),
             ["DBCC", "CHECKIDENT", ..] => self.reseed(sql),
+            // They change how dates are read.
+            ["SET", "DATEFORMAT" | "LANGUAGE", value, ..]
+                if !matches!(
+                    value.trim_start_matches("N'").trim_matches(['\'', '[', ']', ';']),
+                    "MDY" | "US_ENGLISH" | "ENGLISH"
+                ) =>
+            {
+                bail!(
+                    "cannot import dates after \"{}\". If all of them are like 2026-12-31, remove this statement. \
+         Otherwise {ADVICE}",
+                    short(sql)
+                );
+            }
             // Settings of the session and of the database, and what is not there yet.
             [
                 "SET" | "USE" | "BEGIN" | "END" | "COMMIT" | "PRINT" | "DROP" | "CHECKPOINT" | "DBCC" | "GO",
@@ -246,6 +259,7 @@ impl Script {
                 column.not_null &= !is_row_version(&column.data_type);
             }
             self.computed_columns(place);
+            self.identity(place);
         }
         let mut columns = self.catalog.tables.iter().flat_map(|table| &table.columns);
         if columns.clone().any(|column| matches!(column.ty, Type::Text | Type::Varchar(_))) {
@@ -261,6 +275,22 @@ impl Script {
             plan.note(0, "times with 7 digits after the second are rounded to microseconds");
         }
         self.catalog.finish(&self.dialect, plan);
+    }
+
+    /// Applies the first value of `IDENTITY(10, 5)`, and lists its increment.
+    fn identity(&mut self, place: usize) {
+        let table = &mut self.catalog.tables[place];
+        let Some(column) = table.columns.iter().find(|column| column.identity) else { return };
+        let key = (table.name.name.to_ascii_lowercase(), column.name.to_ascii_lowercase());
+        let Some(&(first, step)) = self.identities.get(&key) else { return };
+        table.next = table.next.or(Some(first.max(1)));
+        if step != 1 || first < 0 {
+            let (line, name) = (column.line, format!("{}.{}", table.name.name, column.name));
+            self.catalog.note(
+                line,
+                format!("column {name}: IDENTITY({first}, {step}): new values are positive, and grow by 1"),
+            );
+        }
     }
 
     /// Finds the types of computed columns. Those that PostgreSQL cannot compute are left out.

@@ -97,7 +97,11 @@ fn add(row: &mut CopyRow, ty: Option<&Type>, value: Value<'_>, scratch: &mut Str
                     shown(bytes)
                 ));
             }
-            row.text(text);
+            let is_date = matches!(ty, Some(Type::Date | Type::Timestamp | Type::TimestampTz));
+            match last_century(text).filter(|_| is_date) {
+                Some(at) => row.text(&format!("{}19{}", &text[..at], &text[at..])),
+                None => row.text(text),
+            }
         }
         (Value::Bytes(bytes), Some(Type::Bytea) | None) => row.bytes(bytes),
         (Value::Bytes(bytes), Some(ty @ (Type::SmallInt | Type::Integer | Type::BigInt | Type::Boolean)))
@@ -118,6 +122,15 @@ fn add(row: &mut CopyRow, ty: Option<&Type>, value: Value<'_>, scratch: &mut Str
         (Value::Expression(sql), _) => return Err(format!("cannot compute {}", shown(sql))),
     }
     Ok(())
+}
+
+/// The place of the year in a date such as `12/31/55`, if SQL Server reads it as 1955. PostgreSQL begins that century with
+/// 70, not with 50.
+fn last_century(text: &str) -> Option<usize> {
+    let date = text.split(' ').next().filter(|date| date.len() <= "12/31/55".len())?;
+    let (rest, year) = date.rsplit_once(['/', '-', '.'])?;
+    let (month, _) = rest.split_once(['/', '-', '.'])?;
+    (month.len() <= 2 && matches!(year.as_bytes(), [b'5'..=b'9', b'0'..=b'9'])).then_some(rest.len() + 1)
 }
 
 fn shown(text: &[u8]) -> String {
