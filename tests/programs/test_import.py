@@ -258,3 +258,11 @@ def test_sql_server_dates_and_identity(database, tmp_path):
     assert "line 2: column a.id: IDENTITY(1000, 5)" in load(database, file)
     assert query(database, "SELECT born::date FROM b ORDER BY 1") == "1955-03-04\n2049-03-04\n"
     assert query(database, "INSERT INTO a (x) VALUES (1) RETURNING id") == "1000\n"
+
+
+def test_a_row_of_sums_is_listed(database, tmp_path):
+    file = tmp_path / "sales.csv"
+    file.write_text("name,net\nTotal,1\nShell,2\n")
+    assert "the last row" not in load(database, file, "--dry-run")
+    file.write_text("name,net\nApple,1\nPear,2\nTotal,3\n\nSource: shop\n")
+    assert "line 4: the last row seems to have the sums" in load(database, file)

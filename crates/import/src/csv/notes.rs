@@ -12,6 +12,19 @@ use crate::csv::style::Style;
 
 /// More notes than these are rows.
 const NOTES: usize = 50;
+/// Words before a row of sums.
+const TOTALS: &[&str] = &[
+    "total",
+    "totals",
+    "grand total",
+    "sum",
+    "summe",
+    "gesamt",
+    "gesamtergebnis",
+    "totale",
+    "totaal",
+    "suma",
+];
 
 /// See the module.
 pub struct Notes {
@@ -68,6 +81,14 @@ impl Notes {
     pub fn refuse(&mut self, why: String) {
         self.refusal.get_or_insert(why);
     }
+}
+
+/// Whether a record begins with a word that spreadsheets write before sums, and has no other text.
+pub fn is_total(record: &Record<'_>) -> bool {
+    let mut filled = record.values().map(|value| value.text.trim()).filter(|text| !text.is_empty());
+    let Some(first) = filled.next() else { return false };
+    let is_number = |text: &str| text.contains(char::is_numeric);
+    TOTALS.iter().any(|word| word.eq_ignore_ascii_case(first.trim_end_matches(':'))) && filled.all(is_number)
 }
 
 /// The only value of a record that is not empty, with its place.

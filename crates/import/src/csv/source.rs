@@ -9,7 +9,7 @@ use crate::copy_row::CopyRow;
 use crate::csv::charset::Charset;
 use crate::csv::column::{Choice, Column, follow_clear_columns, shown};
 use crate::csv::layout::{self, Given, Layout};
-use crate::csv::notes::Notes;
+use crate::csv::notes::{Notes, is_total};
 use crate::csv::reading::{Conversion, Reader};
 use crate::csv::records::{Record, Records};
 use crate::csv::spaces::Spaces;
@@ -453,6 +453,7 @@ impl Source {
         let mut columns: Vec<Column> = (0..layout.width).map(column).collect();
         let (mut style, mut rows, mut out) = (Style::default(), 0, String::new());
         let (mut notes, mut is_after_gap) = (None::<Notes>, false);
+        let mut total = None;
         let mut records = self.rows(progress, encoding, &layout)?;
         while let Some(record) = records.next()? {
             if record.is_empty() {
@@ -466,6 +467,9 @@ impl Source {
                     notes = Some(Notes::new(&record, &columns, style, rows));
                 }
                 None => {}
+            }
+            if notes.is_none() {
+                total = is_total(&record).then_some(record.line);
             }
             is_after_gap = false;
             rows += 1;
@@ -510,6 +514,13 @@ impl Source {
         let planned =
             Planned { encoding, layout, style, columns, before: Vec::new(), after: Vec::new(), target };
         let mut plan = self.finish(progress, planned, destinations.as_deref(), rows);
+        // It stays a row, because `Total` can also be a name.
+        if let Some(line) = total {
+            plan.note(
+                line,
+                "the last row seems to have the sums of the others, but is read like them. If so, delete it",
+            );
+        }
         for (line, text) in below {
             plan.note(line, format!("the text below the rows: {}", shown(&text)));
         }
