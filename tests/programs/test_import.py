@@ -266,3 +266,10 @@ def test_a_row_of_sums_is_listed(database, tmp_path):
     assert "the last row" not in load(database, file, "--dry-run")
     file.write_text("name,net\nApple,1\nPear,2\nTotal,3\n\nSource: shop\n")
     assert "line 4: the last row seems to have the sums" in load(database, file)
+
+
+def test_mysql_substring_from_the_end(database):
+    script = """CREATE TABLE `t` (a text); INSERT INTO t VALUES ('a'), ('abc');
+        CREATE VIEW v AS SELECT a, substr(a, -2) AS b FROM t;"""
+    load(database, "-", stdin=script.encode())
+    assert query(database, "SELECT * FROM v ORDER BY a") == "a|\nabc|bc\n"

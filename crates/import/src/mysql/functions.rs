@@ -86,7 +86,11 @@ pub fn translate(call: &Call) -> Result<Option<Sql>, String> {
                 }
                 (Some(i64::MIN..=-1), []) => {
                     let count = from.text.trim_start_matches('-');
-                    text(format!("right({}, {count})", value.as_text()))
+                    // A place before the beginning gives the empty text.
+                    let value = value.as_text();
+                    text(format!(
+                        "CASE WHEN length({value}) < {count} THEN '' ELSE right({value}, {count}) END"
+                    ))
                 }
                 _ => unknown(),
             }
