@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 import time
 
+import psycopg
 import pytest
 from conftest import psql
 
@@ -102,19 +103,26 @@ def large(tmp_path):
     return file
 
 
+def committed_rows(database):
+    rows = psql(database, "-c", "SELECT sum(rows) FROM holdfast_import.files", check=False).strip()
+    return int(rows) if rows.isdigit() else 0
+
+
 def test_an_import_that_is_killed_continues(database, large):
-    done = "SELECT coalesce(sum(rows), 0) FROM holdfast_import.files"
+    query(database, "CREATE TABLE large (id int PRIMARY KEY, text text)")
     before = 0
-    for _ in range(2):
-        importing = subprocess.Popen(command(database, large), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        while importing.poll() is None:
-            rows = psql(database, "-c", done, check=False).strip()
-            if rows.isdigit() and int(rows) > before:
-                before = int(rows)
-                break
-            time.sleep(0.01)
-        importing.kill()
-        importing.wait()
+    for blocked in [3000, 4999]:
+        with psycopg.connect(database) as blocker:
+            # The import waits at this row, so it cannot end before it is killed.
+            blocker.execute("INSERT INTO large VALUES (%s)", [blocked])
+            importing = subprocess.Popen(command(database, large))
+            while (rows := committed_rows(database)) == before:
+                assert importing.poll() is None
+                time.sleep(0.01)
+            before = rows
+            importing.kill()
+            importing.wait()
+            blocker.rollback()
     assert 0 < before < 4000
     load(database, large)
     assert query(database, "SELECT count(*), count(DISTINCT id), min(length(text)) FROM large") == "4000|4000|2800\n"
