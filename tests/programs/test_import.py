@@ -281,3 +281,13 @@ def test_mysql_substring_from_the_end(database):
         CREATE VIEW v AS SELECT a, substr(a, -2) AS b FROM t;"""
     load(database, "-", stdin=script.encode())
     assert query(database, "SELECT * FROM v ORDER BY a") == "a|\nabc|bc\n"
+
+
+def test_a_year_of_two_digits_can_be_first(database, tmp_path):
+    file = tmp_path / "days.csv"
+    file.write_text("id,day\n1,26-03-14\n2,26-12-25\n")
+    assert 'column day: in "26-03-14" (line 2), the year can be first' in refused(database, file)
+    load(database, file, "--date-order", "ymd")
+    assert query(database, "SELECT min(day) FROM days") == "2026-03-14\n"
+    file.write_text("id,day\n1,26-03-14\n2,26-12-99\n")
+    assert '"day" date' in load(database, file, "--dry-run")

@@ -1,6 +1,6 @@
 //! [`Column`]: collects how the values of a column can be read, and decides how they are.
 
-use crate::csv::moment::DateOrder;
+use crate::csv::moment::{self, DateOrder};
 use crate::csv::number;
 use crate::csv::reading::{self as r, Conversion, Found, Reader, Readings, Signs, Strictness};
 use crate::schema::Type;
@@ -25,6 +25,8 @@ pub struct Column {
     signs: Signs,
     /// The first value that is a different number or date, depending on the format.
     ambiguous: Option<Place>,
+    /// Whether all values are dates that can also begin with a year of two digits.
+    may_begin_with_year: bool,
     /// Whether other columns have decided how it is read.
     is_following: bool,
     /// The first value.
@@ -121,6 +123,7 @@ impl Column {
             unit: None,
             signs: 0,
             ambiguous: None,
+            may_begin_with_year: reader.date_order.is_none(),
             is_following: false,
             first: None,
             text_since: None,
@@ -221,6 +224,7 @@ impl Column {
         self.nearly = self.left | self.nearly & found;
         self.left &= found;
         self.signs |= signs;
+        self.may_begin_with_year = self.may_begin_with_year && moment::may_begin_with_year(value, out);
         if signs & (r::AMBIGUOUS_NUMBER | r::AMBIGUOUS_DATE) != 0 && self.ambiguous.is_none() {
             self.ambiguous = Some(place());
         }
@@ -280,6 +284,14 @@ impl Column {
             left if left & r::MDY != 0 => DateOrder::Mdy,
             _ => DateOrder::Ymd,
         };
+        let has_short_years =
+            self.may_begin_with_year && self.left & (r::DMY | r::MDY) != 0 && self.dash.is_none();
+        if let Some(Place { line, value }) = self.first.as_ref().filter(|_| has_short_years) {
+            return Err(Ambiguity(format!(
+                "in \"{value}\" (line {line}), the year can be first or last. Add --date-order dmy, --date-order mdy \
+                 or --date-order ymd"
+            )));
+        }
         if let Some(Place { line, value }) = self.ambiguous.as_ref().filter(|_| self.text_dash().is_none()) {
             if self.left & r::POINT != 0 && self.left & r::COMMA != 0 {
                 let (mut point, mut comma) = (String::new(), String::new());

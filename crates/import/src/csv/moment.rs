@@ -60,6 +60,12 @@ pub fn parse(text: &str, order: DateOrder, out: &mut String) -> Option<Moment> {
     Some(Moment::TimestampTz)
 }
 
+/// Whether a date such as `26-03-14` or `26/03/14` is valid with the year first. `out` is for temporary text.
+pub fn may_begin_with_year(text: &str, out: &mut String) -> bool {
+    matches!(text.as_bytes(), [_, _, b'-' | b'/', b'0'..=b'9', ..])
+        && parse(text, DateOrder::Ymd, out).is_some()
+}
+
 /// Reads a time of the day. Writes it to `out` as ISO 8601.
 pub fn time(text: &str, out: &mut String) -> Option<()> {
     out.clear();
