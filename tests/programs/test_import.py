@@ -291,3 +291,14 @@ def test_a_year_of_two_digits_can_be_first(database, tmp_path):
     assert query(database, "SELECT min(day) FROM days") == "2026-03-14\n"
     file.write_text("id,day\n1,26-03-14\n2,26-12-99\n")
     assert '"day" date' in load(database, file, "--dry-run")
+
+
+def test_mysql_computes_values(database, tmp_path):
+    """The values are those of MariaDB."""
+    file = tmp_path / "shop.sql"
+    file.write_text(
+        """CREATE TABLE `t` (n decimal(10,6), a text);
+        INSERT INTO t VALUES (10/3, CONCAT(2/3, UPPER('aß'))), (7.5 MOD 2, '');"""
+    )
+    assert '"MOD" is unexpected' in refused(database, file)
+    assert query(database, "SELECT * FROM t") == "3.333333|0.6667Aß\n"

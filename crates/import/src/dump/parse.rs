@@ -18,14 +18,7 @@ const OPERATORS_MAX: usize = 2000;
 /// # Errors
 /// If the parser does not know the syntax.
 pub fn parse(dialect: &dyn Dialect, sql: &str) -> Result<Statement> {
-    with_parser(dialect, sql, |parser| {
-        let statement = parser.parse_statement()?;
-        let next = parser.peek_token();
-        match next.token {
-            Token::EOF | Token::SemiColon => Ok(statement),
-            _ => Err(ParserError::ParserError(format!("\"{next}\" is unexpected"))),
-        }
-    })
+    with_parser(dialect, sql, |parser| parser.parse_statement())
 }
 
 /// Parses an expression, which may be a value in a row.
@@ -45,9 +38,13 @@ fn with_parser<T>(
     let tokens = tokens.map_err(|error| anyhow!("{}", reason(&error.to_string())))?;
     let operators = tokens.iter().filter(|token| is_operator(&token.token)).count();
     ensure!(operators <= OPERATORS_MAX, "the statement has more than {OPERATORS_MAX} operators");
-    let parser = Parser::new(dialect.parser()).with_recursion_limit(NESTING_MAX);
-    parse(&mut parser.with_tokens_with_locations(tokens))
-        .map_err(|error| anyhow!("{}", reason(&error.to_string())))
+    let mut parser =
+        Parser::new(dialect.parser()).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens);
+    let parsed = parse(&mut parser).map_err(|error| anyhow!("{}", reason(&error.to_string())))?;
+    // The parser stops before what it does not know.
+    let next = parser.peek_token();
+    ensure!(matches!(next.token, Token::EOF | Token::SemiColon), "\"{next}\" is unexpected");
+    Ok(parsed)
 }
 
 /// Whether a token can make an expression longer without parentheses.

@@ -129,7 +129,7 @@ impl Constant {
         match self {
             Constant::Null => String::new(),
             Constant::Boolean(value) => u8::from(*value).to_string(),
-            Constant::Number(number) => number.to_string(),
+            Constant::Number(number) => number.text(),
             Constant::Text(text) => text.clone(),
             Constant::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
             Constant::Date(date) => date.to_string(),
@@ -201,6 +201,13 @@ impl Constant {
 
 fn number(number: Option<Decimal>) -> Computed {
     number.map(Constant::Number).ok_or_else(|| "the number is too large".to_owned())
+}
+
+/// MySQL changes the case of each character by itself, so `ß` stays.
+fn with_case<I: ExactSizeIterator<Item = char>>(text: &str, change: fn(char) -> I) -> String {
+    let one =
+        |c: char| Some(change(c)).filter(|changed| changed.len() == 1).and_then(|mut changed| changed.next());
+    text.chars().map(|c| one(c).unwrap_or(c)).collect()
 }
 
 fn literal(value: &Literal) -> Computed {
@@ -402,8 +409,8 @@ fn call(name: &str, arguments: &[Constant], session: &Session) -> Computed {
         ("concat", [_, ..]) if !arguments.iter().any(|value| matches!(value, Constant::Bytes(_))) => {
             text(arguments.iter().map(Constant::text).collect())
         }
-        ("lower" | "lcase", [value]) => text(value.text().to_lowercase()),
-        ("upper" | "ucase", [value]) => text(value.text().to_uppercase()),
+        ("lower" | "lcase", [value]) => text(with_case(&value.text(), char::to_lowercase)),
+        ("upper" | "ucase", [value]) => text(with_case(&value.text(), char::to_uppercase)),
         ("ltrim", [value]) => text(value.text().trim_start_matches(' ').to_owned()),
         ("rtrim", [value]) => text(value.text().trim_end_matches(' ').to_owned()),
         ("replace", [value, from, to]) if !from.text().is_empty() => {

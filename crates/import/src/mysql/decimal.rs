@@ -4,12 +4,16 @@ use std::fmt;
 
 /// A division has so many more digits than its first operand.
 const DIVISION_DIGITS: u32 = 4;
+/// MySQL divides in groups of so many digits.
+const GROUP_DIGITS: u32 = 9;
 
 /// A number with a fixed number of digits after the point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decimal {
     digits: i128,
     scale: u32,
+    /// The digits after the point in a text. A quotient has more of them for further steps, and for its column.
+    shown: u32,
 }
 
 impl Decimal {
@@ -19,7 +23,16 @@ impl Decimal {
         let is_number = fraction.bytes().all(|byte| byte.is_ascii_digit()) && text.len() > 1
             || text.bytes().all(|byte| byte.is_ascii_digit());
         let digits = format!("{whole}{fraction}").parse().ok().filter(|_| is_number)?;
-        Some(Decimal { digits, scale: u32::try_from(fraction.len()).ok()? })
+        Some(Decimal::new(digits, u32::try_from(fraction.len()).ok()?))
+    }
+
+    fn new(digits: i128, scale: u32) -> Decimal {
+        Decimal { digits, scale, shown: scale }
+    }
+
+    /// The number as functions for texts see it.
+    pub fn text(self) -> String {
+        self.round(self.shown).unwrap_or(self).to_string()
     }
 
     /// Both numbers with the same scale.
@@ -31,7 +44,7 @@ impl Decimal {
 
     pub fn add(self, other: Decimal) -> Option<Decimal> {
         let (left, right, scale) = self.aligned(other)?;
-        Some(Decimal { digits: left.checked_add(right)?, scale })
+        Some(Decimal { digits: left.checked_add(right)?, scale, shown: self.shown.max(other.shown) })
     }
 
     pub fn negate(self) -> Decimal {
@@ -40,27 +53,32 @@ impl Decimal {
 
     pub fn multiply(self, other: Decimal) -> Option<Decimal> {
         let digits = self.digits.checked_mul(other.digits)?;
-        Some(Decimal { digits, scale: self.scale + other.scale })
+        Some(Decimal { digits, scale: self.scale + other.scale, shown: self.shown + other.shown })
     }
 
-    /// The exact quotient, rounded. The other number is not 0.
+    /// The quotient, cut after a whole group of digits. The other number is not 0.
     pub fn divide(self, other: Decimal) -> Option<Decimal> {
-        let scale = self.scale + DIVISION_DIGITS;
-        // One more digit decides on rounding.
-        let dividend = self.digits.checked_mul(power(DIVISION_DIGITS + other.scale + 1)?)?;
-        Decimal { digits: dividend.checked_div(other.digits)?, scale: scale + 1 }.round(scale)
+        let groups = |digits: u32| digits.next_multiple_of(GROUP_DIGITS);
+        let scale =
+            groups(self.scale + other.scale + DIVISION_DIGITS).max(groups(self.scale) + groups(other.scale));
+        let dividend = self.digits.checked_mul(power(scale + other.scale - self.scale)?)?;
+        Some(Decimal {
+            digits: dividend.checked_div(other.digits)?,
+            scale,
+            shown: self.shown + DIVISION_DIGITS,
+        })
     }
 
     /// The whole part of the quotient. The other number is not 0.
     pub fn divide_whole(self, other: Decimal) -> Option<Decimal> {
         let (left, right, _) = self.aligned(other)?;
-        Some(Decimal { digits: left.checked_div(right)?, scale: 0 })
+        Some(Decimal::new(left.checked_div(right)?, 0))
     }
 
     /// What a division leaves. The other number is not 0.
     pub fn remainder(self, other: Decimal) -> Option<Decimal> {
         let (left, right, scale) = self.aligned(other)?;
-        Some(Decimal { digits: left.checked_rem(right)?, scale })
+        Some(Decimal { digits: left.checked_rem(right)?, scale, shown: self.shown.max(other.shown) })
     }
 
     /// Rounds to so many digits after the point, halves away from 0.
@@ -70,12 +88,12 @@ impl Decimal {
         }
         let unit = power(self.scale - places)?;
         let half = unit / 2 * self.digits.signum();
-        Some(Decimal { digits: self.digits.checked_add(half)? / unit, scale: places })
+        Some(Decimal::new(self.digits.checked_add(half)? / unit, places))
     }
 
     /// The next smaller whole number.
     pub fn floor(self) -> Option<Decimal> {
-        Some(Decimal { digits: self.digits.div_euclid(power(self.scale)?), scale: 0 })
+        Some(Decimal::new(self.digits.div_euclid(power(self.scale)?), 0))
     }
 
     pub fn is_zero(self) -> bool {
@@ -99,7 +117,7 @@ fn power(exponent: u32) -> Option<i128> {
 
 impl From<i64> for Decimal {
     fn from(number: i64) -> Decimal {
-        Decimal { digits: number.into(), scale: 0 }
+        Decimal::new(number.into(), 0)
     }
 }
 
@@ -125,8 +143,8 @@ mod tests {
             (number("19.99").multiply(number("3")), "59.97"),
             (number("0.1").add(number("0.2")), "0.3"),
             (number("1").add(number("1.5").negate()), "-0.5"),
-            (number("1").divide(number("3")), "0.3333"),
-            (number("2").divide(number("3")), "0.6667"),
+            (number("1").divide(number("3")), "0.333333333"),
+            (number("2").divide(number("3")), "0.666666666"),
             (number("-7").divide_whole(number("2")), "-3"),
             (number("-7").remainder(number("2")), "-1"),
             (number("2.5").round(0), "3"),
