@@ -19,6 +19,7 @@ mod load;
 mod mssql;
 mod mysql;
 mod options;
+mod parts;
 mod postgres;
 mod progress;
 mod rejected;

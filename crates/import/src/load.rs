@@ -18,6 +18,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use crate::journal::{self, Journal, Position};
+use crate::parts::Parts;
 use crate::progress::Progress;
 use crate::rejected::Rejected;
 use crate::source::{BadRow, CopyTarget, Kind, Output, Row, Source, Statement};
@@ -244,7 +245,7 @@ pub async fn load(
     while let Some(item) = received.recv().await {
         match item {
             Item::Statements(statements) => loader.statements(&statements).await?,
-            Item::Batch(batch) => loader.rows(&batch, 0, batch.rows.len()).await?,
+            Item::Batch(batch) => loader.rows(&batch).await?,
         }
     }
     emitting.await??;
@@ -328,28 +329,21 @@ impl Loader {
         Ok(Ok(()))
     }
 
-    /// Loads a part of a batch. If the server refuses it, loads it in smaller parts.
-    async fn rows(&mut self, batch: &Batch, from: usize, to: usize) -> Result<()> {
-        let mut parts = vec![(from, to, None)];
-        while let Some((from, to, refused)) = parts.pop() {
-            let Err(refusal) = self.part(batch, from, to, refused.as_deref()).await? else { continue };
-            let why = describe(&refusal.error);
-            let at = refusal.row.map(|row| from + row).filter(|row| (from..to).contains(row));
-            match at {
-                _ if to - from == 1 => parts.push((from, to, Some(why))),
-                // For some constraints the server names a later row than the one at fault, so each is tried alone.
-                Some(row) => {
-                    parts.push((row + 1, to, None));
-                    parts.push((row, row + 1, None));
-                    parts.push((from, row, None));
-                }
-                None => {
-                    let middle = from.midpoint(to);
-                    parts.push((middle, to, None));
-                    parts.push((from, middle, None));
+    /// Loads a batch. If the server refuses it, loads it in smaller parts.
+    async fn rows(&mut self, batch: &Batch) -> Result<()> {
+        let mut parts = Parts::new(batch.rows.len());
+        while let Some(part) = parts.current() {
+            match self.part(batch, part.start, part.end, None).await? {
+                Ok(()) => parts.loaded(part),
+                Err(refusal) if part.len() > 1 => parts.refused(part, refusal.row),
+                Err(refusal) => {
+                    let why = describe(&refusal.error);
+                    self.part(batch, part.start, part.end, Some(&why))
+                        .await?
+                        .map_err(|refusal| refusal.error)?;
+                    parts.skipped();
                 }
             }
-            parts.retain(|(from, to, _)| from < to);
         }
         Ok(())
     }
