@@ -57,7 +57,7 @@ pub fn read(text: &str) -> Option<(u16, &str)> {
     }
     let is_same =
         |known: &&str| known.eq_ignore_ascii_case(name) || !name.is_ascii() && **known == name.to_lowercase();
-    let at = NAMES.iter().position(|names| names.iter().any(|known| is_same(&known)))?;
+    let at = NAMES.iter().position(|names| names.iter().any(is_same))?;
     Some((u16::try_from(at).ok()? + 1, rest))
 }
 
