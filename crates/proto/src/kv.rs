@@ -9,6 +9,7 @@ use datum::{Batch, Program, RowUpdate};
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
+use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
 
 /// A request.
@@ -48,6 +49,8 @@ pub enum Request {
     Split(SplitRequest),
     /// Asks for the value of a key, and for a promise that it does not change for a while.
     ReadLease(ReadLeaseRequest),
+    /// A step of a merge of two ranges.
+    Merge(MergeRequest),
 }
 
 /// Options of a read.
@@ -428,6 +431,10 @@ pub enum Response {
     Split(Vec<RangeDescriptor>),
     /// For [`Request::ReadLease`]: `None` if the key is about to be written.
     ReadLease(Option<ReadLease>),
+    /// For [`MergeRequest::Freeze`]: nothing was read or closed above this timestamp.
+    Frozen(Timestamp),
+    /// For [`MergeRequest::Commit`] and [`MergeRequest::Abort`]: whether the attempt is committed. That never changes.
+    Merged(bool),
 }
 
 /// The result of a scan.
@@ -503,6 +510,7 @@ impl Request {
             Request::Gc(r) => Some(&r.span.start),
             Request::Split(r) => Some(&r.at),
             Request::ReadLease(r) => Some(&r.key),
+            Request::Merge(r) => Some(r.route_key()),
         }
     }
 }

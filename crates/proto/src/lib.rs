@@ -5,12 +5,14 @@
 
 pub mod error;
 pub mod kv;
+mod merge;
 pub mod records;
 pub mod traits;
 pub mod wire;
 
 pub use error::KvError;
 pub use kv::*;
+pub use merge::{Merge, MergeRequest};
 pub use records::*;
 pub use traits::{
     BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeEvent, RangeLoad,

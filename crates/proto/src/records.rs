@@ -30,6 +30,15 @@ impl RangeDescriptor {
     pub fn voters(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.replicas.iter().filter(|replica| replica.voter).map(|replica| replica.node)
     }
+
+    /// Whether this descriptor proves that the range of `other` was merged away (M5). A range keeps its first key as long
+    /// as it exists, and each later range with that key has a higher generation.
+    pub fn supersedes(&self, other: &RangeDescriptor) -> bool {
+        self.id != other.id
+            && self.generation > other.generation
+            && !other.span.is_empty()
+            && self.span.contains(other.span.start.as_bytes())
+    }
 }
 
 /// Identifies a transaction in its requests, intents and records.

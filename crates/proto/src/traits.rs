@@ -216,4 +216,9 @@ pub struct SessionStatus {
 pub trait ClusterView: Send + Sync + 'static {
     /// Whether a node responds now, as far as this node knows.
     fn is_live(&self, node: NodeId) -> bool;
+
+    /// How near a node is to this one: the higher, the nearer.
+    fn closeness(&self, _node: NodeId) -> u32 {
+        0
+    }
 }

@@ -10,6 +10,7 @@ pub(crate) mod evaluation;
 pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod lock;
+pub(crate) mod merge;
 pub(crate) mod prepare;
 pub(crate) mod query_record;
 pub(crate) mod read_lease;
@@ -72,6 +73,11 @@ pub(crate) trait Write: Send + Sync {
     /// Whether it only cleans up: it changes no value that a read can see.
     fn is_upkeep(&self) -> bool {
         false
+    }
+
+    /// What changes in the incarnation once its writes are applied, before any request that waits for them continues.
+    fn when_applied(&self, _core: &Arc<Core>) -> Option<Box<dyn FnOnce() + Send>> {
+        None
     }
 
     /// Reads, and puts its writes into the batch of `eval`.
@@ -246,6 +252,7 @@ impl Core {
                     (None, Some(latches))
                 };
                 let applied = effect.split.clone().map(|split| self.after_split(split));
+                let applied = applied.or_else(|| command.when_applied(self));
                 let applied = serving_checker::accepts(self, command, registered.command()).or(applied);
                 let after = After { applied, release: command.release(), hold };
                 let patient = effect.patient.then(|| registered.command().clone());

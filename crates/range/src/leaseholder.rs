@@ -15,7 +15,7 @@ use base::{RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
-use proto::{KvError, RangeDescriptor, Request, Response};
+use proto::{KvError, Merge, RangeDescriptor, Request, Response};
 use storage::mvcc::Decided;
 use storage::{Engine, Reader, Snapshot, Space};
 
@@ -32,7 +32,7 @@ use crate::read::Extent;
 use crate::read_leases::ReadLeases;
 use crate::served_span::ServedSpan;
 use crate::settings::Settings;
-use crate::state::Thresholds;
+use crate::state::{Thresholds, frozen_for};
 use crate::ts_cache::TsCache;
 use crate::wait_graph::WaitGraph;
 
@@ -109,6 +109,8 @@ impl Leaseholder {
         } = parts;
         let id = descriptor.id;
         let thresholds = Thresholds::load(|key| engine.get(Space::Local, key), id)?;
+        let mut served_span = ServedSpan::new(descriptor);
+        served_span.frozen = frozen_for(|key| engine.get(Space::Local, key), id)?.map(Box::new);
         let low_water = if planted::on(Bug::ForgetLowWaterMark) { Timestamp::ZERO } else { low_water_mark };
         let observed_ts = ObservedTs::begin(&clock);
         let in_flight = Arc::new(InFlight::default());
@@ -118,7 +120,7 @@ impl Leaseholder {
             Arc::new(Chain::new(id, engine.clone(), proposer.clone(), in_flight.clone(), locks.clone()));
         Ok(Leaseholder(Arc::new(Core {
             id,
-            served_span: RwLock::new(ServedSpan::new(descriptor)),
+            served_span: RwLock::new(served_span),
             engine,
             clock,
             proposer,
@@ -146,13 +148,18 @@ impl Leaseholder {
         self.0.served_span.read().descriptor.clone()
     }
 
+    /// The attempt to merge for which the range is frozen.
+    pub fn frozen(&self) -> Option<Merge> {
+        self.0.served_span.read().frozen.as_deref().cloned()
+    }
+
     /// The descriptor has changed (replicas, generation, or a smaller span after a split).
     pub(crate) fn set_descriptor(&self, descriptor: RangeDescriptor) {
         base::invariant!(descriptor.id == self.0.id, "a range keeps its id");
         self.0.served_span.write().descriptor = Arc::new(descriptor);
     }
 
-    /// The replicas of the range have changed. Its span changes only by splits, so it is not taken from here.
+    /// The replicas of the range have changed. Its span changes only by splits and merges, so it is not taken from here.
     pub fn set_replicas(&self, descriptor: &RangeDescriptor) {
         let mut served_span = self.0.served_span.write();
         let now = Arc::make_mut(&mut served_span.descriptor);
@@ -185,6 +192,7 @@ impl Leaseholder {
             Request::Gc(request) => commands::gc::execute(core, request).await,
             Request::Split(request) => commands::split::execute(core, request).await,
             Request::ReadLease(request) => commands::read_lease::execute(core, request).await,
+            Request::Merge(request) => commands::merge::execute(core, request).await,
         }
     }
 
@@ -199,8 +207,7 @@ impl Leaseholder {
     /// A timestamp at or above every read that this incarnation has served: the mark of a hand-off (T7). Call it when
     /// no new requests can arrive.
     pub fn highest_read(&self) -> Timestamp {
-        let (promised, closed) = (self.0.read_leases.latest(), self.0.thresholds.lock().closed);
-        self.0.ts_cache.highest().max(promised).max(closed)
+        self.0.highest_read()
     }
 
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].
@@ -223,7 +230,7 @@ impl Leaseholder {
     /// below it has been applied here.
     ///
     /// # Errors
-    /// `Unavailable` if the lease does not cover the timestamp, `NotLeader` if the incarnation is over.
+    /// `Unavailable` if the lease does not cover the timestamp or the range is frozen, `NotLeader` if the incarnation is over.
     pub async fn close_timestamp(&self, closed_ts: Timestamp) -> Result<(), KvError> {
         let core = &self.0;
         core.chain.check()?;
@@ -233,6 +240,8 @@ impl Leaseholder {
             thresholds.closed = thresholds.closed.max(closed_ts);
         }
         core.wait_settled(core.in_flight.all(closed_ts)).await?;
+        // M1: the merged range would not know this timestamp.
+        core.settle_span(Extent::Keys(std::slice::from_ref(&self.descriptor().span.start))).await?;
         core.chain.check()
     }
 
@@ -243,6 +252,12 @@ impl Leaseholder {
 }
 
 impl Core {
+    /// See [`Leaseholder::highest_read`].
+    pub(crate) fn highest_read(&self) -> Timestamp {
+        let (promised, closed) = (self.read_leases.latest(), self.thresholds.lock().closed);
+        self.ts_cache.highest().max(promised).max(closed)
+    }
+
     pub(crate) fn not_leader(&self) -> KvError {
         self.chain.not_leader()
     }
@@ -273,6 +288,15 @@ impl Core {
     ) -> Result<(), KvError> {
         let served_span = self.served_span.read();
         if served_span.covers(keys, spans) { Ok(()) } else { Err(served_span.changed()) }
+    }
+
+    /// M4: a read without latches checks this before it takes its snapshot, and [`Core::settle_span`] after it. If a merge
+    /// brought the keys in between, the snapshot would lack the last writes of the other range.
+    pub(crate) fn check_extent(&self, extent: Extent<'_>) -> Result<(), KvError> {
+        match extent {
+            Extent::Keys(keys) => self.check_span(keys, []),
+            Extent::Spans(spans) => self.check_span([], spans),
+        }
     }
 
     /// [`Core::check_span`] for reads without latches. Keys that are being split off are not served until the fate of

@@ -44,6 +44,11 @@ impl ObservedTs {
         *moved = (*moved).max(to);
     }
 
+    /// The range gets the versions of another one. They stay uncertain, like those of earlier incarnations.
+    pub fn merged(&self, clock: &Clock) {
+        self.moved(ObservedTs::begin(clock).since);
+    }
+
     /// Whether every version above the reading that the engine shows by now was written after the reading was taken.
     pub fn proves_newer_above(&self, reading: &Reading) -> bool {
         reading.clock == self.clock && reading.ts > self.since && *self.moved.lock() <= reading.ts

@@ -53,6 +53,14 @@ base::planted_bugs! {
     SplitForgetsReads,
     /// T5a, T8: a range that was split off starts without thresholds.
     SplitForgetsThresholds,
+    /// M1: a frozen range still serves.
+    ServeWhileFrozen,
+    /// M3: a merge is committed although it was aborted.
+    MergeAfterAbort,
+    /// M4: the merged range does not know the reads of the right range.
+    MergeForgetsReads,
+    /// M4: the merged range keeps the thresholds of the left range.
+    MergeForgetsThresholds,
     /// Read leases: a key is written without taking back the leases on it.
     WriteUnderReadLease,
 }

@@ -20,8 +20,8 @@
 //! One `Proposer` serves one incarnation.
 
 use base::{NodeId, Timestamp};
-use proto::BoxFuture;
 use proto::wire::replication::Split;
+use proto::{BoxFuture, Merge};
 use storage::WriteBatch;
 
 /// What a command changes when it is applied. Applying it needs no clock, no randomness and no configuration.
@@ -33,6 +33,9 @@ pub struct Effect {
     /// Set if the range splits. The replica that applies it writes both descriptors together with `writes`, and then
     /// starts the new range.
     pub split: Option<Box<Split>>,
+    /// Set if the next range is merged into this one. The replica that applies it stops its replica of that range, and
+    /// writes the new descriptor together with `writes`.
+    pub merge: Option<Box<Merge>>,
     /// The writes contain intents or a record, which must be cleaned up later.
     pub lays: bool,
     /// Requests hardly ever wait for it. It waits a moment to share the log entry of the next effect, unless
@@ -42,7 +45,7 @@ pub struct Effect {
 
 impl From<WriteBatch> for Effect {
     fn from(writes: WriteBatch) -> Effect {
-        Effect { writes, split: None, lays: false, patient: false }
+        Effect { writes, split: None, merge: None, lays: false, patient: false }
     }
 }
 

@@ -62,6 +62,7 @@ impl Core {
                 spans.iter().for_each(|span| self.ts_cache.bump_span(span, spec.read_ts, spec.owner));
             }
         }
+        self.check_extent(spec.extent)?;
         if !planted::on(Bug::ReadDoesNotWait) {
             let ahead = match spec.extent {
                 Extent::Keys(keys) => self.in_flight.on_keys(keys, spec.limit),

@@ -1,11 +1,12 @@
-//! [`ServedSpan`]: the keys that an incarnation serves, and those that are being split off.
+//! [`ServedSpan`]: the keys that an incarnation serves, and those that are being split off or frozen.
 
 use std::sync::Arc;
 
 use base::{Key, Span};
-use proto::{KvError, RangeDescriptor};
+use proto::{KvError, Merge, RangeDescriptor};
 
 use crate::in_flight::Command;
+use crate::planted::{self, Bug};
 use crate::read::Extent;
 
 /// The error for keys outside the range names at most this many ranges that were split off.
@@ -15,8 +16,10 @@ const NEIGHBOURS_MAX: usize = 64;
 pub(crate) struct ServedSpan {
     /// As applied.
     pub descriptor: Arc<RangeDescriptor>,
-    /// The last evaluated split: its first key, and the command. It has no meaning once the fate of the command is
-    /// known.
+    /// M1: while the range is frozen for a merge, it serves no key.
+    pub frozen: Option<Box<Merge>>,
+    /// The last evaluated split or freeze: its first key, and the command. It has no meaning once the fate of the command
+    /// is known.
     splitting: Option<(Key, Arc<Command>)>,
     /// Ranges that were split off in this incarnation, the newest last.
     neighbours: Vec<RangeDescriptor>,
@@ -24,7 +27,7 @@ pub(crate) struct ServedSpan {
 
 impl ServedSpan {
     pub(crate) fn new(descriptor: RangeDescriptor) -> ServedSpan {
-        ServedSpan { descriptor: Arc::new(descriptor), splitting: None, neighbours: Vec::new() }
+        ServedSpan { descriptor: Arc::new(descriptor), frozen: None, splitting: None, neighbours: Vec::new() }
     }
 
     pub(crate) fn covers<'a>(
@@ -33,12 +36,17 @@ impl ServedSpan {
         spans: impl IntoIterator<Item = &'a Span>,
     ) -> bool {
         let span = &self.descriptor.span;
-        keys.into_iter().all(|key| span.contains(key.as_bytes()))
-            && spans.into_iter().all(|part| part.is_empty() || span.contains_span(part))
+        let serves = self.frozen.is_none() || planted::on(Bug::ServeWhileFrozen);
+        keys.into_iter().all(|key| serves && span.contains(key.as_bytes()))
+            && spans.into_iter().all(|part| part.is_empty() || (serves && span.contains_span(part)))
     }
 
-    /// The error for requests with keys outside this span.
+    /// The error for requests with keys that are not served.
     pub(crate) fn changed(&self) -> KvError {
+        if self.frozen.is_some() {
+            let why = "it is being merged with its neighbour".to_owned();
+            return KvError::Unavailable { range: self.descriptor.id, why };
+        }
         let mut newer = vec![RangeDescriptor::clone(&self.descriptor)];
         newer.extend(self.neighbours.iter().cloned());
         KvError::RangeChanged { newer }
@@ -54,7 +62,7 @@ impl ServedSpan {
         (moves && !command.is_settled()).then(|| command.clone())
     }
 
-    /// A split is evaluated: keys at or above `at` are not read until its fate is known.
+    /// A split or a freeze is evaluated: keys at or above `at` are not read until its fate is known.
     pub(crate) fn begin_split(&mut self, at: &Key, command: &Arc<Command>) {
         self.splitting = Some((at.clone(), command.clone()));
     }
@@ -66,5 +74,11 @@ impl ServedSpan {
             self.neighbours.remove(0);
         }
         self.neighbours.push(right);
+    }
+
+    /// A merge was applied.
+    pub(crate) fn extend(&mut self, merged: RangeDescriptor) {
+        self.neighbours.retain(|neighbour| !merged.supersedes(neighbour));
+        self.descriptor = Arc::new(merged);
     }
 }

@@ -1,10 +1,10 @@
-//! The thresholds that a range stores under range-local keys.
+//! What a range stores under range-local keys: its thresholds, and how far it is from a merge.
 
 use base::{RangeId, Span, Timestamp};
 use bytes::Bytes;
-use proto::KvError;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
+use proto::{KvError, Merge};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Error, Space, WriteBatch};
 
@@ -68,6 +68,29 @@ impl Thresholds {
         }
         Err(KvError::BelowGcThreshold { span: span(), read_ts, threshold: self.gc })
     }
+}
+
+/// The attempt to merge for which a range is frozen. `get` reads the value of a range-local key.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn frozen_for(
+    get: impl Fn(&[u8]) -> Result<Option<Bytes>, Error>,
+    range: RangeId,
+) -> Result<Option<Merge>, Error> {
+    let stored = get(&range_state_key(range, RangeState::Frozen))?;
+    Ok(stored.map(|bytes| Merge::decode(&bytes)).transpose()?)
+}
+
+/// Whether a range may be merged into its left neighbour.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn is_mergeable(
+    get: impl Fn(&[u8]) -> Result<Option<Bytes>, Error>,
+    range: RangeId,
+) -> Result<bool, Error> {
+    Ok(get(&range_state_key(range, RangeState::Mergeable))?.is_some())
 }
 
 /// Adds both descriptors to the batch. The replica that applies a split writes them together with its effect.

@@ -123,6 +123,8 @@ fn show_response(response: Response) -> String {
         Response::Resolved(count) => format!("resolved {count}"),
         Response::Collected(count) => format!("collected {count}"),
         Response::Split(ranges) => show_ranges(&ranges),
+        Response::Frozen(mark) => format!("frozen, read up to @{}", time(mark)),
+        Response::Merged(committed) => if committed { "merged" } else { "not merged" }.into(),
         Response::ReadLease(lease) => match lease {
             Some(lease) => format!("promised from @{} to @{}", time(lease.since), time(lease.until)),
             None => "not promised".into(),

@@ -44,7 +44,13 @@ mod tests {
     fn proposal(term: u64, commands: &[(u64, u64)]) -> Proposal {
         let commands = commands
             .iter()
-            .map(|&(number, predecessor)| Command { number, predecessor, writes: Bytes::new(), split: None })
+            .map(|&(number, predecessor)| Command {
+                number,
+                predecessor,
+                writes: Bytes::new(),
+                split: None,
+                merge: None,
+            })
             .collect();
         Proposal { term, node: NodeId(1), commands, hand_over: None }
     }

@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::PhysicalClock;
-use proto::{Decision, KvError, Request, ResolveRequest, TxnRecord};
+use proto::{Decision, KvError, MergeRequest, Request, ResolveRequest, TxnRecord};
 use storage::{Engines, Error, Health};
 use tokio::sync::watch;
 
@@ -78,7 +78,8 @@ impl Need {
             | Request::QueryRecord(_)
             | Request::Recover(_)
             | Request::ReadLease(_) => Need::Nothing,
-            Request::Gc(_) | Request::ClearSpan(_) => Need::Upkeep,
+            Request::Merge(MergeRequest::Freeze(_)) => Need::Much,
+            Request::Gc(_) | Request::ClearSpan(_) | Request::Merge(_) => Need::Upkeep,
             // The first step of a very large commit.
             Request::Record(r) if r.expect.is_none() && matches!(r.new, Some(TxnRecord::Staging { .. })) => {
                 Need::Much

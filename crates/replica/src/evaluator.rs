@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::{RangeId, Timestamp};
 use hybrid_clock::Clock;
 use proto::wire::replication::HeldLock;
-use proto::{BoxFuture, KvError, RangeDescriptor, Request, Response};
+use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response};
 use range::{HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Settings, WaitGraph};
 use storage::Engine;
 use storage::mvcc::Decided;
@@ -39,6 +39,11 @@ pub trait Evaluator: Send + Sync + 'static {
 
     /// The replicas of the range have changed to those of this descriptor.
     fn follow_replicas(&self, _descriptor: &RangeDescriptor) {}
+
+    /// The attempt to merge for which the range is frozen.
+    fn frozen(&self) -> Option<Merge> {
+        None
+    }
 }
 
 /// The parameters of an incarnation.
@@ -166,5 +171,9 @@ impl Evaluator for Leaseholder {
 
     fn follow_replicas(&self, descriptor: &RangeDescriptor) {
         Leaseholder::set_replicas(self, descriptor);
+    }
+
+    fn frozen(&self) -> Option<Merge> {
+        Leaseholder::frozen(self)
     }
 }

@@ -33,6 +33,7 @@ mod quiescence;
 mod raft;
 #[cfg(feature = "unruly")]
 mod raft_faults;
+mod range_locks;
 mod replica;
 mod store;
 

@@ -32,6 +32,14 @@ pub enum Bug {
     SnapshotWithoutRecords,
     /// Let the acknowledgements of learners renew the lease (T7a).
     LearnersRenewLease,
+    /// Commit a merge although a replica of the right range has its freeze in memory only (M2).
+    MergeBeforeDurable,
+    /// Apply a merge although the right range is not frozen on this node (M2).
+    AbsorbWithoutCheck,
+    /// Delete the replica of a merged range that the left replica still needs (M5).
+    DeleteBeforeAbsorbed,
+    /// Install a snapshot over the replicas of ranges that were merged into it (M6).
+    SnapshotOverNeighbours,
 }
 
 /// The planted bugs that are switched on.

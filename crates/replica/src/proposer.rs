@@ -318,7 +318,8 @@ impl Proposer for RaftProposer {
                 let (number, predecessor) = (queue.last_number, queue.tail);
                 queue.tail = number;
                 let writes = Bytes::from(effect.writes.into_bytes());
-                let command = Command { number, predecessor, writes, split: effect.split };
+                let command =
+                    Command { number, predecessor, writes, split: effect.split, merge: effect.merge };
                 queue.pending.push_back(Pending { command, done, patient });
                 self.quiet.send_if_modified(|quiet| std::mem::replace(quiet, false));
                 None

@@ -22,7 +22,7 @@ use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::wire::Durable;
 use proto::wire::replication::{HandOver, LogId};
-use proto::{KvError, RangeDescriptor, Request, Response};
+use proto::{KvError, Merge, RangeDescriptor, Request, Response};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Health, Space};
 use tokio::sync::{Notify, watch};
@@ -143,8 +143,11 @@ impl Replica {
         let engine = shared.engines.log.clone();
         let log = LogStore::open(range, env.clone(), engine, writer, guard, bugs.clone())
             .map_err(|e| error(e.to_string()))?;
-        let listeners =
-            Listeners { log_grown: shared.log_grown.clone(), pending_splits: shared.pending_splits.clone() };
+        let listeners = Listeners {
+            log_grown: shared.log_grown.clone(),
+            pending_splits: shared.pending_splits.clone(),
+            neighbours: shared.neighbours.clone(),
+        };
         let staging = Staging::new(range, data.clone());
         let (machine, changes) = StateMachine::open(
             range,
@@ -501,6 +504,11 @@ impl Replica {
         self.quiescence.is_quiescent()
     }
 
+    /// The attempt to merge for which the range is frozen, if this replica leads.
+    pub(crate) fn frozen(&self) -> Option<Merge> {
+        self.incarnation()?.evaluator.frozen()
+    }
+
     /// Whether this replica leads.
     pub(crate) fn is_leading(&self) -> bool {
         matches!(&*self.status.borrow(), Status::Leading(_))
@@ -601,6 +609,10 @@ impl Replica {
         let failed = |e: crate::raft::GroupError| self.unavailable(&e.why);
         // An incarnation exists only once an entry of its term is applied.
         let term = self.incarnation().ok_or_else(|| self.unavailable("it does not lead"))?.term;
+        if self.frozen().is_some() {
+            // M1: the descriptor of a frozen range does not change.
+            return Err(self.unavailable("it is being merged with its neighbour"));
+        }
         self.group.add_learners(term, voters).await.map_err(failed)?;
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());
@@ -691,6 +703,13 @@ impl Replica {
         let mut applied = self.applied.clone();
         // The state machine holds the sender.
         while applied.changed().await.is_ok() {}
+    }
+
+    /// Closes the replica, and waits until it writes nothing more. Requests fail with `why`.
+    pub(crate) async fn stop(&self, why: &str) {
+        self.close(why);
+        self.shutdown().await;
+        self.stopped_applying().await;
     }
 
     /// Closes the replica.

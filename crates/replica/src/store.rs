@@ -14,6 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
@@ -41,13 +42,17 @@ use crate::pending_splits::{self, PendingSplits};
 use crate::planted::{Bug, Bugs};
 use crate::quiescence::{Beat, HeartbeatRotation};
 use crate::raft::{LogGrown, LogWriter, NoTransport, SnapshotRate, Transport, beginning, recover_snapshots};
+use crate::range_locks::RangeLocks;
 use crate::replica::{Candidates, Replica};
 
 mod create_replica;
 mod load;
+mod merge;
+mod neighbours;
 mod quarantine;
 mod removal;
 
+pub(crate) use neighbours::Neighbours;
 use quarantine::Quarantined;
 
 /// The parameters of a store.
@@ -118,6 +123,7 @@ pub(crate) struct Shared {
     pub(crate) metrics: Metrics,
     pub(crate) log_grown: Arc<LogGrown>,
     pub(crate) pending_splits: Arc<PendingSplits>,
+    pub(crate) neighbours: Neighbours,
     pub(crate) bugs: Bugs,
     /// Notified when a range that is led here may have new intents or records.
     pub(crate) laid: watch::Sender<()>,
@@ -152,8 +158,9 @@ struct Inner {
     opener: parking_lot::Mutex<Option<JoinHandle<()>>>,
     /// Replicas in quarantine.
     quarantined: RwLock<Quarantined>,
-    /// Held while an empty replica is created.
-    creating: tokio::sync::Mutex<()>,
+    locks: RangeLocks,
+    /// Set before the replicas are closed for good.
+    stopping: AtomicBool,
     incoming_snapshots: IncomingSnapshots,
 }
 
@@ -242,6 +249,7 @@ impl Store {
             snapshot_rate: Arc::new(SnapshotRate::new(parts.config.snapshot_bytes_per_second)),
             config: parts.config,
             pending_splits: Arc::new(PendingSplits::new()),
+            neighbours: Neighbours::default(),
             bugs: parts.bugs,
             laid: watch::Sender::new(()),
             candidates: Candidates::default(),
@@ -270,7 +278,7 @@ impl Store {
             shared.engines.clone(),
             writer.waiting_for_room().clone(),
         );
-        let (replicas, tasks, opener, creating, incoming_snapshots) = Default::default();
+        let (replicas, tasks, opener, locks, stopping, incoming_snapshots) = Default::default();
         let quarantined = RwLock::new(quarantined);
         let inner = Inner {
             shared,
@@ -280,13 +288,15 @@ impl Store {
             tasks,
             opener,
             quarantined,
-            creating,
+            locks,
+            stopping,
             incoming_snapshots,
         };
         let store = Store(Arc::new(inner));
+        store.0.shared.neighbours.connect(&store);
         store.open_new_ranges();
         for descriptor in found {
-            if let Err(e) = store.add(descriptor).await {
+            if let Err(e) = store.add_stored(descriptor.id).await {
                 store.shutdown().await;
                 return Err(e);
             }
@@ -364,11 +374,30 @@ impl Store {
         }
     }
 
+    /// Opens the replica of a range on this disk, unless it is open or a merge has absorbed it.
+    async fn add_stored(&self, range: RangeId) -> Result<(), OpenError> {
+        let _lock = self.0.locks.lock(range).await;
+        match self.stored_descriptor(range)? {
+            Some(descriptor) if self.0.get(range).is_none() => self.add(descriptor).await,
+            _ => Ok(()),
+        }
+    }
+
+    fn stored_descriptor(&self, range: RangeId) -> Result<Option<RangeDescriptor>, storage::Error> {
+        let key = keys::range_state_key(range, RangeState::Descriptor);
+        let stored = self.0.shared.engines.data.get(Space::Local, &key)?;
+        Ok(stored.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?)
+    }
+
+    /// Opens a replica. The caller has the lock of the range.
     async fn add(&self, descriptor: RangeDescriptor) -> Result<(), OpenError> {
         let id = descriptor.id;
-        let replica = Replica::open(self.0.shared.clone(), self.0.writer.clone(), descriptor)
-            .await
-            .map_err(|e| OpenError::Replica { range: e.range, why: e.why })?;
+        let opened = Replica::open(self.0.shared.clone(), self.0.writer.clone(), descriptor).await;
+        if opened.is_err() && self.0.quarantined.read().contains_key(&id) {
+            // Its log has a merge that cannot be applied here.
+            return Ok(());
+        }
+        let replica = opened.map_err(|e| OpenError::Replica { range: e.range, why: e.why })?;
         self.0.shared.metrics.replicas.add(1);
         self.0.replicas.write().insert(id, replica);
         Ok(())
@@ -385,9 +414,7 @@ impl Store {
                 if shared.bugs.has(Bug::SplitResetsLog) {
                     store.empty_log(range);
                 }
-                if store.0.get(range).is_none()
-                    && let Err(e) = store.add(descriptor).await
-                {
+                if let Err(e) = store.add_stored(range).await {
                     // No replica here would serve its keys.
                     shared.fail(&e.to_string());
                 }
@@ -493,9 +520,15 @@ impl Store {
         let mut changes = pending_splits.watch();
         loop {
             let mut out = Vec::new();
-            for replica in self.0.all() {
+            let replicas = self.0.all();
+            // One snapshot for all: a merge changes two descriptors at once.
+            let data = self.0.shared.engines.data.snapshot().map_err(|e| e.into_kv(RangeId(0)))?;
+            for range in replicas.iter().map(|replica| replica.range()) {
+                let stored = data.get(Space::Local, &keys::range_state_key(range, RangeState::Descriptor));
                 // A replica that waits for its first snapshot has no descriptor.
-                out.extend(replica.known_descriptor()?);
+                if let Some(bytes) = stored.map_err(|e| e.into_kv(range))? {
+                    out.push(RangeDescriptor::decode(&bytes).map_err(|e| KvError::Corrupt(e.to_string()))?);
+                }
             }
             out.extend(self.0.quarantined.read().values().filter(|range| !range.span.is_empty()).cloned());
             out.extend(pending_splits.descriptors());
@@ -515,9 +548,11 @@ impl Store {
     }
 
     /// Whether the replica of a range here leads or has a leader. If not, it may have been replaced, and this node may
-    /// have an old descriptor.
+    /// have an old descriptor. A frozen range counts as not led: other nodes may have merged it already.
     pub fn is_led(&self, range: RangeId) -> bool {
+        let data = &self.0.shared.engines.data;
         self.0.get(range).is_some_and(|replica| replica.is_led())
+            && range::frozen_for(|key| data.get(Space::Local, key), range) == Ok(None)
     }
 
     /// How the ranges that overlap this span are served, as far as this node knows; in key order.
@@ -561,10 +596,7 @@ impl Store {
     /// # Errors
     /// If an engine cannot be read.
     pub fn led(&self) -> Result<Vec<Span>, KvError> {
-        let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
-        let mut spans = led.map(|r| Ok(r.descriptor()?.span)).collect::<Result<Vec<_>, KvError>>()?;
-        spans.sort_by(|a, b| a.start.cmp(&b.start));
-        Ok(spans)
+        Ok(self.led_ranges()?.into_iter().map(|range| range.span).collect())
     }
 
     /// The ranges that this node leads, in key order. This node manages their replicas.
@@ -573,7 +605,9 @@ impl Store {
     /// If an engine cannot be read.
     pub fn led_ranges(&self) -> Result<Vec<RangeDescriptor>, KvError> {
         let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
-        let mut ranges = led.map(|r| r.descriptor()).collect::<Result<Vec<_>, KvError>>()?;
+        // A merge may have absorbed one since then.
+        let known = led.filter_map(|replica| replica.known_descriptor().transpose());
+        let mut ranges = known.collect::<Result<Vec<_>, KvError>>()?;
         ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
         Ok(ranges)
     }
@@ -710,6 +744,7 @@ impl Store {
             // Replicas that it has opened are closed below.
             drop(task.await);
         }
+        self.0.stopping.store(true, Ordering::SeqCst);
         let replicas = std::mem::take(&mut *self.0.replicas.write());
         replicas.values().for_each(|replica| replica.close("the node is stopping"));
         self.0.writer.waiting_for_room().close();
@@ -728,6 +763,13 @@ impl Store {
 impl Inner {
     fn get(&self, range: RangeId) -> Option<Arc<Replica>> {
         self.replicas.read().get(&range).cloned()
+    }
+
+    /// Drops a replica that is closed.
+    fn forget(&self, range: RangeId) {
+        if self.replicas.write().remove(&range).is_some() {
+            self.shared.metrics.replicas.add(-1);
+        }
     }
 
     /// The work of leaders about once a second: closes timestamps and tells the followers.

@@ -3,6 +3,7 @@
 mod crash;
 mod life;
 mod many;
+mod merge;
 mod quarantine;
 mod removal;
 mod split;

@@ -118,7 +118,8 @@ impl Router {
             | Request::QueryRecord(_)
             | Request::Recover(_)
             | Request::ResolveAll(_)
-            | Request::ReadLease(_)) => self.whole(whole).await,
+            | Request::ReadLease(_)
+            | Request::Merge(_)) => self.whole(whole).await,
         }
     }
 
@@ -408,7 +409,13 @@ impl Router {
             let Some(node) = candidates.pop() else {
                 let waited = search.spent();
                 let seek = Seek::At(range.span.start.clone());
-                newer = self.find(&seek, true).await.ok().filter(|found| found.id == range.id).or(newer);
+                match self.find(&seek, true).await {
+                    Ok(found) if found.supersedes(range) => {
+                        return Err(KvError::RangeChanged { newer: vec![found] });
+                    }
+                    Ok(found) if found.id == range.id => newer = Some(found),
+                    _ => {}
+                }
                 let range = newer.as_ref().unwrap_or(range);
                 if let Some(why) = self.without_quorum(range).filter(|_| waited >= settings.floor_max) {
                     self.0.given_up.remember(&why);
@@ -488,13 +495,12 @@ impl Router {
             nodes.push(self.0.here);
         }
         nodes.reverse();
-        let (here, leaseholder) = (Some(self.0.here), self.0.cache.leaseholder(range.id));
-        let order = if any_replica { [leaseholder, here] } else { [here, leaseholder] };
-        for best in order.into_iter().flatten() {
-            if let Some(at) = nodes.iter().position(|node| *node == best) {
-                let node = nodes.remove(at);
-                nodes.push(node);
-            }
+        let (Inner { here, view, .. }, leaseholder) = (&*self.0, self.0.cache.leaseholder(range.id));
+        let leads = |node: &NodeId| Some(*node) == leaseholder;
+        if any_replica {
+            nodes.sort_by_key(|node| (node == here, view.is_live(*node), view.closeness(*node), leads(node)));
+        } else {
+            nodes.sort_by_key(|node| (leads(node), node == here));
         }
         nodes
     }

@@ -7,12 +7,13 @@
 //!         02 user-key txn-id(16)                    transaction record under its anchor
 //!         03 user-key                               mark: this key has an intent
 //!         04 range-id(8) number(8)                  piece of a snapshot that is being received
+//!         05 user-key range-id(8) timestamp(12)     outcome of a merge under its anchor
 //! Log     00 kind(1) …                              state of the node
 //!         01 range-id(8) kind(1)                    Raft state: vote, committed, purged
 //!         01 range-id(8) ff index(8)                log entry
 //! ```
 //!
-//! So a span of user keys is one span in `Mvcc` ([`mvcc_span`]) and two in `Local` ([`local_spans`]). A range also
+//! So a span of user keys is one span in `Mvcc` ([`mvcc_span`]) and three in `Local` ([`local_spans`]). A range also
 //! has one span for its id in `Local` ([`range_span`]) and one in `Log` ([`log_span`]). Splits, merges and snapshots
 //! use exactly these. Records and marks are separate, because records stay for minutes (T5a), and every transaction
 //! that cleans up scans the marks.
@@ -171,6 +172,7 @@ const BY_RANGE: u8 = 0x01;
 const RECORD: u8 = 0x02;
 const INTENT_MARK: u8 = 0x03;
 const STAGED: u8 = 0x04;
+const MERGE: u8 = 0x05;
 
 /// State of a range, one value each, in [`Space::Local`](crate::Space::Local). The numbers are on disk and must not
 /// change.
@@ -197,6 +199,10 @@ pub enum RangeState {
     Removed = 9,
     /// The replica has lost log entries that it had acknowledged. It takes no part until it is rebuilt.
     Quarantined = 10,
+    /// The range may be merged into its left neighbour. Without it, the range stays.
+    Mergeable = 11,
+    /// The range serves nothing, because this attempt to merge it has begun.
+    Frozen = 12,
 }
 
 /// The key of one state of a range.
@@ -271,6 +277,14 @@ pub fn record_key(anchor: &[u8], txn: TxnId) -> Vec<u8> {
     out
 }
 
+/// The key of the outcome of an attempt to merge the range `right`.
+pub fn merge_outcome_key(anchor: &[u8], right: RangeId, begun: Timestamp) -> Vec<u8> {
+    let mut out = user_key(&[MERGE], anchor, 8 + SUFFIX_LEN);
+    put_u64(&mut out, right.0);
+    out.extend_from_slice(&begun.to_bytes());
+    out
+}
+
 /// The key of the mark that says that a key has an intent.
 pub fn intent_mark_key(key: &[u8]) -> Vec<u8> {
     user_key(&[INTENT_MARK], key, 0)
@@ -287,8 +301,9 @@ pub fn intent_marks_span(span: &Span) -> (Vec<u8>, Vec<u8>) {
 }
 
 /// The spans in [`Space::Local`](crate::Space::Local) with everything that is stored by the user keys of `span`.
-pub fn local_spans(span: &Span) -> [(Vec<u8>, Vec<u8>); 2] {
-    [records_span(span), intent_marks_span(span)]
+pub fn local_spans(span: &Span) -> [(Vec<u8>, Vec<u8>); 3] {
+    let merges = (user_key(&[MERGE], span.start.as_bytes(), 0), user_key(&[MERGE], span.end.as_bytes(), 0));
+    [records_span(span), intent_marks_span(span), merges]
 }
 
 /// An entry in [`Space::Local`](crate::Space::Local) that is stored by user key.
@@ -300,7 +315,7 @@ pub enum Beside {
     IntentMark(Key),
 }
 
-/// Decodes a key in [`local_spans`].
+/// Decodes a key in [`records_span`] or [`intent_marks_span`].
 pub fn decode_beside(mut encoded: &[u8]) -> Result<Beside> {
     let kind = take_u8(&mut encoded)?;
     if !matches!(kind, RECORD | INTENT_MARK) {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Durable, WireError};
 use crate::kv::LockStrength;
+use crate::merge::Merge;
 use crate::records::{RangeDescriptor, TxnRef};
 
 /// The generated messages. Only conversions use them.
@@ -65,6 +66,8 @@ pub struct Command {
     pub writes: Bytes,
     /// Set if the command splits the range.
     pub split: Option<Box<Split>>,
+    /// Set if the command merges the next range into this one.
+    pub merge: Option<Box<Merge>>,
 }
 
 /// A split: the descriptors of both ranges after it.
@@ -266,6 +269,7 @@ impl Proposal {
                     left: split.left.encode().into(),
                     right: split.right.encode().into(),
                 }),
+                merge: c.merge.as_deref().map(Merge::to_message),
             })
             .collect();
         let hand_over = self.hand_over.as_ref().map(|hand_over| hand_over.to_message());
@@ -279,7 +283,9 @@ impl Proposal {
                 return Err("a command has no number");
             }
             let split = c.split.map(Split::from_message).transpose()?.map(Box::new);
-            commands.push(Command { number: c.number, predecessor: c.predecessor, writes: c.writes, split });
+            let merge = c.merge.map(Merge::from_message).transpose()?.map(Box::new);
+            let (number, predecessor, writes) = (c.number, c.predecessor, c.writes);
+            commands.push(Command { number, predecessor, writes, split, merge });
         }
         let hand_over = m.hand_over.map(HandOver::from_message).transpose()?.map(Arc::new);
         Ok(Proposal { term: m.term, node: NodeId(m.node), commands, hand_over })
@@ -326,6 +332,22 @@ impl Split {
     }
 }
 
+impl Durable for Merge {
+    const NAME: &'static str = "merge";
+    type Message = pb::Merge;
+
+    fn to_message(&self) -> pb::Merge {
+        let (left, right) = (self.left.encode().into(), self.right.encode().into());
+        pb::Merge { left, right, wall: self.begun.wall, logical: self.begun.logical }
+    }
+
+    fn from_message(m: pb::Merge) -> Result<Merge, &'static str> {
+        let side =
+            |bytes: Bytes| RangeDescriptor::decode(&bytes).map_err(|_| "a side of a merge is malformed");
+        Ok(Merge { left: side(m.left)?, right: side(m.right)?, begun: Timestamp::new(m.wall, m.logical) })
+    }
+}
+
 impl Entry {
     /// Like [`Durable::decode`], without copying the writes of the commands.
     pub fn decode_shared(bytes: Bytes) -> Result<Entry, WireError> {
@@ -369,9 +391,19 @@ mod tests {
         let id = LogId { term: 3, index: 7 };
         let membership =
             Membership { configs: vec![nodes(&[1]), nodes(&[1, 2, 3])], nodes: nodes(&[1, 2, 3, 4]) };
+        let command = |number, predecessor, writes| Command {
+            number,
+            predecessor,
+            writes: Bytes::from_static(writes),
+            split: None,
+            merge: None,
+        };
+        let Split { left, right } = *split();
+        let merge = Some(Box::new(Merge { left, right, begun: Timestamp::new(5, 6) }));
         let commands = vec![
-            Command { number: 1, predecessor: 0, writes: Bytes::from_static(b"\x01"), split: None },
-            Command { number: 4, predecessor: 1, writes: Bytes::from_static(b"abc"), split: Some(split()) },
+            command(1, 0, b"\x01"),
+            Command { split: Some(split()), ..command(4, 1, b"abc") },
+            Command { merge, ..command(5, 4, b"d") },
         ];
         let proposal = |commands, hand_over| {
             EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use base::{Key, RangeId, Timestamp, TxnId};
 use proto::wire::replication::Split;
-use proto::{Decision, Intent, KvError, TxnRef, Validation};
+use proto::{Decision, Intent, KvError, Merge, TxnRef, Validation};
 use storage::mvcc::{History, Met, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
@@ -23,6 +23,8 @@ pub(crate) struct Evaluation<'a> {
     pub batch: WriteBatch,
     /// Set if the command splits the range.
     pub split: Option<Box<Split>>,
+    /// Set if the command merges the next range into this one.
+    pub merge: Option<Box<Merge>>,
     /// It writes intents or a record.
     pub lays: bool,
     /// Requests hardly ever wait for it ([`Effect::patient`]).
@@ -45,11 +47,17 @@ impl<'a> Evaluation<'a> {
         command: &'a Arc<Command>,
     ) -> Evaluation<'a> {
         let (reader, batch) = (core.reader(snapshot), WriteBatch::new());
-        Evaluation { core, reader, batch, split: None, lays: false, patient: false, command }
+        Evaluation { core, reader, batch, split: None, merge: None, lays: false, patient: false, command }
     }
 
     pub(crate) fn into_effect(self) -> Effect {
-        Effect { writes: self.batch, split: self.split, lays: self.lays, patient: self.patient }
+        Effect {
+            writes: self.batch,
+            split: self.split,
+            merge: self.merge,
+            lays: self.lays,
+            patient: self.patient,
+        }
     }
 
     pub(crate) fn range(&self) -> RangeId {

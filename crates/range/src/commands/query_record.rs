@@ -10,6 +10,7 @@ use crate::read::Extent;
 pub(crate) async fn execute(core: &Core, request: QueryRecordRequest) -> Result<Response, KvError> {
     let QueryRecordRequest { txn, anchor } = request;
     core.chain.check()?;
+    core.check_extent(Extent::Keys(std::slice::from_ref(&anchor)))?;
     if !planted::on(Bug::AnswerFromUnapplied) {
         core.wait_settled(core.in_flight.on_record(&anchor)).await?;
     }

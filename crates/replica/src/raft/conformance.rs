@@ -40,6 +40,7 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
         let listeners = Listeners {
             log_grown: Arc::new(LogGrown::new(u64::MAX)),
             pending_splits: Arc::new(PendingSplits::new()),
+            neighbours: crate::store::Neighbours::default(),
         };
         let (metrics, bugs) = (Metrics::default(), Bugs::default());
         let (machine, _) =

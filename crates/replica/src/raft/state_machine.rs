@@ -18,7 +18,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::type_config::alias::SnapshotOf;
 use proto::wire::Durable;
 use proto::wire::replication::{Applied, ChainHead, HandOver, LogId, Membership, Proposal, Split};
-use proto::{RangeDescriptor, ReplicaDescriptor};
+use proto::{Merge, RangeDescriptor, ReplicaDescriptor};
 use range::put_split;
 use storage::keys::{self, RangeState};
 use storage::{Engine, Error, Op, Space, WriteBatch};
@@ -33,6 +33,7 @@ use crate::disk_admission::DISK_FULL_RETRY;
 use crate::metrics::Metrics;
 use crate::pending_splits::PendingSplits;
 use crate::planted::{Bug, Bugs};
+use crate::store::Neighbours;
 
 /// A batch is written once it is about this large, even if more entries are waiting.
 const BATCH_BYTES: usize = 4 << 20;
@@ -81,6 +82,8 @@ pub(crate) struct Listeners {
     pub(crate) log_grown: Arc<LogGrown>,
     /// Notified of new ranges after splits.
     pub(crate) pending_splits: Arc<PendingSplits>,
+    /// Removes the replicas whose keys a range takes over.
+    pub(crate) neighbours: Neighbours,
 }
 
 /// See the module.
@@ -103,6 +106,9 @@ pub(crate) struct StateMachine {
     pending_splits: Arc<PendingSplits>,
     /// New ranges of splits in the current batch.
     new_ranges: Vec<RangeDescriptor>,
+    neighbours: Neighbours,
+    /// The merge in the last entry of the current batch.
+    merge: Option<Box<Merge>>,
     metrics: Metrics,
     bugs: Bugs,
 }
@@ -136,7 +142,7 @@ impl StateMachine {
         let (applied_tx, applied_rx) = watch::channel(applied.last);
         let (replicas_tx, replicas) = watch::channel(None);
         let (handoffs_tx, handoffs) = watch::channel(None);
-        let Listeners { log_grown, pending_splits } = listeners;
+        let Listeners { log_grown, pending_splits, neighbours } = listeners;
         let machine = StateMachine {
             range,
             env,
@@ -152,6 +158,8 @@ impl StateMachine {
             log_grown,
             pending_splits,
             new_ranges: Vec::new(),
+            neighbours,
+            merge: None,
             metrics,
             bugs,
         };
@@ -214,8 +222,12 @@ impl StateMachine {
             let (number, predecessor) = (command.number, command.predecessor);
             // A new range has one set of voters, so a split does not apply while its parent has a joint configuration.
             let is_whole = command.split.is_none() || self.applied.membership.configs.len() <= 1;
+            // M2: only the replicas that have confirmed the freeze can apply a merge.
+            let fits =
+                command.merge.as_ref().is_none_or(|merge| self.descriptor.as_ref() == Some(&merge.left));
             let head: &mut ChainHead = &mut self.applied.chain;
-            let applies = is_whole && chain::judge(head, term, proposal, number, predecessor, &self.bugs);
+            let applies =
+                is_whole && fits && chain::judge(head, term, proposal, number, predecessor, &self.bugs);
             if applies {
                 let writes = WriteBatch::from_bytes(&command.writes).map_err(|e| self.corrupt(e))?;
                 if let Some(space) = writes.iter().map(op_space).find(|space| *space == Space::Log) {
@@ -224,6 +236,11 @@ impl StateMachine {
                 batch.append(&writes);
                 if let Some(split) = &command.split {
                     self.split(split, batch)?;
+                }
+                if let Some(merge) = &command.merge {
+                    let key = keys::range_state_key(self.range, RangeState::Descriptor);
+                    batch.put(Space::Local, &key, &self.descriptor.insert(merge.merged()).encode());
+                    self.merge = Some(merge.clone());
                 }
                 self.metrics.commands_applied.inc();
             } else {
@@ -367,8 +384,13 @@ impl RaftStateMachine<Types> for StateMachine {
                 answer(&mut waiting);
                 tokio::task::yield_now().await;
             }
-            if batch.byte_len() >= BATCH_BYTES {
+            if self.merge.is_some() || batch.byte_len() >= BATCH_BYTES {
+                let absorbed = match self.merge.take() {
+                    Some(merge) => Some(self.neighbours.absorb(&merge, &mut batch).await?),
+                    None => None,
+                };
                 self.write(&mut batch).await?;
+                absorbed.into_iter().for_each(|absorbed| absorbed.written());
                 pending = false;
                 self.answer(&mut waiting);
             }
@@ -399,6 +421,11 @@ impl RaftStateMachine<Types> for StateMachine {
         };
         if staged.applied.last.map(log_id_to) != meta.last_log_id {
             return Err(self.corrupt("the data of a snapshot do not match its last entry"));
+        }
+        if self.descriptor.as_ref().is_some_and(|old| old.span.end < staged.descriptor.span.end)
+            && !self.bugs.has(Bug::SnapshotOverNeighbours)
+        {
+            self.neighbours.remove_within(&staged.descriptor).await?;
         }
         let (data, range, old) = (self.data.clone(), self.range, self.descriptor.take());
         let install = || {

@@ -33,7 +33,10 @@ impl Store {
             // Claim first: the check below then sees what other ranges have given up.
             let claim = self.0.incoming_snapshots.claim(found)?;
             // An empty replica accepts only keys that are missing here.
-            let fits = replica.descriptor().is_ok() || self.is_missing(found);
+            let fits = match replica.descriptor() {
+                Ok(_) => self.supersedes_neighbours(found),
+                Err(_) => self.is_missing(found),
+            };
             if !fits {
                 return None;
             }
@@ -54,7 +57,7 @@ impl Store {
         }
         let reply = transport.call(leader, range, Message::which(*node), config.lease).await;
         let remote = reply.ok().and_then(Reply::into_range)?;
-        let _one_at_a_time = self.0.creating.lock().await;
+        let _lock = self.0.locks.lock(range).await;
         if let Some(replica) = self.0.get(range) {
             return Some(replica);
         }
@@ -84,6 +87,14 @@ impl Store {
             missing_spans::missing(&*self.0.shared.engines.data, &ranges).map_err(|e| e.into_kv(RangeId(0)))
         });
         found.inspect_err(|error| tracing::warn!(%error, "cannot read which keys are missing")).ok()
+    }
+
+    /// M6: whether all other replicas here with keys of this snapshot belong to ranges that were merged away.
+    fn supersedes_neighbours(&self, snapshot: &RangeDescriptor) -> bool {
+        let is_obstacle = |other: &RangeDescriptor| {
+            other.id != snapshot.id && other.span.overlaps(&snapshot.span) && !snapshot.supersedes(other)
+        };
+        self.descriptors().is_ok_and(|all| !all.iter().any(is_obstacle))
     }
 
     fn is_missing(&self, range: &RangeDescriptor) -> bool {

@@ -65,7 +65,7 @@ impl Store {
     }
 
     /// Stops a replica and marks it, so that it stays out after a restart.
-    async fn quarantine(&self, range: RangeId) -> Result<(), OpenError> {
+    pub(super) async fn quarantine(&self, range: RangeId) -> Result<(), OpenError> {
         match self.stop_replica(range).await? {
             true => Ok(self.mark(&[range]).await?),
             false => Ok(()),
@@ -75,17 +75,13 @@ impl Store {
     /// Stops a replica and adds it to those in quarantine. Returns whether there was one.
     async fn stop_replica(&self, range: RangeId) -> Result<bool, OpenError> {
         // Meanwhile no new replica of the range may be created.
-        let _creating = self.0.creating.lock().await;
+        let _lock = self.0.locks.lock(range).await;
         let Some(replica) = self.0.get(range) else { return Ok(false) };
         tracing::warn!(%range, "this replica has lost acknowledged log entries and will be rebuilt from a snapshot");
-        replica.close(WHY);
-        replica.shutdown().await;
-        // Wait, so that nothing is written after the deletion.
-        replica.stopped_applying().await;
+        replica.stop(WHY).await;
         let known = replica.known_descriptor().map_err(|e| OpenError::Corrupt(e.to_string()))?;
         self.0.quarantined.write().insert(range, known.unwrap_or_else(|| empty_descriptor(range)));
-        self.0.replicas.write().remove(&range);
-        self.0.shared.metrics.replicas.add(-1);
+        self.0.forget(range);
         base::sometimes!("a replica that had lost acknowledged log was quarantined");
         Ok(true)
     }
@@ -107,7 +103,7 @@ impl Store {
         self.0.shared.env.spawn("quarantine", async move { drop(telling.await) });
     }
 
-    async fn mark(&self, ranges: &[RangeId]) -> Result<(), Error> {
+    pub(super) async fn mark(&self, ranges: &[RangeId]) -> Result<(), Error> {
         let mut batch = WriteBatch::new();
         for range in ranges {
             batch.put(Space::Local, &keys::range_state_key(*range, RangeState::Quarantined), MARK);
@@ -148,6 +144,7 @@ impl Store {
     /// # Errors
     /// If an engine fails.
     pub async fn delete_quarantined(&self, range: RangeId) -> Result<bool, OpenError> {
+        let _lock = self.0.locks.lock(range).await;
         let Some(descriptor) = self.0.quarantined.read().get(&range).cloned() else { return Ok(false) };
         let deleted = self.delete(&descriptor).await?;
         if deleted {

@@ -56,21 +56,14 @@ impl Store {
         range: RangeId,
         confirmed: impl Future<Output = bool>,
     ) -> Result<bool, OpenError> {
+        let _lock = self.0.locks.lock(range).await;
         let Some(replica) = self.0.get(range) else { return Ok(false) };
-        replica.close("its replica on this node may have been replaced");
-        replica.shutdown().await;
         // An entry that it was still applying may be a split, or write after the deletion.
-        replica.stopped_applying().await;
+        replica.stop("its replica on this node may have been replaced").await;
         let known = replica.known_descriptor().map_err(|e| OpenError::Corrupt(e.to_string()))?;
         let descriptor = known.unwrap_or_else(|| empty_descriptor(range));
         let removed = confirmed.await && self.delete(&descriptor).await?;
-        // No new replica of the range may be created before this one is open again.
-        let _creating = self.0.creating.lock().await;
-        if self.0.quarantined.read().contains_key(&range) {
-            return Ok(false);
-        }
-        self.0.replicas.write().remove(&range);
-        self.0.shared.metrics.replicas.add(-1);
+        self.0.forget(range);
         if !removed {
             self.add(descriptor).await?;
         }
@@ -118,14 +111,18 @@ impl Store {
         if !shared.env.run_blocking(deleting).await.map_err(|error| failed(error.into()))? {
             return Ok(false);
         }
-        // After the writes that the replica has left in the writer's queue.
-        self.delete_log(id).await.map_err(|error| failed(error.into()))?;
-        let data = shared.engines.data.clone();
-        let unmarked = shared.env.run_blocking(move || unmark(&*data, id)).await;
-        unmarked.map_err(|error| failed(error.into()))?;
+        self.finish_removal(id).await.map_err(|error| failed(error.into()))?;
         shared.pending_splits.lost();
         base::sometimes!("a replica that was replaced was deleted");
         Ok(true)
+    }
+
+    /// Deletes the log of a replica whose [`remove_state`] is durable.
+    pub(super) async fn finish_removal(&self, range: RangeId) -> Result<(), Error> {
+        // After the writes that the replica has left in the writer's queue.
+        self.delete_log(range).await?;
+        let data = self.0.shared.engines.data.clone();
+        self.0.shared.env.run_blocking(move || unmark(&*data, range)).await
     }
 }
 
@@ -136,12 +133,18 @@ fn delete_data(data: &dyn Engine, range: &RangeDescriptor) -> Result<(), Error> 
     for (space, start, end) in range_spans(range.id, &range.span) {
         batch.delete_range(space, &start, &end);
     }
-    let (start, end) = keys::staged_span(range.id);
-    batch.delete_range(Space::Local, &start, &end);
-    batch.put(Space::Local, &keys::range_state_key(range.id, RangeState::Removed), MARK);
-    missing_spans::mark_all_missing(&mut batch);
+    remove_state(range.id, &mut batch);
     // It frees space.
     data.write_reserved(&batch, true)
+}
+
+/// Deletes what is stored by the id of a range, and marks that its log must still be deleted.
+pub(super) fn remove_state(range: RangeId, batch: &mut WriteBatch) {
+    for (start, end) in [keys::range_span(range), keys::staged_span(range)] {
+        batch.delete_range(Space::Local, &start, &end);
+    }
+    batch.put(Space::Local, &keys::range_state_key(range, RangeState::Removed), MARK);
+    missing_spans::mark_all_missing(batch);
 }
 
 fn is_marked(data: &dyn Engine, range: RangeId) -> Result<bool, Error> {

@@ -1,0 +1,69 @@
+//! The messages of a merge of two ranges. docs/merges.md has the protocol and its invariants M1 to M6.
+
+use base::{Key, Span, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::records::RangeDescriptor;
+
+/// One attempt to merge a range into its left neighbour.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Merge {
+    /// The range that stays, as it must be when the merge is applied.
+    pub left: RangeDescriptor,
+    /// The range that ends.
+    pub right: RangeDescriptor,
+    /// Tells two attempts for the same ranges apart.
+    pub begun: Timestamp,
+}
+
+impl Merge {
+    /// The key under which the outcome is stored. It has a range even after the left range was split or merged.
+    pub fn anchor(&self) -> &Key {
+        &self.left.span.start
+    }
+
+    /// Whether the ranges are neighbours with the same voters and no learners.
+    pub fn is_possible(&self) -> bool {
+        self.left.span.end == self.right.span.start
+            && self.left.replicas == self.right.replicas
+            && self.left.replicas.iter().all(|replica| replica.voter)
+    }
+
+    /// The left range after the merge.
+    pub fn merged(&self) -> RangeDescriptor {
+        RangeDescriptor {
+            span: Span::new(self.left.span.start.clone(), self.right.span.end.clone()),
+            generation: self.left.generation.max(self.right.generation) + 1,
+            ..self.left.clone()
+        }
+    }
+}
+
+/// A step of a merge. All of them may be sent again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum MergeRequest {
+    /// Says whether the range that begins at this key may be merged into its left neighbour. A new range may not.
+    /// `RangeChanged` if no range begins there.
+    Allow(Key, bool),
+    /// To the right range: it serves nothing more. The answer is `Response::Frozen`.
+    Freeze(Box<Merge>),
+    /// To the left range: it takes the keys of the frozen range, which were read up to this timestamp. The answer is
+    /// `Response::Merged`.
+    Commit(Box<Merge>, Timestamp),
+    /// To the range of the anchor: the attempt can never be committed, unless it already is. The answer is
+    /// `Response::Merged`.
+    Abort(Box<Merge>),
+    /// To the right range, after the attempt was aborted: it serves again.
+    Unfreeze(Box<Merge>),
+}
+
+impl MergeRequest {
+    /// A key in the range that the request goes to.
+    pub fn route_key(&self) -> &Key {
+        match self {
+            MergeRequest::Allow(start, _) => start,
+            MergeRequest::Freeze(merge) | MergeRequest::Unfreeze(merge) => &merge.right.span.start,
+            MergeRequest::Commit(merge, _) | MergeRequest::Abort(merge) => merge.anchor(),
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! [`Neighbours`]: a replica takes over the keys of other replicas on its node, by a merge in its log or by a snapshot
+//! from after a merge (docs/merges.md).
+//!
+//! ```text
+//!   merge       stop the right replica ──► is it frozen? ──► one write: left grows, right ends ──► sync ──► delete its log
+//!                                            └─ no: the left replica lacks the data ──► quarantine
+//!   snapshot    delete the replicas of the merged ranges ──► install
+//! ```
+
+use std::io;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock, Weak};
+
+use base::RangeId;
+use proto::{BoxFuture, Merge, RangeDescriptor};
+use storage::{Error, Space, WriteBatch};
+
+use super::{Inner, Store, descriptors, removal};
+use crate::disk_admission::DISK_FULL_RETRY;
+use crate::planted::Bug;
+use crate::range_locks::RangeLock;
+
+/// How a state machine reaches the other replicas of its store. Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct Neighbours(Arc<OnceLock<Weak<Inner>>>);
+
+/// The stopped replica of a range whose merge is being written.
+pub(crate) struct Absorbed {
+    store: Store,
+    range: RangeId,
+    lock: RangeLock,
+}
+
+fn stopping() -> io::Error {
+    io::Error::other("the node is stopping")
+}
+
+impl Neighbours {
+    /// Call this before a replica is opened.
+    pub(super) fn connect(&self, store: &Store) {
+        self.0.get_or_init(|| Arc::downgrade(&store.0));
+    }
+
+    fn store(&self) -> io::Result<Store> {
+        let inner = self.0.get().and_then(Weak::upgrade);
+        inner.filter(|inner| !inner.stopping.load(Ordering::SeqCst)).map(Store).ok_or_else(stopping)
+    }
+
+    /// Stops the right replica of a committed merge, and adds its removal to the batch.
+    ///
+    /// # Errors
+    /// If the left replica cannot apply the merge. It must not apply anything more.
+    pub(crate) fn absorb<'a>(
+        &'a self,
+        merge: &'a Merge,
+        batch: &'a mut WriteBatch,
+    ) -> BoxFuture<'a, io::Result<Absorbed>> {
+        // Boxed, because it can open a replica, whose state machine calls this again.
+        Box::pin(self.stop_right(merge, batch))
+    }
+
+    async fn stop_right(&self, merge: &Merge, batch: &mut WriteBatch) -> io::Result<Absorbed> {
+        let (store, range) = (self.store()?, merge.right.id);
+        let lock = store.0.locks.lock(range).await;
+        // It stays listed until the batch is written: its keys are not missing.
+        let right = store.0.get(range);
+        if let Some(right) = &right {
+            right.stop("it was merged with its neighbour").await;
+        }
+        // A store that is stopping lists no replicas.
+        self.store()?;
+        let is_frozen = store.is_frozen_here(merge).map_err(io::Error::other)?;
+        if is_frozen || store.0.shared.bugs.has(Bug::AbsorbWithoutCheck) {
+            removal::remove_state(range, batch);
+            return Ok(Absorbed { store, range, lock });
+        }
+        if right.is_some() {
+            // Replica GC deletes it.
+            let known = store.stored_descriptor(range).map_err(io::Error::other)?;
+            store.0.forget(range);
+            store
+                .add(known.unwrap_or_else(|| removal::empty_descriptor(range)))
+                .await
+                .map_err(io::Error::other)?;
+        }
+        store.give_up(merge.left.id).await.map_err(io::Error::other)?;
+        Err(io::Error::other(format!("this node lacks the data of {range}, which was merged into the range")))
+    }
+
+    /// M6: deletes the replicas of all other ranges with keys of this snapshot.
+    ///
+    /// # Errors
+    /// If an engine fails, or the node is stopping.
+    pub(crate) fn remove_within<'a>(
+        &'a self,
+        snapshot: &'a RangeDescriptor,
+    ) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(self.discard_superseded(snapshot))
+    }
+
+    async fn discard_superseded(&self, snapshot: &RangeDescriptor) -> io::Result<()> {
+        // Again and again, because such a replica may apply a split until it is stopped.
+        loop {
+            let store = self.store()?;
+            let stored = descriptors(&*store.0.shared.engines.data).map_err(io::Error::other)?;
+            let mut others = stored.iter().filter(|other| other.id != snapshot.id);
+            let Some(other) = others.find(|other| other.span.overlaps(&snapshot.span)) else { return Ok(()) };
+            if !snapshot.supersedes(other) {
+                return Err(io::Error::other(format!("a snapshot of {} overlaps {}", snapshot.id, other.id)));
+            }
+            base::sometimes!("a snapshot skipped a merge");
+            if !store.discard(other.id).await.map_err(io::Error::other)? {
+                // The disk is full, or the replica is not open yet.
+                drop(store);
+                tokio::time::sleep(DISK_FULL_RETRY).await;
+            }
+        }
+    }
+}
+
+impl Absorbed {
+    /// The merge is written. The log of the right range is deleted once that is durable (T13).
+    pub(crate) fn written(self) {
+        let Absorbed { store, range, lock } = self;
+        base::sometimes!("a replica has absorbed its neighbour");
+        store.0.forget(range);
+        let env = store.0.shared.env.clone();
+        env.spawn("merged-log", async move {
+            let _lock = lock;
+            let data = store.0.shared.engines.data.clone();
+            let deleted = match store.0.shared.env.run_blocking(move || data.sync()).await {
+                Ok(()) => store.finish_removal(range).await,
+                Err(error) => Err(error),
+            };
+            if let Err(error) = deleted {
+                tracing::warn!(%range, %error, "cannot delete the log of a merged range; the next start does it");
+            }
+        });
+    }
+}
+
+impl Store {
+    /// M2: whether this disk has all data of the right range, as they were when it was frozen for this merge.
+    pub(super) fn is_frozen_here(&self, merge: &Merge) -> Result<bool, Error> {
+        let (data, right) = (&self.0.shared.engines.data, merge.right.id);
+        Ok(!self.0.quarantined.read().contains_key(&right)
+            && self.stored_descriptor(right)?.as_ref() == Some(&merge.right)
+            && range::frozen_for(|key| data.get(Space::Local, key), right)?.as_ref() == Some(merge))
+    }
+
+    /// Quarantines a replica from within its state machine, which cannot wait for its own end.
+    async fn give_up(&self, range: RangeId) -> Result<(), Error> {
+        tracing::warn!(%range, "this replica cannot apply a merge and will be rebuilt from a snapshot");
+        base::sometimes!("a replica could not apply a merge");
+        self.mark(&[range]).await?;
+        let known = self.stored_descriptor(range)?.unwrap_or_else(|| removal::empty_descriptor(range));
+        let Some(replica) = self.0.get(range) else {
+            // It is being opened.
+            self.0.quarantined.write().insert(range, known);
+            return Ok(());
+        };
+        replica.close("its replica on this node cannot apply a merge");
+        let store = self.clone();
+        self.0.shared.env.spawn("quarantine", async move {
+            if let Err(error) = store.quarantine(range).await {
+                store.0.shared.fail(&format!("cannot quarantine the replica of {range}: {error}"));
+            }
+        });
+        Ok(())
+    }
+}
