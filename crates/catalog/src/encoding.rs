@@ -8,6 +8,7 @@ use datum::Result;
 
 use crate::corrupt;
 use crate::descriptor::*;
+use crate::zone::ZoneConfig;
 use reader::Reader;
 use writer::Writer;
 
@@ -91,6 +92,11 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             w.option(d.role.as_ref(), |w, id| w.id(*id));
             w.pairs(&d.values);
         }
+        Descriptor::Zone(of, config) => {
+            w.byte(12);
+            w.id(*of);
+            w.pairs(&config.settings());
+        }
     }
     Ok(w.done())
 }
@@ -153,6 +159,14 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             }
             .into(),
         ),
+        12 => {
+            let (of, mut config) = (r.id()?, ZoneConfig::default());
+            for (name, value) in r.pairs()? {
+                let set = config.set(&name, Some(&value));
+                set.map_err(|_| corrupt(format!("descriptor has an invalid zone setting {name}")))?;
+            }
+            Descriptor::Zone(of, config.into())
+        }
         other => return Err(corrupt(format!("descriptor has unknown kind {other}"))),
     };
     r.end("descriptor")?;
@@ -259,6 +273,16 @@ mod tests {
         let bytes = encode(&Descriptor::Schema(schema.clone().into())).expect("encodes");
         let Descriptor::Schema(after) = decode(&bytes).expect("decodes") else { panic!("not a schema") };
         assert_eq!(*after, schema);
+    }
+
+    /// Existing clusters contain these bytes, so all later versions must read them.
+    #[test]
+    fn the_format_of_a_zone_does_not_change() {
+        let bytes = b"\x01\x0c\x07\x02\x0cnum_replicas\x015\x0bconstraints\x06[+a=b]";
+        let zone = decode(bytes).expect("decodes");
+        let Descriptor::Zone(DescriptorId(7), config) = &zone else { panic!("{zone:?}") };
+        assert_eq!(config.num_replicas, Some(5));
+        assert_eq!(encode(&zone).expect("encodes"), bytes);
     }
 
     #[test]

@@ -23,6 +23,7 @@ pub mod system_tables;
 mod table_layout;
 #[doc(hidden)]
 pub mod testing;
+pub mod zone;
 
 use datum::Error;
 use datum::error::sqlstate;

@@ -8,6 +8,7 @@ use imbl::OrdMap;
 
 use crate::descriptor::*;
 use crate::system;
+use crate::zone::ZoneConfig;
 
 /// The object that a relation name refers to. Tables, views, sequences and indexes share one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +39,7 @@ pub struct Snapshot {
     /// Indexes by their OID, which is not the id of a descriptor.
     index_oids: OrdMap<DescriptorId, (DescriptorId, IndexId)>,
     comments: OrdMap<DescriptorId, DescriptorId>,
+    zones: OrdMap<DescriptorId, DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
 }
 
@@ -79,6 +81,9 @@ impl Snapshot {
             }
             Descriptor::Comment(on, _) => {
                 self.comments.insert(*on, id);
+            }
+            Descriptor::Zone(of, _) => {
+                self.zones.insert(*of, id);
             }
             Descriptor::Settings(_) => {}
         }
@@ -128,6 +133,9 @@ impl Snapshot {
             }
             Descriptor::Comment(on, _) => {
                 self.comments.remove(on);
+            }
+            Descriptor::Zone(of, _) => {
+                self.zones.remove(of);
             }
             Descriptor::Settings(_) => {}
         }
@@ -382,6 +390,28 @@ impl Snapshot {
             Some(Descriptor::Role(r)) => Some(r),
             _ => None,
         }
+    }
+
+    /// The zone settings of an object, and the id of their descriptor.
+    pub fn zone_config(&self, of: DescriptorId) -> Option<(DescriptorId, &ZoneConfig)> {
+        let id = self.zones.get(&of)?;
+        match self.get(*id) {
+            Some(Descriptor::Zone(_, config)) => Some((*id, config)),
+            _ => None,
+        }
+    }
+
+    /// Every object with zone settings, by id.
+    pub fn zone_configs(&self) -> impl Iterator<Item = (DescriptorId, &ZoneConfig)> {
+        self.zones.keys().filter_map(|of| Some((*of, self.zone_config(*of)?.1)))
+    }
+
+    /// The descriptors that go with an object when it is dropped: its comment and its zone settings.
+    pub fn attachments(&self, of: DescriptorId) -> Vec<DescriptorId> {
+        [&self.comments, &self.zones]
+            .into_iter()
+            .filter_map(|by_object| by_object.get(&of).copied())
+            .collect()
     }
 
     /// A comment on an object, and the id of its descriptor.

@@ -1,7 +1,7 @@
 //! Deletes the rows of dropped and truncated tables and of dropped indexes.
 //!
 //! The transaction that drops them writes a record with the span and the time. When the record is older than any
-//! statement that may still read the span, the span is cleared and the record deleted.
+//! statement that may still read the span, the span is cleared, its ranges may be merged, and the record is deleted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use catalog::keys;
 use txn::{ScanOptions, TxnOptions};
 
-use crate::error::{corrupt, from_txn};
+use crate::error::{corrupt, from_kv, from_txn};
 use crate::node::Node;
 
 /// The key and value of a record that a span has to be cleared.
@@ -48,7 +48,11 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
     let commit_max = nanos(node.config.commit_max);
     // A read in a cleared span is refused only if it is older than `read_below`, so all readers of the span must be
     // gone.
-    let ttl = nanos(node.config.garbage_ttl).max(commit_max.saturating_mul(3));
+    let mut ttl = nanos(node.config.garbage_ttl).max(commit_max.saturating_mul(3));
+    if !notes.is_empty() {
+        // That refusal holds for the whole range, whose zone may keep old versions for longer.
+        ttl = ttl.max(node.newest_catalog().await?.longest_gc_ttl().map_or(0, nanos));
+    }
     let mut next: Option<Duration> = None;
     for (key, value) in notes {
         let (at, span) = read(&value)?;
@@ -60,7 +64,8 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
         }
         // The transaction that dropped the rows had committed by this time.
         let read_below = Timestamp::new(at.saturating_add(commit_max), 0);
-        node.coordinator.clear_span(span, read_below).await.map_err(|error| from_txn(&error))?;
+        node.coordinator.clear_span(span.clone(), read_below).await.map_err(|error| from_txn(&error))?;
+        node.ranges.unsplit(&span).await.map_err(|error| from_kv(&error))?;
         node.coordinator
             .run(TxnOptions::default(), |txn| {
                 let key = key.clone();

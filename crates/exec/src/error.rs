@@ -4,6 +4,7 @@ use base::Timestamp;
 use base::memory::OutOfMemory;
 use datum::Error;
 use datum::error::sqlstate as code;
+use proto::KvError;
 
 pub(crate) use catalog::corrupt;
 
@@ -34,6 +35,15 @@ pub(crate) fn from_txn(error: &txn::Error) -> Error {
         txn::Error::ReadOnly => {
             Error::new(code::READ_ONLY_SQL_TRANSACTION, "cannot write in a read-only transaction")
         }
+    }
+}
+
+/// The SQL error for an error of an operation on ranges.
+pub(crate) fn from_kv(error: &KvError) -> Error {
+    match error {
+        KvError::DiskFull => from_txn(&txn::Error::DiskFull),
+        KvError::Corrupt(why) => corrupt(why.clone()),
+        _ => Error::new(code::CANNOT_CONNECT_NOW, error.to_string()),
     }
 }
 

@@ -48,6 +48,7 @@ mod temporary;
 mod time;
 pub mod virtual_tables;
 mod waits;
+mod zones;
 
 pub use api::{ClientGone, Completion, Field, Format, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;

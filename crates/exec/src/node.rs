@@ -10,6 +10,7 @@ use base::map::HashMap;
 use base::memory::Account;
 use base::metrics::{Counter, Gauge, Histogram, Registry};
 use base::{Key, Timestamp, TxnId};
+use catalog::zone::Zone;
 use parking_lot::Mutex;
 use proto::RangeAdmin;
 use txn::Coordinator;
@@ -49,6 +50,8 @@ pub struct NodeConfig {
     pub garbage_ttl: Duration,
     /// How long a commit may take.
     pub commit_max: Duration,
+    /// The settings of ranges where no zone configuration says otherwise.
+    pub zone: Zone,
 }
 
 impl Default for NodeConfig {
@@ -61,6 +64,7 @@ impl Default for NodeConfig {
             replay_time_max: Duration::from_secs(30),
             garbage_ttl: Duration::from_secs(600),
             commit_max: Duration::ZERO,
+            zone: Zone::default(),
         }
     }
 }

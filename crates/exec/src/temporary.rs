@@ -142,7 +142,7 @@ pub(crate) fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
         inside.push(id);
     }
     comments.extend(&inside);
-    inside.extend(comments.iter().filter_map(|on| tx.catalog.comment(*on)).map(|(id, _)| id));
+    inside.extend(comments.iter().flat_map(|on| tx.catalog.attachments(*on)));
     tx.discarded.extend(rows);
     for id in inside {
         if tx.catalog.statistics(id).is_some() {

@@ -1,4 +1,4 @@
-//! ALTER TABLE … SPLIT AT and SHOW RANGES.
+//! ALTER TABLE … SPLIT AT and UNSPLIT, and SHOW RANGES.
 
 mod support;
 
@@ -55,6 +55,18 @@ async fn tables_and_indexes_are_split_at_values_of_their_keys() {
     assert_eq!(client.one("SELECT count(*) FROM t").await, "0");
     client.rows("DROP TABLE t").await;
     exec::testing::collect_garbage(&world.node).await.unwrap();
+}
+
+#[tokio::test]
+async fn unsplit_returns_the_keys_at_which_ranges_begin() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (a int PRIMARY KEY, b int UNIQUE)").await;
+    client.rows("ALTER TABLE t SPLIT AT VALUES (10), (20)").await;
+    client.rows("ALTER INDEX t@t_b_key SPLIT AT VALUES (5)").await;
+    assert_eq!(column(&client.rows("ALTER TABLE t UNSPLIT AT VALUES (15), (20)").await, 1), ["/t/t_pkey/20"]);
+    assert_eq!(column(&client.rows("ALTER INDEX t_b_key UNSPLIT ALL").await, 1), ["/t/t_b_key/5"]);
+    assert_eq!(client.rows("ALTER TABLE t UNSPLIT ALL").await.len(), 3);
 }
 
 #[tokio::test]

@@ -67,7 +67,7 @@ fn state(node: &NodeStatus) -> &'static str {
 fn show_placement(nodes: &[NodeStatus], placement: &Summary) {
     println!("node  state    replicas  leaders       size  locality");
     for node in nodes {
-        let Some(known) = placement.nodes.iter().find(|known| known.node == node.entry.node) else {
+        let Some(known) = placement.node(node.entry.node) else {
             println!("{:>4}  {}", node.entry.node.0, state(node));
             continue;
         };
@@ -85,23 +85,31 @@ fn ids(options: &DepartureOptions) -> Vec<NodeId> {
 
 /// Starts to remove nodes, and shows how many replicas they still have until they have left.
 async fn decommission(options: &DepartureOptions) -> Result<()> {
+    let Answer::Nodes(nodes) = answer(&options.through, Question::Nodes).await? else {
+        bail!("{} does not belong to a cluster yet", options.through.rpc_addr);
+    };
     match answer(&options.through, Question::SetLeaving(ids(options), true)).await? {
         Answer::Changed => {}
         other => return Err(unexpected(&other)),
     }
     let mut shown = None;
     loop {
-        // The node that answers may be one of those that leave, and stop.
-        let placement = placement(&options.through).await?;
-        let left: Vec<NodeId> =
-            ids(options).into_iter().filter(|node| !placement.left.contains(node)).collect();
+        let mut asked = placement(&options.through).await;
+        // That node may be one of those that leave, and have stopped.
+        for node in nodes.iter().filter(|node| !ids(options).contains(&node.entry.node)) {
+            if asked.is_err() {
+                asked = placement(&NodeOptions { rpc_addr: node.entry.addr.clone() }).await;
+            }
+        }
+        let placement = asked?;
+        let is_gone = |node: &NodeId| placement.left.contains(node) && placement.node(*node).is_none();
+        let left: Vec<NodeId> = ids(options).into_iter().filter(|node| !is_gone(node)).collect();
         if left.is_empty() {
             println!("done: the nodes have left the cluster. Their data directories can be deleted");
             return Ok(());
         }
         let replicas = |node: &NodeId| {
-            let known = placement.nodes.iter().find(|known| known.node == *node);
-            known.map_or_else(|| "?".to_owned(), |known| known.replicas.to_string())
+            placement.node(*node).map_or_else(|| "?".to_owned(), |known| known.replicas.to_string())
         };
         let now: Vec<String> =
             left.iter().map(|node| format!("node {}: {} replicas left", node.0, replicas(node))).collect();

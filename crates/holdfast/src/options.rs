@@ -140,6 +140,9 @@ pub struct StartOptions {
     /// Requests per second at which a range is split, if the cluster has several nodes; 0 means never [default: 2500].
     #[arg(long, env = "HOLDFAST_RANGE_MAX_REQUESTS", value_name = "N")]
     pub range_max_requests: Option<u64>,
+    /// How long small neighbouring ranges must have had few requests before they are merged [default: 5min].
+    #[arg(long, env = "HOLDFAST_MERGE_AFTER", value_name = "DURATION")]
+    pub merge_after: Option<String>,
     /// How fast the node sends data to new replicas, in bytes per second; 0 means no limit [default: 33554432].
     #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES")]
     pub rebalance_rate: Option<u64>,
@@ -195,6 +198,7 @@ impl StartOptions {
             dead_after: self.dead_after.or(file.dead_after),
             range_max_bytes: self.range_max_bytes.or(file.range_max_bytes),
             range_max_requests: self.range_max_requests.or(file.range_max_requests),
+            merge_after: self.merge_after.or(file.merge_after),
             rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
             log_json: self.log_json || file.log_json,
             config: Some(path),

@@ -7,8 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use server::placement::Locality;
-use server::placement::splitter::Limits;
+use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::{Config, Node};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -18,8 +17,6 @@ use crate::options::{StartOptions, WrongOption, duration};
 const SQL_ADDR: &str = "127.0.0.1:5433";
 const RPC_ADDR: &str = "127.0.0.1:7433";
 const HTTP_ADDR: &str = "127.0.0.1:8433";
-/// Smaller ranges would cost more than they hold.
-const RANGE_BYTES_MIN: u64 = 1 << 20;
 
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
@@ -59,7 +56,7 @@ struct Chosen {
     drain_timeout: Duration,
     dead_after: Duration,
     locality: Locality,
-    split_above: Limits,
+    range_limits: Limits,
     rebalance_rate: u64,
 }
 
@@ -77,7 +74,7 @@ impl Chosen {
         }
         let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
             .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
-        let range_max_bytes = options.range_max_bytes.unwrap_or(256 << 20);
+        let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
         if range_max_bytes < RANGE_BYTES_MIN {
             return Err(wrong("--range-max-bytes must be at least 1048576"));
         }
@@ -86,6 +83,7 @@ impl Chosen {
         let drain_timeout =
             options.drain_timeout.as_deref().map(|t| duration("drain-timeout", t)).transpose()?;
         let dead_after = options.dead_after.as_deref().map(|t| duration("dead-after", t)).transpose()?;
+        let merge_after = options.merge_after.as_deref().map(|t| duration("merge-after", t)).transpose()?;
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
         Ok(Chosen {
@@ -106,9 +104,10 @@ impl Chosen {
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
             locality,
-            split_above: Limits {
+            range_limits: Limits {
                 bytes: range_max_bytes,
-                requests: options.range_max_requests.unwrap_or(2_500),
+                requests: options.range_max_requests.unwrap_or(Limits::default().requests),
+                merge_after: merge_after.unwrap_or(Limits::default().merge_after),
             },
             rebalance_rate: options.rebalance_rate.unwrap_or(32 << 20),
         })
@@ -152,7 +151,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         identity: known,
         dead_after: chosen.dead_after,
         locality: chosen.locality,
-        split_above: chosen.split_above,
+        range_limits: chosen.range_limits,
         rebalance_rate: chosen.rebalance_rate,
         max_offset: chosen.max_offset,
         connections_max: chosen.connections_max,

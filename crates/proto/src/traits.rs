@@ -102,6 +102,8 @@ pub struct RangeLoad {
     pub gateway: Option<NodeId>,
     /// The key that most requests use, if at least a third of them do.
     pub hot_key: Option<Key>,
+    /// Why no split would divide the requests, for people, if the range has enough of them for a split.
+    pub not_split: Option<String>,
 }
 
 /// The status of a range for operators.
@@ -147,8 +149,14 @@ pub trait RangeAdmin: Send + Sync + 'static {
     /// Makes sure that a range starts at this key.
     fn split_at(&self, at: Key) -> BoxFuture<'_, Result<(), KvError>>;
 
+    /// Lets the ranges that begin in this span be merged into their left neighbours. Returns their first keys.
+    fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>>;
+
     /// The ranges that overlap this span, in key order.
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>>;
+
+    /// The locations of the nodes, as `--locality` gives them. Empty if there are no nodes.
+    fn localities(&self) -> BoxFuture<'_, Vec<Vec<(String, String)>>>;
 
     /// The last changes of ranges that the live nodes decided on, the oldest first.
     fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>>;

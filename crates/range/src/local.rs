@@ -22,8 +22,8 @@ use parking_lot::RwLock;
 use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
-    BoxFuture, KvError, KvSender, Partition, Piece, RangeAdmin, RangeDescriptor, RangeEvent, RangeMode,
-    RangeStatus, Request, Response, SplitRequest,
+    BoxFuture, KvError, KvSender, MergeRequest, Partition, Piece, RangeAdmin, RangeDescriptor, RangeEvent,
+    RangeMode, RangeStatus, Request, Response, SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -282,6 +282,17 @@ impl RangeAdmin for LocalKv {
         })
     }
 
+    fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {
+        Box::pin(async move {
+            let starts = self.descriptors().into_iter().map(|range| range.span.start);
+            let starts: Vec<Key> = starts.filter(|start| span.contains(start.as_bytes())).collect();
+            for start in &starts {
+                self.send_one(start, Request::Merge(MergeRequest::Allow(start.clone(), true))).await?;
+            }
+            Ok(starts)
+        })
+    }
+
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>> {
         let ranges = self.descriptors().into_iter().filter(|range| range.span.overlaps(span));
         // There are no nodes and no disks here.
@@ -295,6 +306,10 @@ impl RangeAdmin for LocalKv {
         };
         let statuses = ranges.map(status).collect();
         Box::pin(async move { Ok(statuses) })
+    }
+
+    fn localities(&self) -> BoxFuture<'_, Vec<Vec<(String, String)>>> {
+        Box::pin(async { Vec::new() })
     }
 
     fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>> {

@@ -139,6 +139,11 @@ impl LoadRecorder {
         recent.load.clone()
     }
 
+    /// Notes why the range is not split although it is busy.
+    pub fn set_not_split(&self, why: Option<&Indivisible>) {
+        self.recent.lock().load.not_split = why.map(ToString::to_string);
+    }
+
     /// A key that divides the requests to a span into two similar parts.
     ///
     /// # Errors

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::cluster::Identity;
-use crate::placement::Locality;
-use crate::placement::splitter::Limits;
+use crate::placement::{Limits, Locality};
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -28,8 +27,8 @@ pub struct Config {
     pub dead_after: Duration,
     /// Where this node is. The replicas of a range are on nodes that are far from each other.
     pub locality: Locality,
-    /// When ranges are split.
-    pub split_above: Limits,
+    /// When ranges are split and merged.
+    pub range_limits: Limits,
     /// How many bytes of snapshots this node sends to new replicas per second; 0 = no limit.
     pub rebalance_rate: u64,
     /// The greatest allowed difference between two clocks. Cloud machines with NTP stay far below 250 ms.

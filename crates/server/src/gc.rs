@@ -5,16 +5,19 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::metrics::{Counter, Registry};
 use base::{RangeId, Timestamp};
+use catalog::zone::ZoneMap;
 use hybrid_clock::Clock;
 use proto::{GcRequest, KvError, Request, Response};
 use replica::Store;
 use tokio_util::sync::CancellationToken;
 
+use crate::placement::zones::Zones;
+
 /// Collects garbage in every range whose leaseholder is here, one after the other, until `stop`.
 pub async fn run(
     store: Store,
     clock: Clock,
-    ttl: Duration,
+    zones: Zones,
     interval: Duration,
     metrics: Registry,
     stop: CancellationToken,
@@ -24,7 +27,15 @@ pub async fn run(
         let mut seen = HashMap::default();
         loop {
             tokio::time::sleep(interval).await;
-            if let Err(error) = pass(&store, &clock, ttl, &mut seen, &collected).await {
+            // Not from a cache: what an older, shorter time to live has removed does not come back.
+            let zones = match zones.read().await {
+                Ok(zones) => zones,
+                Err(error) => {
+                    tracing::info!(%error, "garbage collection waits, because the zones cannot be read");
+                    continue;
+                }
+            };
+            if let Err(error) = pass(&store, &clock, &zones, &mut seen, &collected).await {
                 tracing::warn!(%error, "garbage collection failed and will be retried");
             }
         }
@@ -54,15 +65,16 @@ impl Collected {
 async fn pass(
     store: &Store,
     clock: &Clock,
-    ttl: Duration,
+    zones: &ZoneMap,
     seen: &mut HashMap<RangeId, Collected>,
     collected: &Counter,
 ) -> Result<(), KvError> {
-    let threshold = clock.last().sub(ttl);
+    let now = clock.last();
     let led = store.led_ranges()?;
     seen.retain(|range, _| led.iter().any(|descriptor| descriptor.id == *range));
     for descriptor in led {
         let (range, before) = (descriptor.id, store.applied(descriptor.id));
+        let threshold = now.sub(zones.gc_ttl(&descriptor.span));
         let known = seen.get(&range);
         if known.is_some_and(|known| known.can_wait(before, threshold)) {
             continue;
@@ -71,8 +83,11 @@ async fn pass(
         let request = Request::Gc(GcRequest { span: descriptor.span, threshold });
         match store.send(range, request).await {
             Ok(Response::Collected(count)) => collected.add(count),
-            // The leaseholder has moved to another node, which collects there.
-            Ok(_) | Err(KvError::NotLeader { .. } | KvError::RangeChanged { .. }) => continue,
+            // The leaseholder has moved to another node, which collects there, or the range is being merged.
+            Ok(_)
+            | Err(KvError::NotLeader { .. } | KvError::RangeChanged { .. } | KvError::Unavailable { .. }) => {
+                continue;
+            }
             Err(error) => return Err(error),
         }
         let applied = store.applied(range);

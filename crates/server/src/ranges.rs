@@ -4,14 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Key, RangeId, Span};
-use proto::{BoxFuture, KvError, RangeAdmin, RangeEvent, RangeStatus, Request, SplitRequest};
+use proto::{
+    BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SplitRequest,
+};
 use txn::{Coordinator, TxnOptions};
 
 use crate::cluster::range_status::RangeStatuses;
 
 /// The only range of a new cluster. All other ranges are made by splits and get their ids from a counter.
 pub const FIRST_RANGE: RangeId = RangeId(1);
-/// How long a split retries while its range is unavailable.
+/// How long an operation retries while its range is unavailable.
 const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -47,27 +49,70 @@ impl Ranges {
             why: format!("cannot get an id for a new range: {error}"),
         })
     }
+
+    /// Makes a range begin at this key. `mergeable`: a new range there may be merged again when it is small and quiet.
+    ///
+    /// # Errors
+    /// If the range is unavailable for long.
+    pub async fn split(&self, at: Key, mergeable: bool) -> Result<(), KvError> {
+        patiently(|| async {
+            // Each attempt has its own id. The range of an earlier one may have been created, and merged away since.
+            let request = Request::Split(SplitRequest { at: at.clone(), child: self.next_id().await? });
+            let answer = self.coordinator.sender().send(request).await?;
+            let is_new = matches!(answer, Response::Split(ranges) if ranges.len() > 1);
+            // A new range is not mergeable. One that was there already stays as it is, unless it must not be merged.
+            if is_new == mergeable { self.allow_merge(&at, mergeable).await } else { Ok(()) }
+        })
+        .await
+    }
+
+    async fn allow_merge(&self, start: &Key, allowed: bool) -> Result<(), KvError> {
+        let request = Request::Merge(MergeRequest::Allow(start.clone(), allowed));
+        self.coordinator.sender().send(request).await.map(drop)
+    }
+}
+
+/// Repeats an operation while its range is unavailable or changes.
+async fn patiently<T, F>(operation: impl Fn() -> F) -> Result<T, KvError>
+where
+    F: Future<Output = Result<T, KvError>>,
+{
+    let started = tokio::time::Instant::now();
+    loop {
+        match operation().await {
+            Err(KvError::Unknown(_) | KvError::Unavailable { .. } | KvError::RangeChanged { .. })
+                if started.elapsed() < UNAVAILABLE_MAX =>
+            {
+                tokio::time::sleep(PAUSE).await;
+            }
+            done => return done,
+        }
+    }
 }
 
 impl RangeAdmin for Ranges {
     fn split_at(&self, at: Key) -> BoxFuture<'_, Result<(), KvError>> {
-        Box::pin(async move {
-            let child = self.next_id().await?;
-            let started = tokio::time::Instant::now();
-            loop {
-                // Safe to repeat: if a range already begins at this key, the request does nothing.
-                let request = Request::Split(SplitRequest { at: at.clone(), child });
-                match self.coordinator.sender().send(request).await {
-                    Ok(_) => return Ok(()),
-                    Err(KvError::Unknown(_) | KvError::Unavailable { .. } | KvError::RangeChanged { .. })
-                        if started.elapsed() < UNAVAILABLE_MAX =>
-                    {
-                        tokio::time::sleep(PAUSE).await;
-                    }
+        Box::pin(self.split(at, false))
+    }
+
+    fn unsplit<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<Key>, KvError>> {
+        Box::pin(patiently(move || async move {
+            let ranges = self.statuses.all(span).await?.into_iter().map(|range| range.descriptor.span.start);
+            let mut starts = Vec::new();
+            for start in ranges.filter(|start| span.contains(start.as_bytes())) {
+                match self.allow_merge(&start, true).await {
+                    Ok(()) => starts.push(start),
+                    // It has been merged already.
+                    Err(KvError::RangeChanged { .. }) => {}
                     Err(error) => return Err(error),
                 }
             }
-        })
+            Ok(starts)
+        }))
+    }
+
+    fn localities(&self) -> BoxFuture<'_, Vec<Vec<(String, String)>>> {
+        Box::pin(async { self.statuses.localities().await.iter().map(|at| at.tiers().to_vec()).collect() })
     }
 
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>> {

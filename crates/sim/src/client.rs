@@ -122,7 +122,7 @@ pub async fn work(client: &'static str, shared: Rc<Shared>, rng: Rng) {
         let splits = &shared.splits;
         let done = if rng.below(splits.one_of) == 0 && shared.splits_done.get() < splits.max {
             shared.splits_done.set(shared.splits_done.get() + 1);
-            open.ask(&workload.split(&rng)).await.map(|_| ())
+            split(open, &workload.split(&rng), &rng).await
         } else {
             workload.step(open).await
         };
@@ -143,6 +143,15 @@ pub async fn work(client: &'static str, shared: Rc<Shared>, rng: Rng) {
         sleep(Duration::from_millis(rng.below(60))).await;
     }
     shared.working.set(shared.working.get() - 1);
+}
+
+/// Splits a range. Mostly its parts may be merged again.
+async fn split(session: &Session, statement: &str, rng: &Rng) -> Result<(), Failure> {
+    session.ask(statement).await?;
+    if rng.below(4) > 0 {
+        session.ask(&statement.replace(" SPLIT AT ", " UNSPLIT AT ")).await?;
+    }
+    Ok(())
 }
 
 /// After all faults: checks that every node accepts writes again, and that all nodes return the same data.

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::{Blocking, Env, Rng};
-use server::placement::Locality;
-use server::placement::splitter::Limits;
+use server::placement::{Limits, Locality};
 use server::{Config, Node};
 use storage::MemEngine;
 use tokio::sync::{Notify, watch};
@@ -47,8 +46,8 @@ pub struct Settings {
     pub dead_after: Duration,
     /// See [`Config::max_offset`].
     pub max_offset: Duration,
-    /// See [`Config::split_above`].
-    pub split_above: Limits,
+    /// See [`Config::range_limits`].
+    pub range_limits: Limits,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -364,7 +363,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         identity: None,
         dead_after: settings.dead_after,
         locality: Locality::default(),
-        split_above: settings.split_above,
+        range_limits: settings.range_limits,
         rebalance_rate: 0,
         max_offset: settings.max_offset,
         connections_max: 100,

@@ -24,7 +24,7 @@ pub const WHOLE_WITHIN: Duration = Duration::from_secs(60);
 /// The data engine of each node, whether it is running or not.
 type Disks<'a> = [(&'static str, &'a MemEngine)];
 
-/// The newest descriptor of each range on any disk.
+/// The newest descriptor of each range on any disk, without ranges that were merged away.
 fn newest(disks: &Disks<'_>) -> Result<BTreeMap<RangeId, RangeDescriptor>, String> {
     let mut newest: BTreeMap<RangeId, RangeDescriptor> = BTreeMap::new();
     for (node, data) in disks {
@@ -35,5 +35,7 @@ fn newest(disks: &Disks<'_>) -> Result<BTreeMap<RangeId, RangeDescriptor>, Strin
             }
         }
     }
+    let all: Vec<RangeDescriptor> = newest.values().cloned().collect();
+    newest.retain(|_, range| !all.iter().any(|other| other.supersedes(range)));
     Ok(newest)
 }

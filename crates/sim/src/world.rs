@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
-use server::placement::splitter::Limits;
+use server::placement::Limits;
 
 use crate::client::{self, Phase, Shared, Splits};
 use crate::cluster::{Cluster, NODES, Settings};
@@ -34,13 +34,14 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // If clocks may differ by more than the time of a failover, the run tests whether a new leader respects earlier
     // reads (T7).
     let max_offset = Duration::from_millis(if options.seed % 3 == 2 { 2_500 } else { 250 });
-    // In half of the runs, ranges are split by size or load all the time.
-    let split_above = match options.seed % 4 {
-        0 => Limits { bytes: 20_000, requests: 0 },
-        3 => Limits { bytes: 100_000, requests: 30 },
-        _ => Limits { bytes: u64::MAX, requests: 0 },
+    // In half of the runs, ranges are split by size or load all the time. In all runs, they are merged soon.
+    let (bytes, requests) = match options.seed % 4 {
+        0 => (20_000, 0),
+        3 => (100_000, 30),
+        _ => (1 << 40, 0),
     };
-    let settings = Settings { dead_after, max_offset, split_above };
+    let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1) };
+    let settings = Settings { dead_after, max_offset, range_limits };
     let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));

@@ -9,6 +9,8 @@ use std::sync::Arc;
 pub use objects::*;
 pub use table::*;
 
+use crate::zone::ZoneConfig;
+
 /// Stable id of a descriptor, also its OID in pg_catalog. Ids below [`FIRST_USER_ID`] belong to the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DescriptorId(pub u32);
@@ -35,6 +37,8 @@ pub enum Descriptor {
     Comment(DescriptorId, String),
     /// Defaults of settings for a database, a role, or a role in a database.
     Settings(Arc<SettingsDescriptor>),
+    /// CONFIGURE ZONE: the id of the object, and its settings.
+    Zone(DescriptorId, Arc<ZoneConfig>),
 }
 
 /// A role.

@@ -320,9 +320,7 @@ impl Ddl<'_> {
                 let indexes = table.indexes.iter().flat_map(|i| [i.oid, constraint_of(i.oid)]);
                 let checks = table.checks.iter().map(|c| c.oid);
                 for oid in indexes.chain(checks).chain(table.foreign_keys.iter().map(|k| k.oid)) {
-                    if let Some((comment, _)) = self.catalog().comment(oid) {
-                        self.tx.remove(comment)?;
-                    }
+                    self.remove_attachments(oid)?;
                 }
                 if table.kind == RelationKind::Table {
                     self.discard(keys::storage_span(table.storage_id));
@@ -425,9 +423,7 @@ impl Ddl<'_> {
         if let Some(at) = table.indexes.iter().position(|i| i.id == index) {
             let removed = table.indexes.remove(at);
             for on in [removed.oid, constraint_of(removed.oid)] {
-                if let Some((comment, _)) = self.catalog().comment(on) {
-                    self.tx.remove(comment)?;
-                }
+                self.remove_attachments(on)?;
             }
             self.discard(keys::index_span(table.storage_id, index));
         }

@@ -17,6 +17,7 @@ mod temporary;
 mod truncate;
 mod types;
 mod views;
+mod zones;
 
 use std::sync::Arc;
 
@@ -87,6 +88,7 @@ impl Ddl<'_> {
                 self.truncate(tables, *restart_identity, *cascade).await?;
             }
             Statement::Comment { object, text } => self.comment(object, text.as_deref()).await?,
+            Statement::ConfigureZone { of, change } => self.configure_zone(of, change).await?,
             Statement::CreateRole { name, options } => self.create_role(name, options).await?,
             Statement::AlterRole { name, options } => self.alter_role(name, options)?,
             Statement::RenameRole { name, new_name } => self.rename_role(name, new_name)?,
@@ -196,12 +198,15 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Removes an object and its comment.
+    /// Removes an object, its comment and its zone settings.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
-        if let Some((comment, _)) = self.catalog().comment(id) {
-            self.tx.remove(comment)?;
-        }
+        self.remove_attachments(id)?;
         self.tx.remove(id)
+    }
+
+    /// Removes the comment and the zone settings of an object.
+    pub fn remove_attachments(&mut self, of: DescriptorId) -> Result<()> {
+        self.catalog().attachments(of).into_iter().try_for_each(|id| self.tx.remove(id))
     }
 
     pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {

@@ -148,9 +148,11 @@ impl Session {
                 let name = crate::settings::definition(name).map_or(name.as_str(), |d| d.name);
                 (Some(text(name)), Vec::new())
             }
-            Statement::SplitAt { .. } | Statement::ShowRanges { .. } | Statement::ShowRangeLog => {
-                (Some(super::ranges::fields(&statement)), Vec::new())
-            }
+            Statement::SplitAt { .. }
+            | Statement::Unsplit { .. }
+            | Statement::ShowRanges { .. }
+            | Statement::ShowRangeLog
+            | Statement::ShowZone(_) => (Some(super::ranges::fields(&statement)), Vec::new()),
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?, Vec::new())
             }

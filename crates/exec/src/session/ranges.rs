@@ -1,4 +1,4 @@
-//! ALTER TABLE … SPLIT AT, SHOW RANGES, SHOW HOT RANGES and SHOW RANGE LOG.
+//! ALTER TABLE … SPLIT AT and UNSPLIT, SHOW RANGES, SHOW HOT RANGES and SHOW RANGE LOG.
 //!
 //! A split changes no data: it happens at once, outside of the transaction that asks for it, and a rollback does not
 //! undo it.
@@ -7,18 +7,19 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use catalog::{SessionCatalog, keys};
-use datum::error::sqlstate;
-use datum::{Batch, Datum, Error, EvalContext, Expr, FormatSettings, Result, Type};
-use proto::{KvError, RangeLoad, RangeStatus};
+use datum::{Batch, Datum, EvalContext, Expr, FormatSettings, Result, Type};
+use proto::{RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
 
 use super::Session;
 use crate::api::Field;
+use crate::error::from_kv;
 use crate::table_key::TableKey;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
-const RANGE_COLUMNS: [(&str, Type); 11] = [
+const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
+const RANGE_COLUMNS: [(&str, Type); 12] = [
     ("range_id", Type::Int8),
     ("start_key", Type::Text),
     ("end_key", Type::Text),
@@ -30,6 +31,7 @@ const RANGE_COLUMNS: [(&str, Type); 11] = [
     ("writes_per_second", Type::Float8),
     ("hot_key", Type::Text),
     ("replica_localities", Type::Text),
+    ("not_split", Type::Text),
 ];
 const LOG_COLUMNS: [(&str, Type); 6] = [
     ("time", Type::TimestampTz),
@@ -46,7 +48,8 @@ const HOT_MIN: f64 = 0.1;
 /// The columns that these statements return.
 pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     let columns = match statement {
-        Statement::SplitAt { .. } => &SPLIT_COLUMNS[..],
+        Statement::SplitAt { .. } | Statement::Unsplit { .. } => &SPLIT_COLUMNS[..],
+        Statement::ShowZone(_) => &ZONE_COLUMNS,
         Statement::ShowRangeLog => &LOG_COLUMNS,
         _ => &RANGE_COLUMNS[..],
     };
@@ -59,20 +62,40 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     columns.iter().map(field).collect()
 }
 
-fn failed(error: &KvError) -> Error {
-    match error {
-        KvError::DiskFull => crate::error::from_txn(&txn::Error::DiskFull),
-        KvError::Corrupt(why) => crate::error::corrupt(why.clone()),
-        _ => Error::new(sqlstate::CANNOT_CONNECT_NOW, error.to_string()),
-    }
-}
-
 fn int8(value: u64) -> Datum {
     Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
+fn span_of(of: &RangesOf) -> Span {
+    match of.index {
+        None => keys::storage_span(of.table.storage_id),
+        Some(index) => keys::index_span(of.table.storage_id, index),
+    }
+}
+
 impl Session {
     pub(super) async fn split_at(&mut self, of: &RangesOf, values: &[Vec<Expr>]) -> Result<Batch> {
+        let splits = self.split_keys(of, values)?;
+        for at in &splits {
+            self.node.ranges.split_at(at.clone()).await.map_err(|error| from_kv(&error))?;
+        }
+        self.key_rows(&splits)
+    }
+
+    /// Returns the keys at which ranges begin that may now be merged.
+    pub(super) async fn unsplit(&mut self, of: &RangesOf, values: Option<&[Vec<Expr>]>) -> Result<Batch> {
+        let spans = match values {
+            Some(values) => self.split_keys(of, values)?.into_iter().map(Span::point).collect(),
+            None => vec![span_of(of)],
+        };
+        let mut starts = Vec::new();
+        for span in &spans {
+            starts.extend(self.node.ranges.unsplit(span).await.map_err(|error| from_kv(&error))?);
+        }
+        self.key_rows(&starts)
+    }
+
+    fn split_keys(&mut self, of: &RangesOf, values: &[Vec<Expr>]) -> Result<Vec<Key>> {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
         let layout = self.node.layouts.get(&of.table, &catalog)?;
@@ -86,10 +109,15 @@ impl Session {
             let row = row.iter().map(|value| value.eval(&[], &context)).collect::<Result<Vec<Datum>>>()?;
             splits.extend(layout.key_prefixes(&row)?.into_iter().map(Key::from));
         }
+        Ok(splits)
+    }
+
+    fn key_rows(&mut self, keys: &[Key]) -> Result<Batch> {
+        let state = self.statement_state(Arc::default())?;
+        let catalog = self.session_catalog();
         let mut rows = Batch::new(SPLIT_COLUMNS.len());
-        for at in splits {
-            self.node.ranges.split_at(at.clone()).await.map_err(|error| failed(&error))?;
-            let pretty = pretty(&at, &catalog, &state.session.format);
+        for at in keys {
+            let pretty = pretty(at, &catalog, &state.session.format);
             rows.push([Datum::Bytea(at.as_bytes().into()), Datum::text(pretty)]);
         }
         Ok(rows)
@@ -120,12 +148,8 @@ impl Session {
     pub(super) async fn show_ranges(&mut self, of: Option<&RangesOf>, hot: bool) -> Result<Batch> {
         let state = self.statement_state(Arc::default())?;
         let catalog = self.session_catalog();
-        let span = match of {
-            None => Span::all(),
-            Some(RangesOf { table, index: None }) => keys::storage_span(table.storage_id),
-            Some(RangesOf { table, index: Some(index) }) => keys::index_span(table.storage_id, *index),
-        };
-        let mut ranges = self.node.ranges.statuses(&span).await.map_err(|error| failed(&error))?;
+        let span = of.map_or_else(Span::all, span_of);
+        let mut ranges = self.node.ranges.statuses(&span).await.map_err(|error| from_kv(&error))?;
         if hot {
             let requests = |range: &RangeStatus| range.load.as_ref().map_or(0.0, |load| load.requests);
             ranges.retain(|range| requests(range) >= HOT_MIN);
@@ -155,6 +179,11 @@ impl Session {
                 rate(|load| load.writes),
                 hot_key.map_or(Datum::Null, show),
                 localities.unwrap_or(Datum::Null),
+                range
+                    .load
+                    .as_ref()
+                    .and_then(|load| load.not_split.as_deref())
+                    .map_or(Datum::Null, Datum::text),
             ]);
         }
         Ok(rows)

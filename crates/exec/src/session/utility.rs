@@ -81,6 +81,15 @@ impl Session {
                 let rows = self.split_at(of, values).await?;
                 give(portal, bound, rows, tag)
             }
+            Statement::Unsplit { of, values } => {
+                let rows = self.unsplit(of, values.as_deref()).await?;
+                give(portal, bound, rows, tag)
+            }
+            Statement::ShowZone(of) => {
+                let catalog = self.session_catalog();
+                let rows = self.node.show_zones(&catalog.snapshot, of.as_ref()).await?;
+                give(portal, bound, rows, tag)
+            }
             Statement::ShowRanges { of, hot } => {
                 let rows = self.show_ranges(of.as_ref(), *hot).await?;
                 give(portal, bound, rows, tag)

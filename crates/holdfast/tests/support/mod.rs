@@ -97,6 +97,8 @@ pub struct Cluster {
     sql_addrs: Arc<Mutex<Vec<String>>>,
     /// More options of all nodes.
     options: Vec<String>,
+    /// `--locality` of the first nodes.
+    localities: Vec<String>,
 }
 
 /// An address on loopback that no other process uses. Nodes need each other's addresses before they start, and a free
@@ -129,18 +131,26 @@ impl Cluster {
 
     /// [`Cluster::start`] with more options for all nodes.
     pub fn start_with(nodes: usize, options: &[&str]) -> Cluster {
+        Cluster::start_at(nodes, options, &[])
+    }
+
+    /// [`Cluster::start_with`] for nodes with these localities.
+    pub fn start_at(nodes: usize, options: &[&str], localities: &[&str]) -> Cluster {
+        let localities = localities.iter().map(|at| (*at).to_owned()).collect();
         let dir = tempfile::tempdir().expect("a directory");
         let rpc_addrs = (0..nodes).map(|_| own_addr()).collect();
         let sql_addrs = Arc::new(Mutex::new(vec![String::new(); nodes]));
         let (nodes, options) = ((0..nodes).map(|_| None).collect(), options.iter().map(|o| (*o).to_owned()));
-        let mut cluster = Cluster { dir, rpc_addrs, nodes, sql_addrs, options: options.collect() };
+        let mut cluster =
+            Cluster { dir, rpc_addrs, nodes, sql_addrs, options: options.collect(), localities };
         cluster.restart_all();
         cluster
     }
 
     fn spawn(&self, node: usize) -> Node {
         let (expect, join) = (self.rpc_addrs.len().to_string(), self.rpc_addrs.join(","));
-        let arguments = ["--bootstrap-expect", &expect, "--join", &join].into_iter();
+        let locality = self.localities.get(node).into_iter().flat_map(|at| ["--locality", at]);
+        let arguments = ["--bootstrap-expect", &expect, "--join", &join].into_iter().chain(locality);
         let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
         Node::spawn(&self.dir.path().join(node.to_string()), &self.rpc_addrs[node], &arguments)
     }

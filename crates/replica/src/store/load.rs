@@ -31,6 +31,13 @@ impl Store {
         self.0.get(range).is_some_and(|replica| replica.is_leading())
     }
 
+    /// Waits until the replica of a range here leads, or knows another leader.
+    pub async fn wait_until_led(&self, range: RangeId) {
+        if let Some(replica) = self.0.get(range) {
+            drop(replica.wait_until_leading(true).await);
+        }
+    }
+
     /// The descriptor of a range, if this node leads it.
     ///
     /// # Errors
@@ -77,6 +84,13 @@ impl Store {
     /// If there is none.
     pub fn split_key_by_load(&self, range: RangeId, span: &Span) -> Result<Key, Indivisible> {
         self.0.get(range).map_or(Err(Indivisible::Idle), |replica| replica.load.split_key(span))
+    }
+
+    /// Notes why a busy range is not split, for its [`RangeLoad`]. `None` if it is not busy any more.
+    pub fn set_not_split(&self, range: RangeId, why: Option<&Indivisible>) {
+        if let Some(replica) = self.0.get(range) {
+            replica.load.set_not_split(why);
+        }
     }
 
     /// Counts the requests of a range anew: it was split.

@@ -14,8 +14,8 @@ use super::calls::Call;
 use super::gateways::OtherGateways;
 use super::range_status::RangeStatuses;
 use super::txn_status::TxnStatus;
-use crate::placement::balancer;
 use crate::placement::mover::Mover;
+use crate::placement::survey;
 
 /// The parts of this node that answer calls.
 pub struct Handlers {
@@ -108,7 +108,7 @@ impl Handlers {
             Call::Placement(summary) => {
                 let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
                 overview.learn(peers.network(), summary);
-                match balancer::report(store, peers, overview) {
+                match survey::report(store, peers, overview) {
                     Ok(report) => encode(&report),
                     Err(error) => {
                         tracing::warn!(%error, "cannot report the ranges of this node");
@@ -117,6 +117,8 @@ impl Handlers {
                 }
             }
             Call::Move(step) => encode(&self.mover.execute(&step).await),
+            Call::ReadyToMerge(merge, frozen) => encode(&store.is_ready_to_merge(&merge, frozen).await),
+            Call::Locality => encode(self.mover.overview.locality()),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp};
 use bytes::Bytes;
-use proto::{Request, SessionSignal, TxnRef};
+use proto::{Merge, Request, SessionSignal, TxnRef};
 use replica::Closed;
 use serde::{Deserialize, Serialize};
 
@@ -64,13 +64,17 @@ pub enum Call {
     WithoutVoteOf(NodeId, Vec<RangeId>),
     /// `NodeReport`: the ranges that the node leads. The caller is the planner, and tells what it knows.
     Placement(Summary),
-    /// `Result<(), String>`: moves a replica or the leadership of a range that the node leads. The answer comes when this is
+    /// `Result<(), String>`: moves a replica or the leadership of a range that the node leads, or merges it. The answer comes when this is
     /// complete; the string says why it failed.
     Move(Move),
     /// `Vec<(RangeId, RangeLoad)>`: the load of the ranges that the node leads.
     Loads,
     /// `Vec<RangeEvent>`: the last changes of ranges that the node decided on.
     RangeLog,
+    /// `bool`: whether the node can apply this merge. The flag asks whether the right range is frozen there too.
+    ReadyToMerge(Box<Merge>, bool),
+    /// `Locality`: where the node is.
+    Locality,
 }
 
 /// The state of a transaction, as its coordinator knows it.

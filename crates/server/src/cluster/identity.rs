@@ -46,8 +46,7 @@ pub struct Identity {
     pub cluster: u128,
     /// Its id in the cluster.
     pub node: NodeId,
-    /// The number of nodes that created the cluster. They have the ids from 1 and the first replicas of the first
-    /// range.
+    /// The number of nodes that got the first replicas of the first range. They have the ids from 1.
     pub founders: u32,
 }
 

@@ -14,8 +14,7 @@ use txn::{Coordinator, TxnOptions};
 
 use super::bootstrap::{Bootstrap, Founder};
 use super::identity::Identity;
-use super::replication;
-use crate::placement::departures::{self, Departure};
+use crate::placement::departures::{self, Member};
 use crate::placement::overview::{Overview, Summary};
 
 /// An admin call.
@@ -225,38 +224,19 @@ impl JoinService {
         nodes: &[NodeId],
         leaving: bool,
     ) -> Result<(), String> {
-        if leaving {
-            self.check_departure(network, nodes)?;
-        }
-        let coordinator = self.coordinator.lock().clone().ok_or("the cluster does not serve yet")?;
-        let to = leaving.then_some(Departure::Leaving);
-        let departures = departures::change(&coordinator, nodes, to).await;
-        let departures =
-            departures.map_err(|error| format!("cannot change the list of nodes that leave: {error}"))?;
-        match nodes.iter().find(|node| departures.get(node) == Some(&Departure::Left)) {
-            Some(left) => Err(format!("node {} has left the cluster", left.0)),
-            None => Ok(()),
-        }
-    }
-
-    fn check_departure(&self, network: &Network, nodes: &[NodeId]) -> Result<(), String> {
-        let all = network.nodes();
-        if let Some(unknown) = nodes.iter().find(|node| !all.iter().any(|entry| entry.node == **node)) {
-            return Err(format!("the cluster has no node {}", unknown.0));
-        }
-        let summary = self.overview.lock().as_ref().map(Overview::summary).unwrap_or_default();
-        let is_leaving =
-            |node: NodeId| nodes.contains(&node) || summary.nodes.iter().any(|n| n.node == node && n.leaving);
-        let stays = |node: &NodeId| network.is_live(*node) && !is_leaving(*node);
-        let staying = all.iter().map(|entry| entry.node).filter(stays).count();
-        // Ranges have as many replicas as the cluster can hold now.
-        let needed = replication::wanted(all.len());
-        if staying < needed {
-            return Err(format!(
-                "the ranges need {needed} nodes, and only {staying} would be left. Add nodes first"
-            ));
-        }
-        Ok(())
+        let (coordinator, overview) = (self.coordinator.lock().clone(), self.overview.lock().clone());
+        let known = overview.and_then(|overview| Some((overview.summary(), overview.zones()?)));
+        let (coordinator, (summary, zones)) =
+            coordinator.zip(known).ok_or("the cluster does not serve yet")?;
+        let member = |NodeEntry { node, .. }| Member {
+            node,
+            live: network.is_live(node),
+            locality: summary.node(node).map(|known| known.locality.clone()).unwrap_or_default(),
+        };
+        let (members, nodes): (Vec<Member>, _) =
+            (network.nodes().into_iter().map(member).collect(), nodes.to_vec());
+        let change = move |all: &mut _| departures::set_leaving(all, &nodes, leaving, &members, &zones);
+        departures::update(&coordinator, change).await.map(drop)
     }
 }
 

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::{Key, NodeId, RangeId, Span};
-use proto::{ClusterView as _, KvError, RangeDescriptor, RangeEvent, RangeLoad, RangeMode, RangeStatus};
+use catalog::zone::Zone;
+use proto::{ClusterView, KvError, RangeDescriptor, RangeEvent, RangeLoad, RangeMode, RangeStatus};
 use replica::Store;
 
 use super::calls::Call;
 use super::peers::Peers;
-use super::replication;
 use crate::placement::overview::Overview;
+use crate::placement::{Locality, fit};
 
 /// The status of ranges. Cheap to clone.
 #[derive(Clone)]
@@ -48,7 +49,10 @@ impl RangeStatuses {
             known.reverse();
             known.dedup_by_key(|(_, range)| range.descriptor.id);
             all = known.into_iter().map(|(_, range)| range).collect();
-            all.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
+            // A node may still have the replica of a range that was merged away.
+            let start = |range: &RangeStatus| range.descriptor.span.start.clone();
+            all.sort_by_key(|range| (start(range), std::cmp::Reverse(range.descriptor.generation)));
+            all.dedup_by(|later, earlier| earlier.descriptor.supersedes(&later.descriptor));
         }
         self.add_loads(&mut all).await;
         self.add_localities(&mut all);
@@ -64,6 +68,23 @@ impl RangeStatuses {
         events.extend(others.into_iter().flatten().flatten());
         events.sort_by_key(|event| event.at);
         events
+    }
+
+    /// Where the nodes are.
+    pub async fn localities(&self) -> Vec<Locality> {
+        let known = self.overview.summary();
+        let nodes = self.peers.network().nodes().into_iter().map(|entry| entry.node);
+        let asking = nodes.map(|node| {
+            let known = known.node(node).map(|known| known.locality.clone());
+            async move {
+                if node == self.store.node() {
+                    return self.overview.locality().clone();
+                }
+                // The planner may not have seen the node yet.
+                self.peers.look_up(node, &Call::Locality).await.or(known).unwrap_or_default()
+            }
+        });
+        futures::future::join_all(asking).await
     }
 
     /// Asks the leaseholders for the load of their ranges.
@@ -126,15 +147,28 @@ impl RangeStatuses {
     ) -> RangeMode {
         let all = range.voters().count();
         let live = range.voters().filter(|node| self.peers.is_live(*node) && !behind.contains(node)).count();
+        let zone = self.overview.zones().filter(|zones| zones.boundary_in(&range.span).is_none());
+        let configured =
+            zone.map_or(Zone::default().num_replicas, |zones| zones.at(&range.span).num_replicas);
         if !is_led || live < all / 2 + 1 {
             RangeMode::Floor
         } else if live < all {
             RangeMode::Degraded
-        } else if all < replication::wanted(nodes) || range.replicas.len() > all {
+        } else if all < fit::wanted(configured, nodes) || range.replicas.len() > all {
             RangeMode::Recovery
         } else {
             RangeMode::Target
         }
+    }
+}
+
+impl ClusterView for RangeStatuses {
+    fn is_live(&self, node: NodeId) -> bool {
+        self.peers.is_live(node)
+    }
+
+    fn closeness(&self, node: NodeId) -> u32 {
+        self.overview.closeness(node)
     }
 }
 

@@ -1,9 +1,10 @@
-//! Deletes replicas that their range no longer uses: the node was silent for so long that it was replaced, or the
-//! replica has lost acknowledged log and will be rebuilt.
+//! Deletes replicas that their range no longer uses: the replica has moved to another node, or has lost acknowledged log
+//! and will be rebuilt, or its range was merged away.
 
 use std::time::Duration;
 
 use base::{NodeId, RangeId};
+use proto::RangeDescriptor;
 use replica::Store;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +20,7 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
             delete_quarantined(&store, &peers).await;
+            delete_merged(&store, &peers).await;
             let leaderless = store.leaderless();
             if leaderless.is_empty() {
                 continue;
@@ -39,6 +41,32 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
         }
     };
     stop.run_until_cancelled(clearing).await;
+}
+
+/// Deletes replicas of ranges that were merged while this node was away or behind (M5).
+async fn delete_merged(store: &Store, peers: &Peers) {
+    let frozen = store.frozen().into_iter().map(|merge| merge.right.id);
+    let suspects: Vec<RangeId> = frozen.chain(store.leaderless()).chain(store.quarantined()).collect();
+    if suspects.is_empty() {
+        return;
+    }
+    let (mut known, mut answers) = (Vec::new(), 1);
+    for node in peers.live() {
+        if let Some(there) = peers.look_up::<Vec<RangeDescriptor>>(node, &Call::Descriptors).await {
+            known.extend(there);
+            answers += 1;
+        }
+    }
+    let is_all = answers >= peers.network().nodes().len();
+    for range in suspects {
+        match store.remove_if_merged(range, &known, is_all).await {
+            Ok(true) => tracing::info!(%range, "deleted the replica of a range that was merged"),
+            Ok(false) => {}
+            Err(error) => {
+                tracing::error!(%range, %error, "cannot delete the replica of a range that was merged")
+            }
+        }
+    }
 }
 
 /// Deletes replicas in quarantine that are no longer voters.

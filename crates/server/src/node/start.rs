@@ -15,6 +15,7 @@ use base::env::Env;
 use base::memory::Account;
 use base::metrics::Registry;
 use base::{NodeId, ProcessId};
+use catalog::zone::Zone;
 use gateway::Gateway;
 use hybrid_clock::Clock;
 use range::WaitGraph;
@@ -44,7 +45,8 @@ use crate::listen::Port;
 use crate::placement::balancer::Balancer;
 use crate::placement::mover::Mover;
 use crate::placement::overview::Overview;
-use crate::placement::splitter;
+use crate::placement::zones::Zones;
+use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::{clock, gc, http, listen};
@@ -245,7 +247,7 @@ impl Start {
             waits: waits.clone(),
             txns: txns.clone(),
             gateways: gateways.clone(),
-            mover: Mover { store: store.clone(), overview: overview.clone() },
+            mover: Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() },
         });
         store.tell_leaders();
         if *earlier == ProcessId(0) && identity.node == NodeId(1) {
@@ -290,7 +292,7 @@ impl Start {
             identity.node,
             transport.clone(),
             transport,
-            Arc::new(peers.clone()),
+            Arc::new(status.clone()),
             &self.env,
             router::Settings::default(),
         );
@@ -327,6 +329,13 @@ impl Start {
                 temp_dir: config.temp_dir.join("sql"),
                 garbage_ttl: config.gc_ttl,
                 commit_max: config.commit_deadline_max,
+                zone: Zone {
+                    range_max_bytes: config.range_limits.bytes,
+                    gc_ttl: config.gc_ttl,
+                    // Clusters of the first release have a replica on each founder.
+                    num_replicas: Zone::default().num_replicas.max(identity.founders as usize),
+                    ..Zone::default()
+                },
                 ..exec::NodeConfig::default()
             },
         });
@@ -365,9 +374,10 @@ impl Start {
         let health = Arc::new(health(&identity, &status, &self.engines, &gateway, &memory, &self.metrics));
         self.spawn("http", http::serve(http_port.listener, health.clone(), stop.clone()));
 
-        let (gc_ttl, gc_interval) = (self.config.gc_ttl, self.config.gc_interval);
-        let metrics = self.metrics.clone();
-        let collecting = gc::run(store.clone(), clock.clone(), gc_ttl, gc_interval, metrics, stop.clone());
+        let zones = Zones { sql: node.clone(), network: network.clone() };
+        self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
+        let (gc_interval, metrics) = (self.config.gc_interval, self.metrics.clone());
+        let collecting = gc::run(store.clone(), clock.clone(), zones, gc_interval, metrics, stop.clone());
         self.spawn("garbage-collector", collecting);
         let recovery = Recovery::new(recovery::Parts {
             coordinator: coordinator.clone(),
@@ -392,16 +402,19 @@ impl Start {
             peers.clone(),
             ranges,
             overview.clone(),
-            self.config.split_above,
+            self.config.range_limits,
             stop.clone(),
         );
         self.spawn("splitter", splitting);
         let balancer = Balancer {
-            store: store.clone(),
-            peers: peers.clone(),
+            here: Mover { store: store.clone(), overview: overview.clone(), peers: peers.clone() },
             coordinator: coordinator.clone(),
-            overview: overview.clone(),
+            limits: self.config.range_limits,
         };
+        self.spawn(
+            "frozen-ranges",
+            frozen::run(store.clone(), coordinator.clone(), overview.clone(), stop.clone()),
+        );
         self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
         self.spawn("deadlocks", deadlocks::run(peers, waits, stop));

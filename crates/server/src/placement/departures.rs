@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::NodeId;
+use catalog::zone::{Zone, ZoneMap};
 use datum::Error;
 use serde::{Deserialize, Serialize};
 use txn::{Coordinator, TxnOptions};
+
+use super::fit;
+use super::locality::Locality;
 
 /// The format of the record: this byte, then the nodes as postcard writes them. A change needs a new number and a decoder
 /// for the old one.
@@ -41,45 +45,93 @@ fn corrupt(why: &dyn std::fmt::Display) -> txn::Error {
     txn::Error::User(Error::new("XX001", format!("the record of nodes that leave the cluster: {why}")))
 }
 
-/// Reads the record.
+/// Changes the record in a transaction, and returns it. If `change` fails, nothing changes.
 ///
 /// # Errors
-/// If its range is unavailable.
-pub async fn read(coordinator: &Arc<Coordinator>) -> Result<Departures, txn::Error> {
-    change(coordinator, &[], None).await
-}
-
-/// Sets the state of some nodes; `None` means that they stay. A node that has left keeps that state. Returns the new
-/// record.
-///
-/// # Errors
-/// If its range is unavailable.
-pub async fn change(
+/// If the range of the record is unavailable, or `change` fails.
+pub async fn update(
     coordinator: &Arc<Coordinator>,
-    nodes: &[NodeId],
-    to: Option<Departure>,
-) -> Result<Departures, txn::Error> {
-    let nodes = nodes.to_vec();
+    change: impl Fn(&mut Departures) -> Result<(), String> + Send + Sync + 'static,
+) -> Result<Departures, String> {
+    let change = Arc::new(change);
     let changed = coordinator.run(TxnOptions::default(), move |txn| {
-        let nodes = nodes.clone();
+        let change = change.clone();
         Box::pin(async move {
             let key = exec::departures_key();
             let found = txn.get(std::slice::from_ref(&key), None).await?.into_iter().next().flatten();
             let before = found.map_or_else(|| Ok(Departures::new()), |bytes| decode(&bytes))?;
             let mut after = before.clone();
-            for node in nodes.iter().filter(|node| before.get(node) != Some(&Departure::Left)) {
-                match to {
-                    Some(departure) => after.insert(*node, departure),
-                    None => after.remove(node),
-                };
-            }
-            if after != before {
+            let done = change(&mut after);
+            if done.is_ok() && after != before {
                 txn.put(key, encode(&after)?.into())?;
             }
-            Ok(after)
+            Ok(done.map(|()| after))
         })
     });
-    changed.await
+    changed.await.map_err(|error| format!("the list of nodes that leave is unavailable: {error}"))?
+}
+
+/// A node of the cluster, for [`set_leaving`].
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// The node.
+    pub node: NodeId,
+    /// It responds.
+    pub live: bool,
+    /// Where it is.
+    pub locality: Locality,
+}
+
+/// Decommissions these nodes, or takes that back.
+///
+/// # Errors
+/// If a node is unknown or has left, or the rest of the cluster cannot hold the replicas.
+pub fn set_leaving(
+    departures: &mut Departures,
+    nodes: &[NodeId],
+    leaving: bool,
+    members: &[Member],
+    zones: &ZoneMap,
+) -> Result<(), String> {
+    let before: Vec<&Member> =
+        members.iter().filter(|member| !departures.contains_key(&member.node)).collect();
+    for node in nodes {
+        match (departures.get(node), leaving) {
+            (Some(Departure::Left), true) => {}
+            (Some(Departure::Left), false) => return Err(format!("node {} has left the cluster", node.0)),
+            _ if !members.iter().any(|member| member.node == *node) => {
+                return Err(format!("the cluster has no node {}", node.0));
+            }
+            (_, true) => drop(departures.insert(*node, Departure::Leaving)),
+            (_, false) => drop(departures.remove(node)),
+        }
+    }
+    let stays = |member: &&Member| member.live && !departures.contains_key(&member.node);
+    let after: Vec<&Member> = members.iter().filter(stays).collect();
+    if leaving { zones.zones().try_for_each(|zone| check(zone, &before, &after)) } else { Ok(()) }
+}
+
+/// Whether the nodes `after` can hold as many replicas of a zone as the nodes `before`.
+fn check(zone: &Zone, before: &[&Member], after: &[&Member]) -> Result<(), String> {
+    let (needed, left) = (fit::wanted(zone.num_replicas - zone.spare_replicas, before.len()), after.len());
+    if left < needed {
+        let or = if needed > Zone::default().num_replicas { ", or lower num_replicas" } else { "" };
+        return Err(format!(
+            "some ranges need {needed} nodes, and only {left} would be left. Add nodes first{or}"
+        ));
+    }
+    for (filter, count) in zone.constraints.needs(needed) {
+        let matching =
+            |nodes: &[&Member]| nodes.iter().filter(|at| filter.matches(at.locality.tiers())).count();
+        let (needed, left) = (count.min(matching(before)), matching(after));
+        if left < needed {
+            return Err(format!(
+                "some ranges need {needed} node(s) with {filter}, and only {left} would be left. Add nodes first, or \
+                 change the constraints"
+            ));
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -95,5 +147,38 @@ mod tests {
         assert_eq!(decode(&bytes).expect("decoded"), departures);
         assert!(decode(&[2, 0]).is_err());
         assert!(decode(&[]).is_err());
+    }
+
+    /// Decommissions nodes one command after the other, in a cluster with these places and this default zone.
+    fn leave(places: &[&str], settings: &[(&str, &str)], commands: &[&[u64]]) -> Result<(), String> {
+        let member =
+            |(node, at)| Member { node: NodeId(node), live: true, locality: Locality::parse(at).unwrap() };
+        let members: Vec<Member> = (1..).zip(places.iter().copied()).map(member).collect();
+        let zones = ZoneMap::new(&catalog::Snapshot::default(), &fit::zone(settings), members.len());
+        let mut departures = Departures::new();
+        commands.iter().try_for_each(|nodes| {
+            let nodes: Vec<NodeId> = nodes.iter().copied().map(NodeId).collect();
+            set_leaving(&mut departures, &nodes, true, &members, &zones)
+        })
+    }
+
+    #[test]
+    fn the_rest_of_the_cluster_must_hold_the_replicas() {
+        let refusal = |done: Result<(), String>| done.unwrap_err();
+        assert_eq!(leave(&[""; 5], &[], &[&[4, 5]]), Ok(()), "the system keys go back to three replicas");
+        assert!(refusal(leave(&[""; 5], &[], &[&[4], &[5], &[1]])).contains("need 3 nodes, and only 2"));
+        assert!(refusal(leave(&[""; 5], &[("num_replicas", "5")], &[&[5]])).contains("lower num_replicas"));
+        assert_eq!(
+            leave(&[""; 4], &[("num_replicas", "5")], &[&[4]]),
+            Ok(()),
+            "they have three replicas now"
+        );
+        assert_eq!(leave(&[""; 2], &[], &[&[1]]), Ok(()));
+        assert!(refusal(leave(&[""], &[], &[&[1]])).contains("need 1 nodes"));
+        assert_eq!(refusal(leave(&[""; 4], &[], &[&[9]])), "the cluster has no node 9");
+        let (places, one_in_b) =
+            (["zone=a", "zone=a", "zone=a", "zone=b"], [("constraints", "{+zone=b: 1}")]);
+        assert_eq!(leave(&places, &one_in_b, &[&[1]]), Ok(()));
+        assert!(refusal(leave(&places, &one_in_b, &[&[4]])).contains("1 node(s) with +zone=b"));
     }
 }

@@ -24,6 +24,11 @@ impl Locality {
         text.split(',').map(tier).collect::<Result<_, _>>().map(Locality)
     }
 
+    /// The keys and values, the largest area first.
+    pub fn tiers(&self) -> &[(String, String)] {
+        &self.0
+    }
+
     /// How close two locations are: 0 if they share no area, [`Locality::SAME`] if they are equal. An unknown location is
     /// far from all others.
     pub fn closeness(&self, other: &Locality) -> u32 {

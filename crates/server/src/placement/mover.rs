@@ -3,22 +3,31 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::NodeId;
+use base::{NodeId, RangeId};
+use proto::{Merge, RangeDescriptor};
 use replica::Store;
 
-use super::overview::Overview;
+use super::overview::{Claim, Overview};
 use super::plan::{Change, Move};
+use crate::cluster::calls::Call;
+use crate::cluster::peers::Peers;
 
 /// A new leaseholder is there long before.
 const TRANSFER_MAX: Duration = Duration::from_secs(10);
+/// How long an elected replica may need to begin as leaseholder.
+const BEGINS_WITHIN: Duration = Duration::from_secs(1);
+/// How long a node may need to confirm a step of a merge, with the flush of its data. Requests may wait this long.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(2);
 
-/// Moves replicas and leaderships of ranges that this node leads. Cheap to clone.
+/// Moves replicas and leaderships of ranges that this node leads, and merges them. Cheap to clone.
 #[derive(Clone)]
 pub struct Mover {
     /// The replicas of this node.
     pub store: Store,
     /// Knows which ranges are being changed.
     pub overview: Overview,
+    /// The other nodes.
+    pub peers: Peers,
 }
 
 impl Mover {
@@ -28,15 +37,23 @@ impl Mover {
     /// If the range has changed since the move was planned, or the new replica cannot be added.
     pub async fn execute(&self, step: &Move) -> Result<(), String> {
         let here = self.store.node();
-        let range = self.store.led_ranges().map_err(|error| error.to_string())?;
-        let range = range.into_iter().find(|range| range.id == step.range);
-        let range = range.ok_or_else(|| format!("node {} does not lead {}", here.0, step.range))?;
-        if range.generation != step.generation {
-            return Err(format!("{} has changed", step.range));
+        if let Some(via) = step.via {
+            let claimed = self.claim(step.range, step.generation)?;
+            self.transfer(step, via).await?;
+            drop(claimed);
+            let rest = Call::Move(Move { via: None, ..step.clone() });
+            return self.peers.call(via, &rest).await.unwrap_or_else(|error| Err(error.to_string()));
         }
-        let _claim = self.overview.claim(step.range).ok_or("its replicas are being changed")?;
+        // The previous leaseholder may learn of this one a moment before it serves.
+        drop(tokio::time::timeout(BEGINS_WITHIN, self.store.wait_until_led(step.range)).await);
+        let (range, _claim) = self.claim(step.range, step.generation)?;
         match step.change {
             Change::Leader { to } => self.transfer(step, to).await,
+            Change::Merge { right, generation } => {
+                let (right, _claim) = self.claim(right, generation)?;
+                let merged = self.store.merge(range, right, |merge, frozen| self.all_ready(merge, frozen));
+                merged.await.map_err(|error| error.to_string())
+            }
             Change::Replica { from, to } => {
                 let mut voters: BTreeSet<NodeId> = range.voters().collect();
                 voters.insert(to);
@@ -51,10 +68,37 @@ impl Mover {
         }
     }
 
+    /// A range that is led here and has this generation. Its replicas do not change while the claim exists.
+    fn claim(&self, id: RangeId, generation: u64) -> Result<(RangeDescriptor, Claim), String> {
+        let claim =
+            self.overview.claim(id).ok_or_else(|| format!("the replicas of {id} are being changed"))?;
+        match self.store.led_range(id).map_err(|error| error.to_string())? {
+            Some(range) if range.generation == generation => Ok((range, claim)),
+            Some(_) => Err(format!("{id} has changed")),
+            None => Err(format!("node {} does not lead {id}", self.store.node().0)),
+        }
+    }
+
+    /// M2: asks the nodes of all replicas whether they can apply a merge.
+    async fn all_ready(&self, merge: Merge, frozen: bool) -> bool {
+        let call = Call::ReadyToMerge(Box::new(merge.clone()), frozen);
+        let asking = merge.left.voters().map(async |node| match node == self.store.node() {
+            true => self.store.is_ready_to_merge(&merge, frozen).await,
+            false => self.peers.call(node, &call).await.unwrap_or(false),
+        });
+        let answers =
+            tokio::time::timeout(CONFIRMED_WITHIN, futures::future::join_all(asking.collect::<Vec<_>>()));
+        answers.await.is_ok_and(|answers| answers.into_iter().all(|ready| ready))
+    }
+
     async fn transfer(&self, step: &Move, to: NodeId) -> Result<(), String> {
         let transferring = self.store.transfer_leadership(step.range, to);
         tokio::time::timeout(TRANSFER_MAX, transferring)
             .await
-            .map_err(|_| "no other leaseholder yet".to_owned())
+            .map_err(|_| "no other leaseholder yet".to_owned())?;
+        match self.store.is_leading(step.range) {
+            true => Err(format!("node {} has not taken over", to.0)),
+            false => Ok(()),
+        }
     }
 }

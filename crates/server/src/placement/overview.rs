@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{NodeId, ProcessId, RangeId};
+use catalog::zone::ZoneMap;
 use parking_lot::{Mutex, RwLock};
 use proto::{RangeDescriptor, RangeLoad};
 use rpc::Network;
@@ -23,6 +24,18 @@ pub struct Summary {
     pub left: Vec<NodeId>,
     /// Nodes that were lost and have been replaced, with the last run of their process. They need no longer be listed.
     pub replaced: Vec<(NodeId, ProcessId)>,
+}
+
+impl Summary {
+    /// What is known of a node.
+    pub fn node(&self, node: NodeId) -> Option<&NodeSummary> {
+        self.nodes.iter().find(|known| known.node == node)
+    }
+
+    /// The nodes that have left the cluster or were replaced.
+    pub fn gone(&self) -> impl Iterator<Item = NodeId> {
+        self.left.iter().copied().chain(self.replaced.iter().map(|(node, _)| *node))
+    }
 }
 
 /// The replicas of a node.
@@ -62,6 +75,8 @@ pub struct LedRange {
     pub bytes: u64,
     /// Its load.
     pub load: RangeLoad,
+    /// It may be merged into its left neighbour.
+    pub mergeable: bool,
 }
 
 /// See the module. Cheap to clone.
@@ -72,6 +87,7 @@ struct Inner {
     locality: Locality,
     dead_after: Duration,
     summary: RwLock<Summary>,
+    zones: RwLock<Option<Arc<ZoneMap>>>,
     /// Whether this node has left the cluster.
     left: watch::Sender<bool>,
     moving: Mutex<BTreeSet<RangeId>>,
@@ -97,6 +113,7 @@ impl Overview {
             locality,
             dead_after,
             summary: RwLock::default(),
+            zones: RwLock::default(),
             left: watch::Sender::new(false),
             moving: Mutex::default(),
             log: RangeLog::default(),
@@ -118,6 +135,21 @@ impl Overview {
         self.0.dead_after
     }
 
+    /// The zones as they were read last; `None` until the catalog was available.
+    pub fn zones(&self) -> Option<Arc<ZoneMap>> {
+        self.0.zones.read().clone()
+    }
+
+    /// Replaces the zones.
+    pub fn set_zones(&self, zones: ZoneMap) {
+        *self.0.zones.write() = Some(Arc::new(zones));
+    }
+
+    /// [`Locality::closeness`] of another node and this one; 0 if its place is not known.
+    pub fn closeness(&self, node: NodeId) -> u32 {
+        self.0.summary.read().node(node).map_or(0, |known| known.locality.closeness(&self.0.locality))
+    }
+
     /// Replaces what is known.
     pub fn set(&self, summary: Summary) {
         *self.0.summary.write() = summary;
@@ -134,7 +166,8 @@ impl Overview {
         for node in &summary.left {
             if *node == network.me().node {
                 self.0.left.send_replace(true);
-            } else {
+            } else if !network.is_live(*node) {
+                // Not before it has stopped: its sessions need the other nodes until they have ended.
                 network.remove(*node);
             }
         }

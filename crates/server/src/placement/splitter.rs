@@ -1,39 +1,35 @@
-//! Splits the ranges that this node leads and that are large or busy.
+//! Splits the ranges that this node leads and that are large or busy, or lie in two zones.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
 use base::{Key, RangeId, Span};
-use proto::{KvError, RangeAdmin, RangeEvent, RangeLoad};
+use catalog::zone::ZoneMap;
+use proto::{KvError, RangeDescriptor, RangeEvent, RangeLoad};
 use replica::{Indivisible, Store};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::Limits;
 use super::overview::Overview;
 use crate::cluster::peers::Peers;
+use crate::ranges::Ranges;
 
 /// Interval between two passes over the ranges with requests.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Every so many passes, idle ranges are checked too: data move from memory to files without requests.
 const IDLE_EVERY: u32 = 60;
-/// A range that cannot be split is not examined again before this time has passed.
+/// The same if there are several zones: a range can get another zone or leaseholder without requests.
+const ZONES_EVERY: u32 = 3;
+/// A large range that cannot be split is not examined again before this time has passed.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
-
-/// When a range is split.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// The size of its data on disk, in bytes.
-    pub bytes: u64,
-    /// Its requests per second. Only in a cluster of several nodes, which can share them; 0 means never.
-    pub requests: u64,
-}
 
 /// Splits ranges until `stop`.
 pub async fn run(
     store: Store,
     peers: Peers,
-    ranges: Arc<dyn RangeAdmin>,
+    ranges: Arc<Ranges>,
     overview: Overview,
     limits: Limits,
     stop: CancellationToken,
@@ -43,7 +39,7 @@ pub async fn run(
             Splitter { store, peers, ranges, overview, limits, unsuitable: HashMap::default() };
         for pass in 1_u32.. {
             tokio::time::sleep(LOOK_EVERY).await;
-            if let Err(error) = splitter.pass(pass.is_multiple_of(IDLE_EVERY)).await {
+            if let Err(error) = splitter.pass(pass).await {
                 tracing::info!(%error, "cannot split a range now");
             }
         }
@@ -54,7 +50,7 @@ pub async fn run(
 struct Splitter {
     store: Store,
     peers: Peers,
-    ranges: Arc<dyn RangeAdmin>,
+    ranges: Arc<Ranges>,
     overview: Overview,
     limits: Limits,
     /// Ranges without a suitable key, and when that was found.
@@ -62,17 +58,43 @@ struct Splitter {
 }
 
 impl Splitter {
-    async fn pass(&mut self, also_idle: bool) -> Result<(), KvError> {
+    async fn pass(&mut self, number: u32) -> Result<(), KvError> {
+        let Some(zones) = self.overview.zones() else { return Ok(()) };
+        if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY) {
+            self.split_between(&zones).await?;
+        }
         self.unsuitable.retain(|_, at| at.elapsed() < AGAIN_AFTER);
-        let ranges = if also_idle { self.store.loads() } else { self.store.active_loads() };
-        for (range, load) in ranges {
-            if self.unsuitable.contains_key(&range) {
+        let also_idle = number.is_multiple_of(IDLE_EVERY);
+        for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
+            let led = self.store.led_range(range)?.filter(|_| !self.unsuitable.contains_key(&range));
+            let Some(RangeDescriptor { span, .. }) = led else { continue };
+            let bytes_max = zones.at(&span).range_max_bytes;
+            // System keys stay together.
+            let rows = Span::new(span.start.max(exec::first_row_key()), span.end);
+            if rows.is_empty() {
                 continue;
             }
-            if self.store.size(range)? > self.limits.bytes {
-                self.split_by_size(range).await?;
+            if self.store.size(range)? > bytes_max {
+                self.split_by_size(range, rows, bytes_max).await?;
             } else if self.is_busy(&load) {
-                self.split_by_load(range, &load).await?;
+                self.split_by_load(range, &rows, &load).await?;
+            } else if load.not_split.is_some() {
+                self.store.set_not_split(range, None);
+            }
+        }
+        Ok(())
+    }
+
+    async fn split_between(&self, zones: &ZoneMap) -> Result<(), KvError> {
+        for range in self.store.led_ranges()? {
+            let (mut rest, mut boundaries) = (range.span, Vec::new());
+            while let Some(at) = zones.boundary_in(&rest) {
+                rest.start = at.clone();
+                boundaries.push(at.clone());
+            }
+            // From the right, so that each of them is a split of this range.
+            for at in boundaries.into_iter().rev() {
+                self.split(range.id, at, "another zone configuration begins".to_owned()).await?;
             }
         }
         Ok(())
@@ -83,33 +105,23 @@ impl Splitter {
         limit > 0 && load.requests > limit as f64 && !self.peers.live().is_empty()
     }
 
-    /// The keys of a range that it can be split at. System keys stay together.
-    fn rows(&self, range: RangeId) -> Result<Option<Span>, KvError> {
-        let led = self.store.led_range(range)?;
-        let rows = led.map(|led| Span::new(led.span.start.max(exec::first_row_key()), led.span.end));
-        Ok(rows.filter(|rows| !rows.is_empty()))
-    }
-
-    async fn split_by_size(&mut self, range: RangeId) -> Result<(), KvError> {
-        let found = match self.rows(range)? {
-            Some(rows) => self.store.split_key_by_size(range, rows).await?,
-            None => None,
-        };
-        let Some(at) = found else {
+    async fn split_by_size(&mut self, range: RangeId, rows: Span, bytes_max: u64) -> Result<(), KvError> {
+        let Some(at) = self.store.split_key_by_size(range, rows).await? else {
             self.unsuitable.insert(range, Instant::now());
             return Ok(());
         };
-        self.split(range, at, format!("larger than {} MiB", self.limits.bytes >> 20)).await
+        self.split(range, at, format!("larger than {} MiB", bytes_max >> 20)).await
     }
 
-    async fn split_by_load(&mut self, range: RangeId, load: &RangeLoad) -> Result<(), KvError> {
-        let Some(rows) = self.rows(range)? else { return Ok(()) };
-        match self.store.split_key_by_load(range, &rows) {
+    async fn split_by_load(&mut self, range: RangeId, rows: &Span, load: &RangeLoad) -> Result<(), KvError> {
+        match self.store.split_key_by_load(range, rows) {
             Ok(at) => self.split(range, at, format!("{:.0} requests per second", load.requests)).await,
             Err(Indivisible::Idle) => Ok(()),
             Err(why) => {
-                tracing::info!(%range, requests = load.requests as u64, %why, "a busy range cannot be split");
-                self.unsuitable.insert(range, Instant::now());
+                if load.not_split.is_none() {
+                    tracing::info!(%range, requests = load.requests as u64, %why, "a busy range cannot be split");
+                }
+                self.store.set_not_split(range, Some(&why));
                 Ok(())
             }
         }
@@ -117,7 +129,7 @@ impl Splitter {
 
     async fn split(&self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
         tracing::info!(%range, reason, "splitting a range");
-        let done = self.ranges.split_at(at.clone()).await;
+        let done = self.ranges.split(at.clone(), true).await;
         self.overview.log().add(RangeEvent {
             at: self.store.wall_time(),
             node: self.store.node(),

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use server::placement::Locality;
-use server::placement::splitter::Limits;
+use server::placement::{Limits, Locality};
 use server::{Config, Node, StartError};
 use storage::{Engines, MemEngine};
 use tokio::task::JoinHandle;
@@ -73,7 +72,7 @@ pub async fn start(
         identity: None,
         dead_after: Duration::from_secs(300),
         locality: Locality::default(),
-        split_above: Limits { bytes: 256 << 20, requests: 0 },
+        range_limits: Limits::default(),
         rebalance_rate: 0,
         sql_addr: any(),
         rpc_addr: any(),

@@ -1,13 +1,13 @@
-//! SPLIT AT and SHOW RANGES: the table or index that is meant, and the values to split at.
+//! Statements about ranges and zones: the object that is meant, and the values to split at.
 
-use catalog::IndexKeyKind;
+use catalog::{IndexKeyKind, zone};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Result};
+use datum::{ColumnType, Error, Expr, Result};
 
 use super::scope::Clause;
 use super::{Binder, missing_relation};
 use crate::parse::ast;
-use crate::statement::{RangesOf, Statement};
+use crate::statement::{RangesOf, ZoneOf};
 
 impl Binder<'_> {
     pub(super) fn ranges_of(&mut self, of: &ast::RangesOf) -> Result<RangesOf> {
@@ -15,12 +15,37 @@ impl Binder<'_> {
             return Ok(RangesOf { table: self.stored_table(&of.name)?, index: None });
         }
         let found = self.find_index(&of.name)?;
+        let found =
+            found.filter(|(table, _)| of.table.as_ref().is_none_or(|named| table.name == *named.text));
         let (table, index) = found.ok_or_else(|| missing_relation(&of.name))?;
         Ok(RangesOf { table, index: Some(index) })
     }
 
-    pub(super) fn split_at(&mut self, of: &ast::RangesOf, values: &[Vec<ast::Expr>]) -> Result<Statement> {
-        let of = self.ranges_of(of)?;
+    pub(super) fn zone_of(&mut self, of: &ast::ZoneOf) -> Result<ZoneOf> {
+        match of {
+            ast::ZoneOf::Range(name) if name.text == "default" => Ok(ZoneOf::Object(zone::DEFAULT)),
+            ast::ZoneOf::Range(name) if name.text == "system" => Ok(ZoneOf::Object(zone::SYSTEM)),
+            ast::ZoneOf::Range(name) => {
+                let error =
+                    Error::new(sqlstate::UNDEFINED_OBJECT, format!("range \"{}\" does not exist", name.text));
+                Err(error.hint("The named ranges are default and system.").at(name.pos as usize))
+            }
+            ast::ZoneOf::Database(name) => Ok(ZoneOf::Database(name.text.to_string())),
+            ast::ZoneOf::Relation(of) => {
+                let RangesOf { table, index } = self.ranges_of(of)?;
+                Ok(ZoneOf::Object(
+                    index.and_then(|index| table.index(index)).map_or(table.id, |index| index.oid),
+                ))
+            }
+        }
+    }
+
+    /// The rows of SPLIT AT and UNSPLIT AT.
+    pub(super) fn split_values(
+        &mut self,
+        of: &RangesOf,
+        values: &[Vec<ast::Expr>],
+    ) -> Result<Vec<Vec<Expr>>> {
         let index = match of.index {
             Some(id) => of.table.index(id),
             None => of.table.indexes.first(),
@@ -51,6 +76,6 @@ impl Binder<'_> {
             }
             rows.push(bound);
         }
-        Ok(Statement::SplitAt { of, values: rows })
+        Ok(rows)
     }
 }

@@ -162,7 +162,19 @@ impl Binder<'_> {
                 value: value.clone(),
             }),
             Ast::Grant(grant) => self.grant(grant),
-            Ast::SplitAt { of, values } => self.split_at(of, values),
+            Ast::SplitAt { of, values } => {
+                let of = self.ranges_of(of)?;
+                Ok(Statement::SplitAt { values: self.split_values(&of, values)?, of })
+            }
+            Ast::Unsplit { of, values } => {
+                let of = self.ranges_of(of)?;
+                let values = values.as_ref().map(|values| self.split_values(&of, values)).transpose()?;
+                Ok(Statement::Unsplit { of, values })
+            }
+            Ast::ConfigureZone { of, change } => {
+                Ok(Statement::ConfigureZone { of: self.zone_of(of)?, change: change.clone() })
+            }
+            Ast::ShowZone(of) => Ok(Statement::ShowZone(of.as_ref().map(|of| self.zone_of(of)).transpose()?)),
             Ast::ShowRanges { of, hot } => {
                 let of = of.as_ref().map(|of| self.ranges_of(of)).transpose()?;
                 Ok(Statement::ShowRanges { of, hot: *hot })

@@ -28,6 +28,7 @@ mod settings;
 mod statement;
 pub(crate) mod system_time;
 mod transaction;
+mod zones;
 
 use std::sync::Arc;
 
@@ -247,9 +248,13 @@ pub(crate) fn kind_of(statement: &ast::Statement) -> StatementKind {
             (_, false) => "GRANT",
             (_, true) => "REVOKE",
         }),
-        S::SplitAt { of, .. } => StatementKind::Utility(if of.index { "ALTER INDEX" } else { "ALTER TABLE" }),
+        S::SplitAt { of, .. } | S::Unsplit { of, .. } => {
+            StatementKind::Utility(if of.index { "ALTER INDEX" } else { "ALTER TABLE" })
+        }
         S::ShowRanges { .. } => StatementKind::Utility("SHOW RANGES"),
         S::ShowRangeLog => StatementKind::Utility("SHOW RANGE LOG"),
+        S::ConfigureZone { .. } => StatementKind::Ddl("CONFIGURE ZONE"),
+        S::ShowZone(_) => StatementKind::Utility("SHOW ZONE CONFIGURATION"),
         S::Analyze(_) => StatementKind::Utility("ANALYZE"),
         S::Vacuum { .. } => StatementKind::Utility("VACUUM"),
         S::Nothing(tag) => StatementKind::Utility(tag),

@@ -3,7 +3,7 @@
 
 use datum::Result;
 
-use super::ast::{QName, RangesOf, Statement};
+use super::ast::{QName, RangesOf, Statement, ZoneOf};
 use super::keywords::K;
 use super::lexer::Tok;
 use super::parser::Parser;
@@ -14,17 +14,47 @@ impl Parser<'_> {
         t.tok == Tok::Word && self.text(t).eq_ignore_ascii_case(word)
     }
 
-    /// Behind `ALTER TABLE t` or `ALTER INDEX i`: SPLIT AT VALUES.
-    pub(crate) fn is_split_at(&self) -> bool {
-        self.is_word(0, "split") && self.kw_at(1) == K::AT
-    }
-
-    pub(crate) fn split_at(&mut self, index: bool, name: QName) -> Result<Statement> {
+    /// Behind `ALTER TABLE t` or `ALTER INDEX i`: SPLIT AT, UNSPLIT or CONFIGURE ZONE, if one of them follows.
+    pub(crate) fn alter_ranges(&mut self, index: bool, name: &QName) -> Result<Option<Statement>> {
+        let of = self.ranges_of(index, name.clone())?;
+        if self.is_configure_zone() {
+            return self.configure_zone(ZoneOf::Relation(of)).map(Some);
+        }
+        let splits = self.is_word(0, "split") && self.kw_at(1) == K::AT;
+        if !splits && !self.is_word(0, "unsplit") {
+            return if of.table.is_some() { Err(self.error()) } else { Ok(None) };
+        }
         self.next();
+        if self.eat(K::ALL) {
+            return Ok(Some(Statement::Unsplit { of, values: None }));
+        }
         self.expect(K::AT)?;
         self.expect(K::VALUES)?;
         let values = self.list(|p| p.paren_list(Self::expr))?;
-        Ok(Statement::SplitAt { of: RangesOf { index, name }, values })
+        Ok(Some(match splits {
+            true => Statement::SplitAt { of, values },
+            false => Statement::Unsplit { of, values: Some(values) },
+        }))
+    }
+
+    /// Behind the name of a table or index. The name of an index may continue as `table@index`.
+    fn ranges_of(&mut self, index: bool, mut name: QName) -> Result<RangesOf> {
+        let mut table = None;
+        if index && self.eat_op("@") {
+            table = name.pop();
+            name.push(self.col_id()?);
+        }
+        Ok(RangesOf { index, name, table })
+    }
+
+    /// TABLE t, or INDEX i.
+    pub(super) fn table_or_index(&mut self) -> Result<RangesOf> {
+        let index = self.eat(K::INDEX);
+        if !index {
+            self.expect(K::TABLE)?;
+        }
+        let name = self.qname()?;
+        self.ranges_of(index, name)
     }
 
     /// Behind `SHOW`: RANGE LOG, or [HOT] RANGES [FROM {TABLE t | INDEX i}].
@@ -46,10 +76,6 @@ impl Parser<'_> {
         if !self.eat(K::FROM) {
             return Ok(Some(Statement::ShowRanges { of: None, hot }));
         }
-        let index = self.eat(K::INDEX);
-        if !index {
-            self.expect(K::TABLE)?;
-        }
-        Ok(Some(Statement::ShowRanges { of: Some(RangesOf { index, name: self.qname()? }), hot }))
+        Ok(Some(Statement::ShowRanges { of: Some(self.table_or_index()?), hot }))
     }
 }

@@ -73,6 +73,8 @@ impl Parser<'_> {
                 self.next();
                 if let Some(ranges) = self.show_ranges()? {
                     Ok(ranges)
+                } else if let Some(zone) = self.show_zone()? {
+                    Ok(zone)
                 } else if self.eat(K::ALL) {
                     Ok(Statement::Show(None))
                 } else {

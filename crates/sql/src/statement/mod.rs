@@ -275,6 +275,22 @@ pub enum Statement {
     },
     /// SHOW RANGE LOG
     ShowRangeLog,
+    /// ALTER TABLE or INDEX … UNSPLIT
+    Unsplit {
+        /// The table or index.
+        of: RangesOf,
+        /// As for SPLIT AT; `None` is UNSPLIT ALL.
+        values: Option<Vec<Vec<Expr>>>,
+    },
+    /// ALTER … CONFIGURE ZONE
+    ConfigureZone {
+        /// The object.
+        of: ZoneOf,
+        /// What changes.
+        change: ZoneChange,
+    },
+    /// SHOW ZONE CONFIGURATION; `None` is all objects that have settings of their own.
+    ShowZone(Option<ZoneOf>),
     /// ANALYZE; no tables means all.
     Analyze(Vec<Arc<TableDescriptor>>),
     /// VACUUM: accepted; with `analyze`, as ANALYZE.
@@ -317,6 +333,24 @@ pub struct RangesOf {
     pub table: Arc<TableDescriptor>,
     /// One of its indexes; `None` is the table with all of them.
     pub index: Option<IndexId>,
+}
+
+/// The object of a zone.
+#[derive(Clone, Debug)]
+pub enum ZoneOf {
+    /// A table, an index by its OID, or one of the ranges of [`catalog::zone`].
+    Object(DescriptorId),
+    /// A database. It may not exist.
+    Database(String),
+}
+
+/// What CONFIGURE ZONE changes.
+#[derive(Clone, Debug)]
+pub enum ZoneChange {
+    /// The object inherits all settings.
+    Discard,
+    /// Names and values. A setting without a value is inherited.
+    Set(Vec<(String, Option<String>)>),
 }
 
 /// The name of a new object. Its schema exists, or is [`SESSION_SCHEMA`]. The name may already be taken.

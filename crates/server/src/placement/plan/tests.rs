@@ -1,8 +1,11 @@
 //! Plans for generated clusters, carried out until nothing is left to do.
 
+use base::Key;
 use base::env::Rng;
 
+use super::draft::{REPLICA_COST, weight};
 use super::*;
+use crate::placement::fit::{Misfit, zone};
 
 const MIB: u64 = 1 << 20;
 
@@ -18,19 +21,36 @@ fn range(voters: &[u64], leader: u64, bytes: u64) -> RangeView {
         leader: NodeId(leader),
         bytes,
         load: RangeLoad::default(),
+        span: Span::all(),
+        zone: Arc::default(),
+        quiet: false,
+        mergeable: false,
     }
 }
 
-fn cluster(nodes: &[&str], ranges: Vec<RangeView>) -> View {
+/// The ranges are neighbours, in this order.
+fn cluster(nodes: &[&str], mut ranges: Vec<RangeView>) -> View {
+    let key = |n: u64| Key::from(n.to_be_bytes().to_vec());
+    for (n, range) in (0..).zip(&mut ranges) {
+        range.span = Span::new(key(n), key(n + 1));
+    }
     View {
         nodes: (1..).map(NodeId).zip(nodes.iter().map(|locality| node(locality))).collect(),
         ranges: (1..).map(RangeId).zip(ranges).collect(),
         moving: Vec::new(),
+        complete: true,
     }
 }
 
 /// Carries out a move.
 fn execute(view: &mut View, step: &Move) {
+    if let Change::Merge { right, generation } = step.change {
+        let right = view.ranges.remove(&right).expect("the range exists");
+        let left = view.ranges.get_mut(&step.range).expect("the range exists");
+        assert_eq!((&left.voters, left.leader, &left.zone), (&right.voters, right.leader, &right.zone));
+        assert!(left.span.end == right.span.start && right.generation == generation && right.mergeable);
+        (left.span.end, left.bytes) = (right.span.end, left.bytes + right.bytes);
+    }
     let range = view.ranges.get_mut(&step.range).expect("the range exists");
     assert_eq!(range.generation, step.generation);
     match step.change {
@@ -38,8 +58,8 @@ fn execute(view: &mut View, step: &Move) {
             assert!(view.nodes[&to].live && !view.nodes[&to].leaving, "{step:?}");
             assert!(range.voters.insert(to), "{step:?}");
             if range.leader == from {
-                assert_eq!(range.voters.len(), 2, "only a replica that was alone: {step:?}");
-                range.leader = to;
+                assert!(step.via.is_some() || range.voters.len() == 2, "{step:?}");
+                range.leader = step.via.unwrap_or(to);
             }
             assert!(range.voters.remove(&from), "{step:?}");
             range.generation += 1;
@@ -48,26 +68,24 @@ fn execute(view: &mut View, step: &Move) {
             assert!(range.voters.contains(&to) && range.leader != to, "{step:?}");
             range.leader = to;
         }
+        Change::Merge { .. } => range.generation += 1,
     }
 }
 
 /// Carries out plans until the cluster is even. Returns all moves.
 fn settle(view: &mut View) -> Vec<Move> {
     let mut all = Vec::new();
-    // The placements that each range had: none may come back.
-    let mut had: BTreeSet<(RangeId, BTreeSet<NodeId>)> =
-        view.ranges.iter().map(|(id, range)| (*id, range.voters.clone())).collect();
+    // The placements that the cluster had: none may come back.
+    let mut had = BTreeSet::new();
     loop {
         let moves = plan(view);
         if moves.is_empty() {
             return all;
         }
+        let now: Vec<_> = view.ranges.values().map(|range| (range.voters.clone(), range.leader)).collect();
+        assert!(had.insert(now), "{moves:?} follow an earlier placement again");
         for step in &moves {
             execute(view, step);
-            if let Change::Replica { .. } = step.change {
-                let now = (step.range, view.ranges[&step.range].voters.clone());
-                assert!(had.insert(now), "{step:?} brings back an earlier placement");
-            }
         }
         all.extend(moves);
         assert!(
@@ -140,6 +158,73 @@ fn busy_ranges_are_led_by_different_nodes() {
     assert_eq!(leaders.len(), 3);
 }
 
+#[test]
+fn a_node_without_replicas_of_the_busy_ranges_gets_its_share_of_the_load() {
+    let mut busy = range(&[1, 2, 3], 1, 0);
+    busy.load.requests = 2_000.0;
+    let idle = range(&[4, 5, 6], 4, 80 * MIB);
+    let mut view = cluster(&[""; 6], vec![busy; 6].into_iter().chain([idle]).collect());
+    settle(&mut view);
+    let leaders: BTreeSet<NodeId> = view.ranges.values().take(6).map(|range| range.leader).collect();
+    assert_eq!(leaders.len(), 6);
+}
+
+#[test]
+fn idle_ranges_are_led_by_all_nodes() {
+    let mut view = cluster(&[""; 3], vec![range(&[1, 2, 3], 1, 0); 12]);
+    assert_eq!(settle(&mut view).len(), 8);
+    assert_eq!(view.ranges.values().filter(|range| range.leader == NodeId(1)).count(), 4);
+}
+
+#[test]
+fn constraints_and_lease_preferences_are_followed() {
+    let places = ["region=eu", "region=eu", "region=eu", "region=us,zone=a", "region=us,zone=b"];
+    let with = |settings: &[(&str, &str)]| {
+        let ranges = vec![RangeView { zone: Arc::new(zone(settings)), ..range(&[1, 2, 4], 1, 100 * MIB) }; 6];
+        let mut view = cluster(&places, ranges);
+        settle(&mut view);
+        let placed = view
+            .ranges
+            .values()
+            .map(|range| (range.voters.iter().map(|node| node.0).collect(), range.leader.0));
+        placed.collect::<Vec<(Vec<u64>, u64)>>()
+    };
+    assert!(with(&[("constraints", "[+region=eu]")]).iter().all(|(voters, _)| *voters == [1, 2, 3]));
+    assert!(with(&[("constraints", "{+region=us: 2}")]).iter().all(|(voters, _)| voters[1..] == [4, 5]));
+    assert!(with(&[("lease_preferences", "[[+zone=c], [+zone=b]]")]).iter().all(|(_, leader)| *leader == 5));
+}
+
+#[test]
+fn small_and_quiet_neighbours_are_brought_together_and_merged() {
+    let small =
+        |voters: &[u64], leader| RangeView { quiet: true, mergeable: true, ..range(voters, leader, MIB) };
+    let merged = |ranges: Vec<RangeView>| {
+        let mut view = cluster(&[""; 5], ranges);
+        settle(&mut view);
+        view.ranges.len()
+    };
+    let (left, right) = (small(&[1, 2, 3], 1), small(&[3, 4, 5], 5));
+    assert_eq!(
+        merged(vec![left.clone(), right.clone(), small(&[1, 2, 4], 2), left.clone(), right.clone()]),
+        1
+    );
+    for stays in [
+        RangeView { mergeable: false, ..right.clone() },
+        RangeView { quiet: false, ..right.clone() },
+        RangeView { bytes: 128 * MIB, ..right.clone() },
+        RangeView { zone: Arc::new(zone(&[("gc.ttlseconds", "700")])), ..right.clone() },
+    ] {
+        assert_eq!(merged(vec![left.clone(), stays]), 2);
+    }
+}
+
+#[test]
+fn sizes_are_not_compared_while_ranges_are_missing() {
+    let mut view = cluster(&[""; 4], vec![range(&[1, 2, 3], 1, 200 * MIB); 10]);
+    view.complete = false;
+    assert_eq!(plan(&view), []);
+}
+
 /// Any cluster becomes even, no range loses a replica, and no placement comes back.
 #[test]
 fn generated_clusters_settle() {
@@ -158,6 +243,14 @@ fn generated_clusters_settle() {
             })
             .collect();
         let count = if nodes < 3 { 1 } else { 3 };
+        let settings = [
+            ("num_replicas", "3"),
+            ("constraints", "[+region=r0]"),
+            ("constraints", "{+region=r0: 1, +region=r1: 2}"),
+            ("lease_preferences", "[[+zone=z1], [+region=r1]]"),
+        ];
+        let used = if zones == 0 { 1 } else { 1 + below(4) as usize };
+        let configured: Vec<Arc<Zone>> = settings[..used].iter().map(|one| Arc::new(zone(&[*one]))).collect();
         let ranges = (0..below(40))
             .map(|_| {
                 let mut voters: Vec<u64> = (1..=nodes).collect();
@@ -166,7 +259,10 @@ fn generated_clusters_settle() {
                 }
                 let leader = voters[below(voters.len() as u64) as usize];
                 let mut range = range(&voters, leader, below(300) * MIB);
+                range.zone = configured[below(configured.len() as u64) as usize].clone();
                 if below(3) == 0 {
+                    (range.bytes, range.quiet, range.mergeable) = (range.bytes / 10, true, below(5) > 0);
+                } else if below(2) == 0 {
                     range.load.requests = below(5_000) as f64;
                     range.load.gateway = Some(NodeId(1 + below(nodes))).filter(|_| below(3) == 0);
                 }
@@ -177,6 +273,7 @@ fn generated_clusters_settle() {
         for node in view.nodes.values_mut() {
             node.leaving = below(5) == 0;
         }
+        println!("seed {seed}");
         settle(&mut view);
         let staying: Vec<NodeId> =
             view.nodes.iter().filter(|(_, node)| !node.leaving).map(|(id, _)| *id).collect();
@@ -188,8 +285,22 @@ fn generated_clusters_settle() {
                 left <= count.saturating_sub(staying.len()),
                 "seed {seed}: {range:?} stays on a leaving node"
             );
+            // No single move would make it fit its zone better.
+            let misfit = |voters: &BTreeSet<NodeId>| {
+                Misfit::of(&range.zone, voters.iter().map(|node| &view.nodes[node].locality))
+            };
+            for (from, to) in range.voters.iter().flat_map(|from| staying.iter().map(move |to| (*from, *to)))
+            {
+                let after: BTreeSet<NodeId> =
+                    range.voters.iter().map(|node| if *node == from { to } else { *node }).collect();
+                assert!(
+                    after.len() < count || misfit(&range.voters) <= misfit(&after),
+                    "seed {seed}: {range:?}"
+                );
+            }
         }
-        if zones == 0 && staying.len() > count {
+        if zones == 0 && staying.len() > count && (count > 1 || !view.ranges.values().any(RangeView::is_busy))
+        {
             let sizes: Vec<u64> = staying.iter().map(|node| stored(&view, *node)).collect();
             let (least, most) = (sizes.iter().min().unwrap_or(&0), sizes.iter().max().unwrap_or(&0));
             let even = largest + REPLICA_COST + most / 10;

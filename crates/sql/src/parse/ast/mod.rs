@@ -227,6 +227,18 @@ pub enum Statement {
     },
     /// SHOW RANGE LOG
     ShowRangeLog,
+    /// ALTER TABLE or INDEX … UNSPLIT AT VALUES; without values, UNSPLIT ALL
+    Unsplit {
+        of: RangesOf,
+        values: Option<Vec<Vec<Expr>>>,
+    },
+    /// ALTER … CONFIGURE ZONE
+    ConfigureZone {
+        of: ZoneOf,
+        change: crate::statement::ZoneChange,
+    },
+    /// SHOW ZONE CONFIGURATION; `None` is SHOW ZONE CONFIGURATIONS
+    ShowZone(Option<ZoneOf>),
     Analyze(Vec<QName>),
     Vacuum {
         tables: Vec<QName>,
@@ -262,6 +274,19 @@ pub struct RangesOf {
     pub index: bool,
     /// Its name.
     pub name: QName,
+    /// The table of an index that is written `table@index`.
+    pub table: Option<Name>,
+}
+
+/// The object of a zone.
+#[derive(Clone, Debug)]
+pub enum ZoneOf {
+    /// RANGE default, RANGE system
+    Range(Name),
+    /// DATABASE
+    Database(Name),
+    /// TABLE, INDEX
+    Relation(RangesOf),
 }
 
 /// COPY.

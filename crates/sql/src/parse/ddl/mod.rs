@@ -122,8 +122,11 @@ impl Parser<'_> {
                 }
                 let if_exists = self.if_exists();
                 let (name, _) = self.relation_name()?;
-                if kind != ObjectKind::View && !if_exists && self.is_split_at() {
-                    return self.split_at(kind == ObjectKind::Index, name);
+                if kind != ObjectKind::View
+                    && !if_exists
+                    && let Some(statement) = self.alter_ranges(kind == ObjectKind::Index, &name)?
+                {
+                    return Ok(statement);
                 }
                 let actions = self.alter_actions()?;
                 Ok(Statement::AlterTable { kind, name, if_exists, actions })
@@ -153,8 +156,15 @@ impl Parser<'_> {
                 let change = self.simple_alter()?;
                 Ok(Statement::AlterSchema { name, change })
             }
+            K::RANGE => {
+                let of = self.named_zone()?;
+                self.configure_zone(of)
+            }
             K::DATABASE => {
                 let name = self.col_id()?;
+                if self.is_configure_zone() {
+                    return self.configure_zone(ZoneOf::Database(name));
+                }
                 let change = match self.kw() {
                     K::RENAME => {
                         self.next();
@@ -243,14 +253,20 @@ impl Parser<'_> {
     /// `(name = value, …)`
     pub(crate) fn relation_options(&mut self) -> Result<Vec<(String, String)>> {
         self.paren_list(|p| {
-            let mut name = p.col_label()?.text.to_string();
-            while p.eat_punct(b'.') {
-                name.push('.');
-                name.push_str(&p.col_label()?);
-            }
+            let name = p.option_name()?;
             let value = if p.eat_op("=") { p.option_value()? } else { "true".to_owned() };
             Ok((name, value))
         })
+    }
+
+    /// Words with dots between them.
+    pub(crate) fn option_name(&mut self) -> Result<String> {
+        let mut name = self.col_label()?.text.to_string();
+        while self.eat_punct(b'.') {
+            name.push('.');
+            name.push_str(&self.col_label()?);
+        }
+        Ok(name)
     }
 
     /// A word, a number or a string.

@@ -1,0 +1,190 @@
+//! Zone configurations: where and how the ranges of a database, a table or an index are stored. The settings and their
+//! texts are CockroachDB's.
+//!
+//! ```text
+//!   flags of the node ─► RANGE default ─┬─► DATABASE ─► TABLE ─► INDEX       each inherits what it does not set
+//!                                       └─► RANGE system
+//! ```
+
+mod constraints;
+mod map;
+
+use std::time::Duration;
+
+use datum::error::sqlstate;
+use datum::{Error, Result};
+
+pub use constraints::{Constraints, Filter, LeasePreferences};
+pub use map::ZoneMap;
+
+use crate::DescriptorId;
+
+/// The object of the zone `RANGE default`. No descriptor has this id.
+pub const DEFAULT: DescriptorId = DescriptorId(0);
+/// The object of the zone `RANGE system`. No descriptor has this id.
+pub const SYSTEM: DescriptorId = DescriptorId(2);
+
+/// Smaller ranges would cost more than they hold.
+pub const RANGE_BYTES_MIN: u64 = 1 << 20;
+/// More replicas only make commits slower.
+const REPLICAS_MAX: u64 = 9;
+
+/// The settings of one object. `None` is inherited.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ZoneConfig {
+    /// `range_min_bytes`
+    pub range_min_bytes: Option<u64>,
+    /// `range_max_bytes`
+    pub range_max_bytes: Option<u64>,
+    /// `gc.ttlseconds`
+    pub gc_ttl_seconds: Option<u64>,
+    /// `num_replicas`
+    pub num_replicas: Option<u64>,
+    /// `constraints`
+    pub constraints: Option<Constraints>,
+    /// `lease_preferences`
+    pub lease_preferences: Option<LeasePreferences>,
+}
+
+/// All settings for some keys, after inheritance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Zone {
+    /// A smaller range is merged with a neighbour. `None` is a quarter of the maximum.
+    pub range_min_bytes: Option<u64>,
+    /// A larger range is split.
+    pub range_max_bytes: u64,
+    /// How long old versions of rows are kept.
+    pub gc_ttl: Duration,
+    /// The number of voters, if there are enough nodes.
+    pub num_replicas: usize,
+    /// So many of them are no reason to keep a node in the cluster.
+    pub spare_replicas: usize,
+    /// Where the replicas must be.
+    pub constraints: Constraints,
+    /// Where the leaseholder should be.
+    pub lease_preferences: LeasePreferences,
+}
+
+impl Default for Zone {
+    fn default() -> Zone {
+        Zone {
+            range_min_bytes: None,
+            range_max_bytes: 256 << 20,
+            gc_ttl: Duration::from_secs(4 * 3600),
+            num_replicas: 3,
+            spare_replicas: 0,
+            constraints: Constraints::default(),
+            lease_preferences: LeasePreferences::default(),
+        }
+    }
+}
+
+fn invalid(message: impl Into<String>) -> Error {
+    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+}
+
+fn number(name: &str, text: &str, least: u64, most: u64) -> Result<u64> {
+    let value = text.trim().parse::<u64>().ok().filter(|value| (least..=most).contains(value));
+    value.ok_or_else(|| {
+        invalid(format!("invalid value for zone setting \"{name}\": \"{text}\""))
+            .detail(format!("Valid values are whole numbers between {least} and {most}."))
+    })
+}
+
+impl ZoneConfig {
+    /// Sets one setting from its text; `None` makes it inherited.
+    ///
+    /// # Errors
+    /// 22023 if the name or the value is invalid.
+    pub fn set(&mut self, name: &str, text: Option<&str>) -> Result<()> {
+        let number = |least, most| text.map(|text| number(name, text, least, most)).transpose();
+        match name {
+            "range_min_bytes" => self.range_min_bytes = number(0, 1 << 40)?,
+            "range_max_bytes" => self.range_max_bytes = number(RANGE_BYTES_MIN, 1 << 40)?,
+            "gc.ttlseconds" => self.gc_ttl_seconds = number(1, i32::MAX as u64)?,
+            "num_replicas" => {
+                self.num_replicas = number(1, REPLICAS_MAX)?;
+                if self.num_replicas == Some(2) {
+                    return Err(invalid("num_replicas cannot be 2")
+                        .detail("A range with two replicas is unavailable if either of them fails."));
+                }
+            }
+            "constraints" => self.constraints = text.map(Constraints::parse).transpose()?,
+            "lease_preferences" => self.lease_preferences = text.map(LeasePreferences::parse).transpose()?,
+            _ => {
+                return Err(invalid(format!("unrecognized zone setting \"{name}\"")).hint(
+                    "The settings are num_replicas, constraints, lease_preferences, gc.ttlseconds, \
+                     range_min_bytes and range_max_bytes.",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The names and texts of the settings that are not inherited. [`ZoneConfig::set`] reads them.
+    pub fn settings(&self) -> Vec<(String, String)> {
+        fn text(value: Option<&impl ToString>) -> Option<String> {
+            value.map(ToString::to_string)
+        }
+        let all = [
+            ("range_min_bytes", text(self.range_min_bytes.as_ref())),
+            ("range_max_bytes", text(self.range_max_bytes.as_ref())),
+            ("gc.ttlseconds", text(self.gc_ttl_seconds.as_ref())),
+            ("num_replicas", text(self.num_replicas.as_ref())),
+            ("constraints", text(self.constraints.as_ref())),
+            ("lease_preferences", text(self.lease_preferences.as_ref())),
+        ];
+        all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?))).collect()
+    }
+}
+
+impl Zone {
+    /// The zone of an object with these settings that inherits from this zone.
+    pub fn with(&self, config: Option<&ZoneConfig>) -> Zone {
+        let Some(config) = config else { return self.clone() };
+        Zone {
+            range_min_bytes: config.range_min_bytes.or(self.range_min_bytes),
+            range_max_bytes: config.range_max_bytes.unwrap_or(self.range_max_bytes),
+            gc_ttl: config.gc_ttl_seconds.map_or(self.gc_ttl, Duration::from_secs),
+            num_replicas: config.num_replicas.map_or(self.num_replicas, |count| count as usize),
+            spare_replicas: 0,
+            constraints: config.constraints.as_ref().unwrap_or(&self.constraints).clone(),
+            lease_preferences: config.lease_preferences.as_ref().unwrap_or(&self.lease_preferences).clone(),
+        }
+    }
+
+    /// A smaller range is merged with a neighbour.
+    pub fn merge_below(&self) -> u64 {
+        self.range_min_bytes.unwrap_or(self.range_max_bytes / 4)
+    }
+
+    /// This zone with nothing inherited.
+    pub fn config(&self) -> ZoneConfig {
+        ZoneConfig {
+            range_min_bytes: Some(self.merge_below()),
+            range_max_bytes: Some(self.range_max_bytes),
+            gc_ttl_seconds: Some(self.gc_ttl.as_secs()),
+            num_replicas: Some(self.num_replicas as u64),
+            constraints: Some(self.constraints.clone()),
+            lease_preferences: Some(self.lease_preferences.clone()),
+        }
+    }
+
+    /// Checks that the settings do not contradict each other.
+    ///
+    /// # Errors
+    /// 22023.
+    pub fn check(&self) -> Result<()> {
+        if self.merge_below() >= self.range_max_bytes {
+            return Err(invalid("range_min_bytes must be less than range_max_bytes"));
+        }
+        let counted = self.constraints.counted();
+        if counted > self.num_replicas {
+            let replicas = self.num_replicas;
+            return Err(invalid(format!(
+                "the constraints place {counted} replicas, but num_replicas is {replicas}"
+            )));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! [`ZoneMap`]: the zone of each key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Key, Span};
+
+use super::{DEFAULT, SYSTEM, Zone};
+use crate::{Descriptor, DescriptorId, RelationKind, Snapshot, keys};
+
+/// The number of replicas of the system keys in a cluster with at least so many nodes.
+const SYSTEM_REPLICAS: usize = 5;
+
+/// The first key of each zone, in order. Neighbours differ. Keys without a table belong to the zone before them, so that
+/// they need no range of their own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ZoneMap(Vec<(Key, Arc<Zone>)>);
+
+impl Snapshot {
+    /// The zone of a database, a table, an index, [`DEFAULT`] or [`SYSTEM`], in a cluster of so many nodes. `flags` are
+    /// the defaults of this node.
+    pub fn zone(&self, of: DescriptorId, flags: &Zone, nodes: usize) -> Zone {
+        let config = self.zone_config(of).map(|(_, config)| config);
+        if of == DEFAULT {
+            return flags.with(config);
+        }
+        let table = || self.index_by_oid(of).map(|(table, _)| table.id);
+        let parent = self.table_by_id(of).map(|table| table.database).or_else(table).unwrap_or(DEFAULT);
+        let mut zone = self.zone(parent, flags, nodes).with(config);
+        if of == SYSTEM && config.is_none_or(|config| config.num_replicas.is_none()) {
+            // Every table depends on the system keys.
+            zone.num_replicas = zone.num_replicas.max(Zone::default().num_replicas);
+            if nodes >= SYSTEM_REPLICAS {
+                zone.spare_replicas = SYSTEM_REPLICAS.saturating_sub(zone.num_replicas);
+                zone.num_replicas += zone.spare_replicas;
+            }
+        }
+        zone
+    }
+
+    /// The longest time for which a zone keeps old versions, if one sets it.
+    pub fn longest_gc_ttl(&self) -> Option<Duration> {
+        self.zone_configs().filter_map(|(_, config)| config.gc_ttl_seconds).max().map(Duration::from_secs)
+    }
+}
+
+impl ZoneMap {
+    /// The zones of a catalog. For the other parameters see [`Snapshot::zone`].
+    pub fn new(catalog: &Snapshot, flags: &Zone, nodes: usize) -> ZoneMap {
+        let zone = |of| catalog.zone(of, flags, nodes);
+        let mut starts = vec![(Key::MIN, zone(SYSTEM)), (keys::first_row(), zone(DEFAULT))];
+        if catalog.zone_configs().any(|(of, _)| of != DEFAULT && of != SYSTEM) {
+            for (_, descriptor) in catalog.descriptors() {
+                let Descriptor::Table(table) = descriptor else { continue };
+                if table.kind != RelationKind::Table {
+                    continue;
+                }
+                // The zone of the first index begins with the table.
+                let mut indexes: Vec<_> = table.indexes.iter().collect();
+                indexes.sort_by_key(|index| index.id);
+                for (n, index) in indexes.into_iter().enumerate() {
+                    let span = match n {
+                        0 => keys::storage_span(table.storage_id),
+                        _ => keys::index_span(table.storage_id, index.id),
+                    };
+                    let own = catalog.zone_config(index.oid).map(|(_, config)| config);
+                    starts.push((span.start, zone(table.id).with(own)));
+                }
+            }
+        }
+        // A historical read needs the catalog of its time.
+        starts[0].1.gc_ttl = starts.iter().map(|(_, zone)| zone.gc_ttl).max().unwrap_or(flags.gc_ttl);
+        starts.sort_by(|a, b| a.0.cmp(&b.0));
+        starts.dedup_by(|later, earlier| later.1 == earlier.1);
+        ZoneMap(starts.into_iter().map(|(start, zone)| (start, Arc::new(zone))).collect())
+    }
+
+    /// The first keys and the zones that overlap a span. There is at least one.
+    fn over(&self, span: &Span) -> &[(Key, Arc<Zone>)] {
+        let first = self.0.partition_point(|(start, _)| *start <= span.start) - 1;
+        let end = self.0.partition_point(|(start, _)| *start < span.end);
+        &self.0[first..end.max(first + 1)]
+    }
+
+    /// The zone of the first key of a span.
+    pub fn at(&self, span: &Span) -> &Arc<Zone> {
+        &self.over(span)[0].1
+    }
+
+    /// A key inside a span at which another zone begins. A range must be split there.
+    pub fn boundary_in(&self, span: &Span) -> Option<&Key> {
+        self.over(span).get(1).map(|(start, _)| start)
+    }
+
+    /// How long old versions must be kept in a range with this span.
+    pub fn gc_ttl(&self, span: &Span) -> Duration {
+        self.over(span).iter().map(|(_, zone)| zone.gc_ttl).max().unwrap_or(Duration::MAX)
+    }
+
+    /// All zones, in key order.
+    pub fn zones(&self) -> impl ExactSizeIterator<Item = &Zone> {
+        self.0.iter().map(|(_, zone)| &**zone)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::table;
+    use crate::zone::ZoneConfig;
+    use crate::{IndexDescriptor, TableDescriptor};
+
+    /// Tables 100 and 101 in database 7, and 102 in database 8. Each has two indexes, with the OIDs 10 × id + 1 and + 2.
+    fn catalog(zones: &[(u32, &str, &str)]) -> Snapshot {
+        let mut catalog = Snapshot::default();
+        for (id, database) in [(100, 7), (101, 7), (102, 8)] {
+            let index = |n| IndexDescriptor {
+                id: n,
+                oid: DescriptorId(id * 10 + n),
+                name: format!("i{id}_{n}"),
+                ..table().indexes[0].clone()
+            };
+            let table = TableDescriptor {
+                id: DescriptorId(id),
+                database: DescriptorId(database),
+                storage_id: id,
+                kind: RelationKind::Table,
+                indexes: vec![index(1), index(2)],
+                ..table()
+            };
+            catalog.put(table.id, Descriptor::Table(table.into()));
+        }
+        for (id, (of, name, value)) in (5000..).zip(zones) {
+            let mut config = ZoneConfig::default();
+            config.set(name, Some(value)).unwrap();
+            catalog.put(DescriptorId(id), Descriptor::Zone(DescriptorId(*of), config.into()));
+        }
+        catalog
+    }
+
+    fn replicas(map: &ZoneMap) -> Vec<(Key, usize)> {
+        map.0.iter().map(|(start, zone)| (start.clone(), zone.num_replicas)).collect()
+    }
+
+    #[test]
+    fn system_keys_get_five_replicas_on_five_nodes() {
+        let map = |nodes| ZoneMap::new(&catalog(&[]), &Zone::default(), nodes);
+        assert_eq!(replicas(&map(4)), [(Key::MIN, 3)]);
+        assert_eq!(map(4).boundary_in(&Span::all()), None);
+        assert_eq!(replicas(&map(5)), [(Key::MIN, 5), (keys::first_row(), 3)]);
+        assert_eq!(map(5).boundary_in(&Span::all()), Some(&keys::first_row()));
+        assert_eq!(map(5).boundary_in(&Span::new(Key::MIN, keys::first_row())), None);
+        let one = ZoneMap::new(&catalog(&[(0, "num_replicas", "1")]), &Zone::default(), 3);
+        assert_eq!(replicas(&one), [(Key::MIN, 3), (keys::first_row(), 1)]);
+    }
+
+    #[test]
+    fn each_object_inherits_what_it_does_not_set() {
+        let zones = [(7, "num_replicas", "5"), (101, "gc.ttlseconds", "90000"), (1012, "num_replicas", "7")];
+        let map = ZoneMap::new(&catalog(&zones), &Zone::default(), 3);
+        let (table, index) = (keys::storage_span, keys::index_span(101, 2));
+        let expected = [(table(100), 5), (table(101), 5), (index.clone(), 7), (table(102), 3)];
+        assert_eq!(replicas(&map)[2..], expected.map(|(span, count)| (span.start, count)));
+        let hours = |span: &Span| map.gc_ttl(span).as_secs() / 3600;
+        assert_eq!([&table(100), &table(101), &index, &table(102)].map(hours), [4, 25, 25, 4]);
+        assert_eq!(hours(&Span::new(table(100).start, table(102).end)), 25, "the longest of a range");
+        assert_eq!(hours(&keys::descriptors()), 25, "the catalog is kept as long as any table");
+    }
+}

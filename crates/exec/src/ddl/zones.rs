@@ -1,0 +1,61 @@
+//! ALTER … CONFIGURE ZONE. It changes only the catalog. The nodes read it from there, and move the ranges.
+
+use catalog::Descriptor;
+use catalog::zone::{Filter, ZoneConfig};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::{ZoneChange, ZoneOf};
+
+use super::Ddl;
+use crate::zones::object;
+
+impl Ddl<'_> {
+    pub(super) async fn configure_zone(&mut self, of: &ZoneOf, change: &ZoneChange) -> Result<()> {
+        let of = object(self.catalog(), of)?;
+        let old = self.catalog().zone_config(of).map(|(id, config)| (id, config.clone()));
+        let mut config = ZoneConfig::default();
+        if let ZoneChange::Set(settings) = change {
+            // Only the new values are compared with the nodes: an older constraint may name nodes that are gone.
+            let mut new = ZoneConfig::default();
+            config = old.as_ref().map(|(_, config)| config.clone()).unwrap_or_default();
+            for (name, value) in settings {
+                new.set(name, value.as_deref())?;
+                config.set(name, value.as_deref())?;
+            }
+            self.check_localities(&new).await?;
+        }
+        match (old, config == ZoneConfig::default()) {
+            (None, true) => return Ok(()),
+            (Some((id, _)), true) => self.tx.remove(id)?,
+            (old, false) => {
+                let id = match old {
+                    Some((id, _)) => id,
+                    None => self.next_id().await?,
+                };
+                self.put(id, Descriptor::Zone(of, config.into()))?;
+            }
+        }
+        // Other objects may inherit what has changed.
+        let (catalog, flags) = (self.catalog(), &self.node.config.zone);
+        catalog.zone_configs().try_for_each(|(of, _)| catalog.zone(of, flags, 0).check())
+    }
+
+    /// A condition that no node meets is most likely misspelled.
+    async fn check_localities(&self, config: &ZoneConfig) -> Result<()> {
+        let constraints = config.constraints.iter().flat_map(|all| all.needs(1).map(|(filter, _)| filter));
+        let preferences = config.lease_preferences.iter().flat_map(|all| all.filters());
+        let filters: Vec<&Filter> = constraints.chain(preferences).collect();
+        if filters.is_empty() {
+            return Ok(());
+        }
+        let nodes = self.node.ranges.localities().await;
+        let is_met = |filter: &&Filter| nodes.is_empty() || nodes.iter().any(|node| filter.matches(node));
+        match filters.into_iter().find(|filter| !is_met(filter)) {
+            None => Ok(()),
+            Some(filter) => {
+                Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("no node matches \"{filter}\""))
+                    .hint("`holdfast node status` shows the localities. A node gets its own by --locality."))
+            }
+        }
+    }
+}

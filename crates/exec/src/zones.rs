@@ -1,0 +1,98 @@
+//! Reads the zone configurations: for SHOW ZONE CONFIGURATION, and for the node, which places the ranges.
+
+use std::sync::Arc;
+
+use catalog::zone::{self, ZoneConfig, ZoneMap};
+use catalog::{DescriptorId, Snapshot, keys};
+use datum::deparse::quote_name;
+use datum::error::sqlstate;
+use datum::{Batch, Datum, Error, Result};
+use sql::statement::ZoneOf;
+use txn::TxnOptions;
+
+use crate::error::from_txn;
+use crate::node::Node;
+use crate::session::transaction::{ReadsAt, Tx};
+
+impl Node {
+    /// The zone of each key now, in a cluster of so many nodes.
+    ///
+    /// # Errors
+    /// If the catalog cannot be read.
+    pub async fn zones(&self, nodes: usize) -> Result<ZoneMap> {
+        Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes))
+    }
+
+    /// The catalog now. While it does not change, this takes no read lease, which DDL would have to take back.
+    pub(crate) async fn newest_catalog(&self) -> Result<Arc<Snapshot>> {
+        let known = self.catalog.latest();
+        if known.version > 0 && self.is_sole_gateway() {
+            return Ok(known);
+        }
+        let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
+            Box::pin(async move { txn.get(&[keys::catalog_version()], None).await })
+        });
+        let version = read.await.map_err(|error| from_txn(&error))?.pop().flatten();
+        if version.map(|bytes| keys::decode_u64(&bytes)).transpose()? == Some(known.version) {
+            return Ok(known);
+        }
+        let memory = self.memory.child("zones", self.config.session_bytes_max);
+        Ok(Tx::begin(&self.catalog, &memory, None, ReadsAt::Now).await?.catalog.clone())
+    }
+
+    /// The rows of SHOW ZONE CONFIGURATION: one object with all its settings, or all objects with their own ones.
+    pub(crate) async fn show_zones(&self, catalog: &Snapshot, of: Option<&ZoneOf>) -> Result<Batch> {
+        let nodes = self.ranges.localities().await.len();
+        let whole = |of| (of, catalog.zone(of, &self.config.zone, nodes).config());
+        let shown: Vec<(DescriptorId, ZoneConfig)> = match of {
+            Some(of) => vec![whole(object(catalog, of)?)],
+            None => {
+                let own = catalog.zone_configs().filter(|(of, _)| *of != zone::DEFAULT);
+                [whole(zone::DEFAULT)]
+                    .into_iter()
+                    .chain(own.map(|(of, config)| (of, config.clone())))
+                    .collect()
+            }
+        };
+        let mut rows = Batch::new(2);
+        for (of, config) in shown {
+            let Some(target) = target(catalog, of) else { continue };
+            let setting = |(name, value): (String, String)| match value.parse::<u64>() {
+                Ok(number) => format!("{name} = {number}"),
+                Err(_) => format!("{name} = '{}'", value.replace('\'', "''")),
+            };
+            let settings: Vec<String> = config.settings().into_iter().map(setting).collect();
+            let statement = format!("ALTER {target} CONFIGURE ZONE USING {}", settings.join(", "));
+            rows.push([Datum::text(target), Datum::text(statement)]);
+        }
+        Ok(rows)
+    }
+}
+
+/// The id under which the zone settings of an object are kept.
+pub(crate) fn object(catalog: &Snapshot, of: &ZoneOf) -> Result<DescriptorId> {
+    match of {
+        ZoneOf::Object(id) => Ok(*id),
+        ZoneOf::Database(name) => catalog.database(name).map(|database| database.id).ok_or_else(|| {
+            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+        }),
+    }
+}
+
+/// An object as ALTER names it.
+fn target(catalog: &Snapshot, of: DescriptorId) -> Option<String> {
+    match of {
+        zone::DEFAULT => return Some("RANGE default".to_owned()),
+        zone::SYSTEM => return Some("RANGE system".to_owned()),
+        _ => {}
+    }
+    if let Some(database) = catalog.database_by_id(of) {
+        return Some(format!("DATABASE {}", quote_name(&database.name)));
+    }
+    let (kind, table, name) = match catalog.index_by_oid(of) {
+        Some((table, index)) => ("INDEX", table, &index.name),
+        None => catalog.table_by_id(of).map(|table| ("TABLE", table, &table.name))?,
+    };
+    let (database, schema) = (catalog.database_by_id(table.database)?, catalog.schema_by_id(table.schema)?);
+    Some(format!("{kind} {}.{}.{}", quote_name(&database.name), quote_name(&schema.name), quote_name(name)))
+}

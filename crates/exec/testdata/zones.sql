@@ -1,0 +1,48 @@
+-- CONFIGURE ZONE, which PostgreSQL does not have: the syntax is CockroachDB's (recorded-by-hand).
+CREATE TABLE t (id int PRIMARY KEY, a int);
+CREATE INDEX t_a ON t (a);
+SHOW ZONE CONFIGURATIONS;
+-- Each object inherits what it does not set.
+ALTER RANGE default CONFIGURE ZONE USING range_max_bytes = 67108864;
+ALTER DATABASE holdfast CONFIGURE ZONE USING num_replicas = 5, gc.ttlseconds = 90000;
+ALTER TABLE t CONFIGURE ZONE USING constraints = '{+region=eu: 2, "+region=us": 1}';
+ALTER INDEX t@t_a CONFIGURE ZONE USING lease_preferences = '[[+zone=a], [+region=eu]]', num_replicas = 3;
+SHOW ZONE CONFIGURATION FROM INDEX t_a;
+SHOW ZONE CONFIGURATION FOR TABLE public.t;
+SHOW ZONE CONFIGURATION FROM RANGE system;
+SHOW ALL ZONE CONFIGURATIONS;
+ALTER INDEX t_a CONFIGURE ZONE USING num_replicas = COPY FROM PARENT;
+ALTER DATABASE holdfast CONFIGURE ZONE USING gc.ttlseconds = COPY FROM PARENT;
+SHOW ZONE CONFIGURATION FROM INDEX t_a;
+-- It is a part of its transaction, and follows the table.
+BEGIN;
+ALTER TABLE t CONFIGURE ZONE DISCARD;
+SHOW ZONE CONFIGURATION FROM TABLE t;
+ROLLBACK;
+TRUNCATE t;
+ALTER TABLE t RENAME TO "T 2";
+ALTER TABLE "T 2" ALTER a TYPE int8;
+SHOW ZONE CONFIGURATIONS;
+-- Wrong settings.
+ALTER TABLE "T 2" CONFIGURE ZONE USING replicas = 3;
+ALTER TABLE "T 2" CONFIGURE ZONE USING num_replicas = 2;
+ALTER TABLE "T 2" CONFIGURE ZONE USING num_replicas = -1;
+ALTER TABLE "T 2" CONFIGURE ZONE USING range_max_bytes = 1000;
+ALTER TABLE "T 2" CONFIGURE ZONE USING range_min_bytes = 67108864;
+ALTER TABLE "T 2" CONFIGURE ZONE USING constraints = 'region=eu';
+ALTER TABLE "T 2" CONFIGURE ZONE USING lease_preferences = '[+region=eu]';
+ALTER DATABASE holdfast CONFIGURE ZONE USING num_replicas = 1;
+ALTER TABLE "T 2" CONFIGURE ZONE USING num_replicas;
+-- Wrong objects.
+ALTER RANGE meta CONFIGURE ZONE USING num_replicas = 3;
+ALTER DATABASE nowhere CONFIGURE ZONE DISCARD;
+ALTER INDEX other@t_a CONFIGURE ZONE DISCARD;
+ALTER TABLE pg_class CONFIGURE ZONE USING num_replicas = 3;
+BEGIN READ ONLY;
+ALTER RANGE default CONFIGURE ZONE DISCARD;
+ROLLBACK;
+-- The settings go with their object.
+DROP TABLE "T 2";
+ALTER DATABASE holdfast CONFIGURE ZONE USING num_replicas = 1;
+ALTER RANGE default CONFIGURE ZONE USING DEFAULT;
+SHOW ZONE CONFIGURATIONS;

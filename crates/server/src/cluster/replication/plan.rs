@@ -1,0 +1,268 @@
+//! [`plan`]: which voters a range should have. It does no I/O.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use base::NodeId;
+use catalog::zone::Zone;
+use proto::RangeDescriptor;
+
+use crate::placement::Locality;
+use crate::placement::fit::{self, Misfit};
+
+/// The state of a node, as this one sees it.
+#[derive(Clone, Debug, Default)]
+pub struct Seen {
+    /// The node.
+    pub node: NodeId,
+    /// It answers.
+    pub live: bool,
+    /// It is given up: it has been silent for very long, or another node has its address.
+    pub lost: bool,
+    /// A new replica on it did not catch up recently.
+    pub unfit: bool,
+    /// It leaves the cluster.
+    pub leaving: bool,
+    /// Where it is.
+    pub locality: Locality,
+    /// The size of its replicas.
+    pub bytes: u64,
+}
+
+/// The voters that a range should have instead, if a change is needed and possible. `broken` are the nodes whose
+/// replicas have lost acknowledged log. While its zone is not known, a range keeps its number of voters, or gets three.
+pub fn plan(
+    range: &RangeDescriptor,
+    leader: NodeId,
+    zone: Option<&Zone>,
+    nodes: &[Seen],
+    broken: &BTreeSet<NodeId>,
+) -> Option<BTreeSet<NodeId>> {
+    let voters: BTreeSet<NodeId> = range.voters().collect();
+    if !voters.is_disjoint(broken) {
+        // Such a replica does not vote, and it can be rebuilt only when it is no voter. One at a time, as below.
+        let one = voters.intersection(broken).next();
+        return Some(voters.iter().copied().filter(|node| Some(node) != one).collect());
+    }
+    let usual = Zone::default();
+    let configured = zone.map_or(usual.num_replicas.max(voters.len()), |zone| zone.num_replicas);
+    let choice = Choice { range, zone: zone.unwrap_or(&usual), nodes };
+    let wanted = fit::wanted(configured, nodes.iter().filter(|seen| !seen.lost && !seen.leaving).count());
+    // The planner moves a range with one replica by adding the second one.
+    let has_moved = voters.len() == 2 && choice.among(&voters).any(|seen| seen.leaving);
+    // Otherwise lost nodes do not bring a range below three voters: they may have the only other copies.
+    let kept = if has_moved { wanted } else { wanted.max(configured.min(usual.num_replicas)) };
+    if voters.len() > kept
+        && let Some(fewer) = choice.reduce(voters.clone(), kept, leader)
+    {
+        return Some(fewer);
+    }
+    if let Some(gone) = choice.among(&voters).find(|seen| seen.lost) {
+        // One at a time, so that a quorum of live voters takes part in every step.
+        let mut others = voters.clone();
+        others.remove(&gone.node);
+        return choice.extend(others, voters.len(), true);
+    }
+    if voters.len() < wanted {
+        // All missing voters at once: two voters are worse than one, because the range needs both.
+        let is_urgent = voters.len() < usual.num_replicas;
+        let possible = fit::wanted(wanted, voters.len() + choice.free(&voters, is_urgent).count());
+        if possible > voters.len() || is_urgent {
+            return choice
+                .extend(voters.clone(), possible, is_urgent)
+                .filter(|more| more.len() > voters.len());
+        }
+    }
+    // Learners are not needed any more: the same voters without them.
+    range.replicas.iter().any(|replica| !replica.voter).then_some(voters)
+}
+
+/// Chooses nodes for the replicas of a range.
+struct Choice<'a> {
+    range: &'a RangeDescriptor,
+    zone: &'a Zone,
+    nodes: &'a [Seen],
+}
+
+impl Choice<'_> {
+    fn among(&self, voters: &BTreeSet<NodeId>) -> impl Iterator<Item = &Seen> + Clone {
+        self.nodes.iter().filter(|seen| voters.contains(&seen.node))
+    }
+
+    /// The nodes that can get a replica.
+    fn free(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> impl Iterator<Item = &Seen> {
+        let usable = self.nodes.iter().filter(|seen| seen.live && !seen.lost && !seen.leaving);
+        usable.filter(move |seen| !voters.contains(&seen.node) && (also_unfit || !seen.unfit))
+    }
+
+    fn misfit<'s>(&self, replicas: impl Iterator<Item = &'s Seen> + Clone) -> Misfit {
+        Misfit::of(self.zone, replicas.map(|seen| &seen.locality))
+    }
+
+    /// Adds the best nodes until there are `count` voters; `None` if there are too few.
+    fn extend(
+        &self,
+        mut voters: BTreeSet<NodeId>,
+        count: usize,
+        also_unfit: bool,
+    ) -> Option<BTreeSet<NodeId>> {
+        // Learners have a part of the data.
+        let is_learner = |node: NodeId| self.range.replicas.iter().any(|replica| replica.node == node);
+        while voters.len() < count {
+            let best = self.free(&voters, also_unfit).min_by_key(|seen| {
+                let misfit = self.misfit(self.among(&voters).chain([*seen]));
+                (seen.unfit, !is_learner(seen.node), misfit, seen.bytes)
+            });
+            voters.insert(best?.node);
+        }
+        Some(voters)
+    }
+
+    /// Removes the worst voters until there are `count`; `None` if one of the rest does not answer.
+    fn reduce(&self, mut voters: BTreeSet<NodeId>, count: usize, leader: NodeId) -> Option<BTreeSet<NodeId>> {
+        while voters.len() > count {
+            let worst = self.among(&voters).filter(|seen| seen.node != leader).min_by_key(|seen| {
+                let misfit = self.misfit(self.among(&voters).filter(|other| other.node != seen.node));
+                (!seen.lost, seen.live, !seen.leaving, misfit, Reverse(seen.bytes))
+            });
+            let worst = worst?.node;
+            voters.remove(&worst);
+        }
+        (self.among(&voters).filter(|seen| seen.live && !seen.lost).count() == count).then_some(voters)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::{RangeId, Span};
+    use proto::ReplicaDescriptor;
+
+    use super::*;
+
+    fn range(voters: &[u64]) -> RangeDescriptor {
+        let replicas = voters.iter().map(|n| ReplicaDescriptor { node: NodeId(*n), voter: true }).collect();
+        RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 }
+    }
+
+    /// One node per character: `+` is live, `~` is live but unfit, `>` is live and leaving, `-` is silent, `x` is lost.
+    fn nodes(states: &str) -> Vec<Seen> {
+        let seen = |(node, state)| {
+            let (live, lost, unfit) = (matches!(state, '+' | '~' | '>'), state == 'x', state == '~');
+            Seen { node: NodeId(node), live, lost, unfit, leaving: state == '>', ..Seen::default() }
+        };
+        (1..).zip(states.chars()).map(seen).collect()
+    }
+
+    /// The first voter leads, and the zone is not known.
+    fn plan(range: &RangeDescriptor, nodes: &[Seen], broken: &BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+        super::plan(range, range.replicas[0].node, None, nodes, broken)
+    }
+
+    fn planned_for(zone: &[(&str, &str)], voters: &[u64], nodes: &[Seen]) -> Option<Vec<u64>> {
+        let planned =
+            super::plan(&range(voters), NodeId(voters[0]), Some(&fit::zone(zone)), nodes, &BTreeSet::new());
+        planned.map(|voters| voters.into_iter().map(|node| node.0).collect())
+    }
+
+    #[test]
+    fn the_zone_and_the_nodes_may_change_in_any_order() {
+        let with =
+            |count, voters: &[u64], states| planned_for(&[("num_replicas", count)], voters, &nodes(states));
+        assert_eq!(with("5", &[1, 2, 3], "++++"), None, "four voters are no better than three");
+        assert_eq!(with("5", &[1, 2, 3], "+++++"), Some(vec![1, 2, 3, 4, 5]));
+        assert_eq!(with("5", &[1], "++++"), Some(vec![1, 2, 3]));
+        assert_eq!(with("5", &[1, 2, 3, 4, 5], "+--++"), None, "they may return");
+        assert_eq!(with("5", &[1, 2, 3, 4, 5], "+xx++"), Some(vec![1, 4, 5]));
+        assert_eq!(with("5", &[1, 2, 3, 4, 5], "+>+>+"), Some(vec![1, 3, 5]));
+        assert_eq!(with("5", &[1, 2, 3], "++x"), None, "never fewer than three for lack of nodes");
+        assert_eq!(with("3", &[5, 1, 2, 3, 4], "+-+->"), Some(vec![1, 3, 5]), "the leaseholder stays");
+        assert_eq!(with("1", &[2, 1, 3], "+++"), Some(vec![2]));
+        assert_eq!(planned(&[1, 2, 3, 4, 5], "+++++"), None, "none is removed before the zone is known");
+    }
+
+    #[test]
+    fn replicas_are_added_and_removed_so_that_they_fit_the_zone() {
+        let mut nodes = nodes("+++++");
+        for (node, zone) in nodes.iter_mut().zip(["zone=a", "zone=a", "zone=b", "zone=b", "zone=c"]) {
+            node.locality = Locality::parse(zone).unwrap();
+        }
+        assert_eq!(planned_for(&[], &[1], &nodes), Some(vec![1, 3, 5]));
+        assert_eq!(planned_for(&[], &[2, 1, 3, 4, 5], &nodes), Some(vec![2, 4, 5]));
+        assert_eq!(planned_for(&[("constraints", "[-zone=c]")], &[1], &nodes), Some(vec![1, 2, 3]));
+        nodes[2].lost = true;
+        assert_eq!(planned_for(&[], &[1, 3, 5], &nodes), Some(vec![1, 4, 5]));
+    }
+
+    fn planned(voters: &[u64], states: &str) -> Option<Vec<u64>> {
+        plan(&range(voters), &nodes(states), &BTreeSet::new())
+            .map(|voters| voters.into_iter().map(|node| node.0).collect())
+    }
+
+    #[test]
+    fn three_nodes_get_three_replicas() {
+        assert_eq!(planned(&[1], "+"), None);
+        assert_eq!(planned(&[1], "++"), None);
+        assert_eq!(planned(&[1], "++-"), None);
+        assert_eq!(planned(&[1], "+++"), Some(vec![1, 2, 3]));
+        assert_eq!(planned(&[2], "+-++"), Some(vec![1, 2, 3]));
+        assert_eq!(planned(&[1, 2, 3], "+++++"), None, "three voters are enough");
+    }
+
+    #[test]
+    fn learners_that_are_not_needed_are_removed() {
+        let mut range = range(&[1, 2, 3]);
+        range.replicas.push(ReplicaDescriptor { node: NodeId(4), voter: false });
+        assert_eq!(plan(&range, &nodes("++++"), &BTreeSet::new()), Some([1, 2, 3].map(NodeId).into()));
+        assert_eq!(plan(&range, &nodes("+-++"), &BTreeSet::new()), Some([1, 2, 3].map(NodeId).into()));
+        assert_eq!(plan(&range, &nodes("+x++"), &BTreeSet::new()), Some([1, 3, 4].map(NodeId).into()));
+    }
+
+    #[test]
+    fn a_learner_is_preferred_unless_it_does_not_catch_up() {
+        let mut range = range(&[1, 2, 3]);
+        range.replicas.push(ReplicaDescriptor { node: NodeId(5), voter: false });
+        assert_eq!(plan(&range, &nodes("+x+++"), &BTreeSet::new()), Some([1, 3, 5].map(NodeId).into()));
+        assert_eq!(plan(&range, &nodes("+x++~"), &BTreeSet::new()), Some([1, 3, 4].map(NodeId).into()));
+        assert_eq!(
+            plan(&range, &nodes("+x+-~"), &BTreeSet::new()),
+            Some([1, 3, 5].map(NodeId).into()),
+            "an unfit node is better than none"
+        );
+    }
+
+    #[test]
+    fn a_lost_voter_is_replaced_and_a_silent_one_awaited() {
+        assert_eq!(planned(&[1, 2, 3], "+-++"), None);
+        assert_eq!(planned(&[1, 2, 3], "+x++"), Some(vec![1, 3, 4]));
+        assert_eq!(planned(&[1, 2, 3], "+x+-"), None);
+        assert_eq!(planned(&[1, 2, 3], "xx+++"), Some(vec![2, 3, 4]), "one at a time");
+    }
+
+    #[test]
+    fn a_leaving_node_gets_no_replica() {
+        assert_eq!(planned(&[1], "+>++"), Some(vec![1, 3, 4]));
+        assert_eq!(planned(&[1, 2, 3], "+x+>"), None);
+        assert_eq!(planned(&[1, 2, 3], "++>+"), None, "the planner moves it");
+        assert_eq!(planned(&[1, 2], "+>"), Some(vec![1]), "the last node keeps the range");
+    }
+
+    #[test]
+    fn a_voter_that_has_lost_log_is_removed_and_added_again() {
+        let without = |voters: &[u64], broken: &[u64], states: &str| {
+            let broken = broken.iter().copied().map(NodeId).collect();
+            let planned = plan(&range(voters), &nodes(states), &broken);
+            planned.map(|voters| voters.into_iter().map(|node| node.0).collect::<Vec<_>>())
+        };
+        assert_eq!(without(&[1, 2, 3], &[2], "+++"), Some(vec![1, 3]));
+        assert_eq!(
+            without(&[1, 2, 3], &[2], "++++"),
+            Some(vec![1, 3]),
+            "removed before a replacement is added"
+        );
+        assert_eq!(without(&[1, 2, 3], &[2, 3], "+++"), Some(vec![1, 3]), "one at a time");
+        assert_eq!(without(&[1, 3], &[], "+++"), Some(vec![1, 2, 3]));
+        let of_five = |states| planned_for(&[("num_replicas", "5")], &[1, 2, 4, 5], &nodes(states));
+        assert_eq!(of_five("+++++"), Some(vec![1, 2, 3, 4, 5]));
+        assert_eq!(of_five("++~++"), None);
+    }
+}

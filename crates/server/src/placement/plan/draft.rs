@@ -1,0 +1,162 @@
+//! [`Draft`]: the view after the moves that were begun or planned.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::{NodeId, RangeId};
+
+use super::{Change, Move, NodeView, RangeView, Reason, View};
+use crate::placement::fit::Misfit;
+
+/// What a replica costs besides its data. With it, nodes also get equal numbers of small replicas.
+pub(super) const REPLICA_COST: u64 = 16 << 20;
+/// How many replicas move to one node at the same time.
+const ARRIVING_MAX: usize = 2;
+/// How many leaderships move at the same time.
+const TRANSFERS_MAX: usize = 16;
+
+/// See the module.
+pub(super) struct Draft<'v> {
+    pub nodes: &'v BTreeMap<NodeId, NodeView>,
+    pub ranges: BTreeMap<RangeId, RangeView>,
+    /// Ranges that have no other move.
+    pub free: BTreeSet<RangeId>,
+    /// The size of all replicas of a node.
+    stored: BTreeMap<NodeId, u64>,
+    arriving: BTreeMap<NodeId, usize>,
+    transfers: usize,
+    pub merges: usize,
+    pub moves: Vec<Move>,
+}
+
+/// What one replica of a range counts for the size of its node.
+pub(super) fn weight(range: &RangeView) -> u64 {
+    range.bytes + REPLICA_COST
+}
+
+impl<'v> Draft<'v> {
+    pub fn new(view: &'v View) -> Draft<'v> {
+        let is_live = |node: &NodeId| view.nodes.get(node).is_some_and(|node| node.live);
+        let whole = |range: &RangeView| !range.changing && range.voters.iter().all(is_live);
+        let free = view.ranges.iter().filter(|(_, range)| whole(range)).map(|(id, _)| *id).collect();
+        let mut stored: BTreeMap<NodeId, u64> = BTreeMap::new();
+        for range in view.ranges.values() {
+            for node in &range.voters {
+                *stored.entry(*node).or_default() += weight(range);
+            }
+        }
+        let mut draft = Draft {
+            nodes: &view.nodes,
+            ranges: view.ranges.clone(),
+            free,
+            stored,
+            arriving: BTreeMap::new(),
+            transfers: 0,
+            merges: 0,
+            moves: Vec::new(),
+        };
+        for begun in &view.moving {
+            draft.apply(begun);
+        }
+        draft
+    }
+
+    /// Changes the view as this move will.
+    fn apply(&mut self, step: &Move) {
+        self.free.remove(&step.range);
+        match step.change {
+            Change::Replica { to, .. } => *self.arriving.entry(to).or_default() += 1,
+            Change::Leader { .. } => self.transfers += 1,
+            Change::Merge { right, .. } => {
+                self.merges += 1;
+                self.free.remove(&right);
+            }
+        }
+        let Some(range) = self.ranges.get_mut(&step.range) else { return };
+        match step.change {
+            Change::Replica { from, to } => {
+                let weight = weight(range);
+                if range.leader == from {
+                    range.leader = step.via.unwrap_or(to);
+                }
+                if range.voters.remove(&from) {
+                    let stored = self.stored.entry(from).or_default();
+                    *stored = stored.saturating_sub(weight);
+                }
+                if range.voters.insert(to) {
+                    *self.stored.entry(to).or_default() += weight;
+                }
+            }
+            Change::Leader { to } => range.leader = to,
+            Change::Merge { .. } => {}
+        }
+    }
+
+    /// Plans a move.
+    pub fn add(&mut self, id: RangeId, change: Change, reason: Reason) {
+        let Some(range) = self.ranges.get(&id) else { return };
+        let mut via = None;
+        if matches!(change, Change::Replica { from, .. } if from == range.leader) {
+            // Without another voter, the leaseholder adds the new replica and gives it the leadership.
+            let others = range.voters.iter().copied().filter(|node| *node != range.leader);
+            via = others.min_by_key(|node| (self.rank(range, *node), self.stored(*node)));
+        }
+        let step = Move { range: id, generation: range.generation, change, via, reason };
+        self.apply(&step);
+        self.moves.push(step);
+    }
+
+    /// The ranges that have no move yet.
+    pub fn free_ranges(&self) -> impl Iterator<Item = (RangeId, &RangeView)> {
+        self.free.iter().filter_map(|id| Some((*id, self.ranges.get(id)?)))
+    }
+
+    pub fn is_leaving(&self, node: NodeId) -> bool {
+        self.nodes.get(&node).is_none_or(|node| node.leaving)
+    }
+
+    /// The live nodes that do not leave.
+    pub fn staying(&self) -> impl Iterator<Item = NodeId> + use<'v> {
+        self.nodes.iter().filter(|(_, node)| node.live && !node.leaving).map(|(id, _)| *id)
+    }
+
+    /// Whether a node can get another replica now.
+    pub fn has_room(&self, node: NodeId) -> bool {
+        self.arriving.get(&node).copied().unwrap_or(0) < ARRIVING_MAX
+    }
+
+    /// Whether another leadership can move now.
+    pub fn can_transfer(&self) -> bool {
+        self.transfers < TRANSFERS_MAX
+    }
+
+    pub fn stored(&self, node: NodeId) -> u64 {
+        self.stored.get(&node).copied().unwrap_or(0)
+    }
+
+    /// How badly the replicas of a range fit its zone, after a replica has moved from one node to another.
+    pub fn misfit(&self, range: &RangeView, moved: Option<(NodeId, NodeId)>) -> Misfit {
+        let after = |node: &NodeId| moved.filter(|(from, _)| from == node).map_or(*node, |(_, to)| to);
+        let nodes = range.voters.iter().filter_map(|node| self.nodes.get(&after(node)));
+        Misfit::of(&range.zone, nodes.map(|node| &node.locality))
+    }
+
+    /// Whether a replica can move now, and the range fits its zone no worse afterwards.
+    pub fn can_move(&self, range: &RangeView, from: NodeId, to: NodeId) -> bool {
+        range.voters.contains(&from)
+            && !range.voters.contains(&to)
+            && self.has_room(to)
+            && self.misfit(range, Some((from, to))) <= self.misfit(range, None)
+    }
+
+    /// How well a node suits as the leaseholder of a range. Less is better.
+    pub fn rank(&self, range: &RangeView, node: NodeId) -> usize {
+        let staying = self.nodes.get(&node).filter(|node| node.live && !node.leaving);
+        staying.map_or(usize::MAX, |node| range.zone.lease_preferences.rank(node.locality.tiers()))
+    }
+
+    /// Whether no voter of a range suits better as its leaseholder than this node.
+    pub fn may_lead(&self, range: &RangeView, node: NodeId) -> bool {
+        let rank = self.rank(range, node);
+        rank != usize::MAX && range.voters.iter().all(|voter| rank <= self.rank(range, *voter))
+    }
+}

@@ -1,0 +1,77 @@
+//! Merges of small and quiet neighbours. First both ranges get their replicas and their leaseholder on the same nodes.
+
+use base::RangeId;
+
+use super::draft::Draft;
+use super::{Change, RangeView, Reason};
+
+/// How many merges run at the same time. Each makes its nodes flush their data.
+const MERGES_MAX: usize = 2;
+/// How many pairs are prepared at the same time.
+const PAIRS_MAX: usize = 8;
+
+/// A split leaves a third of the maximum in each part, and a merge at most half of it. So neither is soon undone.
+fn should_merge(left: &RangeView, right: &RangeView) -> bool {
+    left.span.end == right.span.start
+        && right.mergeable
+        && left.quiet
+        && right.quiet
+        && !left.is_busy()
+        && !right.is_busy()
+        && left.zone == right.zone
+        && left.voters.len() == right.voters.len()
+        && left.bytes.min(right.bytes) < left.zone.merge_below()
+        && left.bytes + right.bytes < left.zone.range_max_bytes / 2
+}
+
+impl Draft<'_> {
+    pub(super) fn merge_small_ranges(&mut self) {
+        let mut all: Vec<(&RangeId, &RangeView)> = self.ranges.iter().collect();
+        all.sort_by_key(|(_, range)| &range.span.start);
+        // Also ranges that have a move, so that the pairs stay the same from plan to plan.
+        let (mut pairs, mut rest) = (Vec::new(), all.as_slice());
+        while let [(left_id, left), (right_id, right), after @ ..] = rest {
+            if should_merge(left, right) {
+                pairs.push((**left_id, **right_id));
+                rest = after;
+            } else {
+                rest = &rest[1..];
+            }
+        }
+        let mut prepared = 0;
+        for (left, right) in pairs {
+            let Some((id, change)) = self.next_step(left, right) else { continue };
+            let can_begin = match change {
+                Change::Replica { to, .. } => self.has_room(to),
+                Change::Leader { .. } => self.can_transfer(),
+                Change::Merge { .. } => self.merges < MERGES_MAX,
+            };
+            if can_begin && prepared < PAIRS_MAX && self.free.contains(&left) && self.free.contains(&right) {
+                prepared += 1;
+                self.add(id, change, Reason::Small);
+            }
+            // Later goals would take them apart again.
+            self.free.remove(&left);
+            self.free.remove(&right);
+        }
+    }
+
+    /// What must change next for a merge; `None` if the ranges cannot come together.
+    fn next_step(&self, left_id: RangeId, right_id: RangeId) -> Option<(RangeId, Change)> {
+        let (left, right) = (self.ranges.get(&left_id)?, self.ranges.get(&right_id)?);
+        // The smaller range moves.
+        let (id, range, other) =
+            if left.bytes < right.bytes { (left_id, left, right) } else { (right_id, right, left) };
+        if range.voters == other.voters {
+            return Some(match range.leader == other.leader {
+                true => (left_id, Change::Merge { right: right_id, generation: right.generation }),
+                false => (id, Change::Leader { to: other.leader }),
+            });
+        }
+        let targets = || other.voters.difference(&range.voters).filter(|to| !self.is_leaving(**to));
+        let moves = range.voters.difference(&other.voters).flat_map(|from| targets().map(|to| (*from, *to)));
+        let harmless = moves.filter(|moved| self.misfit(range, Some(*moved)) <= self.misfit(range, None));
+        let (from, to) = harmless.min_by_key(|(from, _)| *from == range.leader)?;
+        Some((id, Change::Replica { from, to }))
+    }
+}
