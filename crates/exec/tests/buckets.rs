@@ -8,7 +8,7 @@ use support::World;
 const SCHEMA: &[&str] = &[
     "CREATE TABLE p (id int PRIMARY KEY #, name text UNIQUE #, price numeric, seen timestamp)",
     "CREATE TABLE c (p int REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE, n int, note text, PRIMARY KEY (p, n) #)",
-    "CREATE TABLE d (p int, n int, FOREIGN KEY (p, n) REFERENCES c ON DELETE SET NULL)",
+    "CREATE TABLE d (p int, n int, FOREIGN KEY (p, n) REFERENCES c ON DELETE SET NULL ON UPDATE CASCADE)",
     "CREATE INDEX ON p (price DESC) #",
     "CREATE INDEX ON p (seen, lower(name)) # WHERE id > 5",
     "CREATE INDEX ON d (p, n) #",

@@ -38,7 +38,8 @@ use crate::planted::Bug;
 use crate::proposer::{self, Limits, Log, RaftProposer};
 use crate::quiescence::Quiescence;
 use crate::raft::{
-    Changes, Group, GroupConfig, Leadership, Listeners, LogStore, LogWriter, Staging, StateMachine,
+    Changes, Group, GroupConfig, Leadership, Listeners, LogStore, LogWriter, Message, Reply, Staging,
+    StateMachine,
 };
 use crate::store::Shared;
 
@@ -51,6 +52,9 @@ mod transfer;
 use check_quorum::CheckQuorum;
 pub(crate) use liveness::Candidates;
 use progress::Progress;
+
+/// How long a new replica may need to apply the log that it has received.
+const APPLIED_WITHIN: Duration = Duration::from_secs(45);
 
 /// See the module.
 pub(crate) struct Replica {
@@ -613,7 +617,11 @@ impl Replica {
             // M1: the descriptor of a frozen range does not change.
             return Err(self.unavailable("it is being merged with its neighbour"));
         }
+        let before = self.descriptor()?;
         self.group.add_learners(term, voters).await.map_err(failed)?;
+        for node in voters.iter().filter(|node| !before.voters().any(|voter| voter == **node)) {
+            self.wait_until_applied_at(*node, before.generation).await?;
+        }
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());
         let changed = self.group.change_voters(term, voters).await;
@@ -626,6 +634,22 @@ impl Replica {
         changed.map_err(failed)?;
         base::sometimes!("the voters of a range were changed");
         Ok(())
+    }
+
+    /// M2: waits until a learner has applied this generation of the descriptor. An earlier replica on its node may continue
+    /// with the log, and fail at a merge from the time when it was away. As a voter it could cost the quorum.
+    async fn wait_until_applied_at(&self, node: NodeId, generation: u64) -> Result<(), KvError> {
+        let Shared { transport, config, node: here, .. } = &*self.shared;
+        let deadline = tokio::time::Instant::now() + APPLIED_WITHIN;
+        while tokio::time::Instant::now() < deadline {
+            let reply = transport.call(node, self.range, Message::which(*here), config.lease).await;
+            if reply.ok().and_then(Reply::into_range).is_some_and(|there| there.generation >= generation) {
+                return Ok(());
+            }
+            self.tell_followers().await;
+            tokio::time::sleep(config.heartbeat_interval).await;
+        }
+        Err(self.unavailable(&format!("{node} does not apply the log")))
     }
 
     /// Whether this replica sends regular heartbeats.

@@ -95,7 +95,7 @@ impl Store {
     }
 
     /// M5: deletes the replica of a range if `known` prove that it was merged away, unless the left replica here will
-    /// still absorb it. `known` are descriptors of other nodes; `is_all` if every node has answered. Returns whether the
+    /// still absorb it. `known` are what other nodes have for its id and its first key; `is_all` if every node has answered. Returns whether the
     /// replica is gone.
     ///
     /// # Errors

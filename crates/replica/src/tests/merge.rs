@@ -418,3 +418,24 @@ async fn a_range_that_was_split_off_on_request_or_has_row_locks_is_not_frozen() 
     cluster.send(R2, get("x")).await;
     cluster.network.shutdown().await;
 }
+
+/// M2: two replicas that were removed before a merge are added again, and continue with the log.
+#[tokio::test(start_paused = true)]
+async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
+    let (cluster, leader, _) = Cluster::with_two_ranges(Bugs::default(), LONG_LOGS).await;
+    let store = cluster.store(leader);
+    for range in [R1, R2] {
+        store.change_voters(range, &[leader].into()).await.unwrap();
+    }
+    let [left, right] = store.descriptors().unwrap().try_into().unwrap();
+    store
+        .merge(left, right, async |merge, frozen| store.is_ready_to_merge(&merge, frozen).await)
+        .await
+        .unwrap();
+    let all = NODES.into();
+    drop(tokio::time::timeout(Duration::from_secs(5), store.change_voters(R1, &all)).await);
+    assert_eq!(store.descriptors().unwrap()[0].voters().collect::<Vec<_>>(), [leader]);
+    assert_eq!(cluster.store(other_than(leader)).quarantined(), [R1]);
+    store.send(R1, commit(&["x"])).await.unwrap();
+    cluster.network.shutdown().await;
+}

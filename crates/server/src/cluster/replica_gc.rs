@@ -1,11 +1,13 @@
 //! Deletes replicas that their range no longer uses: the replica has moved to another node, or has lost acknowledged log
 //! and will be rebuilt, or its range was merged away.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use base::{NodeId, RangeId};
+use base::{Key, NodeId, RangeId};
 use proto::RangeDescriptor;
 use replica::Store;
+use router::{DescriptorCache, Seek};
 use tokio_util::sync::CancellationToken;
 
 use super::calls::Call;
@@ -50,15 +52,22 @@ async fn delete_merged(store: &Store, peers: &Peers) {
     if suspects.is_empty() {
         return;
     }
-    let (mut known, mut answers) = (Vec::new(), 1);
+    let (newest, mut by_id, mut answers) = (DescriptorCache::default(), BTreeMap::new(), 1);
     for node in peers.live() {
         if let Some(there) = peers.look_up::<Vec<RangeDescriptor>>(node, &Call::Descriptors).await {
-            known.extend(there);
+            for range in there {
+                newest.insert(range.clone());
+                by_id.insert(range.id, range);
+            }
             answers += 1;
         }
     }
     let is_all = answers >= peers.network().nodes().len();
+    let here = store.descriptors().unwrap_or_default().into_iter();
+    let starts: BTreeMap<RangeId, Key> = here.map(|range| (range.id, range.span.start)).collect();
     for range in suspects {
+        let at_start = starts.get(&range).and_then(|start| newest.get(&Seek::At(start.clone())));
+        let known: Vec<RangeDescriptor> = at_start.into_iter().chain(by_id.remove(&range)).collect();
         match store.remove_if_merged(range, &known, is_all).await {
             Ok(true) => tracing::info!(%range, "deleted the replica of a range that was merged"),
             Ok(false) => {}

@@ -35,8 +35,15 @@ pub async fn run(
     stop: CancellationToken,
 ) {
     let splitting = async {
-        let mut splitter =
-            Splitter { store, peers, ranges, overview, limits, unsuitable: HashMap::default() };
+        let mut splitter = Splitter {
+            store,
+            peers,
+            ranges,
+            overview,
+            limits,
+            unsuitable: HashMap::default(),
+            checked: None,
+        };
         for pass in 1_u32.. {
             tokio::time::sleep(LOOK_EVERY).await;
             if let Err(error) = splitter.pass(pass).await {
@@ -55,6 +62,8 @@ struct Splitter {
     limits: Limits,
     /// Ranges without a suitable key, and when that was found.
     unsuitable: HashMap<RangeId, Instant>,
+    /// The zones with which idle ranges were checked. `None` after a split: a new range is idle, and may be too large.
+    checked: Option<Arc<ZoneMap>>,
 }
 
 impl Splitter {
@@ -62,9 +71,14 @@ impl Splitter {
         let Some(zones) = self.overview.zones() else { return Ok(()) };
         if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY) {
             self.split_between(&zones).await?;
+            if self.checked.is_none() {
+                // The new ranges have no leaseholder yet.
+                return Ok(());
+            }
         }
         self.unsuitable.retain(|_, at| at.elapsed() < AGAIN_AFTER);
-        let also_idle = number.is_multiple_of(IDLE_EVERY);
+        let also_idle = number.is_multiple_of(IDLE_EVERY) || self.checked.as_ref() != Some(&zones);
+        self.checked = Some(zones.clone());
         for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
             let led = self.store.led_range(range)?.filter(|_| !self.unsuitable.contains_key(&range));
             let Some(RangeDescriptor { span, .. }) = led else { continue };
@@ -85,7 +99,7 @@ impl Splitter {
         Ok(())
     }
 
-    async fn split_between(&self, zones: &ZoneMap) -> Result<(), KvError> {
+    async fn split_between(&mut self, zones: &ZoneMap) -> Result<(), KvError> {
         for range in self.store.led_ranges()? {
             let (mut rest, mut boundaries) = (range.span, Vec::new());
             while let Some(at) = zones.boundary_in(&rest) {
@@ -127,7 +141,7 @@ impl Splitter {
         }
     }
 
-    async fn split(&self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
+    async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
         tracing::info!(%range, reason, "splitting a range");
         let done = self.ranges.split(at.clone(), true).await;
         self.overview.log().add(RangeEvent {
@@ -142,6 +156,7 @@ impl Splitter {
         done?;
         base::sometimes!("a range was split automatically");
         self.store.reset_load(range);
+        self.checked = None;
         Ok(())
     }
 }
