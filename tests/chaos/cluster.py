@@ -74,11 +74,11 @@ class Network:
 class Node:
     """One `holdfast start`, with its own disk."""
 
-    def __init__(self, number: int, folder: pathlib.Path, binary: str, preload: pathlib.Path, command: list[str]) -> None:
+    def __init__(self, number: int, folder: pathlib.Path, binary: str, preload: pathlib.Path | None, command: list[str]) -> None:
         self.number, self.folder = number, folder
         self.log, self.disk = folder / f"node{number}.log", folder / f"disk{number}"
         self.command = [binary, "start", "--data-dir", str(folder / f"data{number}"), *command]
-        self.environment = {**os.environ, "LD_PRELOAD": str(preload), "CHAOS_DISK": str(self.disk),
+        self.environment = {**os.environ, "LD_PRELOAD": str(preload or ""), "CHAOS_DISK": str(self.disk),
                             "CHAOS_FROM": str(10 + number)}
         # A subprocess.Popen, once it was started.
         self.process: Any = None

@@ -432,6 +432,11 @@ async fn replicas_that_cannot_apply_a_merge_do_not_become_voters() {
         .merge(left, right, async |merge, frozen| store.is_ready_to_merge(&merge, frozen).await)
         .await
         .unwrap();
+    // They acknowledge the log before they find that out: the merge waits while their right replicas are checked.
+    for (_, other) in cluster.network.all().into_iter().filter(|(node, _)| *node != leader) {
+        let slow = futures::FutureExt::map(tokio::time::sleep(Duration::from_secs(1)), |()| false);
+        tokio::spawn(async move { other.remove(R2, slow).await });
+    }
     let all = NODES.into();
     drop(tokio::time::timeout(Duration::from_secs(5), store.change_voters(R1, &all)).await);
     assert_eq!(store.descriptors().unwrap()[0].voters().collect::<Vec<_>>(), [leader]);

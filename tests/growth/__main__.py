@@ -1,0 +1,169 @@
+"""Measures how a cluster of real nodes grows, shrinks, spreads its load and survives the loss of a zone.
+
+    python -m growth BINARY grow [--megabytes N] | hot | zone | idle [--ranges N]
+"""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import tempfile
+import time
+from collections.abc import Callable
+
+import psycopg
+
+from .cluster import Cluster, Load, replicas
+
+ACCOUNTS = 10_000
+READ = f"\\set a random(1, {ACCOUNTS})\nSELECT n FROM account WHERE id = :a;\n"
+TRANSFER = f"""\\set a random(1, {ACCOUNTS // 2})
+\\set b random({ACCOUNTS // 2 + 1}, {ACCOUNTS})
+BEGIN;
+UPDATE account SET n = n - 1 WHERE id = :a;
+UPDATE account SET n = n + 1 WHERE id = :b;
+COMMIT;
+"""
+
+
+def open_bank(cluster: Cluster) -> None:
+    cluster.sql("CREATE TABLE account (id int PRIMARY KEY, n int8 NOT NULL)")
+    cluster.sql(f"INSERT INTO account SELECT i, 100 FROM generate_series(1, {ACCOUNTS}) i")
+
+
+def check_bank(cluster: Cluster) -> None:
+    total = cluster.sql("SELECT sum(n) FROM account")[0]["sum"]
+    assert total == ACCOUNTS * 100, total
+
+
+def grow(cluster: Cluster, options: argparse.Namespace) -> None:
+    """Loads one table, adds two nodes and removes them, under reads, writes and transfers."""
+    open_bank(cluster)
+    cluster.sql("CREATE TABLE large (id int PRIMARY KEY, n int NOT NULL DEFAULT 0, filler bytea)")
+    rows = options.megabytes * 250
+    write = f"\\set a random(1, {rows})\nUPDATE large SET n = n + 1 WHERE id = :a;\n"
+    load = Load(cluster, [0, 1, 2], {READ: 2, TRANSFER: 1, write: 1}, rate=50)
+
+    def fill() -> None:
+        with psycopg.connect(cluster.url(), autocommit=True) as session:
+            for first in range(1, rows + 1, 250):
+                with session.cursor().copy("COPY large (id, filler) FROM STDIN (FORMAT binary)") as copy:
+                    copy.set_types(["int4", "bytea"])
+                    for key in range(first, first + 250):
+                        # Random, so that it cannot be compressed.
+                        copy.write_row((key, os.urandom(4000)))
+
+    def add() -> None:
+        cluster.add()
+        cluster.add()
+        cluster.wait_until(lambda: len(cluster.stored()) == 5 and cluster.is_calm())
+
+    def remove() -> None:
+        cluster.command("decommission", *(str(node.id) for node in cluster.nodes[3:]))
+
+    def during(name: str, work: Callable[[], None]) -> None:
+        begun, durations = time.monotonic(), []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            working = pool.submit(work)
+            while not working.done():
+                durations += load.run(5)
+            working.result()
+        durations.sort()
+        stored = sorted(round(size / 1e6) for size in cluster.stored().values())
+        print(
+            f"{name}: {time.monotonic() - begun:.0f} s, {len(durations)} transactions, none failed, "
+            f"p99 {durations[len(durations) * 99 // 100] * 1e3:.1f} ms, longest {durations[-1] * 1e3:.0f} ms; "
+            f"{len(cluster.sql('SHOW RANGES'))} ranges, MB of the nodes {stored}",
+            flush=True,
+        )
+
+    during("load", fill)
+    during("rest", lambda: time.sleep(20))
+    during("add two nodes", add)
+    during("remove two nodes", remove)
+    check_bank(cluster)
+    assert cluster.sql("SELECT count(*) FROM large")[0]["count"] == rows
+
+
+def hot(cluster: Cluster, _: argparse.Namespace) -> None:
+    """One table of ten gets nine tenths of the reads."""
+    scripts = {}
+    for table in range(10):
+        cluster.sql(f"CREATE TABLE t{table} (id int PRIMARY KEY, n int)")
+        cluster.sql(f"INSERT INTO t{table} SELECT i, i FROM generate_series(1, {ACCOUNTS}) i")
+        scripts[READ.replace("account", f"t{table}")] = 81 if table == 4 else 1
+    load = Load(cluster, [0, 1, 2, 3], scripts)
+    for second in range(5, 65, 5):
+        rate = len(load.run(5)) / 5
+        ranges = cluster.sql("SHOW RANGES FROM TABLE t4")
+        print(f"{second} s: {rate:.0f} reads/s, leaders of the hot table {[one['leaseholder'] for one in ranges]}", flush=True)
+
+
+def zone(cluster: Cluster, _: argparse.Namespace) -> None:
+    """The last two nodes are one zone, and are killed."""
+    open_bank(cluster)
+    cluster.sql("ALTER TABLE account SPLIT AT VALUES " + ", ".join(f"({key})" for key in range(500, ACCOUNTS, 500)))
+    lost = {node.id for node in cluster.nodes[3:]}
+    cluster.wait_until(lambda: len(cluster.stored()) == 5 and cluster.is_calm())
+    ranges = cluster.sql("SHOW RANGES")
+    print(f"{len(ranges)} ranges, {sum(one['leaseholder'] in lost for one in ranges)} led in the zone")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        loading = pool.submit(Load(cluster, [0, 1, 2], {READ: 1, TRANSFER: 1}, rate=100).run, 10)
+        time.sleep(3)
+        killed = time.monotonic()
+        for node in cluster.nodes[3:]:
+            node.kill()
+        print(f"no transaction failed, the longest took {loading.result()[-1]:.2f} s")
+    cluster.wait_until(lambda: not any(lost.intersection(replicas(one)) for one in cluster.sql("SHOW RANGES")))
+    print(f"all replicas are replaced {time.monotonic() - killed:.0f} s after the loss, with --dead-after 10s")
+    check_bank(cluster)
+
+
+def idle(cluster: Cluster, options: argparse.Namespace) -> None:
+    """Memory and CPU of nodes with many idle ranges."""
+    cluster.sql("CREATE TABLE t (id int PRIMARY KEY)")
+    cluster.sql("ALTER TABLE t SPLIT AT VALUES " + ", ".join(f"({key})" for key in range(options.ranges - 1, 0, -1)))
+
+    def is_even() -> bool:
+        leaders = [one["leaseholder"] for one in cluster.sql("SHOW RANGES")]
+        return None not in leaders and max(map(leaders.count, set(leaders))) < 0.36 * len(leaders)
+
+    def usage(pid: int) -> tuple[float, float]:
+        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().split()
+        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK"), int(fields[23]) * os.sysconf("SC_PAGE_SIZE")
+
+    cluster.wait_until(is_even)
+    time.sleep(15)
+    before = [usage(node.process.pid) for node in cluster.nodes]
+    time.sleep(20)
+    for node, (earlier, _) in zip(cluster.nodes, before):
+        cpu, memory = usage(node.process.pid)
+        print(f"node {node.id}: {memory / 1e6:.0f} MB, {(cpu - earlier) / 20:.1%} of a core")
+
+
+SCENARIOS = {
+    "grow": (grow, [""] * 3, []),
+    "hot": (hot, [""] * 4, []),
+    "zone": (zone, ["zone=a", "zone=b", "zone=b", "zone=c", "zone=c"], ["--dead-after", "10s"]),
+    "idle": (idle, [""] * 3, []),
+}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("binary")
+    parser.add_argument("scenario", choices=SCENARIOS)
+    parser.add_argument("--megabytes", type=int, default=3000)
+    parser.add_argument("--ranges", type=int, default=10_000)
+    parser.add_argument("--keep", type=pathlib.Path, help="an empty folder for the data and logs, which stay there")
+    options = parser.parse_args()
+    scenario, localities, flags = SCENARIOS[options.scenario]
+    with tempfile.TemporaryDirectory() as folder:
+        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags)
+        try:
+            scenario(cluster, options)
+        finally:
+            cluster.stop()
+
+
+main()

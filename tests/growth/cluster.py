@@ -1,0 +1,114 @@
+"""Real nodes that can be added and removed, and pgbench as their load."""
+
+import pathlib
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any
+
+import psycopg
+from chaos.cluster import RPC_PORTS, Node, own_host
+from psycopg.rows import dict_row
+
+
+class Cluster:
+    """One node for each locality; "" is none."""
+
+    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str]) -> None:
+        self.binary, self.folder, self.flags = binary, folder, flags
+        self.addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in localities]
+        self.nodes: list[Node] = []
+        for addr, locality in zip(self.addrs, localities):
+            self._start(addr, ["--bootstrap-expect", str(len(localities)), *(["--locality", locality] if locality else [])])
+        for node in self.nodes:
+            node.wait()
+
+    def _start(self, addr: str, flags: list[str]) -> Node:
+        ports = ["--rpc-addr", addr, "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"]
+        command = ["--insecure", "--join", ",".join(self.addrs), *ports, *flags, *self.flags]
+        node = Node(len(self.nodes), self.folder, self.binary, None, command)
+        self.nodes.append(node)
+        node.start()
+        return node
+
+    def add(self) -> Node:
+        node = self._start(f"{own_host()}:{next(RPC_PORTS)}", [])
+        node.wait()
+        return node
+
+    def command(self, *words: str) -> str:
+        """The output of `holdfast node …`."""
+        command = [self.binary, "node", *words, "--rpc-addr", self.addrs[0]]
+        return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+    def url(self, node: int = 0) -> str:
+        return f"postgres://root@127.0.0.1:{self.nodes[node].port}/holdfast"
+
+    def sql(self, statement: str) -> list[dict[str, Any]]:
+        with psycopg.connect(self.url(), autocommit=True, row_factory=dict_row) as session:
+            done = session.execute(statement.encode())
+            return done.fetchall() if done.description else []
+
+    def stored(self) -> dict[int, int]:
+        """The bytes of each node."""
+        sums: dict[int, int] = {}
+        for one in self.sql("SHOW RANGES"):
+            for node in replicas(one):
+                sums[node] = sums.get(node, 0) + one["bytes"]
+        return sums
+
+    def wait_until(self, is_done: Callable[[], bool], seconds: float = 900) -> float:
+        """Returns how long it took."""
+        begun = time.monotonic()
+        while not is_done():
+            if time.monotonic() - begun > seconds:
+                raise TimeoutError(self.command("status"))
+            time.sleep(1)
+        return time.monotonic() - begun
+
+    def is_calm(self) -> bool:
+        """Whether all ranges have their replicas, and no replica has moved for 12 s: two plans."""
+        moves = [event["time"].timestamp() for event in self.sql("SHOW RANGE LOG") if "replica" in event["change"]]
+        whole = all(one["mode"] == "target" for one in self.sql("SHOW RANGES"))
+        return whole and time.time() - max(moves, default=0) > 12
+
+    def stop(self) -> None:
+        for node in self.nodes:
+            node.kill()
+
+
+def replicas(one: dict[str, Any]) -> list[int]:
+    """The nodes in a row of SHOW RANGES."""
+    return [int(node) for node in one["replicas"].strip("{}").split(",")]
+
+
+class Load:
+    """pgbench at some nodes, with scripts and their weights. `rate` limits the transactions per second of each node."""
+
+    def __init__(self, cluster: Cluster, nodes: list[int], scripts: dict[str, int], rate: int | None = None) -> None:
+        self.cluster, self.nodes = cluster, nodes
+        self.command = ["pgbench", "-n", "-M", "prepared", "-c", "4", *(["-R", str(rate)] if rate else [])]
+        for number, (script, weight) in enumerate(scripts.items()):
+            path = cluster.folder / f"script{number}.sql"
+            path.write_text(script)
+            self.command += ["-f", f"{path}@{weight}"]
+
+    def run(self, seconds: int) -> list[float]:
+        """The duration of each transaction in seconds. Raises an error if one fails."""
+        command = [*self.command, "-T", str(seconds), "-l", f"--log-prefix={self.cluster.folder / 'latency'}"]
+        running = [
+            subprocess.Popen([*command, self.cluster.url(node)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            for node in self.nodes
+        ]
+        for process in running:
+            said = process.communicate()[0]
+            if process.returncode or "number of failed transactions: 0 " not in said:
+                raise RuntimeError(said)
+        durations = []
+        for log in self.cluster.folder.glob("latency.*"):
+            for line in log.read_text().splitlines():
+                # With a rate, the last field is how long the transaction waited for its client.
+                _, _, micros, _, _, _, *lag = line.split()
+                durations.append((int(micros) - sum(map(int, lag))) / 1e6)
+            log.unlink()
+        return sorted(durations)
