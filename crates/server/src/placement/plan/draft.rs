@@ -124,6 +124,11 @@ impl<'v> Draft<'v> {
         self.arriving.get(&node).copied().unwrap_or(0) < ARRIVING_MAX
     }
 
+    /// Whether any replica moves.
+    pub fn is_moving(&self) -> bool {
+        !self.arriving.is_empty()
+    }
+
     /// Whether another leadership can move now.
     pub fn can_transfer(&self) -> bool {
         self.transfers < TRANSFERS_MAX

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use base::{NodeId, RangeId};
+use base::{Key, NodeId, RangeId};
 
 use super::draft::Draft;
 use super::{Change, RangeView, Reason};
@@ -17,6 +17,11 @@ const EVEN_COUNT: f64 = 0.05;
 /// Whether clients of its leaseholder's node use a range.
 fn is_near_clients(range: &RangeView) -> bool {
     range.is_busy() && range.load.gateway == Some(range.leader)
+}
+
+/// Whether this is the first range. The next planner would not know the moves that have begun.
+fn is_planner(range: &RangeView) -> bool {
+    range.span.start == Key::MIN
 }
 
 impl Draft<'_> {
@@ -104,7 +109,10 @@ impl Draft<'_> {
     pub(super) fn even_out_leaders(&mut self) {
         while self.can_transfer() {
             let can = |range: &RangeView, to| {
-                !range.is_busy() && range.voters.contains(&to) && self.may_lead(range, to)
+                !range.is_busy()
+                    && !is_planner(range)
+                    && range.voters.contains(&to)
+                    && self.may_lead(range, to)
             };
             let Some((id, to)) = self.best_transfer(|_| 1.0, |average| average * EVEN_COUNT, can) else {
                 return;

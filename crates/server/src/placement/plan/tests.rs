@@ -110,6 +110,28 @@ fn a_new_node_takes_its_share_and_nothing_else_moves() {
     assert!((28..=30).contains(&arrived), "{arrived} of 120 replicas have moved");
 }
 
+/// Moves take long, and end in any order.
+#[test]
+fn moves_at_the_same_time_do_not_overshoot() {
+    for seed in 0..200 {
+        let rng = Rng::new(seed);
+        let ranges =
+            (0..20).map(|_| range(&[1, 2, 3], 1 + rng.below(3), (120 + rng.below(60)) * MIB)).collect();
+        let (mut view, mut moved) = (cluster(&[""; 5], ranges), 0);
+        loop {
+            let planned = plan(&view);
+            view.moving.extend(planned);
+            if view.moving.is_empty() {
+                break;
+            }
+            let step = view.moving.swap_remove(rng.below(view.moving.len() as u64) as usize);
+            moved += usize::from(matches!(step.change, Change::Replica { .. }));
+            execute(&mut view, &step);
+        }
+        assert!((22..=26).contains(&moved), "seed {seed}: {moved} of 60 replicas have moved, and 24 had to");
+    }
+}
+
 #[test]
 fn an_even_cluster_does_not_move() {
     let ranges = (0..9).map(|n| range(&[1, 2, 3], n % 3 + 1, n * 10 * MIB)).collect();
