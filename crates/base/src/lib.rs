@@ -12,6 +12,7 @@ pub mod map;
 pub mod memory;
 pub mod metrics;
 pub mod planted;
+pub mod version;
 
 pub use hybrid_clock::{Timestamp, Uptime};
 pub use ids::{NodeId, ProcessId, RangeId, TxnId};
