@@ -9,6 +9,7 @@ use base::env::Env;
 use base::map::HashMap;
 use base::memory::Account;
 use base::metrics::{Counter, Gauge, Histogram, Registry};
+use base::version::{ClusterVersion, Inactive, Version};
 use base::{Key, Timestamp, TxnId};
 use catalog::zone::Zone;
 use parking_lot::Mutex;
@@ -83,6 +84,8 @@ pub struct NodeParts {
     pub metrics: Registry,
     /// Limits.
     pub config: NodeConfig,
+    /// Says which formats all nodes understand.
+    pub version: ClusterVersion,
 }
 
 /// What all sessions of a gateway node share.
@@ -99,6 +102,8 @@ pub struct Node {
     pub metrics: Registry,
     /// Limits.
     pub config: NodeConfig,
+    /// Says which formats all nodes understand.
+    pub version: ClusterVersion,
     /// When the node was started: microseconds since 2000-01-01 UTC.
     pub started: i64,
     pub(crate) catalog: Arc<StoredCatalog>,
@@ -168,6 +173,7 @@ impl Node {
             memory: parts.memory,
             metrics: parts.metrics,
             config: parts.config,
+            version: parts.version,
             started,
             sole: AtomicBool::new(false),
             layouts: LayoutCache::default(),
@@ -191,6 +197,17 @@ impl Node {
     pub async fn bootstrap(self: &Arc<Self>) -> datum::Result<()> {
         self.catalog.bootstrap().await?;
         self.advisory.sweep().await
+    }
+
+    /// Checks that all nodes understand a feature, before a statement stores anything in its format.
+    ///
+    /// # Errors
+    /// 55000 if the cluster version is older than `needed`.
+    pub fn require_version(&self, needed: Version, feature: &'static str) -> datum::Result<()> {
+        self.version.require(needed, feature).map_err(|inactive| {
+            let code = datum::error::sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE;
+            datum::Error::new(code, inactive.to_string()).hint(Inactive::HINT)
+        })
     }
 
     /// Says whether this is the only gateway node of the cluster. Then no other node has sessions, or leaves temporary

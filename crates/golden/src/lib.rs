@@ -9,6 +9,8 @@
 //! ```
 //! `cargo test -p CRATE --test golden [FILE]` compares, `cargo xtask golden [CRATE] [FILE]` rewrites.
 
+pub mod messages;
+
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -17,16 +17,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail};
 use base::NodeId;
+use base::version::Version;
 use fs2::FileExt as _;
 
 const TITLE: &str = "holdfast data directory, format ";
 const FORMAT: &str = "holdfast data directory, format 1";
+/// Follows [`FORMAT`] in its line once the cluster has left the first version.
+const VERSION: &str = ", cluster version ";
 
 /// A locked data directory.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
     recorded: Recorded,
+    /// The cluster version in `IDENTITY`.
+    version: Version,
     _lock: File,
 }
 
@@ -73,17 +78,17 @@ impl DataDir {
             }
             bail!("cannot lock data directory {shown}: {}", cause(&e));
         }
-        let recorded = match std::fs::read(path.join("IDENTITY")) {
+        let (recorded, version) = match std::fs::read(path.join("IDENTITY")) {
             Ok(bytes) => {
                 parse(&String::from_utf8_lossy(&bytes)).with_context(|| format!("data directory {shown}"))?
             }
             Err(e) if e.kind() == ErrorKind::NotFound => {
                 check_no_foreign_files(path)?;
-                Recorded::Missing
+                (Recorded::Missing, Version::INITIAL)
             }
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
         };
-        Ok(DataDir { path: path.to_owned(), recorded, _lock: lock })
+        Ok(DataDir { path: path.to_owned(), recorded, version, _lock: lock })
     }
 
     /// The node that the data belong to, if `IDENTITY` says so.
@@ -174,12 +179,29 @@ impl DataDir {
         Ok(())
     }
 
+    /// Notes in `IDENTITY` that the directory needs a binary of this version. Older binaries then stop with a clear error,
+    /// before they open the engine.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn set_version(&mut self, version: Version) -> Result<()> {
+        let Some(identity) = self.identity().filter(|_| version != self.version) else { return Ok(()) };
+        self.version = version;
+        self.identify(identity)
+    }
+
     /// Writes `IDENTITY` durably.
     ///
     /// # Errors
     /// If it cannot be written.
     pub fn identify(&mut self, identity: Identity) -> Result<()> {
-        let text = format!("{FORMAT}\ncluster {:032x}\nnode {}\n", identity.cluster, identity.node.0);
+        let version = if self.version > Version::INITIAL {
+            format!("{VERSION}{}", self.version)
+        } else {
+            String::new()
+        };
+        let text =
+            format!("{FORMAT}{version}\ncluster {:032x}\nnode {}\n", identity.cluster, identity.node.0);
         let write = || -> std::io::Result<()> {
             let partial = self.path.join("IDENTITY.partial");
             let mut file = File::create(&partial)?;
@@ -220,21 +242,36 @@ fn check_no_foreign_files(path: &Path) -> Result<()> {
     Ok(())
 }
 
-fn parse(text: &str) -> Result<Recorded> {
+fn parse(text: &str) -> Result<(Recorded, Version)> {
+    const DAMAGED: (Recorded, Version) = (Recorded::Damaged, Version::INITIAL);
     let mut lines = text.lines();
-    match lines.next() {
-        Some(FORMAT) => {}
+    let version = match lines.next() {
+        Some(FORMAT) => Version::INITIAL,
+        Some(line) if line.strip_prefix(FORMAT).is_some_and(|rest| rest.starts_with(',')) => {
+            match line.split_once(VERSION).and_then(|(_, number)| number.parse().ok()) {
+                Some(number) => Version(number),
+                None => return Ok(DAMAGED),
+            }
+        }
         Some(other) if other.starts_with(TITLE) => {
             bail!("IDENTITY was written by another version of Holdfast (`{other}`): start that version")
         }
-        _ => return Ok(Recorded::Damaged),
+        _ => return Ok(DAMAGED),
+    };
+    if version > Version::NEWEST {
+        bail!(
+            "the cluster has version {version}, and this binary knows versions up to {}: start a newer binary",
+            Version::NEWEST
+        );
     }
     let cluster =
         lines.next().and_then(|l| l.strip_prefix("cluster ")).and_then(|h| u128::from_str_radix(h, 16).ok());
     let node = lines.next().and_then(|l| l.strip_prefix("node ")).and_then(|n| n.parse().ok());
     Ok(match (cluster, node, lines.next()) {
-        (Some(cluster), Some(node), None) => Recorded::Known(Identity { cluster, node: NodeId(node) }),
-        _ => Recorded::Damaged,
+        (Some(cluster), Some(node), None) => {
+            (Recorded::Known(Identity { cluster, node: NodeId(node) }), version)
+        }
+        _ => DAMAGED,
     })
 }
 
@@ -277,6 +314,29 @@ mod tests {
         let file = dir.path().join("PG_VERSION");
         let not_a_dir = DataDir::open(&file).unwrap_err().to_string();
         assert!(not_a_dir.contains("not a directory"), "{not_a_dir}");
+    }
+
+    #[test]
+    fn a_directory_of_a_newer_cluster_version_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let identity = Identity { cluster: 7, node: NodeId(3) };
+        let title =
+            || std::fs::read_to_string(dir.path().join("IDENTITY")).unwrap().lines().next().map(String::from);
+        let set = |version| DataDir::open(dir.path()).unwrap().set_version(version).unwrap();
+        DataDir::open(dir.path()).unwrap().identify(identity).unwrap();
+        set(Version::INITIAL);
+        assert_eq!(
+            title().unwrap(),
+            "holdfast data directory, format 1",
+            "the first release reads only this"
+        );
+        set(Version::PLACEMENT);
+        assert_eq!(title().unwrap(), "holdfast data directory, format 1, cluster version 5");
+        assert_eq!(DataDir::open(dir.path()).unwrap().identity(), Some(identity));
+        set(Version(99));
+        let refused = format!("{:#}", DataDir::open(dir.path()).unwrap_err());
+        assert!(refused.contains("the cluster has version 99"), "{refused}");
+        assert_eq!(parse("holdfast data directory, format 1, cluster ver").unwrap().0, Recorded::Damaged);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
 
+mod cluster_version;
 mod data_dir;
 mod demo;
 mod node;

@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use base::NodeId;
-use server::cluster::join_service::{Answer, NodeStatus, Question, decode_answer, encode_question};
+use base::version::Version;
+use server::cluster::admin::{self, AdminError};
+use server::cluster::join_service::{Answer, NodeStatus, Question};
 use server::placement::overview::Summary;
 
+use crate::cluster_version;
 use crate::options::{DepartureOptions, NodeCommand, NodeOptions};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -29,10 +32,7 @@ pub fn run(command: NodeCommand) -> Result<()> {
                 other => Err(unexpected(&other)),
             },
             NodeCommand::Status(options) => match answer(&options, Question::Nodes).await? {
-                Answer::Nodes(nodes) => {
-                    show_placement(&nodes, &placement(&options).await?);
-                    Ok(())
-                }
+                Answer::Nodes(nodes) => status(&options, &nodes).await,
                 other => Err(unexpected(&other)),
             },
             NodeCommand::Drain(options) => match answer(&options, Question::Drain).await? {
@@ -62,6 +62,25 @@ fn state(node: &NodeStatus) -> &'static str {
         (false, 0) => "new",
         (false, _) => "silent",
     }
+}
+
+async fn status(options: &NodeOptions, nodes: &[NodeStatus]) -> Result<()> {
+    let (placement, lines) = match answer(options, Question::Versions).await {
+        Ok(Answer::Versions(report)) => (placement(options).await?, cluster_version::describe(&report)),
+        Ok(other) => return Err(unexpected(&other)),
+        Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => {
+            let line = format!(
+                "{} has a binary of version {}, which reports no more",
+                options.rpc_addr,
+                Version::INITIAL
+            );
+            (Summary::default(), vec![line])
+        }
+        Err(error) => return Err(error),
+    };
+    show_placement(nodes, &placement);
+    println!("\n{}", lines.join("\n"));
+    Ok(())
 }
 
 fn show_placement(nodes: &[NodeStatus], placement: &Summary) {
@@ -130,8 +149,7 @@ async fn placement(options: &NodeOptions) -> Result<Summary> {
 
 async fn answer(options: &NodeOptions, question: Question) -> Result<Answer> {
     let env = base::env::os::env();
-    let answer = rpc::ask(&env, &options.rpc_addr, encode_question(question), ANSWER_WITHIN).await?;
-    match decode_answer(&answer).map_err(|why| anyhow!("{}: {why}", options.rpc_addr))? {
+    match admin::ask(&env, &options.rpc_addr, question, ANSWER_WITHIN).await? {
         Answer::Refused(why) => bail!("{}: {why}", options.rpc_addr),
         answer => Ok(answer),
     }

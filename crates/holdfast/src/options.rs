@@ -44,7 +44,7 @@ pub enum Command {
 pub enum NodeCommand {
     /// List the nodes of the cluster.
     Ls(NodeOptions),
-    /// Show how many replicas, leaders and bytes each node has.
+    /// Show how many replicas, leaders and bytes each node has, and the cluster version.
     Status(NodeOptions),
     /// Stop a node: it lets open transactions finish and transfers its leaseholders to other nodes first.
     Drain(NodeOptions),
@@ -146,6 +146,10 @@ pub struct StartOptions {
     /// How fast the node sends data to new replicas, in bytes per second; 0 means no limit [default: 33554432].
     #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES")]
     pub rebalance_rate: Option<u64>,
+    /// Do not raise the cluster version above this one, so that nodes can go back to the binary of that version. One node
+    /// with this option is enough.
+    #[arg(long, env = "HOLDFAST_HOLD_VERSION", value_name = "N")]
+    pub hold_version: Option<u32>,
     /// Write logs as JSON, one object per line.
     #[arg(long, env = "HOLDFAST_LOG_JSON")]
     pub log_json: bool,
@@ -200,6 +204,7 @@ impl StartOptions {
             range_max_requests: self.range_max_requests.or(file.range_max_requests),
             merge_after: self.merge_after.or(file.merge_after),
             rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
+            hold_version: self.hold_version.or(file.hold_version),
             log_json: self.log_json || file.log_json,
             config: Some(path),
         })

@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
+use base::env::Env;
+use base::version::Version;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::{Config, Node};
 use tokio::signal::unix::{SignalKind, signal};
@@ -54,6 +56,7 @@ struct Chosen {
     cache_bytes: u64,
     gc_ttl: Duration,
     drain_timeout: Duration,
+    hold_version: Option<Version>,
     dead_after: Duration,
     locality: Locality,
     range_limits: Limits,
@@ -77,6 +80,10 @@ impl Chosen {
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
         if range_max_bytes < RANGE_BYTES_MIN {
             return Err(wrong("--range-max-bytes must be at least 1048576"));
+        }
+        let hold_version = options.hold_version.map(Version);
+        if hold_version.is_some_and(|hold| hold < Version::OLDEST) {
+            return Err(wrong(&format!("--hold-version must be at least {}", Version::OLDEST)));
         }
         let max_offset = options.max_offset.as_deref().map(|t| duration("max-offset", t)).transpose()?;
         let gc_ttl = options.gc_ttl.as_deref().map(|t| duration("gc-ttl", t)).transpose()?;
@@ -102,6 +109,7 @@ impl Chosen {
             gc_ttl: gc_ttl.unwrap_or(Duration::from_secs(4 * 3600)),
             // Kubernetes kills a process 30 s after SIGTERM, and the rest of the stop takes some seconds.
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
+            hold_version,
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
             locality,
             range_limits: Limits {
@@ -149,6 +157,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         join: chosen.join,
         bootstrap_expect: chosen.bootstrap_expect,
         identity: known,
+        hold_version: chosen.hold_version,
         dead_after: chosen.dead_after,
         locality: chosen.locality,
         range_limits: chosen.range_limits,
@@ -177,16 +186,27 @@ async fn serve(chosen: Chosen) -> Result<()> {
         })
     };
     let node = tokio::select! {
-        node = Node::start(env, config, rocks.engines(), identify) => node.map_err(|e| anyhow!("{e}"))?,
+        node = Node::start(env.clone(), config, rocks.engines(), identify) => node.map_err(|e| anyhow!("{e}"))?,
         // The start may wait for other nodes without limit, so it must be possible to stop it.
         _ = terminate.recv() => return Ok(()),
         _ = interrupt.recv() => return Ok(()),
+    };
+    let mut versions = node.versions();
+    let minimum = versions.borrow_and_update().minimum;
+    note_version(&env, &dir, minimum).await;
+    let noting = async {
+        while versions.changed().await.is_ok() {
+            let minimum = versions.borrow_and_update().minimum;
+            note_version(&env, &dir, minimum).await;
+        }
+        std::future::pending().await
     };
     announce(&node)?;
     let terminated = tokio::select! {
         _ = terminate.recv() => true,
         _ = interrupt.recv() => false,
         () = node.asked_to_stop() => true,
+        never = noting => never,
         why = node.failed() => {
             // The disk or the clock cannot be trusted, so stop without a drain. A restart replays the log.
             bail!("the node has failed: {why}");
@@ -204,6 +224,15 @@ async fn serve(chosen: Chosen) -> Result<()> {
     node.drain(hurry).await.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
     drop(rocks);
     Ok(())
+}
+
+/// Writes the minimum version to `IDENTITY`. The engine has it already, so a failure does no harm.
+async fn note_version(env: &Env, dir: &Arc<Mutex<DataDir>>, minimum: Version) {
+    let dir = dir.clone();
+    let noting = move || dir.lock().unwrap_or_else(PoisonError::into_inner).set_version(minimum);
+    if let Err(error) = env.run_blocking(noting).await {
+        tracing::warn!(%error, "cannot note the cluster version in the data directory");
+    }
 }
 
 /// Checks the options that an empty data directory needs.

@@ -12,6 +12,7 @@
 mod admin;
 mod clock_offset;
 mod codec;
+mod greeting;
 mod last_clocks;
 mod link;
 mod listener;
@@ -20,12 +21,14 @@ mod node_directory;
 mod observed_clocks;
 mod packet;
 mod server_conn;
+mod versions;
 
 pub use admin::{Admin, AskError, ask};
 pub use last_clocks::LastClock;
 pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};
 pub use node_directory::NodeEntry;
+pub use versions::Versions;
 
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
+use base::version::Version;
 use bytes::Bytes;
 use hybrid_clock::Timestamp;
 use parking_lot::{Mutex, RwLock};
@@ -16,10 +17,12 @@ use tokio::io::{AsyncWriteExt as _, BufReader, ReadHalf, WriteHalf};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::network::{Hello, PREFACE, Shared};
+use crate::greeting::Greeting;
+use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
-use crate::packet::{self, Frame, Kind, Outbox, malformed};
+use crate::packet::{self, Kind, Outbox, malformed};
+use crate::versions::Versions;
 
 /// When a node has been unreachable for longer, its clock no longer counts.
 const SILENT_FOR_LONG: Duration = Duration::from_secs(60);
@@ -33,8 +36,11 @@ pub(crate) struct Link {
 }
 
 /// An open connection.
-#[derive(Default)]
 pub(crate) struct Conn {
+    /// The version on which both nodes have agreed.
+    pub version: Version,
+    /// The versions of the other node.
+    pub there: Mutex<Versions>,
     outbox: Outbox,
     next: AtomicU64,
     waiting: Mutex<Waiting>,
@@ -68,6 +74,11 @@ impl Drop for Call<'_> {
 }
 
 impl Conn {
+    fn new(version: Version, there: Versions) -> Conn {
+        let (outbox, next, waiting) = Default::default();
+        Conn { version, there: Mutex::new(there), outbox, next, waiting }
+    }
+
     /// Sends a message and waits for the answer; `None` if the connection breaks first. `here` is the greatest time
     /// that the clock of this node has shown.
     pub async fn call(&self, message: &[u8], here: Timestamp) -> Option<Bytes> {
@@ -135,19 +146,19 @@ impl Link {
         while shared.directory.get(self.node).is_some() {
             let connected = match self.connect(&shared).await {
                 // Outside of the time limit of a connection, because it may wait for a slow disk.
-                Ok((stream, latest, remembered)) => shared
+                Ok((stream, conn, latest, remembered)) => shared
                     .greeted_by(self.node, remembered)
                     .await
-                    .map(|()| (stream, latest))
+                    .map(|()| (stream, conn, latest))
                     .map_err(io::Error::other),
                 Err(why) => Err(why),
             };
             let why = match connected {
-                Ok((stream, latest)) => {
+                Ok((stream, conn, latest)) => {
                     logged = None;
                     shared.silent.lock().remove(&self.node);
-                    tracing::info!(node = %self.node, "connected");
-                    let why = self.serve(&shared, stream, &latest).await;
+                    tracing::info!(node = %self.node, version = %conn.version, "connected");
+                    let why = self.serve(&shared, stream, conn, &latest).await;
                     tracing::info!(node = %self.node, %why, "disconnected");
                     why
                 }
@@ -175,53 +186,52 @@ impl Link {
 
     /// Opens a connection. Also returns the greatest reading of the other node's clock, to be raised, and the greatest
     /// reading of this node's clock in earlier runs that the other node remembers.
-    async fn connect(&self, shared: &Arc<Shared>) -> io::Result<(Stream, Arc<AtomicU64>, u64)> {
+    async fn connect(&self, shared: &Arc<Shared>) -> io::Result<(Stream, Conn, Arc<AtomicU64>, u64)> {
         let entry =
             shared.directory.get(self.node).ok_or_else(|| malformed("the node's address is unknown"))?;
         let connecting = async {
             let mut stream = shared.env.net().connect(&entry.addr).await?;
             let asked = shared.clock.physical();
             stream.write_all(&PREFACE).await?;
-            stream.write_all(&packet::greeting(Kind::Hello, &encode(&shared.hello()), 0)).await?;
+            stream.write_all(&shared.greeting().to_packet(0)).await?;
             stream.flush().await?;
             let (remembered, frames) = packet::read(&mut stream).await?;
-            let hello = self.read_hello(&frames)?;
+            let greeting = Greeting::from_frames(&frames)?;
+            let (hello, there) = (&greeting.hello, greeting.versions);
             // The sample counts for the node that answers. It may not be the node that is expected at this address.
             if hello.cluster == shared.cluster {
                 shared.compare_clocks(hello.me.node, asked, hello.physical);
             }
-            let NodeEntry { node, process, .. } = shared.check_hello(hello).map_err(io::Error::other)?;
+            let (NodeEntry { node, process, .. }, version) =
+                shared.check_greeting(greeting).map_err(io::Error::other)?;
             if node != self.node {
                 return Err(io::Error::other(format!("node {} answers at {}", node.0, entry.addr)));
             }
-            Ok((stream, shared.last_clocks.connected(node, process).0, remembered.wall))
+            Ok((
+                stream,
+                Conn::new(version, there),
+                shared.last_clocks.connected(node, process).0,
+                remembered.wall,
+            ))
         };
         tokio::time::timeout(shared.timing.silent_max, connecting).await?
     }
 
-    fn read_hello(&self, frames: &[Frame]) -> io::Result<Hello> {
-        match frames.first() {
-            Some(Frame { kind: Kind::Hello, body, .. }) => decode(body).map_err(io::Error::other),
-            Some(Frame { kind: Kind::Refusal, body, .. }) => {
-                let why = String::from_utf8_lossy(body).into_owned();
-                Err(io::Error::new(io::ErrorKind::PermissionDenied, why))
-            }
-            _ => Err(malformed("no greeting")),
-        }
-    }
-
     /// Sends calls and receives answers until the connection breaks. Returns the reason.
-    async fn serve(&self, shared: &Arc<Shared>, stream: Stream, latest: &AtomicU64) -> io::Error {
-        let conn = Arc::new(Conn::default());
+    async fn serve(&self, shared: &Arc<Shared>, stream: Stream, conn: Conn, latest: &AtomicU64) -> io::Error {
+        let conn = Arc::new(conn);
         *self.conn.write() = Some(conn.clone());
         shared.links.send_replace(());
         let (from, to) = tokio::io::split(stream);
         let last_received = Mutex::new(Instant::now());
-        let broken = tokio::select! {
-            broken = self.receive(shared, &conn, from, &last_received, latest) => broken,
-            broken = send(shared, &conn.outbox, to) => broken,
-            broken = self.watch(shared, &conn, &last_received) => broken,
+        let serving = async {
+            tokio::select! {
+                broken = self.receive(shared, &conn, from, &last_received, latest) => broken,
+                broken = send(shared, &conn.outbox, to) => broken,
+                broken = self.watch(shared, &conn, &last_received) => broken,
+            }
         };
+        let broken = shared.while_supported(conn.version, serving).await;
         *self.down_since.lock() = Instant::now();
         *self.conn.write() = None;
         shared.links.send_replace(());
@@ -247,6 +257,10 @@ impl Link {
                     // The id is the time of this clock when the ping was sent.
                     Kind::Pong => shared.compare_clocks(self.node, frame.id, physical(&frame.body)?),
                     Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),
+                    Kind::Versions => {
+                        *conn.there.lock() = decode(&frame.body).map_err(io::Error::other)?;
+                        shared.links.send_replace(());
+                    }
                     _ => return Err(malformed("a frame of unexpected kind")),
                 }
             }

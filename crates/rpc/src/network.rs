@@ -17,22 +17,23 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::{Env, Stream};
+use base::version::{ClusterVersion, Version};
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
 use hybrid_clock::{Clock, Timestamp};
 use parking_lot::Mutex;
 use proto::BoxFuture;
-use proto::wire::message::{PROTOCOL, decode, encode};
-use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWriteExt as _};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::clock_offset::ClockOffset;
+use crate::greeting::{Greeting, Hello};
 use crate::last_clocks::{LastClock, LastClocks};
 use crate::link::{Conn, Link};
 use crate::node_directory::{NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
+use crate::versions::Versions;
 
 /// The first bytes of a connection between nodes. Connections that begin differently are admin calls. The last bytes
 /// are the version of the packet and greeting format.
@@ -64,6 +65,9 @@ pub enum CallError {
     /// The connection broke after the call was sent. It may have had an effect.
     #[error("the connection to node {} broke", .0.0)]
     Lost(NodeId),
+    /// The call was not sent, because the binary of the node does not know it.
+    #[error("node {} runs an older version of Holdfast", .0.0)]
+    TooOld(NodeId),
 }
 
 /// What a [`Network`] is made of.
@@ -76,6 +80,8 @@ pub struct Parts {
     pub cluster: u128,
     /// This node: its id, its address for other nodes, and this run of its process.
     pub me: NodeEntry,
+    /// The versions of this node.
+    pub versions: Versions,
     /// What the disk of this node contained when it was opened.
     pub history: Arc<dyn DiskHistory>,
     /// The nodes that were known when this node stopped, or that it was told of when it joined.
@@ -126,6 +132,10 @@ pub(crate) struct Shared {
     pub clock: Clock,
     pub cluster: u128,
     pub me: NodeEntry,
+    pub versions: watch::Sender<Versions>,
+    pub cluster_version: ClusterVersion,
+    /// For each node, the last run of its process that was refused because of its version.
+    pub refused: Mutex<BTreeMap<NodeId, ProcessId>>,
     pub history: Arc<dyn DiskHistory>,
     pub directory: NodeDirectory,
     pub clock_offset: ClockOffset,
@@ -140,47 +150,37 @@ pub(crate) struct Shared {
     /// Nodes that have reported what they remember of this node.
     pub greeted: watch::Sender<BTreeSet<NodeId>>,
     pub last_clocks: LastClocks,
-    /// Notified when a connection has been opened or has broken.
+    /// Notified when a connection has been opened or has broken, or another node has changed its versions.
     pub links: watch::Sender<()>,
     /// Nodes that have been unreachable for so long that they may never come back.
     pub silent: Mutex<BTreeSet<NodeId>>,
 }
 
-/// The greeting: the first message in each direction.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Hello {
-    /// The version of the messages.
-    pub protocol: u32,
-    pub cluster: u128,
-    pub me: NodeEntry,
-    /// The physical clock of the sender.
-    pub physical: u64,
-    pub directory: Vec<NodeEntry>,
-}
-
 impl Shared {
-    pub fn hello(&self) -> Hello {
-        Hello {
-            protocol: PROTOCOL,
+    pub fn greeting(&self) -> Greeting {
+        let versions = *self.versions.borrow();
+        let hello = Hello {
+            protocol: versions.minimum,
             cluster: self.cluster,
             me: self.me.clone(),
             physical: self.clock.physical(),
             directory: self.directory.all(),
-        }
+        };
+        Greeting { hello, versions }
     }
 
-    /// Checks a greeting. If it is valid, learns the addresses in it; otherwise says what is wrong.
-    pub fn check_hello(&self, hello: Hello) -> Result<NodeEntry, String> {
+    /// Checks a greeting. If it is valid, learns the addresses in it, and returns its sender and the version of the
+    /// connection. Otherwise says what is wrong.
+    pub fn check_greeting(&self, greeting: Greeting) -> Result<(NodeEntry, Version), String> {
+        let Greeting { hello, versions } = greeting;
         let known = self.directory.get(hello.me.node);
-        if hello.protocol != PROTOCOL {
-            return Err(format!("node {} uses another protocol version", hello.me.node.0));
-        }
         if hello.cluster != self.cluster {
             return Err(format!("the node at {} belongs to another cluster", hello.me.addr));
         }
         if hello.me.node == self.me.node {
             return Err(format!("node {} has connected to itself", hello.me.node.0));
         }
+        let version = self.negotiate(&hello.me, versions)?;
         if known.is_some_and(|known| known.process > hello.me.process) {
             return Err(format!("node {} has restarted since then", hello.me.node.0));
         }
@@ -192,7 +192,39 @@ impl Shared {
         }
         self.learn(hello.directory);
         self.directory.met(hello.me.clone());
-        Ok(hello.me)
+        Ok((hello.me, version))
+    }
+
+    /// The version of a connection with another node. A refusal is logged here too, once for each run of that node,
+    /// because a node of the first release does not log it.
+    fn negotiate(&self, other: &NodeEntry, there: Versions) -> Result<Version, String> {
+        let here = *self.versions.borrow();
+        here.negotiate(self.me.node, other.node, there).inspect_err(|why| {
+            if self.refused.lock().insert(other.node, other.process) != Some(other.process) {
+                tracing::warn!("refused a connection: {why}");
+            }
+        })
+    }
+
+    /// Serves a connection of this version, until this node's minimum version is raised above it. From then on the
+    /// connection is not used, so a node that reports a minimum has no connection to an older binary.
+    pub async fn while_supported(
+        &self,
+        version: Version,
+        serving: impl Future<Output = io::Result<()>>,
+    ) -> io::Result<()> {
+        let mut versions = self.versions.subscribe();
+        if version >= versions.borrow().newest {
+            return serving.await;
+        }
+        tokio::select! {
+            biased;
+            // `self` owns the sender, so this never fails.
+            _ = versions.wait_for(|versions| versions.minimum > version) => {
+                Err(io::Error::other("the binary of the node is too old"))
+            }
+            ended = serving => ended,
+        }
     }
 
     /// Learns the addresses that another node knows. Also notices if that node remembers a later run of this node than
@@ -274,6 +306,9 @@ impl Network {
             clock: parts.clock,
             cluster: parts.cluster,
             me: parts.me,
+            versions: watch::Sender::new(parts.versions),
+            cluster_version: ClusterVersion::new(parts.versions.active),
+            refused: Mutex::default(),
             history: parts.history,
             service: parts.service,
             timing: parts.timing,
@@ -321,13 +356,49 @@ impl Network {
         &self.0.shared.me
     }
 
-    /// Sends a message to another node and waits for the answer, as long as the connection is open.
+    /// Sends a message to another node and waits for the answer, as long as the connection is open. `since` is the
+    /// oldest version that knows the message.
     ///
     /// # Errors
     /// See [`CallError`].
-    pub async fn call(&self, to: NodeId, message: &[u8]) -> Result<Bytes, CallError> {
+    pub async fn call(&self, to: NodeId, since: Version, message: &[u8]) -> Result<Bytes, CallError> {
         let conn = self.conn(to).ok_or(CallError::NotSent(to))?;
+        if conn.version < since {
+            return Err(CallError::TooOld(to));
+        }
         conn.call(message, self.0.shared.clock.last()).await.ok_or(CallError::Lost(to))
+    }
+
+    /// The cluster version, which says what formats may be written.
+    pub fn version(&self) -> &ClusterVersion {
+        &self.0.shared.cluster_version
+    }
+
+    /// The versions of this node.
+    pub fn versions(&self) -> Versions {
+        *self.0.shared.versions.borrow()
+    }
+
+    /// Notifies when [`Network::versions`] has changed.
+    pub fn watch_versions(&self) -> watch::Receiver<Versions> {
+        self.0.shared.versions.subscribe()
+    }
+
+    /// Changes the versions of this node, which must be durable, and tells the other nodes. Connections with nodes below
+    /// the new minimum end.
+    pub fn set_versions(&self, versions: Versions) {
+        self.0.shared.versions.send_replace(versions);
+        self.0.shared.cluster_version.raise(versions.active);
+    }
+
+    /// The versions of another node; `None` if there is no connection to it. [`Network::watch_links`] notifies of changes.
+    pub fn versions_of(&self, node: NodeId) -> Option<Versions> {
+        Some(*self.conn(node)?.there.lock())
+    }
+
+    /// Whether a node is known to understand the messages of a version.
+    pub fn understands(&self, node: NodeId, version: Version) -> bool {
+        self.version().is_active(version) || self.conn(node).is_some_and(|conn| conn.version >= version)
     }
 
     /// A time that the other node's clock showed after the clock of this node had shown `here`: the smallest one known.
@@ -427,29 +498,34 @@ impl Network {
         let shared = &self.0.shared;
         let greeting = tokio::time::timeout(shared.timing.silent_max, packet::read(&mut stream));
         let (_, frames) = greeting.await??;
-        let hello = frames.first().filter(|frame| frame.kind == Kind::Hello);
-        let hello = hello.ok_or_else(|| packet::malformed("no greeting"))?;
-        let hello: Hello = decode(&hello.body).map_err(io::Error::other)?;
+        let greeting = Greeting::from_frames(&frames)?;
         // Read before the greeting updates it: a restarted node learns from it whether its disk is an old copy.
         let directory = shared.directory.all();
-        let from = match shared.check_hello(hello) {
-            Ok(from) => from,
+        let (from, version) = match shared.check_greeting(greeting) {
+            Ok(checked) => checked,
             Err(why) => {
-                stream.write_all(&packet::greeting(Kind::Refusal, why.as_bytes(), 0)).await?;
+                stream.write_all(&packet::greeting(Kind::Refusal, &[why.as_bytes()], 0)).await?;
                 stream.shutdown().await?;
                 return Err(io::Error::other(why));
             }
         };
         let (latest, remembered) = shared.last_clocks.connected(from.node, from.process);
-        let hello = encode(&Hello { directory, ..shared.hello() });
-        stream.write_all(&packet::greeting(Kind::Hello, &hello, remembered)).await?;
+        // Before the greeting, so that no later change is missed.
+        let versions = shared.versions.subscribe();
+        let mut answer = shared.greeting();
+        answer.hello.directory = directory;
+        stream.write_all(&answer.to_packet(remembered)).await?;
         stream.flush().await?;
         // Calls are answered only after the other node has reported what it remembers of this node. That comes with its
         // answer to this node's own greeting.
         let mut greeted = shared.greeted.subscribe();
         let greeting = greeted.wait_for(|greeted| greeted.contains(&from.node));
         tokio::time::timeout(shared.timing.silent_max, greeting).await?.map_err(io::Error::other)?;
-        crate::server_conn::run(shared.clone(), from.node, latest, stream).await
+        // The versions of a node do not change any more once its newest one is active.
+        let may_change = answer.versions.active < answer.versions.newest;
+        let versions = (may_change && version > Version::INITIAL).then_some(versions);
+        let serving = crate::server_conn::run(shared.clone(), from.node, versions, latest, stream);
+        shared.while_supported(version, serving).await
     }
 
     /// Closes all connections that this node has opened. Calls in flight fail.

@@ -45,12 +45,14 @@ pub(crate) enum Kind {
     Pong = 7,
     /// Addresses of nodes.
     NodeDirectory = 8,
+    /// The versions of the sender have changed. Not for nodes of the first release.
+    Versions = 9,
 }
 
 impl Kind {
     fn of(number: u8) -> io::Result<Kind> {
         use Kind::*;
-        let all = [Hello, Refusal, Call, Answer, Cancel, Ping, Pong, NodeDirectory];
+        let all = [Hello, Refusal, Call, Answer, Cancel, Ping, Pong, NodeDirectory, Versions];
         all.into_iter().find(|kind| *kind as u8 == number).ok_or_else(|| malformed("a frame of unknown kind"))
     }
 }
@@ -112,11 +114,11 @@ pub(crate) fn seal(packet: &mut [u8], clock: Timestamp) {
     packet[4..HEAD].copy_from_slice(&checksum.to_be_bytes());
 }
 
-/// A packet of one frame. Its clock is not the sender's, but the greatest reading of the receiver's clock that the sender
+/// The first packet. Its clock is not the sender's, but the greatest reading of the receiver's clock that the sender
 /// remembers from earlier runs of the receiver; zero if there is none. Earlier versions ignore it.
-pub(crate) fn greeting(kind: Kind, body: &[u8], remembered: u64) -> Vec<u8> {
+pub(crate) fn greeting(kind: Kind, bodies: &[&[u8]], remembered: u64) -> Vec<u8> {
     let outbox = Outbox::default();
-    outbox.push(kind, 0, body);
+    bodies.iter().for_each(|body| outbox.push(kind, 0, body));
     let mut packet = std::mem::take(&mut *outbox.filling.lock());
     seal(&mut packet, Timestamp::new(remembered, 0));
     packet

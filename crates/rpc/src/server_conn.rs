@@ -10,12 +10,13 @@ use base::map::HashMap;
 use parking_lot::Mutex;
 use proto::wire::message::{decode, encode};
 use tokio::io::{BufReader, ReadHalf};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::link::send;
 use crate::network::Shared;
 use crate::packet::{Kind, Outbox, malformed};
+use crate::versions::Versions;
 
 /// The tasks of the calls in progress.
 type Calls = Mutex<HashMap<u64, AbortHandle>>;
@@ -40,10 +41,11 @@ impl Drop for PanicGuard {
     }
 }
 
-/// Answers calls until the connection breaks.
+/// Answers calls until the connection breaks. `versions` are those of this node, if the other one is to be told.
 pub(crate) async fn run(
     shared: Arc<Shared>,
     from: NodeId,
+    versions: Option<watch::Receiver<Versions>>,
     latest: Arc<AtomicU64>,
     stream: Stream,
 ) -> io::Result<()> {
@@ -57,10 +59,21 @@ pub(crate) async fn run(
         }
         Ok(())
     };
+    let telling = async { tokio::join!(telling, tell_versions(versions, &outbox)).0 };
     tokio::select! {
         ended = receive(&shared, from, &latest, input, &outbox) => ended,
         ended = send(&shared, &outbox, output) => ended,
         ended = telling => ended,
+    }
+}
+
+/// Sends each change of this node's versions.
+async fn tell_versions(versions: Option<watch::Receiver<Versions>>, outbox: &Outbox) {
+    let Some(mut versions) = versions else { return };
+    // `Shared` owns the sender, so this never fails.
+    while versions.changed().await.is_ok() {
+        let now = *versions.borrow_and_update();
+        outbox.push(Kind::Versions, 0, &encode(&now));
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
+use base::version::Version;
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
 use hybrid_clock::{Bound, Clock, MemoryBound, Options, Timestamp, UpperBound};
@@ -13,7 +14,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Admin, CallError, DiskHistory, Network, NodeEntry, Parts, Service, Timing, ask, serve};
+use crate::{
+    Admin, CallError, DiskHistory, Network, NodeEntry, Parts, Service, Timing, Versions, ask, serve,
+};
 
 const MAX_OFFSET: Duration = Duration::from_millis(250);
 const WITHIN: Duration = Duration::from_secs(10);
@@ -98,7 +101,13 @@ impl Node {
     ) -> Node {
         let wall = wall.clone();
         let clock = Clock::in_memory(Arc::new(move || wall.load(Ordering::SeqCst)), MAX_OFFSET);
-        Node::start_with(clock, node, runs, cluster, known).await
+        Node::start_with(clock, node, runs, cluster, known, Versions::at(Version::INITIAL)).await
+    }
+
+    /// A node whose binary has these versions.
+    async fn with_versions(node: u64, versions: Versions, known: Vec<NodeEntry>) -> Node {
+        let clock = Clock::in_memory(Arc::new(|| 1_000_000_000_000), MAX_OFFSET);
+        Node::start_with(clock, node, (0, 1), 7, known, versions).await
     }
 
     async fn start_with(
@@ -107,6 +116,7 @@ impl Node {
         runs: (u64, u64),
         cluster: u128,
         known: Vec<NodeEntry>,
+        versions: Versions,
     ) -> Node {
         let env = base::env::os::env();
         let listener = env.net().listen("127.0.0.1:0").await.expect("a port");
@@ -117,6 +127,7 @@ impl Node {
             clock: clock.clone(),
             cluster,
             me: NodeEntry { node: NodeId(node), addr: addr.clone(), process: ProcessId(runs.1) },
+            versions,
             history: Arc::new(Disk(ProcessId(runs.0))),
             known,
             last_clocks: Vec::new(),
@@ -132,7 +143,7 @@ impl Node {
     async fn call(&self, to: u64, message: &[u8]) -> String {
         let calling = async {
             loop {
-                match self.network.call(NodeId(to), message).await {
+                match self.network.call(NodeId(to), Version::INITIAL, message).await {
                     Ok(answer) => return String::from_utf8_lossy(&answer).into_owned(),
                     Err(_) => tokio::task::yield_now().await,
                 }
@@ -171,7 +182,10 @@ async fn nodes_find_each_other_and_update_their_clocks() {
     while first.network.is_live(NodeId(2)) {
         tokio::task::yield_now().await;
     }
-    assert_eq!(first.network.call(NodeId(2), b"x").await, Err(CallError::NotSent(NodeId(2))));
+    assert_eq!(
+        first.network.call(NodeId(2), Version::INITIAL, b"x").await,
+        Err(CallError::NotSent(NodeId(2)))
+    );
     assert!(first.network.silent_for(NodeId(2)).is_some() && first.network.silent_for(NodeId(3)).is_none());
     first.stop().await;
     third.stop().await;
@@ -185,7 +199,7 @@ async fn a_call_is_cancelled_when_its_caller_stops_waiting() {
     second.call(1, b"x").await;
     let asking = tokio::spawn({
         let network = second.network.clone();
-        async move { network.call(NodeId(1), b"wait").await }
+        async move { network.call(NodeId(1), Version::INITIAL, b"wait").await }
     });
     first.echo.begun.notified().await;
     asking.abort();
@@ -193,7 +207,7 @@ async fn a_call_is_cancelled_when_its_caller_stops_waiting() {
     // A caller that waits when the connection breaks gets an error.
     let asking = tokio::spawn({
         let network = second.network.clone();
-        async move { network.call(NodeId(1), b"wait").await }
+        async move { network.call(NodeId(1), Version::INITIAL, b"wait").await }
     });
     first.echo.begun.notified().await;
     first.stop().await;
@@ -207,7 +221,8 @@ async fn a_call_that_panics_fails_for_its_caller() {
     let first = Node::start(1, 7, &wall, Vec::new()).await;
     let second = Node::start(2, 7, &wall, vec![first.network.me().clone()]).await;
     assert_eq!(second.call(1, b"x").await, "n2: x");
-    let asked = tokio::time::timeout(WITHIN, second.network.call(NodeId(1), b"panic")).await;
+    let asked =
+        tokio::time::timeout(WITHIN, second.network.call(NodeId(1), Version::INITIAL, b"panic")).await;
     assert!(matches!(asked, Ok(Err(_))), "{asked:?}");
     assert_eq!(second.call(1, b"y").await, "n2: y", "the link has reconnected");
     first.stop().await;
@@ -273,7 +288,7 @@ async fn the_clock_reveals_a_copy_of_a_running_node() {
         let physical = Arc::new(move || wall.load(Ordering::SeqCst));
         let clock = Clock::new(physical, Arc::new(store), Options::default()).expect("a clock");
         clock.extend().expect("memory takes it");
-        Node::start_with(clock, 2, runs, 7, known.clone())
+        Node::start_with(clock, 2, runs, 7, known.clone(), Versions::at(Version::INITIAL))
     };
     let now = wall.load(Ordering::SeqCst);
     for (bound, runs, is_old) in
@@ -292,13 +307,52 @@ async fn talk_unless_old(first: &Node, second: &Node, is_old: bool) {
         let mut old = second.network.set_back();
         let told = tokio::time::timeout(WITHIN, old.wait_for(|old| *old)).await;
         assert!(told.expect("the node learns it").is_ok());
-        assert_eq!(second.network.call(NodeId(1), b"x").await, Err(CallError::NotSent(NodeId(1))));
+        assert_eq!(
+            second.network.call(NodeId(1), Version::INITIAL, b"x").await,
+            Err(CallError::NotSent(NodeId(1)))
+        );
         second.network.quarantined();
     }
     second.call(1, b"x").await;
     first.call(2, b"x").await;
     assert_eq!(*second.network.set_back().borrow(), is_old);
     assert!(!*first.network.set_back().borrow());
+}
+
+/// Waits until the links of a node fulfil a condition.
+async fn until(node: &Node, condition: impl Fn(&Network) -> bool) {
+    let mut links = node.network.watch_links();
+    let waited = tokio::time::timeout(WITHIN, links.wait_for(|()| condition(&node.network))).await;
+    assert!(waited.expect("it happens").is_ok());
+}
+
+#[tokio::test]
+async fn an_older_node_gets_only_its_messages_and_is_cut_off_by_a_higher_minimum() {
+    let (ready, only_old) = (Versions::at(Version::INITIAL), Versions::only(Version::INITIAL));
+    let first = Node::with_versions(1, ready, Vec::new()).await;
+    let new = Node::with_versions(2, ready, vec![first.network.me().clone()]).await;
+    let old = Node::with_versions(3, only_old, vec![first.network.me().clone()]).await;
+    for (from, to) in [(&first, 2), (&first, 3), (&new, 1), (&old, 1), (&old, 2)] {
+        from.call(to, b"x").await;
+    }
+    let call = |to| first.network.call(NodeId(to), Version::PLACEMENT, b"new");
+    assert_eq!(call(2).await, Ok(Bytes::from_static(b"n1: new")));
+    assert_eq!(call(3).await, Err(CallError::TooOld(NodeId(3))));
+    assert_eq!(first.network.versions_of(NodeId(3)), Some(only_old));
+    assert!(!first.network.understands(NodeId(3), Version::PLACEMENT));
+
+    let raised = Versions { active: Version::INITIAL, ..Versions::at(Version::PLACEMENT) };
+    first.network.set_versions(raised);
+    // Not even a connection that was open carries another call.
+    assert!(old.network.call(NodeId(1), Version::INITIAL, b"x").await.is_err());
+    until(&new, |network| network.versions_of(NodeId(1)) == Some(raised)).await;
+    until(&first, |network| !network.is_live(NodeId(3))).await;
+    let again = tokio::time::timeout(Duration::from_millis(500), old.call(1, b"x")).await;
+    assert!(again.is_err(), "the old node has connected again");
+    assert_eq!(old.call(2, b"x").await, "n3: x");
+    for node in [first, new, old] {
+        node.stop().await;
+    }
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 //!
 //! - The identity of this node, from its disk or by bootstrapping or joining a cluster: `identity`, `bootstrap`,
 //!   `join_service`, `first_use`, `membership`.
+//! - Nodes of different versions: `upgrade` for the cluster version, `admin` for admin calls.
 //! - A data directory that is an older copy: `old_copy`, `disk_history`.
 //! - The addresses of the other nodes after a restart: `rediscovery`.
 //! - Calls to other nodes: `peers` for all of them, `range_transport`, `range_status` and `txn_status` on top of it.
@@ -10,6 +11,7 @@
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
 //!   `deadlocks`.
 
+pub mod admin;
 pub mod bootstrap;
 pub mod call_service;
 pub mod calls;
@@ -28,5 +30,6 @@ pub mod rediscovery;
 pub mod replica_gc;
 pub mod replication;
 pub mod txn_status;
+pub mod upgrade;
 
 pub use identity::Identity;

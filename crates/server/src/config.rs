@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::version::Version;
+
 use crate::cluster::Identity;
 use crate::placement::{Limits, Locality};
 
@@ -23,6 +25,8 @@ pub struct Config {
     pub bootstrap_expect: Option<u32>,
     /// The identity in the data directory, for engines of older versions, which do not contain it.
     pub identity: Option<Identity>,
+    /// The cluster version is not raised above this one, so that nodes can go back to an older binary.
+    pub hold_version: Option<Version>,
     /// When a node has been silent for this long, its replicas are rebuilt on other nodes.
     pub dead_after: Duration,
     /// Where this node is. The replicas of a range are on nodes that are far from each other.

@@ -149,6 +149,11 @@ impl Node {
         &self.sql
     }
 
+    /// The versions of this node, which are durable, and their changes.
+    pub fn versions(&self) -> tokio::sync::watch::Receiver<rpc::Versions> {
+        self.network.watch_versions()
+    }
+
     /// Resolves when the node should drain: an operator has asked for it, or the node was removed from the cluster.
     pub async fn asked_to_stop(&self) {
         let mut drain = self.join_service.drain();

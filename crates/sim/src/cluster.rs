@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::{Blocking, Env, Rng};
+use base::version::Version;
 use server::placement::{Limits, Locality};
 use server::{Config, Node};
 use storage::MemEngine;
@@ -48,6 +49,8 @@ pub struct Settings {
     pub max_offset: Duration,
     /// See [`Config::range_limits`].
     pub range_limits: Limits,
+    /// The cluster is created at the oldest version. The first node keeps it there until it is restarted.
+    pub upgrades: bool,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -153,8 +156,11 @@ impl Cluster {
             .with_net(Arc::new(SimNet { network: self.network.clone(), host: node }))
             .with_lag(machine.disk.pace.clone());
         let (engines, drain, ended) = (machine.disk.engines(), machine.drain.clone(), machine.ended.clone());
-        let (config, journal) =
+        let (mut config, journal) =
             (config(&self.temp_dir.join(NODES[node]), self.settings), self.journal.clone());
+        if self.settings.upgrades && node == 0 && !machine.is_member.get() {
+            config.hold_version = Some(Version::OLDEST);
+        }
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
         let mut leaving = machine.leaving.subscribe();
         let process = Process::new();
@@ -361,6 +367,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),
         bootstrap_expect: Some(3),
         identity: None,
+        hold_version: None,
         dead_after: settings.dead_after,
         locality: Locality::default(),
         range_limits: settings.range_limits,

@@ -18,7 +18,8 @@ use crate::time;
 pub struct Disk {
     /// The data engine. Readable while the node is stopped too.
     pub data: MemEngine,
-    log: MemEngine,
+    /// The log engine.
+    pub log: MemEngine,
     data_faults: FaultEngine,
     log_faults: FaultEngine,
     /// The duration of writes and syncs.

@@ -3,6 +3,7 @@
 mod replicated;
 mod same_data;
 mod tiling;
+mod upgraded;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use storage::MemEngine;
 pub use replicated::replicated;
 pub use same_data::same_data;
 pub use tiling::tiling;
+pub use upgraded::upgraded;
 
 /// Interval between two checks during a run.
 pub const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -41,7 +41,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         _ => (1 << 40, 0),
     };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1) };
-    let settings = Settings { dead_after, max_offset, range_limits };
+    let upgrades = options.seed % 7 == 6;
+    let settings = Settings { dead_after, max_offset, range_limits, upgrades };
     let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));
@@ -95,6 +96,10 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let mut plan = Plan::new(dice, &options.faults, &options.without)?;
     journal.note("", format_args!("── workloads: {names}; faults: {}", plan.kinds()));
     let end = time::now() + FAULTS_FOR;
+    if upgrades {
+        // The other nodes follow while the first faults happen.
+        cluster.restart(0);
+    }
     while time::now() < end {
         plan.tick(&mut cluster);
         step(&mut cluster)?;
@@ -107,7 +112,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     invariants::tiling(&cluster.disks())?;
     let until = time::now() + invariants::WHOLE_WITHIN;
-    while let Err(why) = invariants::replicated(&cluster.disks()) {
+    while let Err(why) =
+        invariants::replicated(&cluster.disks()).and_then(|()| invariants::upgraded(&cluster, nodes))
+    {
         if time::now() > until {
             return Err(why);
         }

@@ -87,7 +87,9 @@ fn node(engine: &MemEngine, nanos: u64) -> Arc<Node> {
     };
     let coordinator = Coordinator::new(parts).expect("there is no directory that could be missing");
     let config = NodeConfig { session_bytes_max: 64 << 20, ..NodeConfig::default() };
-    let node = Node::new(NodeParts { coordinator, ranges: Arc::new(kv), env, memory, metrics, config });
+    let version = base::version::ClusterVersion::new(base::version::Version::NEWEST);
+    let ranges = Arc::new(kv);
+    let node = Node::new(NodeParts { coordinator, ranges, env, memory, metrics, config, version });
     node.set_sole_gateway(true);
     node
 }

@@ -22,6 +22,7 @@ mod zones;
 use std::sync::Arc;
 
 use base::Span;
+use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -153,6 +154,9 @@ impl Ddl<'_> {
 
     /// Writes a table's next version.
     pub fn put_table(&mut self, table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
+        if table.indexes.iter().any(|index| index.buckets.is_some()) {
+            self.node.require_version(Version::PLACEMENT, "USING HASH")?;
+        }
         self.tx.put_table(table)
     }
 

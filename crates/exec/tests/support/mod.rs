@@ -213,7 +213,8 @@ fn make_node(
     })
     .unwrap();
     let ranges = Arc::new(kv.clone());
-    let node = Node::new(NodeParts { coordinator, ranges, env, memory, metrics, config });
+    let version = base::version::ClusterVersion::new(base::version::Version::NEWEST);
+    let node = Node::new(NodeParts { coordinator, ranges, env, memory, metrics, config, version });
     let waits = kv.waits().clone();
     node.set_row_waits(Arc::new(move |txn| waits.blockers(txn)));
     node

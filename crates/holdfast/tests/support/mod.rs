@@ -210,6 +210,25 @@ impl Cluster {
         self.command(node, "ls")
     }
 
+    /// The output of `holdfast node status` at one node.
+    pub fn node_status(&self, node: usize) -> String {
+        self.command(node, "status")
+    }
+
+    /// The error of a `holdfast node` command that must fail.
+    pub fn refused_command(&self, node: usize, arguments: &[&str]) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast"));
+        let command = command.arg("node").args(arguments).args(["--rpc-addr", &self.rpc_addrs[node]]);
+        let done = command.output().expect("it runs");
+        assert_eq!(done.status.code(), Some(1), "{}", String::from_utf8_lossy(&done.stdout));
+        String::from_utf8(done.stderr).expect("text")
+    }
+
+    /// Replaces the options of [`Cluster::start_with`], for nodes that start from now on.
+    pub fn set_options(&mut self, options: &[&str]) {
+        self.options = options.iter().map(|option| (*option).to_owned()).collect();
+    }
+
     fn command(&self, node: usize, what: &str) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast"));
         let done =
@@ -282,6 +301,7 @@ impl Cluster {
         let arguments: Vec<&str> = arguments.chain(self.options.iter().map(String::as_str)).collect();
         let mut new = Node::spawn(&dir, &self.rpc_addrs[node], &arguments);
         new.wait_until_ready();
+        self.sql_addrs.lock().expect("no panic").push(new.addr.clone());
         self.nodes.push(Some(new));
     }
 

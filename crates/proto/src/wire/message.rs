@@ -1,16 +1,15 @@
 //! Messages between nodes: requests to ranges, their responses, and all other calls.
 //!
-//! They are never stored, so they need no field numbers: [postcard](https://postcard.jamesmunns.com/wire-format)
-//! encodes the fields in order. Two nodes compare [`PROTOCOL`] when they connect. Increment it with every change of a
-//! type in a message. Log entries, descriptors and other durable records are sent in their durable encoding.
+//! [postcard](https://postcard.jamesmunns.com/wire-format) encodes the fields in order, without names or numbers. So a
+//! type that was released never changes, except that an enum gets new variants at its end. A node sends a new variant
+//! only to nodes that know its [`Version`](base::version::Version). docs/contributing.md has the steps.
+//!
+//! Log entries, descriptors and other durable records are sent in their durable encoding.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::WireError;
-
-/// The version of all messages. Nodes with different versions refuse to talk to each other.
-pub const PROTOCOL: u32 = 4;
 
 /// Encodes a message.
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
@@ -23,12 +22,22 @@ pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
 /// # Errors
 /// If the bytes are not such a message.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
-    let malformed = |why: String| WireError::Malformed { what: "message", why };
-    match postcard::take_from_bytes(bytes) {
-        Ok((message, [])) => Ok(message),
-        Ok(_) => Err(malformed("there are extra bytes after it".to_owned())),
-        Err(error) => Err(malformed(error.to_string())),
+    match decode_start(bytes)? {
+        (message, []) => Ok(message),
+        _ => Err(malformed("there are extra bytes after it".to_owned())),
     }
+}
+
+/// Decodes the message at the start of the bytes, and returns the rest.
+///
+/// # Errors
+/// If the bytes do not start with such a message.
+pub fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), WireError> {
+    postcard::take_from_bytes(bytes).map_err(|error| malformed(error.to_string()))
+}
+
+fn malformed(why: String) -> WireError {
+    WireError::Malformed { what: "message", why }
 }
 
 /// For types with an encoding of their own in `datum`: `#[serde(with = …)]`.

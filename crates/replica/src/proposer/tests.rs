@@ -258,7 +258,7 @@ async fn a_deferrable_command_is_sent_with_the_next_one_or_after_a_pause_or_on_r
     let sizes = || test.script.entries.lock().iter().map(|(p, _)| p.commands.len()).collect::<Vec<_>>();
     test.propose_as(1, true);
     test.propose_as(2, true);
-    assert_eq!(sizes(), []);
+    assert!(sizes().is_empty());
     test.propose(3);
     assert_eq!(sizes(), [3], "in the order of the chain");
     test.propose_as(4, true);

@@ -10,21 +10,26 @@
 //!
 //! A founder gives its promise to one founder at a time, for longer than that one may use it. So the same nodes cannot
 //! create two clusters. A founder that restarts before it has stored its identity draws a new number.
+//!
+//! A new cluster has the newest version to which all founders agree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::env::Env;
+use base::version::Version;
 use base::{NodeId, ProcessId};
 use futures::future::join_all;
 use parking_lot::Mutex;
-use rpc::NodeEntry;
+use rpc::{NodeEntry, Versions};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::admin::{self, AdminError};
 use super::identity::Identity;
-use super::join_service::{Answer, Question, decode_answer, encode_question};
+use super::join_service::{Answer, Question};
+use super::upgrade::VersionReport;
 
 /// Interval between two rounds of questions.
 const ROUND: Duration = Duration::from_millis(100);
@@ -57,10 +62,22 @@ pub struct Wanted {
     pub join: Vec<String>,
 }
 
+/// What a node learns when it creates or joins a cluster.
+pub struct Joined {
+    /// The identity of this node.
+    pub identity: Identity,
+    /// The nodes of the cluster.
+    pub nodes: Vec<NodeEntry>,
+    /// The cluster version.
+    pub version: Version,
+}
+
 /// This node as a founder. See the module.
 pub struct Bootstrap {
     number: u64,
     addr: String,
+    /// The newest cluster version to which it agrees.
+    version: Version,
     state: Mutex<State>,
 }
 
@@ -71,11 +88,11 @@ struct State {
 }
 
 impl Bootstrap {
-    /// A founder with this address for other nodes.
-    pub fn new(env: &Env, addr: String) -> Arc<Bootstrap> {
+    /// A founder with this address for other nodes, which agrees to cluster versions up to this one.
+    pub fn new(env: &Env, addr: String, version: Version) -> Arc<Bootstrap> {
         let number = env.rng().next_u64();
         let state = State { sees: vec![number], promised: None };
-        Arc::new(Bootstrap { number, addr, state: Mutex::new(state) })
+        Arc::new(Bootstrap { number, addr, version, state: Mutex::new(state) })
     }
 
     /// Answers another founder.
@@ -94,14 +111,18 @@ impl Bootstrap {
                 }
                 Answer::Promised(promised)
             }
+            Question::Versions => {
+                let here = Versions { wanted: self.version, ..Versions::at(Version::OLDEST) };
+                Answer::Versions(VersionReport { here, nodes: Vec::new() })
+            }
             _ => Answer::Refused("the node belongs to no cluster yet".to_owned()),
         }
     }
 
-    /// Creates a cluster or joins one. Returns the identity of this node and the nodes of the cluster; the caller must
-    /// store them.
-    pub async fn run(&self, env: &Env, wanted: &Wanted) -> (Identity, Vec<NodeEntry>) {
+    /// Creates a cluster or joins one. The caller must store the result.
+    pub async fn run(&self, env: &Env, wanted: &Wanted) -> Joined {
         let mut logged = Instant::now();
+        let mut refusals = BTreeMap::new();
         loop {
             let asked = wanted.join.iter().map(|addr| async move {
                 let answer = self.ask(env, addr, Question::Meet).await;
@@ -110,16 +131,16 @@ impl Bootstrap {
             let mut founders = vec![];
             for (addr, answer) in join_all(asked).await {
                 match answer {
-                    Ok(Answer::Member(_)) => {
-                        let join = Question::Join { addr: self.addr.clone() };
-                        match self.ask(env, addr, join).await {
-                            Ok(Answer::Joined(identity, nodes)) => return (identity, nodes),
-                            Ok(Answer::Refused(why)) => {
-                                tracing::info!(%addr, %why, "cannot join the cluster yet")
-                            }
-                            _ => {}
+                    Ok(Answer::Member(_)) => match self.join(env, addr).await {
+                        Ok(Answer::JoinedAt(identity, nodes, version)) => {
+                            return Joined { identity, nodes, version };
                         }
-                    }
+                        Ok(Answer::Refused(why)) if refusals.get(addr) != Some(&why) => {
+                            tracing::info!(%addr, %why, "cannot join the cluster yet");
+                            refusals.insert(addr, why);
+                        }
+                        _ => {}
+                    },
                     Ok(Answer::Founder(founder)) if founder.number != self.number => founders.push(founder),
                     _ => {}
                 }
@@ -141,19 +162,36 @@ impl Bootstrap {
         }
     }
 
-    async fn ask(&self, env: &Env, addr: &str, question: Question) -> Result<Answer, String> {
-        let question = encode_question(question);
-        let answer = rpc::ask(env, addr, question, ANSWER_WITHIN).await.map_err(|e| e.to_string())?;
-        decode_answer(&answer)
+    async fn ask(&self, env: &Env, addr: &str, question: Question) -> Result<Answer, AdminError> {
+        admin::ask(env, addr, question, ANSWER_WITHIN).await
+    }
+
+    /// Asks a member of a cluster for a node id.
+    async fn join(&self, env: &Env, addr: &str) -> Result<Answer, AdminError> {
+        let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
+        match self.ask(env, addr, Question::JoinWith { addr: self.addr.clone(), oldest, newest }).await {
+            // A node of the first release.
+            Err(AdminError::TooOld { .. }) => {}
+            answer => return answer,
+        }
+        Ok(match self.ask(env, addr, Question::Join { addr: self.addr.clone() }).await? {
+            Answer::Joined(identity, nodes) => Answer::JoinedAt(identity, nodes, Version::INITIAL),
+            other => other,
+        })
+    }
+
+    /// The newest cluster version to which all founders agree; `None` if one does not say.
+    async fn common_version(&self, env: &Env, others: &[Founder]) -> Option<Version> {
+        let asked = others.iter().map(|founder| self.ask(env, &founder.addr, Question::Versions));
+        join_all(asked).await.into_iter().try_fold(self.version, |common, answer| match answer {
+            Ok(Answer::Versions(report)) => Some(common.min(report.here.wanted)),
+            Err(AdminError::TooOld { newest, .. }) => Some(common.min(newest)),
+            _ => None,
+        })
     }
 
     /// Creates a cluster, if all founders agree and this one has the smallest number.
-    async fn create_cluster(
-        &self,
-        env: &Env,
-        wanted: &Wanted,
-        mut others: Vec<Founder>,
-    ) -> Option<(Identity, Vec<NodeEntry>)> {
+    async fn create_cluster(&self, env: &Env, wanted: &Wanted, mut others: Vec<Founder>) -> Option<Joined> {
         others.sort_by_key(|founder| founder.number);
         others.dedup_by_key(|founder| founder.number);
         let all: BTreeSet<u64> = others.iter().map(|founder| founder.number).chain([self.number]).collect();
@@ -168,8 +206,9 @@ impl Bootstrap {
             return None;
         }
         let asked = others.iter().map(|founder| self.ask(env, &founder.addr, promise()));
-        let promised =
-            join_all(asked).await.iter().all(|answer| matches!(answer, Ok(Answer::Promised(true))));
+        let (answers, version) = tokio::join!(join_all(asked), self.common_version(env, &others));
+        let version = version?;
+        let promised = answers.iter().all(|answer| matches!(answer, Ok(Answer::Promised(true))));
         if !promised || begun.elapsed() > PROMISE_USED {
             return None;
         }
@@ -182,6 +221,6 @@ impl Bootstrap {
             addr: founder.addr,
             process: ProcessId(0),
         };
-        Some((identity, (2..).zip(others).map(entry).collect()))
+        Some(Joined { identity, nodes: (2..).zip(others).map(entry).collect(), version })
     }
 }

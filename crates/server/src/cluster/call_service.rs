@@ -87,6 +87,8 @@ impl Handlers {
                         None
                     }
                 };
+                let understands = |version| self.ranges.peers.network().understands(from, version);
+                let reply = reply.and_then(|reply| reply.for_receiver(understands));
                 encode(&reply.map(|reply| Bytes::from(reply.encode())))
             }
             Call::Relay { to, message } => encode(&self.ranges.peers.relay(to, &message).await),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp};
 use bytes::Bytes;
 use proto::{Merge, Request, SessionSignal, TxnRef};
@@ -12,7 +13,8 @@ use super::gateways::Notices;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
 
-/// A message from one node to another. The comment of each one begins with the type of its answer.
+/// A message from one node to another. The comment of each one begins with the type of its answer. New variants go to the
+/// end, and released ones never change ([`proto::wire::message`]).
 #[derive(Serialize, Deserialize)]
 pub enum Call {
     /// `Result<Response, KvError>`: sends a request to a replica of the node.
@@ -75,6 +77,34 @@ pub enum Call {
     ReadyToMerge(Box<Merge>, bool),
     /// `Locality`: where the node is.
     Locality,
+}
+
+impl Call {
+    /// The oldest version that knows this call. It is not sent to a node with an older binary.
+    pub fn since(&self) -> Version {
+        match self {
+            Call::Range { .. }
+            | Call::Raft { .. }
+            | Call::Relay { .. }
+            | Call::IsLive(_)
+            | Call::Descriptors
+            | Call::Statuses(_)
+            | Call::Closed(_)
+            | Call::Waits
+            | Call::Signal(..)
+            | Call::Sessions
+            | Call::Notify(_)
+            | Call::GiveBack(..)
+            | Call::Without(..) => Version::INITIAL,
+            Call::WithoutVoteOf(..)
+            | Call::Placement(_)
+            | Call::Move(_)
+            | Call::Loads
+            | Call::RangeLog
+            | Call::ReadyToMerge(..)
+            | Call::Locality => Version::PLACEMENT,
+        }
+    }
 }
 
 /// The state of a transaction, as its coordinator knows it.

@@ -192,7 +192,8 @@ mod tests {
     /// The disk of node 2, whose last run was `run`.
     async fn disk(env: &Env, run: u64, bound: u64) -> Arc<dyn Engine> {
         let log: Arc<dyn Engine> = Arc::new(MemEngine::new());
-        identity::store(env, &log, &Identity { cluster: 7, node: NodeId(2), founders: 3 }).await.unwrap();
+        let me = Identity { cluster: 7, node: NodeId(2), founders: 3 };
+        identity::store(env, &log, &me, rpc::Versions::at(base::version::Version::NEWEST)).await.unwrap();
         let node = |node| NodeEntry { node, addr: String::new(), process: ProcessId(run) };
         identity::store_nodes(env, &log, &[node(OTHER), node(NodeId(2)), node(NodeId(3))]).await.unwrap();
         set_bound(&log, bound);

@@ -1,4 +1,5 @@
-//! The identity of a node on its disk: its cluster, its node id, its last run, and the other nodes that it knows.
+//! The identity of a node on its disk: its cluster, its node id, its versions, its last run, and the other nodes that it
+//! knows.
 //!
 //! The stored types are separate from [`Identity`] and [`NodeEntry`], because those are also sent between nodes, and
 //! messages may change.
@@ -6,8 +7,9 @@
 use std::sync::Arc;
 
 use base::env::Env;
+use base::version::Version;
 use base::{NodeId, ProcessId};
-use rpc::{LastClock, Network, NodeEntry};
+use rpc::{LastClock, Network, NodeEntry, Versions};
 use serde::{Deserialize, Serialize};
 use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Error, Space, WriteBatch};
@@ -16,6 +18,17 @@ use tokio_util::sync::CancellationToken;
 /// The format of [`StoredIdentity`], [`StoredNode`] and [`StoredClock`]: this byte, then the fields in order as postcard
 /// writes them. A change needs a new number and a decoder for the old one.
 const FORMAT: u8 = 1;
+
+/// The format of the identity once the node needs more than the first version: this byte, [`StoredVersions`], then
+/// [`StoredIdentity`]. The first release refuses it. Later releases keep the versions at the start, so that this one can say
+/// why it cannot read the rest.
+const FORMAT_WITH_VERSIONS: u8 = 2;
+
+#[derive(Serialize, Deserialize)]
+struct StoredVersions {
+    minimum: u32,
+    active: u32,
+}
 
 #[derive(Serialize, Deserialize)]
 struct StoredIdentity {
@@ -55,21 +68,65 @@ pub struct Identity {
 /// # Errors
 /// If it cannot be read.
 pub fn load(log: &dyn Engine) -> Result<Option<Identity>, Error> {
-    let stored: Option<StoredIdentity> = read(log, NodeState::Identity)?;
-    Ok(stored.map(|stored| Identity {
-        cluster: stored.cluster,
-        node: NodeId(stored.node),
-        founders: stored.founders,
-    }))
+    Ok(load_with_versions(log)?.map(|(identity, _)| identity))
 }
 
-/// Stores the identity of this node.
+/// Reads the versions of this node. It does not agree to a newer one yet.
 ///
 /// # Errors
-/// If it cannot be written.
-pub async fn store(env: &Env, log: &Arc<dyn Engine>, identity: &Identity) -> Result<(), Error> {
+/// If they cannot be read, or this binary does not run at them.
+pub fn load_versions(log: &dyn Engine) -> Result<Versions, Error> {
+    Ok(load_with_versions(log)?.map_or(Versions::at(Version::INITIAL), |(_, versions)| versions))
+}
+
+fn load_with_versions(log: &dyn Engine) -> Result<Option<(Identity, Versions)>, Error> {
+    let state = NodeState::Identity;
+    let Some(stored) = log.get(Space::Log, &node_state_key(state))? else { return Ok(None) };
+    let (versions, rest) = match stored.split_first() {
+        Some((&FORMAT, rest)) => (Versions::at(Version::INITIAL), rest),
+        Some((&FORMAT_WITH_VERSIONS, rest)) => {
+            let (StoredVersions { minimum, active }, rest) = postcard::take_from_bytes(rest)
+                .map_err(|error| corrupt(state, &format!("is malformed: {error}")))?;
+            (Versions { active: Version(active.min(minimum)), ..Versions::at(Version(minimum)) }, rest)
+        }
+        _ => return Err(corrupt(state, "has an unknown format")),
+    };
+    let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
+    if versions.active < oldest || versions.minimum > newest {
+        let found = if versions.minimum > newest { versions.minimum } else { versions.active };
+        let why =
+            format!("has cluster version {found}, and this binary runs at versions {oldest} to {newest}");
+        return Err(corrupt(state, &why));
+    }
+    let StoredIdentity { cluster, node, founders } = decode(state, rest)?;
+    Ok(Some((Identity { cluster, node: NodeId(node), founders }, versions)))
+}
+
+/// Stores the identity and the versions of this node. From then on, no binary below the minimum starts on this disk.
+///
+/// # Errors
+/// If they cannot be written.
+pub async fn store(
+    env: &Env,
+    log: &Arc<dyn Engine>,
+    identity: &Identity,
+    versions: Versions,
+) -> Result<(), Error> {
     let Identity { cluster, node, founders } = *identity;
-    write(env, log, NodeState::Identity, &StoredIdentity { cluster, node: node.0, founders }, true).await
+    let identity = StoredIdentity { cluster, node: node.0, founders };
+    if versions.minimum == Version::INITIAL {
+        return write(env, log, NodeState::Identity, &identity, true).await;
+    }
+    let versions = StoredVersions { minimum: versions.minimum.0, active: versions.active.0 };
+    let value = postcard::to_allocvec(&(FORMAT_WITH_VERSIONS, versions, identity));
+    let mut batch = WriteBatch::new();
+    batch.put(
+        Space::Log,
+        &node_state_key(NodeState::Identity),
+        &value.map_err(|e| Error::Corrupt(e.to_string()))?,
+    );
+    let log = log.clone();
+    env.run_blocking(move || log.write_reserved(&batch, true)).await
 }
 
 /// Reads the nodes that were known when [`store_nodes`] was last called.
@@ -171,15 +228,22 @@ pub(super) fn read<T: serde::de::DeserializeOwned>(
     state: NodeState,
 ) -> Result<Option<T>, Error> {
     let Some(stored) = log.get(Space::Log, &node_state_key(state))? else { return Ok(None) };
-    let corrupt = |why: &str| Error::Corrupt(format!("record {state:?} in the log engine {why}"));
     match stored.split_first() {
-        Some((&FORMAT, rest)) => match postcard::take_from_bytes(rest) {
-            Ok((value, [])) => Ok(Some(value)),
-            Ok(_) => Err(corrupt("has bytes left over")),
-            Err(error) => Err(corrupt(&format!("is malformed: {error}"))),
-        },
-        _ => Err(corrupt("has an unknown format")),
+        Some((&FORMAT, rest)) => decode(state, rest).map(Some),
+        _ => Err(corrupt(state, "has an unknown format")),
     }
+}
+
+fn decode<T: serde::de::DeserializeOwned>(state: NodeState, bytes: &[u8]) -> Result<T, Error> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Ok(value),
+        Ok(_) => Err(corrupt(state, "has bytes left over")),
+        Err(error) => Err(corrupt(state, &format!("is malformed: {error}"))),
+    }
+}
+
+fn corrupt(state: NodeState, why: &str) -> Error {
+    Error::Corrupt(format!("record {state:?} in the log engine {why}"))
 }
 
 /// Adds a record of the node to a batch, in the present [`FORMAT`].
@@ -223,7 +287,7 @@ mod tests {
             process: ProcessId(process),
         };
         let nodes = vec![node(1, 0, "a:1"), node(200, 129, "")];
-        store(&env, &log, &identity).await.unwrap();
+        store(&env, &log, &identity, Versions::at(Version::INITIAL)).await.unwrap();
         store_nodes(&env, &log, &nodes).await.unwrap();
         assert_eq!(load(&*log).unwrap(), Some(identity));
         assert_eq!(load_nodes(&*log).unwrap(), nodes);
@@ -239,9 +303,29 @@ mod tests {
         assert_eq!(stored(NodeState::LastClocks), [1, 1, 2, 0x81, 1, 7, 5][..]);
     }
 
+    /// The first byte keeps the first release out.
+    #[tokio::test]
+    async fn format_2_has_the_versions() {
+        let env = base::env::os::env();
+        let log: Arc<dyn Engine> = Arc::new(MemEngine::new());
+        let identity = Identity { cluster: 0x1234, node: NodeId(300), founders: 3 };
+        let versions = Versions { active: Version::INITIAL, ..Versions::at(Version::PLACEMENT) };
+        store(&env, &log, &identity, versions).await.unwrap();
+        assert_eq!((load(&*log).unwrap(), load_versions(&*log).unwrap()), (Some(identity), versions));
+        let stored = log.get(Space::Log, &node_state_key(NodeState::Identity)).unwrap().unwrap();
+        assert_eq!(stored, [2, 5, 4, 0xb4, 0x24, 0xac, 2, 3][..]);
+
+        store(&env, &log, &identity, Versions::only(Version(99))).await.unwrap();
+        let refused = load(&*log).unwrap_err().to_string();
+        assert!(
+            refused.contains("has cluster version 99, and this binary runs at versions 4 to"),
+            "{refused}"
+        );
+    }
+
     #[test]
     fn other_formats_are_refused() {
-        for bytes in [&[][..], &[2, 1, 1, 1], &[1], &[1, 1, 1], &[1, 1, 1, 1, 0]] {
+        for bytes in [&[][..], &[3, 1, 1, 1], &[2, 5], &[2, 5, 5, 1], &[1], &[1, 1, 1], &[1, 1, 1, 1, 0]] {
             let log = MemEngine::new();
             let mut batch = WriteBatch::new();
             batch.put(Space::Log, &node_state_key(NodeState::Identity), bytes);

@@ -1,23 +1,26 @@
 //! [`JoinService`]: answers admin calls: from founders, from nodes that want to join the cluster, and from operators.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use base::NodeId;
+use base::version::{Inactive, Version};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::BoxFuture;
-use proto::wire::message::{PROTOCOL, decode, encode};
 use rpc::{Network, NodeEntry};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use txn::{Coordinator, TxnOptions};
 
+use super::admin;
 use super::bootstrap::{Bootstrap, Founder};
 use super::identity::Identity;
+use super::upgrade::{self, VersionReport};
 use crate::placement::departures::{self, Member};
 use crate::placement::overview::{Overview, Summary};
 
-/// An admin call.
+/// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`admin`]).
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Question {
     /// Asks whether the node belongs to a cluster.
@@ -29,7 +32,7 @@ pub enum Question {
         /// The numbers of all founders, in ascending order.
         founders: Vec<u64>,
     },
-    /// Asks for a node id in the cluster.
+    /// Asks for a node id in a cluster of the first version.
     Join {
         /// The address of the new node for other nodes.
         addr: String,
@@ -42,6 +45,34 @@ pub enum Question {
     Placement,
     /// Asks to move all replicas off these nodes and to remove them from the cluster; `false` takes that back.
     SetLeaving(Vec<NodeId>, bool),
+    /// Asks for the versions of all nodes.
+    Versions,
+    /// Asks for a node id in the cluster.
+    JoinWith {
+        /// The address of the new node for other nodes.
+        addr: String,
+        /// The oldest cluster version at which its binary runs.
+        oldest: Version,
+        /// The newest version that its binary knows.
+        newest: Version,
+    },
+}
+
+impl Question {
+    /// The oldest version that knows this question and its answer.
+    pub fn since(&self) -> Version {
+        match self {
+            Question::Meet
+            | Question::Promise { .. }
+            | Question::Join { .. }
+            | Question::Nodes
+            | Question::Drain => Version::INITIAL,
+            Question::Placement
+            | Question::SetLeaving(..)
+            | Question::Versions
+            | Question::JoinWith { .. } => Version::PLACEMENT,
+        }
+    }
 }
 
 /// The answer to an admin call.
@@ -65,6 +96,10 @@ pub enum Answer {
     Placement(Summary),
     /// Answers [`Question::SetLeaving`].
     Changed,
+    /// Answers [`Question::Versions`].
+    Versions(VersionReport),
+    /// Answers [`Question::JoinWith`]: as [`Answer::Joined`], and the cluster version.
+    JoinedAt(Identity, Vec<NodeEntry>, Version),
 }
 
 /// The state of a node, as another one sees it.
@@ -75,24 +110,6 @@ pub struct NodeStatus {
     /// Whether it answers.
     pub live: bool,
 }
-
-/// Encodes a question, with the version of the protocol.
-pub fn encode_question(question: Question) -> Vec<u8> {
-    encode(&(PROTOCOL, question))
-}
-
-/// Decodes an answer.
-///
-/// # Errors
-/// If it comes from another version of the protocol.
-pub fn decode_answer(answer: &[u8]) -> Result<Answer, String> {
-    match decode::<(u32, Answer)>(answer) {
-        Ok((PROTOCOL, answer)) => Ok(answer),
-        _ => Err(OTHER_VERSION.to_owned()),
-    }
-}
-
-const OTHER_VERSION: &str = "the node runs another version of Holdfast";
 
 enum Role {
     /// Also while the node is stopping.
@@ -172,7 +189,17 @@ impl JoinService {
         match question {
             Question::Meet => Answer::Member(identity),
             Question::Promise { .. } => Answer::Promised(false),
-            Question::Join { addr } => self.join(identity, &network, addr).await,
+            Question::Join { addr } => {
+                self.join(identity, &network, addr, Version::INITIAL..=Version::INITIAL).await
+            }
+            Question::JoinWith { addr, oldest, newest } => {
+                let active = network.version().get();
+                match self.join(identity, &network, addr, oldest..=newest).await {
+                    Answer::Joined(identity, nodes) => Answer::JoinedAt(identity, nodes, active),
+                    refused => refused,
+                }
+            }
+            Question::Versions => Answer::Versions(upgrade::report(&network)),
             Question::Nodes => {
                 let status = |entry: NodeEntry| NodeStatus { live: network.is_live(entry.node), entry };
                 Answer::Nodes(network.nodes().into_iter().map(status).collect())
@@ -192,7 +219,17 @@ impl JoinService {
         }
     }
 
-    async fn join(&self, identity: Identity, network: &Network, addr: String) -> Answer {
+    /// `known` are the versions of the new node's binary.
+    async fn join(
+        &self,
+        identity: Identity,
+        network: &Network,
+        addr: String,
+        known: RangeInclusive<Version>,
+    ) -> Answer {
+        if let Err(why) = upgrade::check_join(network.versions(), &known) {
+            return Answer::Refused(why);
+        }
         let nodes = network.nodes();
         // A founder for which the cluster has stored an id that it has not taken yet.
         if let Some(expected) = nodes.iter().find(|node| node.addr == addr && node.process.0 == 0) {
@@ -224,6 +261,10 @@ impl JoinService {
         nodes: &[NodeId],
         leaving: bool,
     ) -> Result<(), String> {
+        if leaving {
+            let active = network.version().require(Version::PLACEMENT, "decommissioning");
+            active.map_err(|inactive| format!("{inactive}. {}", Inactive::HINT))?;
+        }
         let (coordinator, overview) = (self.coordinator.lock().clone(), self.overview.lock().clone());
         let known = overview.and_then(|overview| Some((overview.summary(), overview.zones()?)));
         let (coordinator, (summary, zones)) =
@@ -264,12 +305,6 @@ pub struct AdminCalls(pub Arc<JoinService>);
 impl rpc::Admin for AdminCalls {
     fn ask(&self, question: Bytes) -> BoxFuture<'static, Vec<u8>> {
         let join_service = self.0.clone();
-        Box::pin(async move {
-            let answer = match decode::<(u32, Question)>(&question) {
-                Ok((PROTOCOL, question)) => join_service.answer(question).await,
-                _ => Answer::Refused(OTHER_VERSION.to_owned()),
-            };
-            encode(&(PROTOCOL, answer))
-        })
+        Box::pin(async move { admin::serve(&question, |question| join_service.answer(question)).await })
     }
 }

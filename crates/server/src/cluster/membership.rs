@@ -3,13 +3,13 @@
 use base::env::Env;
 use base::{NodeId, Span};
 use proto::{RangeDescriptor, ReplicaDescriptor};
-use rpc::NodeEntry;
+use rpc::{NodeEntry, Versions};
 use storage::{Engines, WriteBatch};
 
-use super::bootstrap::{Bootstrap, Wanted};
-use super::first_use;
+use super::bootstrap::{Bootstrap, Joined, Wanted};
 use super::identity::{self, Identity};
 use super::join_service::JoinService;
+use super::{first_use, upgrade};
 use crate::config::Config;
 use crate::node::{Identify, StartError};
 use crate::ranges::FIRST_RANGE;
@@ -36,10 +36,10 @@ pub async fn load_or_join(
         return Ok((found, identity::load_nodes(&*engines.log)?));
     }
     first_use::begin(env, engines).await?;
-    let bootstrap = Bootstrap::new(env, advertised);
+    let bootstrap = Bootstrap::new(env, advertised, upgrade::wanted(config.hold_version));
     join_service.set_bootstrap(bootstrap.clone());
     let wanted = Wanted { expect: config.bootstrap_expect, join: config.join.clone() };
-    let (found, nodes) = bootstrap.run(env, &wanted).await;
+    let Joined { identity: found, nodes, version } = bootstrap.run(env, &wanted).await;
     let founders = 1..=u64::from(found.founders);
     if founders.contains(&found.node.0) {
         let voter = |node| ReplicaDescriptor { node: NodeId(node), voter: true };
@@ -50,7 +50,7 @@ pub async fn load_or_join(
         replica::join(env, engines).await?;
     }
     identity::store_nodes(env, &engines.log, &nodes).await?;
-    identity::store(env, &engines.log, &found).await?;
+    identity::store(env, &engines.log, &found, Versions::at(version)).await?;
     env.run_blocking(move || identify(found)).await.map_err(StartError::Identity)?;
     tracing::info!(cluster = format!("{:032x}", found.cluster), node = %found.node, "joined a cluster");
     Ok((found, nodes))

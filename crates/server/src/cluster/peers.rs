@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use base::{NodeId, ProcessId};
 use proto::ClusterView;
 use proto::wire::message::{decode, encode};
@@ -48,18 +49,32 @@ impl Peers {
 
     /// Calls another node, over the direct connection only.
     pub async fn call<T: DeserializeOwned>(&self, to: NodeId, call: &Call) -> Result<T, CallError> {
-        decode_reply(to, &self.0.call(to, &encode(call)).await?)
+        self.call_since(to, call.since(), call).await
+    }
+
+    /// [`Peers::call`], for a call that contains a message of this version.
+    pub async fn call_since<T: DeserializeOwned>(
+        &self,
+        to: NodeId,
+        since: Version,
+        call: &Call,
+    ) -> Result<T, CallError> {
+        decode_reply(to, &self.0.call(to, since, &encode(call)).await?)
     }
 
     /// Calls another node. If there is no connection to it, tries to relay the call through each of the other nodes.
     pub async fn call_around<T: DeserializeOwned>(&self, to: NodeId, call: &Call) -> Result<T, CallError> {
         let direct = self.call(to, call).await;
         let Err(CallError::NotSent(_)) = direct else { return direct };
+        // Without a connection, only the cluster version says what the node understands.
+        if !self.0.version().is_active(call.since()) {
+            return direct;
+        }
         for relay in self.live() {
             let message = encode(call).into();
             match self.call(relay, &Call::Relay { to, message }).await {
                 Ok(Relayed::Answer(answer)) => return decode_reply(to, &answer),
-                Ok(Relayed::NotSent) | Err(CallError::NotSent(_)) => {}
+                Ok(Relayed::NotSent) | Err(CallError::NotSent(_) | CallError::TooOld(_)) => {}
                 Ok(Relayed::Lost) | Err(CallError::Lost(_)) => return Err(CallError::Lost(to)),
             }
         }
@@ -73,9 +88,10 @@ impl Peers {
 
     /// Passes on a call from one node to another.
     pub async fn relay(&self, to: NodeId, message: &[u8]) -> Relayed {
-        match self.0.call(to, message).await {
+        // The first node has checked the version.
+        match self.0.call(to, Version::OLDEST, message).await {
             Ok(answer) => Relayed::Answer(answer),
-            Err(CallError::NotSent(_)) => Relayed::NotSent,
+            Err(CallError::NotSent(_) | CallError::TooOld(_)) => Relayed::NotSent,
             Err(CallError::Lost(_)) => Relayed::Lost,
         }
     }

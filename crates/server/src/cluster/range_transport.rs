@@ -36,7 +36,7 @@ impl RangeSender for RangeTransport {
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
             match self.peers.call_around(node, &Call::Range { range, request, begun }).await {
                 Ok(answer) => answer,
-                Err(error @ CallError::NotSent(_)) => {
+                Err(error @ (CallError::NotSent(_) | CallError::TooOld(_))) => {
                     Err(KvError::Unavailable { range, why: error.to_string() })
                 }
                 Err(error) => Err(KvError::Unknown(error.to_string())),
@@ -86,7 +86,8 @@ impl Transport for RaftTransport {
         Box::pin(async move {
             let error = |why: String| TransportError { node: to, why };
             let call = Call::Raft { range, message: message.encode().into() };
-            let answer = tokio::time::timeout(within, peers.call::<Option<Bytes>>(to, &call)).await;
+            let calling = peers.call_since::<Option<Bytes>>(to, message.since(), &call);
+            let answer = tokio::time::timeout(within, calling).await;
             let reply = answer
                 .map_err(|_| error(format!("no answer within {} ms", within.as_millis())))?
                 .map_err(|e| error(e.to_string()))?

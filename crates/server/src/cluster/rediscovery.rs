@@ -8,7 +8,8 @@ use futures::future::join_all;
 use rpc::{Network, NodeEntry};
 use tokio_util::sync::CancellationToken;
 
-use super::join_service::{Answer, Question, decode_answer, encode_question};
+use super::admin;
+use super::join_service::{Answer, Question};
 
 /// Interval between two rounds. While another node can be reached, no questions are sent.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -36,10 +37,7 @@ pub async fn run(env: Env, cluster: u128, network: Network, join: Vec<String>, s
 
 /// The nodes that the node at this address knows; none if it does not answer or belongs to another cluster.
 async fn known_nodes(env: &Env, cluster: u128, addr: &str) -> Vec<NodeEntry> {
-    let ask = async |question| {
-        let answer = rpc::ask(env, addr, encode_question(question), ANSWER_WITHIN).await.ok()?;
-        decode_answer(&answer).ok()
-    };
+    let ask = async |question| admin::ask(env, addr, question, ANSWER_WITHIN).await.ok();
     match ask(Question::Meet).await {
         Some(Answer::Member(identity)) if identity.cluster == cluster => {}
         _ => return Vec::new(),

@@ -37,6 +37,7 @@ use crate::cluster::peers::Peers;
 use crate::cluster::range_status::RangeStatuses;
 use crate::cluster::range_transport::{RaftTransport, RangeTransport};
 use crate::cluster::txn_status::{LocalSql, TxnStatus};
+use crate::cluster::upgrade::Upgrade;
 use crate::cluster::{
     Identity, deadlocks, identity, membership, old_copy, rediscovery, replica_gc, replication,
 };
@@ -89,6 +90,7 @@ pub async fn start(
     let member = start.join_cluster(rpc_port, identify).await?;
     let ranges = start.open_ranges(&member).await?;
     let sql = start.start_sql(&member, &ranges).await?;
+    start.upgrade(&member).await;
     Ok(start.serve(sql_port, rpc_addr, http_port, member, ranges, sql))
 }
 
@@ -179,6 +181,7 @@ impl Start {
             clock: clock.clone(),
             cluster: identity.cluster,
             me: NodeEntry { node: identity.node, addr, process: processes.1 },
+            versions: identity::load_versions(&*log)?,
             history: Arc::new(history.clone()),
             known,
             last_clocks,
@@ -338,6 +341,7 @@ impl Start {
                 },
                 ..exec::NodeConfig::default()
             },
+            version: peers.network().version().clone(),
         });
         let waits = waits.clone();
         node.set_row_waits(Arc::new(move |txn| waits.blockers(txn)));
@@ -350,6 +354,21 @@ impl Start {
         self.join_service
             .set_open(coordinator.clone(), overview.clone(), move || joined.set_sole_gateway(false));
         Ok(Sql { coordinator, node, memory, ranges })
+    }
+
+    /// Agrees to a newer cluster version, now that this binary has started.
+    async fn upgrade(&mut self, member: &Member) {
+        let upgrade = Upgrade {
+            env: self.env.clone(),
+            log: self.engines.log.clone(),
+            identity: member.identity,
+            network: member.peers.network().clone(),
+            hold: self.config.hold_version,
+            dead_after: self.config.dead_after,
+            metrics: self.metrics.clone(),
+        };
+        upgrade.begin().await;
+        self.spawn("upgrade", upgrade.run(self.stop()));
     }
 
     /// Starts the background tasks, and opens the HTTP port and the SQL port for clients.

@@ -70,6 +70,7 @@ pub async fn start(
         join: Vec::new(),
         bootstrap_expect: Some(1),
         identity: None,
+        hold_version: None,
         dead_after: Duration::from_secs(300),
         locality: Locality::default(),
         range_limits: Limits::default(),

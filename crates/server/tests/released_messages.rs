@@ -1,0 +1,59 @@
+//! The calls between nodes and the admin calls of released versions: this version reads and writes the same bytes.
+
+use base::version::Version;
+use base::{RangeId, Timestamp};
+use bytes::Bytes;
+use golden::messages::Recorded;
+use proto::wire::message::{decode, encode};
+use proto::{KvError, RangeDescriptor, RangeStatus, Response, SessionStatus};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use server::cluster::calls::{Call, Relayed, TxnState};
+use server::cluster::join_service::{Answer, Question};
+
+fn check<T: Serialize + DeserializeOwned>(recorded: &mut Recorded, kind: &str) -> Vec<T> {
+    recorded.check(kind, decode::<T>, encode)
+}
+
+#[test]
+fn calls_of_version_4_keep_their_bytes() {
+    let recorded = &mut Recorded::read("testdata/calls-4.txt");
+    for call in check::<Call>(recorded, "call") {
+        assert_eq!(call.since(), Version::INITIAL);
+    }
+    check::<Result<Response, KvError>>(recorded, "range-answer");
+    check::<Option<Bytes>>(recorded, "raft-answer");
+    check::<Relayed>(recorded, "relay-answer");
+    check::<Option<TxnState>>(recorded, "is-live-answer");
+    check::<Vec<RangeDescriptor>>(recorded, "descriptors-answer");
+    check::<Vec<RangeStatus>>(recorded, "statuses-answer");
+    check::<range::Waits>(recorded, "waits-answer");
+    check::<bool>(recorded, "signal-answer");
+    check::<Vec<SessionStatus>>(recorded, "sessions-answer");
+    check::<Option<Timestamp>>(recorded, "give-back-answer");
+    check::<Vec<RangeId>>(recorded, "without-answer");
+
+    // These enums are parts of calls and answers that nodes of version 4 receive. A later variant is listed here once
+    // its sender checks the cluster version.
+    recorded.has_variants::<proto::Request>(&[]);
+    recorded.has_variants::<Response>(&[]);
+    recorded.has_variants::<KvError>(&[]);
+    recorded.has_variants::<proto::Decision>(&[]);
+    recorded.has_variants::<proto::LockStrength>(&[]);
+    recorded.has_variants::<proto::LockWait>(&[]);
+    recorded.has_variants::<proto::RangeMode>(&[]);
+    recorded.has_variants::<proto::ScanRows>(&[]);
+    recorded.has_variants::<proto::SessionSignal>(&[]);
+    recorded.has_variants::<proto::Staged>(&[]);
+    recorded.has_variants::<proto::TxnRecord>(&[]);
+    recorded.has_variants::<Relayed>(&[]);
+}
+
+#[test]
+fn admin_calls_keep_their_bytes() {
+    let recorded = &mut Recorded::read("testdata/admin.txt");
+    for (version, question) in check::<(Version, Question)>(recorded, "question") {
+        assert_eq!(question.since(), version, "{question:?}");
+    }
+    check::<(Version, Answer)>(recorded, "answer");
+}
