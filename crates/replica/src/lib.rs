@@ -16,6 +16,8 @@
 //! Only [`raft`] uses openraft.
 
 mod chain;
+mod check_snapshots;
+mod checksum;
 mod closed_ts;
 mod config;
 mod disk_admission;
@@ -42,6 +44,8 @@ mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use check_snapshots::{CheckId, CheckMarker};
+pub use checksum::{CheckError, Chunk, Position};
 pub use closed_ts::Closed;
 pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
@@ -52,4 +56,4 @@ pub use planted::{Bug, plant};
 pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(feature = "unruly")]
 pub use raft_faults::misbehave;
-pub use store::{OpenError, Parts, Store, bootstrap, descriptors, join};
+pub use store::{OpenError, Parts, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum};

@@ -211,7 +211,8 @@ impl RaftProposer {
             commands.push(command);
         }
         queue.hurried &= !queue.pending.is_empty();
-        let proposal = Proposal { term: self.parts.term, node: self.parts.node, commands, hand_over: None };
+        let proposal =
+            Proposal { term: self.parts.term, node: self.parts.node, commands, hand_over: None, check: None };
         let proposer = self.this.upgrade().expect("a caller holds it");
         (proposal, InFlight { proposer, waiting, sent: Instant::now() })
     }

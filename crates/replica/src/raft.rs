@@ -38,7 +38,7 @@ pub(crate) use network::NoTransport;
 pub use network::{Message, Reply, Transport, TransportError};
 pub(crate) use snapshot::{Staging, range_spans, recover_snapshots};
 pub(crate) use snapshot_rate::SnapshotRate;
-pub(crate) use state_machine::{Changes, Listeners, LogGrown, StateMachine, beginning};
+pub(crate) use state_machine::{Changes, Listeners, LogGrown, Replayed, Replayer, StateMachine, beginning};
 #[cfg(test)]
 pub(crate) use types::Verdicts;
 

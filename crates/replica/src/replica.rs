@@ -45,6 +45,7 @@ use crate::store::Shared;
 
 mod check_quorum;
 mod closed_ts;
+mod consistency;
 mod liveness;
 mod progress;
 mod transfer;
@@ -151,6 +152,7 @@ impl Replica {
             log_grown: shared.log_grown.clone(),
             pending_splits: shared.pending_splits.clone(),
             neighbours: shared.neighbours.clone(),
+            check_snapshots: shared.check_snapshots.clone(),
         };
         let staging = Staging::new(range, data.clone());
         let (machine, changes) = StateMachine::open(

@@ -31,6 +31,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::check_snapshots::CheckSnapshots;
 use crate::closed_ts::Closed;
 use crate::config::Config;
 use crate::disk_admission::DiskAdmission;
@@ -45,8 +46,11 @@ use crate::raft::{LogGrown, LogWriter, NoTransport, SnapshotRate, Transport, beg
 use crate::range_locks::RangeLocks;
 use crate::replica::{Candidates, Replica};
 
+mod consistency;
 mod create_replica;
+pub mod damaged_engine;
 mod load;
+pub mod lost_quorum;
 mod merge;
 mod neighbours;
 mod quarantine;
@@ -124,6 +128,7 @@ pub(crate) struct Shared {
     pub(crate) log_grown: Arc<LogGrown>,
     pub(crate) pending_splits: Arc<PendingSplits>,
     pub(crate) neighbours: Neighbours,
+    pub(crate) check_snapshots: Arc<CheckSnapshots>,
     pub(crate) bugs: Bugs,
     /// Notified when a range that is led here may have new intents or records.
     pub(crate) laid: watch::Sender<()>,
@@ -250,6 +255,7 @@ impl Store {
             config: parts.config,
             pending_splits: Arc::new(PendingSplits::new()),
             neighbours: Neighbours::default(),
+            check_snapshots: Arc::default(),
             bugs: parts.bugs,
             laid: watch::Sender::new(()),
             candidates: Candidates::default(),
@@ -328,6 +334,7 @@ impl Store {
             loop {
                 tokio::time::sleep(beat).await;
                 let Some(inner) = inner.upgrade() else { return };
+                inner.shared.check_snapshots.age();
                 inner.beat(&mut rotation).await;
             }
         });
@@ -678,6 +685,11 @@ impl Store {
         self.0.shared.failure.subscribe()
     }
 
+    /// Ends the store with this cause: the process must stop.
+    pub fn fail(&self, why: &str) {
+        self.0.shared.fail(why);
+    }
+
     /// Takes the closed timestamps of other leaseholders.
     pub fn learn_closed(&self, closed: &[Closed]) {
         for closed in closed {
@@ -750,6 +762,7 @@ impl Store {
         self.0.writer.waiting_for_room().close();
         futures::future::join_all(replicas.values().map(|r| r.shutdown())).await;
         self.0.shared.metrics.replicas.add(-i64::try_from(replicas.len()).unwrap_or(i64::MAX));
+        self.0.shared.check_snapshots.clear();
         self.0.writer.shutdown().await;
     }
 

@@ -1,7 +1,9 @@
 //! Tests of whole stores, on engines that can crash.
 
+mod consistency;
 mod crash;
 mod life;
+mod lost_quorum;
 mod many;
 mod merge;
 mod quarantine;

@@ -11,7 +11,6 @@ use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMo
 use storage::{Cursor, CursorOptions, Result, Snapshot, Space};
 
 use crate::engine::Shared;
-use crate::error::engine_error;
 
 /// The state of an instance at one moment. All clones are the same snapshot.
 #[derive(Clone)]
@@ -43,7 +42,7 @@ impl Snapshot for RocksSnapshot {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
         let inner = &*self.0;
         let cf = inner.shared.column_family(space)?;
-        let found = inner.snapshot.get_pinned_cf(cf, key).map_err(|e| engine_error(&e))?;
+        let found = inner.snapshot.get_pinned_cf(cf, key).map_err(|e| inner.shared.error(&e))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -75,7 +74,7 @@ impl Snapshot for RocksSnapshot {
         Ok(Box::new(RocksCursor {
             entry: None,
             iterator: ManuallyDrop::new(iterator),
-            _snapshot: self.clone(),
+            snapshot: self.clone(),
         }))
     }
 }
@@ -84,15 +83,15 @@ struct RocksCursor {
     /// The current entry, cached so that `key` and `value` are cheap. It points into `iterator`, and every move
     /// replaces it.
     entry: Option<(&'static [u8], &'static [u8])>,
-    /// Borrows `_snapshot`. It is dropped explicitly, before `_snapshot`.
+    /// Borrows `snapshot`. It is dropped explicitly, before `snapshot`.
     iterator: ManuallyDrop<DBRawIteratorWithThreadMode<'static, DB>>,
-    _snapshot: RocksSnapshot,
+    snapshot: RocksSnapshot,
 }
 
 impl Drop for RocksCursor {
     fn drop(&mut self) {
         self.entry = None;
-        // SAFETY: it is dropped once, here, while `_snapshot` is alive.
+        // SAFETY: it is dropped once, here, while `snapshot` is alive.
         unsafe { ManuallyDrop::drop(&mut self.iterator) };
     }
 }
@@ -108,7 +107,7 @@ impl RocksCursor {
             None => {
                 self.entry = None;
                 // This is the end of the data, or an error.
-                self.iterator.status().map_err(|e| engine_error(&e))?;
+                self.iterator.status().map_err(|e| self.snapshot.0.shared.error(&e))?;
                 None
             }
         };

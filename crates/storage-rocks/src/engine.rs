@@ -36,6 +36,8 @@ pub(crate) struct Shared {
     spaces: Vec<Space>,
     disk_space: DiskSpace,
     poisoned: OnceLock<String>,
+    /// See [`Engine::damage`].
+    damage: OnceLock<String>,
     writes: AtomicU64,
     syncs: AtomicU64,
     /// Released after `db` is closed.
@@ -56,9 +58,18 @@ impl Shared {
         }
     }
 
+    /// Converts an error, and remembers it if a file is damaged.
+    pub fn error(&self, e: &rocksdb::Error) -> Error {
+        let error = engine_error(e);
+        if let Error::Corrupt(why) = &error {
+            self.damage.get_or_init(|| why.clone());
+        }
+        error
+    }
+
     /// Converts the error of a failed write or sync, and makes the engine unusable if it must be.
     fn failed(&self, e: &rocksdb::Error) -> Error {
-        let error = engine_error(e);
+        let error = self.error(e);
         if error.poisons() {
             let why = self.poisoned.get_or_init(|| error.to_string());
             tracing::error!(path = %self.db.path().display(), why, "storage failed: the node must stop");
@@ -84,11 +95,17 @@ impl RocksEngine {
                 spaces,
                 disk_space,
                 poisoned: OnceLock::new(),
+                damage: OnceLock::new(),
                 writes: AtomicU64::new(0),
                 syncs: AtomicU64::new(0),
                 _lock: lock,
             }),
         }
+    }
+
+    /// See [`Engine::damage`].
+    pub(crate) fn set_damage(&self, why: &str) {
+        self.shared.damage.get_or_init(|| why.to_owned());
     }
 
     /// Compacts a whole space. For tests and measurements.
@@ -143,7 +160,7 @@ impl Engine for RocksEngine {
         let shared = &*self.shared;
         shared.check()?;
         let found =
-            shared.db.get_pinned_cf(shared.column_family(space)?, key).map_err(|e| engine_error(&e))?;
+            shared.db.get_pinned_cf(shared.column_family(space)?, key).map_err(|e| shared.error(&e))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -158,7 +175,7 @@ impl Engine for RocksEngine {
             Durability::Log => {}
         }
         let cf = shared.column_family(space)?;
-        let found = shared.db.get_pinned_cf_opt(cf, key, &options).map_err(|e| engine_error(&e))?;
+        let found = shared.db.get_pinned_cf_opt(cf, key, &options).map_err(|e| shared.error(&e))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -230,6 +247,10 @@ impl Engine for RocksEngine {
                 Level::Low => Health::ReserveLow,
             },
         }
+    }
+
+    fn damage(&self) -> Option<String> {
+        self.shared.damage.get().cloned()
     }
 
     fn stats(&self) -> EngineStats {

@@ -22,6 +22,7 @@ mod error;
 mod log_tail;
 mod open;
 mod options;
+pub mod replacement;
 
 pub use engine::{Durability, RocksEngine};
 pub use error::OpenError;

@@ -51,6 +51,15 @@ impl RocksEngines {
 /// Opens the data directory at `path`. Creates it if it does not exist and [`Options::create`] is set. The directory
 /// is locked until the last engine, snapshot and cursor is dropped.
 pub fn open(path: &Path, options: &Options) -> Result<RocksEngines, OpenError> {
+    open_with(path, options, None)
+}
+
+/// [`open`]. With `new_data`, the data instance is a new one in the directory with that name.
+pub(crate) fn open_with(
+    path: &Path,
+    options: &Options,
+    new_data: Option<&str>,
+) -> Result<RocksEngines, OpenError> {
     if !options.create && !path.join(FORMAT_FILE).exists() && !holds_engine(path) {
         return Err(lost(path, "the engine's files are missing"));
     }
@@ -84,7 +93,7 @@ pub fn open(path: &Path, options: &Options) -> Result<RocksEngines, OpenError> {
     probe(path)?;
 
     let created = state == State::Creating;
-    for name in INSTANCES {
+    for name in INSTANCES.into_iter().filter(|name| *name == "log" || new_data.is_none()) {
         let instance = path.join(name);
         match instance.join("CURRENT").exists() {
             true => log_tail::repair(&instance).map_err(|e| io_error(path, &e))?,
@@ -104,7 +113,9 @@ pub fn open(path: &Path, options: &Options) -> Result<RocksEngines, OpenError> {
     let cache = options.cache();
     let instance = |name: &str, durability, spaces: Vec<Space>| -> Result<RocksEngine, OpenError> {
         let at = path.join(name);
-        let settings = options.instance(durability, created).map_err(|e| open_error(path, &e))?;
+        let settings = options
+            .instance(durability, created || new_data == Some(name))
+            .map_err(|e| open_error(path, &e))?;
         let mut families: Vec<_> = spaces.iter().map(|space| options.column_family(*space, &cache)).collect();
         // RocksDB requires this column family. It stays empty.
         families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
@@ -113,7 +124,8 @@ pub fn open(path: &Path, options: &Options) -> Result<RocksEngines, OpenError> {
         Ok(RocksEngine::new(db, durability, spaces, disk_space, lock.clone()))
     };
     let log = instance("log", Durability::Log, vec![Space::Log])?;
-    let data = instance("data", Durability::Flush, vec![Space::Mvcc, Space::Local])?;
+    let data = instance(new_data.unwrap_or("data"), Durability::Flush, vec![Space::Mvcc, Space::Local])?;
+    options.damage.iter().for_each(|why| data.set_damage(why));
     if created {
         write_format(path, State::Ready)?;
     }

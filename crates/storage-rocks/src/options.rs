@@ -35,6 +35,9 @@ pub struct Options {
     pub free_bytes_min: u64,
     /// The function that returns the free space.
     pub free_bytes: FreeBytes,
+    /// What is known to be damaged in the data instance. Then it is not compacted: a compaction that reads the damaged
+    /// file would fail, and end all writes.
+    pub damage: Option<String>,
 }
 
 impl Default for Options {
@@ -49,6 +52,7 @@ impl Default for Options {
             bottommost_zstd: false,
             free_bytes_min: 256 << 20,
             free_bytes: free_bytes(),
+            damage: None,
         }
     }
 }
@@ -112,6 +116,7 @@ impl Options {
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_level_compaction_dynamic_level_bytes(true);
         options.set_max_write_buffer_number(3);
+        options.set_disable_auto_compactions(self.damage.is_some() && space != Space::Log);
         match space {
             Space::Mvcc => {
                 table.set_bloom_filter(10.0, false);

@@ -104,6 +104,11 @@ pub trait Engine: Send + Sync + 'static {
     /// Whether the engine accepts writes.
     fn health(&self) -> Health;
 
+    /// The first error that has shown that a file of the engine is damaged, since the engine was opened.
+    fn damage(&self) -> Option<String> {
+        None
+    }
+
     /// Statistics for metrics.
     fn stats(&self) -> EngineStats;
 }

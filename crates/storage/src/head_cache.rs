@@ -254,6 +254,10 @@ impl Engine for HeadCache {
         self.inner.health()
     }
 
+    fn damage(&self) -> Option<String> {
+        self.inner.damage()
+    }
+
     fn stats(&self) -> EngineStats {
         self.inner.stats()
     }

@@ -360,6 +360,8 @@ pub enum NodeState {
     LastClocks = 6,
     /// What this disk contained before the runs that another node may not know yet.
     DiskHistory = 7,
+    /// A plan for ranges that have lost their quorum, until it is carried out.
+    Recovery = 9,
 }
 
 /// Raft state of a range besides its log entries, in [`Space::Log`](crate::Space::Log). The numbers are on disk and

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use base::{Key, NodeId, Timestamp};
@@ -90,6 +91,8 @@ pub struct Proposal {
     pub commands: Vec<Command>,
     /// Set if the leader transfers the range.
     pub hand_over: Option<Arc<HandOver>>,
+    /// Set if the replicas are compared as they are after this entry: the id of the check.
+    pub check: Option<NonZeroU64>,
 }
 
 /// The state that a leader passes on to the next one.
@@ -273,7 +276,8 @@ impl Proposal {
             })
             .collect();
         let hand_over = self.hand_over.as_ref().map(|hand_over| hand_over.to_message());
-        pb::Proposal { term: self.term, node: self.node.0, commands, hand_over }
+        let check = self.check.map_or(0, NonZeroU64::get);
+        pb::Proposal { term: self.term, node: self.node.0, commands, hand_over, check }
     }
 
     fn from_message(m: pb::Proposal) -> Result<Proposal, &'static str> {
@@ -288,7 +292,13 @@ impl Proposal {
             commands.push(Command { number, predecessor, writes, split, merge });
         }
         let hand_over = m.hand_over.map(HandOver::from_message).transpose()?.map(Arc::new);
-        Ok(Proposal { term: m.term, node: NodeId(m.node), commands, hand_over })
+        Ok(Proposal {
+            term: m.term,
+            node: NodeId(m.node),
+            commands,
+            hand_over,
+            check: NonZeroU64::new(m.check),
+        })
     }
 }
 
@@ -406,7 +416,7 @@ mod tests {
             Command { merge, ..command(5, 4, b"d") },
         ];
         let proposal = |commands, hand_over| {
-            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over })
+            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over, check: None })
         };
         let locks = STRENGTHS.map(|strength| HeldLock {
             key: Key::from(&b"row"[..]),
@@ -434,6 +444,21 @@ mod tests {
             assert_eq!(Entry::decode(&bytes), Ok(entry.clone()));
             assert_eq!(Entry::decode_shared(bytes.into()), Ok(entry));
         }
+    }
+
+    /// Nodes of an older version must be able to read the entry.
+    #[test]
+    fn a_check_is_one_more_field_in_the_same_version() {
+        let entry = |check| {
+            let proposal =
+                Proposal { term: 3, node: NodeId(9), commands: Vec::new(), hand_over: None, check };
+            Entry { id: LogId { term: 3, index: 7 }, payload: EntryPayload::Proposal(proposal) }
+        };
+        let marked = entry(NonZeroU64::new(5));
+        assert_eq!(entry(None).encode(), [4, 0x0a, 4, 8, 3, 16, 7, 0x1a, 4, 8, 3, 16, 9]);
+        let bytes = [4, 0x0a, 4, 8, 3, 16, 7, 0x1a, 13, 8, 3, 16, 9, 0x29, 5, 0, 0, 0, 0, 0, 0, 0];
+        assert_eq!(marked.encode(), bytes);
+        assert_eq!(Entry::decode(&bytes), Ok(marked));
     }
 
     #[test]

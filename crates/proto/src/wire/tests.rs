@@ -151,7 +151,8 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
     let lock = |strength| HeldLock { key: Key::from(&b"row"[..]), txn: txn.clone(), strength };
     let hand_over = HandOver { mark: ts, locks: strengths.map(lock).into() };
     let proposal = |commands, hand_over| {
-        let payload = EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over });
+        let payload =
+            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over, check: None });
         Entry { id, payload }.encode()
     };
     let applied = Applied {

@@ -38,6 +38,7 @@ impl StoreBuilder<Types, LogStore, StateMachine, Arc<LogWriter>> for Builder {
         data.write_synced(&batch).unwrap();
         let store = LogStore::open(range, env.clone(), log, writer.clone(), guard, Bugs::default()).unwrap();
         let listeners = Listeners {
+            check_snapshots: Arc::default(),
             log_grown: Arc::new(LogGrown::new(u64::MAX)),
             pending_splits: Arc::new(PendingSplits::new()),
             neighbours: crate::store::Neighbours::default(),

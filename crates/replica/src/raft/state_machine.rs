@@ -29,11 +29,16 @@ use super::log_store::LogStore;
 use super::snapshot::{self, RangeSnapshot, Staged};
 use super::types::{RaftEntry, RaftLogId, RaftStoredMembership, SnapshotMeta, Types, Verdicts};
 use crate::chain;
+use crate::check_snapshots::CheckSnapshots;
 use crate::disk_admission::DISK_FULL_RETRY;
 use crate::metrics::Metrics;
 use crate::pending_splits::PendingSplits;
 use crate::planted::{Bug, Bugs};
 use crate::store::Neighbours;
+
+mod replay;
+
+pub(crate) use replay::{Replayed, Replayer};
 
 /// A batch is written once it is about this large, even if more entries are waiting.
 const BATCH_BYTES: usize = 4 << 20;
@@ -84,6 +89,8 @@ pub(crate) struct Listeners {
     pub(crate) pending_splits: Arc<PendingSplits>,
     /// Removes the replicas whose keys a range takes over.
     pub(crate) neighbours: Neighbours,
+    /// Gets the data of the range as they are after the entry of a consistency check.
+    pub(crate) check_snapshots: Arc<CheckSnapshots>,
 }
 
 /// See the module.
@@ -104,6 +111,7 @@ pub(crate) struct StateMachine {
     has_snapshot: bool,
     log_grown: Arc<LogGrown>,
     pending_splits: Arc<PendingSplits>,
+    check_snapshots: Arc<CheckSnapshots>,
     /// New ranges of splits in the current batch.
     new_ranges: Vec<RangeDescriptor>,
     neighbours: Neighbours,
@@ -142,7 +150,7 @@ impl StateMachine {
         let (applied_tx, applied_rx) = watch::channel(applied.last);
         let (replicas_tx, replicas) = watch::channel(None);
         let (handoffs_tx, handoffs) = watch::channel(None);
-        let Listeners { log_grown, pending_splits, neighbours } = listeners;
+        let Listeners { log_grown, pending_splits, neighbours, check_snapshots } = listeners;
         let machine = StateMachine {
             range,
             env,
@@ -157,6 +165,7 @@ impl StateMachine {
             has_snapshot: false,
             log_grown,
             pending_splits,
+            check_snapshots,
             new_ranges: Vec::new(),
             neighbours,
             merge: None,
@@ -384,13 +393,20 @@ impl RaftStateMachine<Types> for StateMachine {
                 answer(&mut waiting);
                 tokio::task::yield_now().await;
             }
-            if self.merge.is_some() || batch.byte_len() >= BATCH_BYTES {
+            let check = match &entry.payload {
+                openraft::EntryPayload::Normal(proposal) => proposal.0.check,
+                _ => None,
+            };
+            if self.merge.is_some() || check.is_some() || batch.byte_len() >= BATCH_BYTES {
                 let absorbed = match self.merge.take() {
                     Some(merge) => Some(self.neighbours.absorb(&merge, &mut batch).await?),
                     None => None,
                 };
                 self.write(&mut batch).await?;
                 absorbed.into_iter().for_each(|absorbed| absorbed.written());
+                if let (Some(check), Some(descriptor)) = (check, &self.descriptor) {
+                    self.check_snapshots.take(check, descriptor, &self.applied, &*self.data);
+                }
                 pending = false;
                 self.answer(&mut waiting);
             }

@@ -125,6 +125,13 @@ impl Replica {
         range::Proposer::renew_lease(&*incarnation.proposer, now).await && is_no_voter()
     }
 
+    /// Whether this replica leads the range, and a quorum has acknowledged it within the length of a lease.
+    pub(crate) async fn has_quorum(&self) -> bool {
+        let Some(incarnation) = self.incarnation() else { return false };
+        let Ok(now) = self.shared.clock.wait_now().await else { return false };
+        range::Proposer::renew_lease(&*incarnation.proposer, now).await
+    }
+
     /// This node cannot reach `node` any more: the ranges that it led need another leader, quiescent or not.
     pub(crate) fn lost(&self, node: NodeId) {
         self.election_timer.lost(node);

@@ -1,5 +1,5 @@
 //! Replicas that have lost log entries which they had acknowledged: an older copy of the disk was restored, or the log
-//! was damaged.
+//! was damaged. Replicas whose data are damaged take the same way ([`super::consistency`], [`super::damaged_engine`]).
 //!
 //! ```text
 //!   detected ──► closed, marked on disk ──► the leader removes its vote ──► deleted ──► added again, from a snapshot
@@ -25,7 +25,7 @@ use super::{OpenError, Store};
 use crate::raft::{Message, Reply};
 
 /// The format of the mark.
-const MARK: &[u8] = &[1];
+pub(super) const MARK: &[u8] = &[1];
 
 /// The ranges in quarantine, with their descriptors on disk.
 pub(super) type Quarantined = BTreeMap<RangeId, RangeDescriptor>;
@@ -77,7 +77,7 @@ impl Store {
         // Meanwhile no new replica of the range may be created.
         let _lock = self.0.locks.lock(range).await;
         let Some(replica) = self.0.get(range) else { return Ok(false) };
-        tracing::warn!(%range, "this replica has lost acknowledged log entries and will be rebuilt from a snapshot");
+        tracing::warn!(%range, "this replica is damaged or has lost acknowledged log entries, and will be rebuilt from a snapshot");
         replica.stop(WHY).await;
         let known = replica.known_descriptor().map_err(|e| OpenError::Corrupt(e.to_string()))?;
         self.0.quarantined.write().insert(range, known.unwrap_or_else(|| empty_descriptor(range)));
@@ -154,7 +154,7 @@ impl Store {
     }
 }
 
-const WHY: &str = "its replica on this node has lost acknowledged log entries";
+const WHY: &str = "its replica on this node is damaged or has lost acknowledged log entries";
 
 /// Loads the replicas in quarantine. `all` are the descriptors on disk.
 pub(super) fn load(data: &dyn Engine, all: &[RangeDescriptor]) -> Result<Quarantined, Error> {

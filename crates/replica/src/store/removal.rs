@@ -21,7 +21,7 @@ use crate::missing_spans;
 use crate::raft::range_spans;
 
 /// The format of the mark "the log of this removed replica must still be deleted".
-const MARK: &[u8] = &[1];
+pub(super) const MARK: &[u8] = &[1];
 
 /// The descriptor of a range that is not known here.
 pub(super) fn empty_descriptor(range: RangeId) -> RangeDescriptor {

@@ -1,0 +1,108 @@
+//! One of three replicas survives, and becomes the only voter.
+
+use std::sync::Arc;
+
+use base::env::Blocking;
+use base::{Key, NodeId, RangeId, Span};
+use proto::wire::Durable as _;
+use proto::{RangeDescriptor, ReplicaDescriptor, Response};
+use storage::keys::{self, RaftState};
+use storage::{Engine as _, Engines, Space, WriteBatch};
+
+use super::removal::until;
+use super::split::{Cluster, NODES, split};
+use crate::Store;
+use crate::lost_quorum::{Orders, carry_out};
+use crate::planted::Bugs;
+use crate::testing::{self, R1, commit, get};
+
+const R2: RangeId = RangeId(2);
+
+fn alone(node: NodeId, id: RangeId, start: Key, end: Key) -> RangeDescriptor {
+    let replicas = vec![ReplicaDescriptor { node, voter: true }];
+    RangeDescriptor { id, span: Span::new(start, end), replicas, generation: 9 }
+}
+
+fn key(text: &str) -> Key {
+    Key::from(text.as_bytes())
+}
+
+/// Restarts the survivor with these orders. They are carried out twice, as after a crash.
+async fn recover(cluster: &mut Cluster, node: NodeId, orders: &Orders) -> Store {
+    cluster.network.shutdown().await;
+    cluster.network.forget(node);
+    let disks = &mut cluster.disks[node.0 as usize - 1];
+    for _ in 0..2 {
+        let engines = Engines { data: Arc::new(disks.data.clone()), log: Arc::new(disks.log.clone()) };
+        carry_out(&testing::env(Blocking::Inline), &engines, node, orders).await.expect("carried out");
+        *disks = disks.crashed(false);
+    }
+    cluster.open(node).await
+}
+
+async fn has(store: &Store, range: RangeId, key: &str) -> bool {
+    matches!(store.send(range, get(key)).await.expect("it is served"), Response::Get(values) if values[0].is_some())
+}
+
+/// The leader has acknowledged the entries to clients, but the survivor does not know that they are committed.
+#[tokio::test(start_paused = true)]
+async fn entries_that_are_only_in_the_log_are_kept_with_their_splits() {
+    let (mut cluster, node) = (Cluster::start(Bugs::default()).await, NODES[0]);
+    cluster.send(R1, commit(&["a", "x"])).await;
+    cluster.send(R1, split("m", R2)).await;
+    cluster.send(R2, commit(&["y"])).await;
+    cluster.converge().await;
+    let disks = cluster.disks[0].crashed(false);
+    let mut batch = WriteBatch::new();
+    for range in [R1, R2] {
+        batch.delete(Space::Log, &keys::raft_state_key(range, RaftState::Committed));
+    }
+    disks.log.write_synced(&batch).expect("written");
+    cluster.network.shutdown().await;
+    cluster.network.forget(node);
+    cluster.disks[0] = disks;
+
+    let survivors = cluster.open(node).await.survivors().await.expect("read");
+    let found: Vec<_> =
+        survivors.iter().map(|s| (s.descriptor.id, s.parent, s.descriptor.span.end.clone())).collect();
+    assert_eq!(found, [(R1, None, key("m")), (R2, Some(R1), Key::MAX)]);
+    assert!(cluster.disks[0].data.dump(Space::Mvcc).is_empty(), "the survey writes nothing");
+
+    let keep = vec![alone(node, R1, Key::MIN, key("m")), alone(node, R2, key("m"), Key::MAX)];
+    let store = recover(&mut cluster, node, &Orders { keep, ..Orders::default() }).await;
+    assert!(has(&store, R1, "a").await && has(&store, R2, "x").await && has(&store, R2, "y").await);
+    cluster.send(R2, commit(&["z"])).await;
+    store.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_are_given_up_and_empty_ranges_are_created() {
+    let (mut cluster, node) = (Cluster::start(Bugs::default()).await, NODES[0]);
+    cluster.send(R1, commit(&["a", "n", "x"])).await;
+    cluster.converge().await;
+    let (keep, create) =
+        (vec![alone(node, R1, Key::MIN, key("m"))], vec![alone(node, R2, key("p"), Key::MAX)]);
+    let store = recover(&mut cluster, node, &Orders { keep, create, discard: vec![RangeId(3)] }).await;
+    until("both ranges are led", || store.led_ids() == [R1, R2]).await;
+    assert!(has(&store, R1, "a").await && !has(&store, R2, "x").await);
+    assert_eq!(cluster.disks[0].data.dump(Space::Mvcc).len(), 1);
+    assert_eq!(store.quarantined(), [RangeId(3)]);
+    cluster.send(R2, commit(&["x"])).await;
+    store.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_whose_keys_a_newer_range_has_taken_over_ends_and_leaves_its_data() {
+    let (mut cluster, node) = (Cluster::start(Bugs::default()).await, NODES[0]);
+    cluster.send(R1, split("m", R2)).await;
+    cluster.send(R2, commit(&["x"])).await;
+    cluster.converge().await;
+    let whole = alone(node, R1, Key::MIN, Key::MAX);
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Local, &keys::range_state_key(R1, keys::RangeState::Descriptor), &whole.encode());
+    cluster.disks[0].data.write(&batch).expect("written");
+    let store = recover(&mut cluster, node, &Orders { keep: vec![whole.clone()], ..Orders::default() }).await;
+    assert_eq!(store.descriptors(), Ok(vec![whole]));
+    assert!(has(&store, R1, "x").await);
+    store.shutdown().await;
+}
