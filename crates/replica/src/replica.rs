@@ -620,10 +620,13 @@ impl Replica {
             return Err(self.unavailable("it is being merged with its neighbour"));
         }
         let before = self.descriptor()?;
+        // Each step renews the lease: that of a quiescent range has expired, and then openraft refuses a change.
+        self.has_quorum().await;
         self.group.add_learners(term, voters).await.map_err(failed)?;
         for node in voters.iter().filter(|node| !before.voters().any(|voter| voter == **node)) {
             self.wait_until_applied_at(*node, before.generation).await?;
         }
+        self.has_quorum().await;
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());
         let changed = self.group.change_voters(term, voters).await;

@@ -2,6 +2,7 @@
 
 mod consistency;
 mod crash;
+mod expired_lease;
 mod life;
 mod lost_quorum;
 mod many;

@@ -25,6 +25,10 @@ impl Replica {
     /// Transfers leadership to `target`, if this replica leads. Returns once another replica leads, or after a lease
     /// without one: then this replica lets the followers elect a leader.
     pub(crate) async fn transfer_leadership(&self, target: NodeId) {
+        if self.is_leading() && self.quiescence.touch() {
+            // The lease of a quiescent range has expired. Without it, no entry would tell the followers of the transfer.
+            self.has_quorum().await;
+        }
         let Some(incarnation) = self.incarnation() else { return };
         let term = incarnation.term;
         // If the target does not take over, the followers must notice that this leader is silent. They do not notice it
@@ -74,6 +78,7 @@ impl Replica {
             node,
             commands: Vec::new(),
             hand_over: Some(Arc::new(HandOver { mark, locks })),
+            check: None,
         };
         self.group.propose(term, proposal, move |_| {
             // After the timeout the receiver is gone.
