@@ -29,6 +29,7 @@ mod expressions;
 mod garbage;
 mod gateways;
 mod hot_rows;
+pub mod index_check;
 mod kv;
 mod layout_cache;
 pub mod node;
@@ -54,7 +55,8 @@ pub use api::{ClientGone, Completion, Field, Format, Severity, Sink, Startup, Tx
 pub use cancel::CancelHandle;
 pub use catalog::keys::{
     decode_u64 as decode_counter, departures as departures_key, encode_u64 as encode_counter,
-    first_row as first_row_key, next_node as next_node_key, next_range as next_range_key,
+    first_row as first_row_key, next_id as next_id_key, next_node as next_node_key,
+    next_range as next_range_key,
 };
 pub use gateways::{Gateways, may_be_at, process_id};
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};

@@ -1,0 +1,307 @@
+//! Compares the secondary indexes of a table with its rows, at one timestamp.
+//!
+//! ```text
+//!   rows ──► the entries that they should have ──► sum of hashes ─┐ equal: done
+//!   index ──────────────────────────────────────► sum of hashes ─┴ not equal: look up each entry, and each row
+//! ```
+//!
+//! So an intact table costs one scan of each index, and one page of memory. Only the lookups report problems: an entry
+//! that an older version wrote may have other bytes and still be right.
+
+use std::hash::Hasher as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Key;
+use bytes::Bytes;
+use catalog::{
+    DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, Snapshot, TableDescriptor, TableLayout,
+    keys,
+};
+use datum::row::Decoder;
+use datum::{Datum, EvalContext, Result};
+use proto::ScanRows;
+use siphasher::sip128::{Hasher128 as _, SipHasher13};
+use txn::{ScanOptions, ScanStream, TxnOptions};
+
+use crate::dml::RowWriter;
+use crate::dml::writer::Entry;
+use crate::error::{corrupt, from_txn};
+use crate::kv::Txn;
+use crate::node::Node;
+use crate::table_key::TableKey;
+
+/// The size of a page.
+const PAGE_BYTES: u64 = 256 << 10;
+/// How many rows are looked up at once. The rows of a page of small entries can be large.
+const LOOKUPS_MAX: usize = 256;
+/// Further problems of a table are only counted.
+const PROBLEMS_MAX: usize = 100;
+
+/// A table with secondary indexes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndexedTable {
+    /// Its id.
+    pub id: u32,
+    /// `database.schema.table`.
+    pub name: String,
+}
+
+/// The result for one table.
+#[derive(Clone, Debug, Default)]
+pub struct IndexCheck {
+    /// The number of rows.
+    pub rows: u64,
+    /// The first problems.
+    pub problems: Vec<Problem>,
+    /// The number of all problems.
+    pub count: u64,
+}
+
+/// A difference between an index and its table.
+#[derive(Clone, Debug)]
+pub struct Problem {
+    /// The name of the index.
+    pub index: String,
+    /// What is wrong.
+    pub kind: ProblemKind,
+    /// The key of the entry.
+    pub key: Key,
+    /// The values of the entry's key, and of the primary key of its row if they are known, for people.
+    pub values: String,
+}
+
+/// The kinds of [`Problem`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// A row has no entry.
+    Missing,
+    /// An entry has no row, or its row should not have this entry.
+    Dangling,
+    /// The entry of a row has other values than the row. In a unique index it may belong to another row.
+    Wrong,
+    /// A row or an entry cannot be decoded.
+    Unreadable,
+}
+
+impl ProblemKind {
+    /// The name, for people.
+    pub fn name(self) -> &'static str {
+        match self {
+            ProblemKind::Missing => "missing entry",
+            ProblemKind::Dangling => "dangling entry",
+            ProblemKind::Wrong => "wrong entry",
+            ProblemKind::Unreadable => "unreadable entry",
+        }
+    }
+}
+
+impl Node {
+    /// The tables of all databases that have secondary indexes, in the order of their ids.
+    ///
+    /// # Errors
+    /// If the catalog cannot be read.
+    pub async fn indexed_tables(&self) -> Result<Vec<IndexedTable>> {
+        let (_, snapshot) = self.read_now().await?;
+        let mut all = Vec::new();
+        for database in snapshot.databases() {
+            for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
+                let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
+                all.push(IndexedTable {
+                    id: table.id.0,
+                    name: format!("{}.{schema}.{}", database.name, table.name),
+                });
+            }
+        }
+        all.sort_by_key(|table| table.id);
+        Ok(all)
+    }
+
+    /// Compares the indexes of a table with its rows. A table that was dropped has no problems. `bytes_per_second`
+    /// limits the scans; 0 means no limit.
+    ///
+    /// # Errors
+    /// If a range cannot be read, or an expression of an index fails. The message may contain values of rows.
+    pub async fn check_indexes(&self, table: u32, bytes_per_second: u64) -> Result<IndexCheck> {
+        let (txn, snapshot) = self.read_now().await?;
+        let Some(table) =
+            snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
+        else {
+            return Ok(IndexCheck::default());
+        };
+        let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
+        let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
+        let rows = layout.primary.decoder(None);
+        let found = IndexCheck::default();
+        let mut check =
+            Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
+        let indexes: Vec<_> =
+            layout.secondary.iter().filter(|index| index.state == IndexState::Public).collect();
+        let expected = check.expected_sums(&indexes).await?;
+        for (index, expected) in indexes.into_iter().zip(expected) {
+            if check.stored_sum(index).await? != expected {
+                check.find_missing(index).await?;
+                check.find_dangling(index).await?;
+            }
+        }
+        Ok(check.found)
+    }
+
+    /// A transaction whose snapshot never moves, and its catalog.
+    async fn read_now(&self) -> Result<(Txn, Arc<Snapshot>)> {
+        let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
+        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
+        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        txn.begin_statement()?;
+        let snapshot = self.catalog.at(&mut txn, false).await?;
+        Ok((txn, snapshot))
+    }
+}
+
+/// The check of one table.
+struct Checker<'a> {
+    txn: Txn,
+    catalog: SessionCatalog,
+    table: &'a TableDescriptor,
+    layout: &'a TableLayout,
+    rows: Decoder,
+    bytes_per_second: u64,
+    found: IndexCheck,
+}
+
+impl Checker<'_> {
+    /// For each index, the sum of the hashes of the entries that the rows should have.
+    async fn expected_sums(&mut self, indexes: &[&IndexLayout]) -> Result<Vec<u128>> {
+        let mut sums = vec![0_u128; indexes.len()];
+        let mut scan = self.scan(self.table.indexes[0].id);
+        while let Some(page) = self.next_page(&mut scan).await? {
+            for (key, value) in page {
+                self.found.rows += 1;
+                let Some(row) = decode(&self.rows, &key, &value) else {
+                    self.report(0, ProblemKind::Unreadable, key, None);
+                    continue;
+                };
+                for (index, sum) in indexes.iter().zip(&mut sums) {
+                    *sum = sum
+                        .wrapping_add(entry(index, &row)?.map_or(0, |entry| hash(&entry.key, &entry.value)));
+                }
+            }
+        }
+        Ok(sums)
+    }
+
+    async fn stored_sum(&mut self, index: &IndexLayout) -> Result<u128> {
+        let (mut sum, mut scan) = (0_u128, self.scan(index.id));
+        while let Some(page) = self.next_page(&mut scan).await? {
+            sum = page.iter().fold(sum, |sum, (key, value)| sum.wrapping_add(hash(key, value)));
+        }
+        Ok(sum)
+    }
+
+    /// Looks up the entry of each row.
+    async fn find_missing(&mut self, index: &IndexLayout) -> Result<()> {
+        let (entries, mut scan) = (index.layout.decoder(None), self.scan(self.table.indexes[0].id));
+        while let Some(page) = self.next_page(&mut scan).await? {
+            let mut expected = Vec::with_capacity(page.len());
+            for (key, value) in page {
+                let Some(row) = decode(&self.rows, &key, &value) else { continue };
+                expected.extend(entry(index, &row)?.map(|entry| (key, entry)));
+            }
+            let stored = self.get(expected.iter().map(|(_, entry)| entry.key.clone()).collect()).await?;
+            for ((row_key, Entry { key, value, .. }), stored) in expected.into_iter().zip(stored) {
+                let kind = match stored.map(|stored| decode(&entries, &key, &stored)) {
+                    None => ProblemKind::Missing,
+                    Some(Some(stored)) if index.layout.encode_value(&stored)? != value => ProblemKind::Wrong,
+                    // `find_dangling` reports entries that cannot be decoded.
+                    Some(_) => continue,
+                };
+                self.report(index.position, kind, key, Some(&row_key));
+            }
+        }
+        Ok(())
+    }
+
+    /// Looks up the row of each entry.
+    async fn find_dangling(&mut self, index: &IndexLayout) -> Result<()> {
+        let (entries, mut scan) = (index.layout.decoder(None), self.scan(index.id));
+        while let Some(page) = self.next_page(&mut scan).await? {
+            let mut wanted = Vec::with_capacity(page.len());
+            for (key, value) in page {
+                match decode(&entries, &key, &value).and_then(|entry| self.layout.row_key(&entry).ok()) {
+                    Some(row_key) => wanted.push((key, row_key)),
+                    None => self.report(index.position, ProblemKind::Unreadable, key, None),
+                }
+            }
+            for wanted in wanted.chunks(LOOKUPS_MAX) {
+                let rows = self.get(wanted.iter().map(|(_, row_key)| row_key.clone()).collect()).await?;
+                for ((key, row_key), row) in wanted.iter().zip(rows) {
+                    let belongs = match row.map(|row| decode(&self.rows, row_key, &row)) {
+                        None => false,
+                        Some(Some(row)) => entry(index, &row)?.is_some_and(|entry| entry.key == *key),
+                        // `expected_sums` has reported the row.
+                        Some(None) => true,
+                    };
+                    if !belongs {
+                        self.report(index.position, ProblemKind::Dangling, key.clone(), Some(row_key));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn scan(&mut self, index: IndexId) -> ScanStream {
+        let options = ScanOptions { byte_limit: PAGE_BYTES, untracked: true, ..ScanOptions::default() };
+        self.txn.scan(keys::index_span(self.table.storage_id, index), options)
+    }
+
+    async fn next_page(&mut self, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
+        let Some(page) = self.txn.next_page(scan).await? else { return Ok(None) };
+        let ScanRows::Raw(page) = page else {
+            return Err(corrupt("a scan without a program returned rows of a program"));
+        };
+        if self.bytes_per_second > 0 {
+            let bytes: usize = page.iter().map(|(key, value)| key.as_bytes().len() + value.len()).sum();
+            tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64)).await;
+        }
+        Ok(Some(page))
+    }
+
+    async fn get(&mut self, keys: Vec<Key>) -> Result<Vec<Option<Bytes>>> {
+        if keys.is_empty() { Ok(Vec::new()) } else { self.txn.get_untracked(&keys).await }
+    }
+
+    /// `position` is that of the index in the table's descriptor.
+    fn report(&mut self, position: usize, kind: ProblemKind, key: Key, row_key: Option<&Key>) {
+        self.found.count += 1;
+        if self.found.problems.len() >= PROBLEMS_MAX {
+            return;
+        }
+        let settings = EvalContext::none().settings();
+        let text = |key: &Key| TableKey::decode(key, &self.catalog).and_then(|key| key.text(settings));
+        let mut values = text(&key).unwrap_or_else(|| key.to_string());
+        if let Some(row) = row_key.and_then(text) {
+            values = format!("{values} for the row {row}");
+        }
+        let index = self.table.indexes[position].name.clone();
+        self.found.problems.push(Problem { index, kind, key, values });
+    }
+}
+
+/// The expressions of an index are immutable, so they need no session.
+fn entry(index: &IndexLayout, row: &[Datum]) -> Result<Option<Entry>> {
+    RowWriter::entry(index, row, &EvalContext::none())
+}
+
+fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
+    let mut row = Vec::with_capacity(decoder.width());
+    decoder.decode(key.as_bytes(), value, &mut row).ok().map(|()| row)
+}
+
+fn hash(key: &Key, value: &[u8]) -> u128 {
+    let mut hasher = SipHasher13::new();
+    hasher.write_usize(value.len());
+    hasher.write(value);
+    hasher.write(key.as_bytes());
+    hasher.finish128().as_u128()
+}

@@ -1,0 +1,137 @@
+//! The comparison of tables with their indexes. The tests damage indexes below the SQL layer.
+
+mod support;
+
+use base::{Key, Span};
+use bytes::Bytes;
+use support::World;
+use txn::{ScanOptions, TxnOptions};
+
+const SCHEMA: [&str; 8] = [
+    "CREATE TYPE mood AS ENUM ('sad', 'glad')",
+    "CREATE TABLE t (id int, a int, b text, c numeric, m mood, PRIMARY KEY (id) USING HASH)",
+    "CREATE UNIQUE INDEX by_unique ON t (a) INCLUDE (b)",
+    "CREATE INDEX by_partial ON t (c DESC) WHERE id % 2 = 1 AND m = 'glad'",
+    "CREATE INDEX by_expression ON t (lower(b), (c * 2))",
+    "CREATE INDEX by_hash ON t (m, a) USING HASH",
+    "INSERT INTO t VALUES (1, 10, 'One', 1.50, 'glad'), (2, NULL, NULL, NULL, NULL), (4, NULL, 'Four', 4, 'glad')",
+    "CREATE TABLE without_index (a int)",
+];
+
+async fn world() -> World {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    for statement in SCHEMA {
+        client.rows(statement).await;
+    }
+    world
+}
+
+/// All entries of the index at this position, in the only table with rows. The primary index has 0.
+async fn entries(world: &World, position: u8) -> Vec<(Key, Bytes)> {
+    let mut txn = world.node.coordinator.begin(TxnOptions::default()).unwrap();
+    let all = txn.scan_all(Span::prefix(exec::first_row_key()), ScanOptions::default()).await.unwrap();
+    all.into_iter().filter(|(key, _)| key.as_bytes()[8] == position + 1).collect()
+}
+
+async fn write(world: &World, entries: impl IntoIterator<Item = (Key, Option<Bytes>)>) {
+    let mut txn = world.node.coordinator.begin(TxnOptions::default()).unwrap();
+    for (key, value) in entries {
+        match value {
+            Some(value) => txn.put(key, value).unwrap(),
+            None => txn.delete(key).unwrap(),
+        }
+    }
+    txn.commit().await.unwrap();
+}
+
+/// Runs a statement, and undoes what it did to the index at this position.
+async fn run_without(world: &World, position: u8, statement: &str) {
+    let before = entries(world, position).await;
+    world.client().await.rows(statement).await;
+    write(world, entries(world, position).await.into_iter().map(|(key, _)| (key, None))).await;
+    write(world, before.into_iter().map(|(key, value)| (key, Some(value)))).await;
+}
+
+async fn problems(world: &World) -> Vec<String> {
+    let [table] = &world.node.indexed_tables().await.unwrap()[..] else { panic!("one table has indexes") };
+    assert_eq!(table.name, "holdfast.public.t");
+    let check = world.node.check_indexes(table.id, 0).await.unwrap();
+    check.problems.iter().map(|p| format!("{}: {} {}", p.index, p.kind.name(), p.values)).collect()
+}
+
+#[tokio::test]
+async fn intact_indexes_have_no_problems_after_changes_of_the_table() {
+    let world = world().await;
+    let mut client = world.client().await;
+    for statement in [
+        "UPDATE t SET id = id + 10, c = c + 0.000",
+        "ALTER TABLE t ADD COLUMN d int DEFAULT 7",
+        "CREATE INDEX by_added ON t (a) INCLUDE (d)",
+        "ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'",
+        "ALTER TABLE t ALTER COLUMN a TYPE int8",
+        "DROP INDEX by_hash",
+        "TRUNCATE t",
+    ] {
+        client.rows(statement).await;
+        assert_eq!(problems(&world).await, [""; 0], "{statement}");
+    }
+}
+
+#[tokio::test]
+async fn missing_and_dangling_entries_are_found_in_each_kind_of_index() {
+    for (position, index, old, new) in [
+        (1, "by_unique", "(a)=(10)", "(a)=(11)"),
+        (2, "by_partial", "(c)=(1.5)", "(c)=(2)"),
+        (
+            3,
+            "by_expression",
+            "(lower(b), (c * 2::numeric))=(one, 3)",
+            "(lower(b), (c * 2::numeric))=(new, 4)",
+        ),
+        (4, "by_hash", "(m, a)=(glad, 10)", "(m, a)=(glad, 11)"),
+    ] {
+        let world = world().await;
+        run_without(&world, position, "UPDATE t SET a = 11, b = 'New', c = 2 WHERE id = 1").await;
+        let problem = |kind, key| format!("{index}: {kind} entry {key} for the row (id)=(1)");
+        assert_eq!(problems(&world).await, [problem("missing", new), problem("dangling", old)]);
+    }
+}
+
+#[tokio::test]
+async fn an_entry_of_a_row_that_left_a_partial_index_or_the_table_is_dangling() {
+    for statement in ["UPDATE t SET m = 'sad'", "DELETE FROM t"] {
+        let world = world().await;
+        run_without(&world, 2, statement).await;
+        assert_eq!(problems(&world).await, ["by_partial: dangling entry (c)=(1.5) for the row (id)=(1)"]);
+    }
+}
+
+#[tokio::test]
+async fn old_included_values_and_duplicates_are_wrong_entries() {
+    let stale = world().await;
+    run_without(&stale, 1, "UPDATE t SET b = 'Other' WHERE id = 1").await;
+    assert_eq!(problems(&stale).await, ["by_unique: wrong entry (a)=(10) for the row (id)=(1)"]);
+
+    let twice = world().await;
+    write(&twice, entries(&twice, 1).await.into_iter().take(1).map(|(key, _)| (key, None))).await;
+    twice.client().await.rows("INSERT INTO t VALUES (6, 10, 'One')").await;
+    assert_eq!(problems(&twice).await, ["by_unique: wrong entry (a)=(10) for the row (id)=(1)"]);
+}
+
+#[tokio::test]
+async fn an_entry_that_cannot_be_decoded_is_reported() {
+    let world = world().await;
+    let (key, _) = entries(&world, 1).await.remove(0);
+    write(&world, [(key, Some(Bytes::from_static(b"\xff")))]).await;
+    assert_eq!(problems(&world).await, ["by_unique: unreadable entry (a)=(10)"]);
+}
+
+#[tokio::test]
+async fn many_problems_are_counted_and_not_kept() {
+    let world = world().await;
+    run_without(&world, 4, "INSERT INTO t SELECT i, i FROM generate_series(101, 400) i").await;
+    let table = world.node.indexed_tables().await.unwrap().remove(0);
+    let check = world.node.check_indexes(table.id, 0).await.unwrap();
+    assert_eq!((check.rows, check.count, check.problems.len()), (303, 300, 100));
+}
