@@ -3,6 +3,7 @@
 //! ```text
 //!   DIR/LOCK       locked while a process uses the directory
 //!   DIR/IDENTITY   format version, cluster id, node id: written at the end of the first start
+//!   DIR/DAMAGED    a file of the data engine is damaged
 //!   DIR/engine     the engine's files
 //!   DIR/tmp        emptied at each start
 //! ```
@@ -190,6 +191,23 @@ impl DataDir {
         self.identify(identity)
     }
 
+    /// The file that says that the data engine is damaged.
+    pub fn damage_note(&self) -> PathBuf {
+        self.path.join("DAMAGED")
+    }
+
+    /// Deletes `IDENTITY` durably, before the identity in the engine changes. [`DataDir::reconcile`] restores it.
+    ///
+    /// # Errors
+    /// If it cannot be deleted.
+    pub fn forget_identity(&mut self) -> Result<()> {
+        let deleted = std::fs::remove_file(self.path.join("IDENTITY"))
+            .and_then(|()| File::open(&self.path)?.sync_all());
+        deleted.map_err(|e| anyhow!("cannot delete {}/IDENTITY: {}", self.path.display(), cause(&e)))?;
+        self.recorded = Recorded::Missing;
+        Ok(())
+    }
+
     /// Writes `IDENTITY` durably.
     ///
     /// # Errors
@@ -228,7 +246,7 @@ fn cause(e: &std::io::Error) -> String {
 
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
 fn check_no_foreign_files(path: &Path) -> Result<()> {
-    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "lost+found"];
+    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "lost+found"];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
         if !OURS.iter().any(|ours| name == *ours) {

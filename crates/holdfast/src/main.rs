@@ -2,9 +2,11 @@
 
 mod cluster_version;
 mod data_dir;
+mod debug;
 mod demo;
 mod node;
 mod options;
+mod repair;
 mod start;
 
 use std::process::ExitCode;
@@ -34,6 +36,7 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo::run(&options),
         Command::Import(options) => import::run(&options),
         Command::Node(command) => node::run(command),
+        Command::Debug(command) => debug::run(command),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -46,7 +49,13 @@ fn main() -> ExitCode {
     }
 }
 
-/// 2 for wrong options, 1 for all other errors.
+/// 2 for wrong options, 3 if a check has found a difference, 1 for all other errors.
 fn exit_status(error: &anyhow::Error) -> u8 {
-    if error.downcast_ref::<options::WrongOption>().is_some() { 2 } else { 1 }
+    if error.downcast_ref::<options::WrongOption>().is_some() {
+        2
+    } else if error.downcast_ref::<debug::Inconsistent>().is_some() {
+        3
+    } else {
+        1
+    }
 }

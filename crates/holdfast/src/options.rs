@@ -37,6 +37,9 @@ pub enum Command {
     /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Check the data of a cluster, or recover ranges that have lost their quorum.
+    #[command(subcommand)]
+    Debug(crate::debug::DebugCommand),
 }
 
 /// Commands for running nodes.
@@ -150,6 +153,9 @@ pub struct StartOptions {
     /// with this option is enough.
     #[arg(long, env = "HOLDFAST_HOLD_VERSION", value_name = "N")]
     pub hold_version: Option<u32>,
+    /// Each range and each table with indexes is checked in the background once in this time; 0s means never [default: 24h].
+    #[arg(long, env = "HOLDFAST_CHECK_INTERVAL", value_name = "DURATION")]
+    pub check_interval: Option<String>,
     /// Write logs as JSON, one object per line.
     #[arg(long, env = "HOLDFAST_LOG_JSON")]
     pub log_json: bool,
@@ -205,6 +211,7 @@ impl StartOptions {
             merge_after: self.merge_after.or(file.merge_after),
             rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
             hold_version: self.hold_version.or(file.hold_version),
+            check_interval: self.check_interval.or(file.check_interval),
             log_json: self.log_json || file.log_json,
             config: Some(path),
         })

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
@@ -15,6 +15,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::data_dir::{DataDir, Identity};
 use crate::options::{StartOptions, WrongOption, duration};
+use crate::repair::{self, Restart, Supervision};
 
 const SQL_ADDR: &str = "127.0.0.1:5433";
 const RPC_ADDR: &str = "127.0.0.1:7433";
@@ -37,7 +38,7 @@ pub fn run(options: StartOptions) -> Result<()> {
     let done = runtime.block_on(serve(chosen));
     // Remaining tasks must not delay the exit. Everything that must be durable is.
     runtime.shutdown_timeout(Duration::from_secs(1));
-    done
+    done.map_err(|error| if error.is::<Restart>() { repair::restart(&error) } else { error })
 }
 
 /// The options of a node, checked and with defaults.
@@ -61,6 +62,7 @@ struct Chosen {
     locality: Locality,
     range_limits: Limits,
     rebalance_rate: u64,
+    check_interval: Duration,
 }
 
 impl Chosen {
@@ -91,6 +93,7 @@ impl Chosen {
             options.drain_timeout.as_deref().map(|t| duration("drain-timeout", t)).transpose()?;
         let dead_after = options.dead_after.as_deref().map(|t| duration("dead-after", t)).transpose()?;
         let merge_after = options.merge_after.as_deref().map(|t| duration("merge-after", t)).transpose()?;
+        let check_interval = duration("check-interval", options.check_interval.as_deref().unwrap_or("24h"))?;
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
         Ok(Chosen {
@@ -118,6 +121,7 @@ impl Chosen {
                 merge_after: merge_after.unwrap_or(Limits::default().merge_after),
             },
             rebalance_rate: options.rebalance_rate.unwrap_or(32 << 20),
+            check_interval,
         })
     }
 }
@@ -137,10 +141,11 @@ async fn serve(chosen: Chosen) -> Result<()> {
         check_first_use(&chosen)?;
         dir.check_free_space(options.free_bytes_min)?;
     }
-    let rocks = storage_rocks::open(&dir.engine(), &options)?;
+    let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::cluster::identity::load(&rocks.log)
         .with_context(|| format!("data directory {}", chosen.data_dir.display()))?;
     dir.reconcile(stored.map(|server::Identity { cluster, node, .. }| Identity { cluster, node }))?;
+    repair::carry_out_recovery(&env, &mut dir, &rocks).await?;
     if dir.identity().is_none() {
         // An earlier first start was interrupted, perhaps with other options.
         check_first_use(&chosen)?;
@@ -162,6 +167,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         locality: chosen.locality,
         range_limits: chosen.range_limits,
         rebalance_rate: chosen.rebalance_rate,
+        check_interval: chosen.check_interval,
         max_offset: chosen.max_offset,
         connections_max: chosen.connections_max,
         statement_bytes_max: chosen.statement_bytes_max,
@@ -186,7 +192,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         })
     };
     let node = tokio::select! {
-        node = Node::start(env.clone(), config, rocks.engines(), identify) => node.map_err(|e| anyhow!("{e}"))?,
+        node = Node::start(env.clone(), config, rocks.engines(), identify) => node.map_err(|e| supervision.failed(anyhow!("{e}")))?,
         // The start may wait for other nodes without limit, so it must be possible to stop it.
         _ = terminate.recv() => return Ok(()),
         _ = interrupt.recv() => return Ok(()),
@@ -201,18 +207,29 @@ async fn serve(chosen: Chosen) -> Result<()> {
         }
         std::future::pending().await
     };
-    announce(&node)?;
+    // After a restart, the reader of standard output may be gone.
+    announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
+    let mut is_damaged = false;
     let terminated = tokio::select! {
         _ = terminate.recv() => true,
         _ = interrupt.recv() => false,
         () = node.asked_to_stop() => true,
         never = noting => never,
+        () = supervision.watch(&env, &node) => {
+            is_damaged = true;
+            true
+        }
         why = node.failed() => {
             // The disk or the clock cannot be trusted, so stop without a drain. A restart replays the log.
-            bail!("the node has failed: {why}");
+            return Err(supervision.failed(anyhow!("the node has failed: {why}")));
         }
     };
-    tracing::info!(signal = if terminated { "SIGTERM" } else { "SIGINT" }, "draining");
+    match is_damaged {
+        true => tracing::info!("draining, to replace the damaged data engine"),
+        false => tracing::info!(signal = if terminated { "SIGTERM" } else { "SIGINT" }, "draining"),
+    }
+    let (mut late_terminate, mut late_interrupt) =
+        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     // The same signal a second time ends open transactions at once. Another signal does not: after Ctrl-C on the
     // terminal of `holdfast demo`, its nodes receive SIGINT from the terminal and then SIGTERM from `demo`.
     let hurry = async {
@@ -221,7 +238,18 @@ async fn serve(chosen: Chosen) -> Result<()> {
             () = async { interrupt.recv().await; if terminated { interrupt.recv().await; } } => {}
         }
     };
-    node.drain(hurry).await.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
+    let drained = node.drain(hurry).await;
+    // A node that was told to stop meanwhile does not restart itself.
+    let told_to_stop = tokio::select! {
+        biased;
+        _ = late_terminate.recv() => true,
+        _ = late_interrupt.recv() => true,
+        () = std::future::ready(()) => false,
+    };
+    if supervision.note_damage() && is_damaged && !told_to_stop {
+        return Err(anyhow!("a data file is damaged").context(Restart));
+    }
+    drained.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
     drop(rocks);
     Ok(())
 }

@@ -35,6 +35,8 @@ pub struct Config {
     pub range_limits: Limits,
     /// How many bytes of snapshots this node sends to new replicas per second; 0 = no limit.
     pub rebalance_rate: u64,
+    /// Each range and each table with indexes is checked once in this time; zero = never.
+    pub check_interval: Duration,
     /// The greatest allowed difference between two clocks. Cloud machines with NTP stay far below 250 ms.
     pub max_offset: Duration,
     /// The greatest number of connections.

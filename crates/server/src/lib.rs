@@ -17,6 +17,7 @@ mod node;
 pub mod placement;
 mod ranges;
 mod recovery;
+pub mod repair;
 
 pub use cluster::Identity;
 pub use config::Config;

@@ -23,6 +23,7 @@ use crate::cluster::call_service::CallService;
 use crate::cluster::join_service::JoinService;
 use crate::config::Config;
 use crate::placement::overview::Overview;
+use crate::repair::Repair;
 use crate::{http, listen};
 
 /// Interval between two checks whether the engines can still be written.
@@ -100,6 +101,7 @@ pub struct Node {
     env: Env,
     running: StopOnDrop,
     overview: Overview,
+    repair: Repair,
 }
 
 /// Ends the tasks of a node whose start fails or that is dropped without a drain. Also breaks a reference cycle: the store
@@ -152,6 +154,11 @@ impl Node {
     /// The versions of this node, which are durable, and their changes.
     pub fn versions(&self) -> tokio::sync::watch::Receiver<rpc::Versions> {
         self.network.watch_versions()
+    }
+
+    /// The checks and repairs of this node.
+    pub fn repair(&self) -> &Repair {
+        &self.repair
     }
 
     /// Resolves when the node should drain: an operator has asked for it, or the node was removed from the cluster.

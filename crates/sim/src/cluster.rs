@@ -86,6 +86,8 @@ enum End {
     /// It was decommissioned.
     Left,
     Failed(String),
+    /// A check has found a difference. No fault explains that.
+    Inconsistent(String),
 }
 
 impl Cluster {
@@ -190,6 +192,7 @@ impl Cluster {
                     };
                     let ended = tokio::select! {
                         biased;
+                        what = running.repair().first_finding() => Some(End::Inconsistent(what)),
                         why = running.failed() => Some(End::Failed(why)),
                         () = running.left() => Some(End::Left),
                         () = drain.notified() => None,
@@ -340,6 +343,7 @@ impl Cluster {
                     self.note(node, "has left the cluster, and will join with an empty disk");
                     continue;
                 }
+                Some(End::Inconsistent(what)) => return Err(format!("a check by {name} has found: {what}")),
                 Some(End::Failed(why)) if machine.excuses > 0 || machine.excused > machine.started => {
                     machine.process = None;
                     machine.start_at = Some(now + RESTART_AFTER);
@@ -372,6 +376,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         locality: Locality::default(),
         range_limits: settings.range_limits,
         rebalance_rate: 0,
+        check_interval: Duration::from_secs(3),
         max_offset: settings.max_offset,
         connections_max: 100,
         statement_bytes_max: 64 << 20,

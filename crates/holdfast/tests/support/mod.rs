@@ -48,7 +48,8 @@ impl Node {
             for line in BufReader::new(stdout).lines() {
                 let line = line.expect("text");
                 if line == "ready" {
-                    return sender.send((addr, http_addr, id)).unwrap_or_default();
+                    // Again whenever the node restarts itself.
+                    sender.send((addr.clone(), http_addr.clone(), id)).unwrap_or_default();
                 }
                 if let Some(value) = line.strip_prefix("sql_addr=") {
                     value.clone_into(&mut addr);
@@ -165,7 +166,8 @@ impl Cluster {
         missing.into_iter().for_each(|node| self.wait_for(node));
     }
 
-    fn wait_for(&mut self, node: usize) {
+    /// Waits until a node that was started, or has restarted itself, is ready.
+    pub fn wait_for(&mut self, node: usize) {
         let started = self.nodes[node].as_mut().expect("started");
         started.wait_until_ready();
         started.addr.clone_into(&mut self.sql_addrs.lock().expect("no panic")[node]);
@@ -235,6 +237,27 @@ impl Cluster {
             command.args(["node", what, "--rpc-addr", &self.rpc_addrs[node]]).output().expect("it runs");
         assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
         String::from_utf8(done.stdout).expect("text")
+    }
+
+    /// Runs `holdfast debug …` at one node. Returns the exit status, and standard output followed by standard error.
+    pub fn debug(&self, node: usize, arguments: &[&str]) -> (i32, String) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast"));
+        let command = command.arg("debug").args(arguments).args(["--rpc-addr", &self.rpc_addrs[node]]);
+        let done = command.output().expect("it runs");
+        (
+            done.status.code().expect("no signal"),
+            String::from_utf8([done.stdout, done.stderr].concat()).expect("text"),
+        )
+    }
+
+    /// The data directory of a node.
+    pub fn dir(&self, node: usize) -> std::path::PathBuf {
+        self.dir.path().join(node.to_string())
+    }
+
+    /// Starts a node that was killed, and does not wait until it is ready.
+    pub fn restart_in_background(&mut self, node: usize) {
+        self.nodes[node] = Some(self.spawn(node));
     }
 
     /// Removes a node with `holdfast node decommission` at another one, and waits until its process has ended.

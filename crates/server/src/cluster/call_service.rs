@@ -16,6 +16,7 @@ use super::range_status::RangeStatuses;
 use super::txn_status::TxnStatus;
 use crate::placement::mover::Mover;
 use crate::placement::survey;
+use crate::repair::Repair;
 
 /// The parts of this node that answer calls.
 pub struct Handlers {
@@ -29,6 +30,8 @@ pub struct Handlers {
     pub gateways: OtherGateways,
     /// Moves replicas of ranges that this node leads.
     pub mover: Mover,
+    /// Checks and repairs replicas.
+    pub repair: Repair,
 }
 
 /// Answers calls between [`CallService::open`] and [`CallService::close`]. Other calls have no effect, and their callers
@@ -121,6 +124,7 @@ impl Handlers {
             Call::Move(step) => encode(&self.mover.execute(&step).await),
             Call::ReadyToMerge(merge, frozen) => encode(&store.is_ready_to_merge(&merge, frozen).await),
             Call::Locality => encode(self.mover.overview.locality()),
+            Call::Repair(call) => self.repair.answer_call(call).await,
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::gateways::Notices;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
+use crate::repair::RepairCall;
 
 /// A message from one node to another. The comment of each one begins with the type of its answer. New variants go to the
 /// end, and released ones never change ([`proto::wire::message`]).
@@ -77,6 +78,8 @@ pub enum Call {
     ReadyToMerge(Box<Merge>, bool),
     /// `Locality`: where the node is.
     Locality,
+    /// The type that the call names: checks and repairs replicas.
+    Repair(RepairCall),
 }
 
 impl Call {
@@ -102,7 +105,8 @@ impl Call {
             | Call::Loads
             | Call::RangeLog
             | Call::ReadyToMerge(..)
-            | Call::Locality => Version::PLACEMENT,
+            | Call::Locality
+            | Call::Repair(_) => Version::PLACEMENT,
         }
     }
 }

@@ -223,7 +223,7 @@ pub async fn store_clocks(env: &Env, log: &Arc<dyn Engine>, clocks: &[LastClock]
 }
 
 /// Reads a record that [`put`] has written.
-pub(super) fn read<T: serde::de::DeserializeOwned>(
+pub(crate) fn read<T: serde::de::DeserializeOwned>(
     log: &dyn Engine,
     state: NodeState,
 ) -> Result<Option<T>, Error> {
@@ -253,7 +253,8 @@ pub(super) fn put<T: Serialize>(batch: &mut WriteBatch, state: NodeState, value:
     Ok(())
 }
 
-async fn write<T: Serialize>(
+/// Writes a record of the node.
+pub(crate) async fn write<T: Serialize>(
     env: &Env,
     log: &Arc<dyn Engine>,
     state: NodeState,

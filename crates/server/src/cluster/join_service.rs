@@ -19,6 +19,7 @@ use super::identity::Identity;
 use super::upgrade::{self, VersionReport};
 use crate::placement::departures::{self, Member};
 use crate::placement::overview::{Overview, Summary};
+use crate::repair::{Repair, RepairAnswer, RepairQuestion};
 
 /// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`admin`]).
 #[derive(Debug, Serialize, Deserialize)]
@@ -56,6 +57,8 @@ pub enum Question {
         /// The newest version that its binary knows.
         newest: Version,
     },
+    /// Asks for a check or a repair.
+    Repair(RepairQuestion),
 }
 
 impl Question {
@@ -70,7 +73,8 @@ impl Question {
             Question::Placement
             | Question::SetLeaving(..)
             | Question::Versions
-            | Question::JoinWith { .. } => Version::PLACEMENT,
+            | Question::JoinWith { .. }
+            | Question::Repair(_) => Version::PLACEMENT,
         }
     }
 }
@@ -100,6 +104,8 @@ pub enum Answer {
     Versions(VersionReport),
     /// Answers [`Question::JoinWith`]: as [`Answer::Joined`], and the cluster version.
     JoinedAt(Identity, Vec<NodeEntry>, Version),
+    /// Answers [`Question::Repair`].
+    Repair(RepairAnswer),
 }
 
 /// The state of a node, as another one sees it.
@@ -128,6 +134,8 @@ pub struct JoinService {
     drain: watch::Sender<bool>,
     /// Set when the node serves.
     overview: Mutex<Option<Overview>>,
+    /// Set when the replicas are open, also if their ranges have no quorum.
+    repair: Mutex<Option<Repair>>,
 }
 
 impl Default for JoinService {
@@ -138,6 +146,7 @@ impl Default for JoinService {
             on_join: Mutex::default(),
             drain: watch::Sender::new(false),
             overview: Mutex::default(),
+            repair: Mutex::default(),
         }
     }
 }
@@ -165,8 +174,14 @@ impl JoinService {
         *self.coordinator.lock() = Some(coordinator);
     }
 
+    /// The replicas of the node are open.
+    pub fn set_repair(&self, repair: Repair) {
+        *self.repair.lock() = Some(repair);
+    }
+
     /// The node is stopping.
     pub fn close(&self) {
+        *self.repair.lock() = None;
         *self.role.lock() = Role::Starting;
         *self.coordinator.lock() = None;
         *self.on_join.lock() = None;
@@ -216,6 +231,11 @@ impl JoinService {
                 .set_leaving(&network, &nodes, leaving)
                 .await
                 .map_or_else(Answer::Refused, |()| Answer::Changed),
+            Question::Repair(question) => {
+                let repair = self.repair.lock().clone();
+                let Some(repair) = repair else { return Answer::Refused("the node is starting".to_owned()) };
+                repair.answer(question).await.map_or_else(Answer::Refused, Answer::Repair)
+            }
         }
     }
 

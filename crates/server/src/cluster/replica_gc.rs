@@ -89,11 +89,11 @@ async fn delete_quarantined(store: &Store, peers: &Peers) {
         for range in peers.look_up::<Vec<RangeId>>(node, &call).await.unwrap_or_default() {
             match store.delete_quarantined(range).await {
                 Ok(true) => {
-                    tracing::info!(%range, "deleted a replica that had lost acknowledged log; it will be rebuilt")
+                    tracing::info!(%range, "deleted a replica in quarantine; it will be rebuilt")
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::error!(%range, %error, "cannot delete a replica that has lost acknowledged log")
+                    tracing::error!(%range, %error, "cannot delete a replica in quarantine")
                 }
             }
         }

@@ -50,6 +50,7 @@ use crate::placement::zones::Zones;
 use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
+use crate::repair::{self, Repair};
 use crate::{clock, gc, http, listen};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
@@ -123,6 +124,7 @@ struct LocalRanges {
     txns: Arc<TxnStatus>,
     gateways: OtherGateways,
     overview: Overview,
+    repair: Repair,
     /// How long versions and transaction records are kept at least (T5a, T9).
     retention: Duration,
 }
@@ -245,7 +247,17 @@ impl Start {
         let overview = Overview::new(self.config.locality.clone(), self.config.dead_after);
         let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
         let gateways = OtherGateways::new(peers.clone());
+        let repair = Repair::new(repair::Parts {
+            env: self.env.child(),
+            cluster: identity.cluster,
+            engines: self.engines.clone(),
+            ranges: status.clone(),
+            sql: txns.sql.clone(),
+            metrics: self.metrics.clone(),
+        });
+        self.join_service.set_repair(repair.clone());
         self.running.calls.open(Handlers {
+            repair: repair.clone(),
             ranges: status.clone(),
             waits: waits.clone(),
             txns: txns.clone(),
@@ -259,7 +271,7 @@ impl Start {
             self.spawn("first-election", async move { electing.stand(FIRST_RANGE).await });
         }
         self.wait_for_ranges(&store, peers.network()).await?;
-        Ok(LocalRanges { status, waits, txns, gateways, overview, retention })
+        Ok(LocalRanges { status, waits, txns, gateways, overview, repair, retention })
     }
 
     /// Waits until all ranges of this node are served, or another node can be reached.
@@ -348,6 +360,8 @@ impl Start {
         node.set_gateways(Arc::new(gateways.clone()));
         txns.sql.set(&node);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
+        let finishing = repair::lost_quorum::finish(&self.env, &self.engines.log, &coordinator);
+        unless(failure(&self.engines, &status.store, peers.network()), finishing).await??;
         // The only node of a cluster is its only gateway, until another node joins.
         node.set_sole_gateway(peers.network().nodes().len() == 1);
         let joined = node.clone();
@@ -382,7 +396,7 @@ impl Start {
         sql: Sql,
     ) -> Node {
         let Member { identity, clock, peers, .. } = member;
-        let LocalRanges { status, waits, retention, overview, .. } = ranges;
+        let LocalRanges { status, waits, retention, overview, repair, .. } = ranges;
         let Sql { coordinator, node, memory, ranges } = sql;
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
@@ -435,6 +449,7 @@ impl Start {
             frozen::run(store.clone(), coordinator.clone(), overview.clone(), stop.clone()),
         );
         self.spawn("balancer", balancer.run(stop.clone()));
+        self.spawn("checks", repair.clone().run(self.config.check_interval, stop.clone()));
         self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
         self.spawn("deadlocks", deadlocks::run(peers, waits, stop));
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
@@ -467,6 +482,7 @@ impl Start {
             env,
             running,
             overview,
+            repair,
         }
     }
 }

@@ -75,6 +75,7 @@ pub async fn start(
         locality: Locality::default(),
         range_limits: Limits::default(),
         rebalance_rate: 0,
+        check_interval: Duration::ZERO,
         sql_addr: any(),
         rpc_addr: any(),
         http_addr: any(),

@@ -1,0 +1,64 @@
+//! `holdfast debug …`: checks and repairs of a running cluster.
+
+mod check;
+mod recover;
+
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, bail};
+use clap::Subcommand;
+use server::cluster::join_service::{Answer, Question, decode_answer, encode_question};
+use server::repair::{RepairAnswer, RepairQuestion};
+
+pub use self::check::Inconsistent;
+
+/// Commands that check and repair.
+#[derive(Subcommand, Debug)]
+pub enum DebugCommand {
+    /// Compare the replicas of each range, and each table with its indexes.
+    ///
+    /// A replica that differs from the majority is rebuilt. Exit status: 0 if everything is consistent, 3 if something
+    /// differs, 1 if something could not be checked.
+    Check(check::Options),
+    /// Bring back ranges that have lost their quorum for good. This can lose committed writes.
+    ///
+    /// Shows a plan and asks for confirmation. Then all surviving nodes restart themselves. The lost nodes can never
+    /// return with their data.
+    Recover(recover::Options),
+}
+
+/// Runs the command.
+pub fn run(command: DebugCommand) -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
+        match command {
+            DebugCommand::Check(options) => check::run(&options).await,
+            DebugCommand::Recover(options) => recover::run(&options).await,
+        }
+    })
+}
+
+async fn ask(addr: &str, question: Question, within: Duration) -> Result<Answer> {
+    let answer = rpc::ask(&base::env::os::env(), addr, encode_question(question), within).await?;
+    match decode_answer(&answer).map_err(|why| anyhow!("{addr}: {why}"))? {
+        Answer::Refused(why) => bail!("{addr}: {why}"),
+        answer => Ok(answer),
+    }
+}
+
+async fn ask_repair(addr: &str, question: RepairQuestion, within: Duration) -> Result<RepairAnswer> {
+    match ask(addr, Question::Repair(question), within).await? {
+        Answer::Repair(answer) => Ok(answer),
+        _ => Err(unexpected(addr)),
+    }
+}
+
+fn unexpected(addr: &str) -> anyhow::Error {
+    anyhow!("{addr} gave an unexpected answer")
+}
+
+/// Prints a line. A reader that has gone does not end a repair.
+fn say(line: impl std::fmt::Display) {
+    use std::io::Write as _;
+    drop(writeln!(std::io::stdout(), "{line}"));
+}

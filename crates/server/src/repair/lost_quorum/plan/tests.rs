@@ -1,0 +1,109 @@
+use proto::wire::replication::LogId;
+
+use super::*;
+
+/// `keys` are two letters, of which `_` is either end of the key space. `voters` are digits. The generation is the index.
+fn replica(id: u64, keys: &str, voters: &str, (term, index): (u64, u64)) -> Survivor {
+    let key = |at: usize, end| if &keys[at..=at] == "_" { end } else { Key::from(&keys.as_bytes()[at..=at]) };
+    let set = |digits: &str| digits.bytes().map(|digit| NodeId(u64::from(digit - b'0'))).collect();
+    let span = Span::new(key(0, Key::MIN), key(1, Key::MAX));
+    let descriptor = RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: index };
+    Survivor {
+        applied: descriptor.clone(),
+        applied_index: index,
+        descriptor,
+        last: LogId { term, index },
+        voters: voters.split(' ').map(set).collect(),
+        quarantined: false,
+        parent: None,
+        lag_max: None,
+    }
+}
+
+/// The orders of the nodes 1, 2, …
+fn planned<const N: usize>(nodes: [Vec<Survivor>; N]) -> Result<[String; N], String> {
+    let plan = plan(&(1..).map(NodeId).zip(nodes).collect())?;
+    Ok(std::array::from_fn(|at| {
+        let Orders { keep, create, discard } =
+            plan.assignment(NodeId(at as u64 + 1), 7, &[], NodeId(9)).orders;
+        let letter =
+            |key: &Key| key.as_bytes().first().filter(|b| b.is_ascii()).map_or('_', |b| char::from(*b));
+        let show = |verb, range: &RangeDescriptor| {
+            format!("{verb} {} {}{}", range.id.0, letter(&range.span.start), letter(&range.span.end))
+        };
+        let all = keep
+            .iter()
+            .map(|range| show("keep", range))
+            .chain(create.iter().map(|range| show("create", range)));
+        all.chain(discard.iter().map(|range| format!("discard {}", range.0))).collect::<Vec<_>>().join(", ")
+    }))
+}
+
+#[test]
+fn a_range_with_a_quorum_is_not_touched() {
+    let first = |last| replica(1, "_m", "128", last);
+    let nodes = [vec![first((2, 9))], vec![first((2, 7)), replica(2, "m_", "289", (1, 9))]];
+    assert_eq!(planned(nodes).unwrap(), ["", "keep 2 m_"]);
+    // Node 3 has a replica that was replaced long ago.
+    let all = |voters, last| vec![replica(1, "__", voters, last)];
+    assert_eq!(planned([all("128", (2, 9)), all("128", (2, 9)), all("389", (1, 3))]).unwrap(), ["", "", ""]);
+}
+
+#[test]
+fn the_newest_log_is_kept() {
+    let all = |last| vec![replica(1, "__", "12789", last)];
+    assert_eq!(planned([all((2, 9)), all((2, 10))]).unwrap(), ["discard 1", "keep 1 __"]);
+    assert_eq!(planned([all((3, 9)), all((2, 10))]).unwrap(), ["keep 1 __", "discard 1"]);
+}
+
+#[test]
+fn a_change_of_voters_needs_both_majorities() {
+    let all = || vec![replica(1, "__", "128 189", (2, 9))];
+    assert_eq!(planned([all(), all()]).unwrap(), ["keep 1 __", "discard 1"]);
+}
+
+#[test]
+fn a_replica_in_quarantine_has_no_vote_and_is_the_last_choice() {
+    let all = |quarantined, last| vec![Survivor { quarantined, ..replica(1, "__", "128", last) }];
+    assert_eq!(planned([all(true, (2, 9)), all(false, (2, 5))]).unwrap(), ["discard 1", "keep 1 __"]);
+    assert_eq!(planned([all(true, (2, 9))]).unwrap(), ["keep 1 __"]);
+}
+
+#[test]
+fn a_replica_from_before_a_split_gives_up_keys() {
+    let nodes = [vec![replica(1, "__", "189", (1, 3))], vec![replica(2, "mp", "289", (1, 8))]];
+    assert_eq!(planned(nodes).unwrap(), ["keep 1 _m, create 1002 p_", "keep 2 mp"]);
+}
+
+#[test]
+fn a_split_in_a_log_counts_only_where_that_log_is_kept() {
+    let split = |voters, last| {
+        let parent =
+            Survivor { applied: replica(1, "__", voters, (1, 2)).applied, ..replica(1, "_m", voters, last) };
+        vec![parent, Survivor { parent: Some(RangeId(1)), ..replica(2, "m_", voters, (0, 0)) }]
+    };
+    assert_eq!(planned([split("189", (1, 5))]).unwrap(), ["keep 1 _m, keep 2 m_"]);
+    let overwritten = vec![replica(1, "__", "12789", (2, 5))];
+    assert_eq!(planned([split("12789", (1, 5)), overwritten]).unwrap(), ["discard 1", "keep 1 __"]);
+    assert_eq!(planned([split("128", (1, 5)), split("128", (1, 5))]).unwrap(), ["", ""]);
+}
+
+#[test]
+fn an_empty_range_avoids_nodes_with_an_old_replica_of_its_keys() {
+    let nodes = [vec![replica(1, "__", "12789", (1, 3))], vec![replica(1, "_m", "12789", (1, 8))]];
+    assert_eq!(planned(nodes).unwrap(), ["discard 1", "keep 1 _m, create 1001 m_"]);
+}
+
+#[test]
+fn a_range_whose_first_key_belongs_to_a_newer_one_has_ended() {
+    let old = || vec![replica(2, "m_", "289", (1, 3))];
+    assert_eq!(planned([vec![replica(1, "__", "189", (1, 8))], old()]).unwrap(), ["keep 1 __", ""]);
+    let again = vec![replica(1, "_m", "189", (1, 8)), replica(3, "m_", "189", (1, 8))];
+    assert_eq!(planned([again, old()]).unwrap(), ["keep 1 _m, keep 3 m_", ""]);
+}
+
+#[test]
+fn there_is_no_plan_without_the_catalog() {
+    assert!(planned([vec![replica(2, "m_", "189", (1, 3))]]).unwrap_err().contains("catalog"));
+    assert!(planned([vec![]]).is_err());
+}

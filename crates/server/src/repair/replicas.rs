@@ -1,0 +1,249 @@
+//! Compares the replicas of a range at one log index, and has those rebuilt that differ from a majority.
+//!
+//! The leaseholder asks for one chunk at a time, so each call is short, and it pauses between the chunks. A replica that
+//! does not answer is unknown, and never counts as different.
+
+use std::time::Duration;
+
+use base::{Key, NodeId, RangeId, Span};
+use futures::future::join_all;
+use proto::{RangeEvent, RangeStatus};
+use replica::{CheckError, CheckId, CheckMarker, Chunk, Position};
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
+use super::{Pace, Repair, RepairCall};
+use crate::cluster::calls::Call;
+use crate::cluster::range_status::RangeStatuses;
+
+/// Timeout of a call to a replica.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// An operator gets the results of the ranges that were begun within this time in one answer.
+const ANSWER_EVERY: Duration = Duration::from_secs(2);
+/// How often a range is checked for an operator while the result is incomplete, for example because the lease moves.
+const ATTEMPTS: u32 = 4;
+const ATTEMPT_PAUSE: Duration = Duration::from_millis(500);
+
+/// The chunks of one replica so far.
+struct Reading {
+    node: NodeId,
+    chunks: Result<Vec<Chunk>, CheckError>,
+}
+
+impl Reading {
+    /// Where its next chunk begins, if there is one.
+    fn next(&self) -> Option<Position> {
+        self.chunks.as_ref().ok()?.last().map_or_else(|| Some(Position::default()), |last| last.next.clone())
+    }
+}
+
+impl Repair {
+    /// Checks ranges for an operator, wherever they are led, from this key on. Returns after a few seconds.
+    pub(super) async fn check_ranges(&self, mut from: Key) -> Result<Vec<RangeReport>, String> {
+        let (begun, rest) = (Instant::now(), Span::new(from.clone(), Key::MAX));
+        let list = async || self.ranges.all(&rest).await.map_err(|error| error.to_string());
+        let (mut ranges, mut reports, mut attempts) = (list().await?, Vec::new(), 1);
+        let network = self.ranges.peers.network();
+        while from < Key::MAX && (reports.is_empty() || begun.elapsed() < ANSWER_EVERY) {
+            let report = self.check_range_with(&from, &ranges).await;
+            let may_answer =
+                |replica: &ReplicaReport| replica.checksum.is_err() && network.is_live(replica.node);
+            let may_improve = report.index.is_err() || report.replicas.iter().any(may_answer);
+            if report.verdict() == Verdict::Incomplete && may_improve && attempts < ATTEMPTS {
+                tokio::time::sleep(ATTEMPT_PAUSE).await;
+                (ranges, attempts) = (list().await?, attempts + 1);
+                continue;
+            }
+            (from, attempts) = (report.span.end.clone(), 1);
+            reports.push(report);
+        }
+        Ok(reports)
+    }
+
+    /// Has the range with this key checked by its leaseholder. The span of the report contains the key.
+    async fn check_range_with(&self, key: &Key, ranges: &[RangeStatus]) -> RangeReport {
+        let failed =
+            |range, span, why: String| RangeReport { range, span, index: Err(why), replicas: Vec::new() };
+        let (before, after) =
+            ranges.split_at(ranges.partition_point(|range| range.descriptor.span.start <= *key));
+        let Some(status) = before.last().filter(|range| range.descriptor.span.contains(key.as_bytes()))
+        else {
+            let end = after.first().map_or(Key::MAX, |next| next.descriptor.span.start.clone());
+            return failed(RangeId(0), Span::new(key.clone(), end), "no live node has these keys".to_owned());
+        };
+        let range = status.descriptor.id;
+        let checked = match status.leaseholder {
+            None => Err("it has no leaseholder".to_owned()),
+            Some(node) if node == self.ranges.store.node() => self.check_range(range, Pace::Requested).await,
+            Some(node) => {
+                let answer =
+                    self.ranges.peers.call_around(node, &Call::Repair(RepairCall::Check(range))).await;
+                answer.unwrap_or_else(|_| Err(format!("its leaseholder, node {}, gave no answer", node.0)))
+            }
+        };
+        match checked {
+            Ok(report)
+                if report.span.contains(key.as_bytes()) || report.verdict() == Verdict::Inconsistent =>
+            {
+                RangeReport { span: Span::new(key.clone(), report.span.end.max(key.next())), ..report }
+            }
+            Ok(_) => failed(range, status.descriptor.span.clone(), "it was split".to_owned()),
+            Err(why) => failed(range, status.descriptor.span.clone(), why),
+        }
+    }
+
+    /// Checks a range that is led here. Reports a difference, and repairs it if there is a majority.
+    pub(super) async fn check_range(&self, range: RangeId, pace: Pace) -> Result<RangeReport, String> {
+        let id = CheckId::new(self.env.rng().next_u64()).unwrap_or(CheckId::MIN);
+        let marker = self.ranges.store.begin_check(range, id).await.map_err(|error| {
+            self.range_checks.count(Verdict::Incomplete);
+            error.to_string()
+        })?;
+        let readings = self.read_voters(&marker, pace).await;
+        let replica = |Reading { node, chunks }: &Reading| ReplicaReport {
+            node: *node,
+            checksum: chunks.as_deref().map(Chunk::total).map_err(Clone::clone),
+            differences: Vec::new(),
+            rebuilt: None,
+        };
+        let (span, replicas) = (marker.descriptor.span.clone(), readings.iter().map(replica).collect());
+        let mut report = RangeReport { range, span, index: Ok(marker.index), replicas };
+        self.range_checks.count(report.verdict());
+        match report.verdict() {
+            Verdict::Consistent => base::sometimes!("the replicas of a range had equal checksums"),
+            Verdict::Incomplete => {}
+            Verdict::Inconsistent => {
+                self.repair_range(&marker, &readings, &mut report).await;
+                self.publish(&marker, &report);
+            }
+        }
+        self.ranges.store.end_check(id);
+        let end = Call::Repair(RepairCall::EndCheck(id));
+        let others =
+            marker.descriptor.replicas.iter().filter(|replica| replica.node != self.ranges.store.node());
+        // If this is lost, the replica drops its snapshot some seconds later.
+        join_all(others.map(|replica| self.ranges.peers.look_up::<bool>(replica.node, &end))).await;
+        Ok(report)
+    }
+
+    async fn read_voters(&self, marker: &CheckMarker, pace: Pace) -> Vec<Reading> {
+        let mut all: Vec<_> =
+            marker.descriptor.voters().map(|node| Reading { node, chunks: Ok(Vec::new()) }).collect();
+        while all.iter().any(|reading| reading.next().is_some()) {
+            let asking = all.iter_mut().map(async |reading| {
+                let chunk = self.chunk(reading.node, marker.id, reading.next()?, false).await;
+                let bytes = chunk.as_ref().map_or(0, |chunk| chunk.bytes);
+                match (&mut reading.chunks, chunk) {
+                    (Ok(chunks), Ok(chunk)) => chunks.push(chunk),
+                    (chunks, chunk) => *chunks = chunk.map(|chunk| vec![chunk]),
+                }
+                Some(bytes)
+            });
+            let asking: Vec<_> = asking.collect();
+            let bytes = join_all(asking).await.into_iter().flatten().max().unwrap_or(0);
+            tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / pace.bytes_per_second() as f64)).await;
+        }
+        all
+    }
+
+    async fn chunk(
+        &self,
+        node: NodeId,
+        id: CheckId,
+        from: Position,
+        with_entries: bool,
+    ) -> Result<Chunk, CheckError> {
+        if node == self.ranges.store.node() {
+            return self.ranges.store.checksum(id, from, with_entries).await;
+        }
+        self.call(node, RepairCall::Checksum { id, from, with_entries }).await.map_err(CheckError::Unknown)?
+    }
+
+    async fn call<T: DeserializeOwned>(&self, node: NodeId, call: RepairCall) -> Result<T, String> {
+        let call = Call::Repair(call);
+        let answer = tokio::time::timeout(ANSWER_WITHIN, self.ranges.peers.call_around(node, &call)).await;
+        answer.ok().and_then(Result::ok).ok_or_else(|| "the node gave no answer".to_owned())
+    }
+
+    /// Collects the evidence for each replica with another checksum, and quarantines it. A node with an unreadable
+    /// replica acts by itself ([`super::damage`]).
+    async fn repair_range(&self, marker: &CheckMarker, readings: &[Reading], report: &mut RangeReport) {
+        let (equal, is_majority) = report.reference();
+        let Some(reference) = readings.iter().find(|reading| equal.contains(&reading.node)) else { return };
+        let (store, range) = (&self.ranges.store, report.range);
+        let mut differing = Vec::new();
+        for (replica, reading) in report.replicas.iter_mut().zip(readings) {
+            if replica.checksum.is_ok() && !equal.contains(&replica.node) {
+                replica.differences =
+                    self.differences(marker.id, reference, reading).await.unwrap_or_default();
+                differing.push(replica);
+            }
+        }
+        // The majority must still be one, and must be able to serve the range alone.
+        let now = store.led_range(range).ok().flatten();
+        let refusal = if !is_majority {
+            Some("no majority of the replicas has one checksum")
+        } else if marker.changing || now.is_none_or(|now| now.generation != marker.descriptor.generation) {
+            Some("the range has changed during the check")
+        } else if equal.iter().any(|node| store.lost_log(range).contains(node)) {
+            Some("another replica is in quarantine")
+        } else {
+            None
+        };
+        for replica in differing {
+            let successor = reference.node;
+            replica.rebuilt = Some(match refusal {
+                Some(why) => Err(why.to_owned()),
+                None if replica.node == store.node() => store.quarantine_differing(range, successor).await,
+                None => self
+                    .call(replica.node, RepairCall::Quarantine { range, successor })
+                    .await
+                    .unwrap_or_else(Err),
+            });
+        }
+    }
+
+    /// The first entries in which a replica differs.
+    async fn differences(
+        &self,
+        id: CheckId,
+        reference: &Reading,
+        other: &Reading,
+    ) -> Option<Vec<Difference>> {
+        let (expected, found) = (reference.chunks.as_ref().ok()?, other.chunks.as_ref().ok()?);
+        // Only the end of an equal chunk is a position from which both continue alike.
+        let equal = expected.iter().zip(found).take_while(|(a, b)| a.checksum == b.checksum).last();
+        let from = match equal {
+            Some((a, b)) => a.next.iter().chain(&b.next).min()?.clone(),
+            None => Position::default(),
+        };
+        let expected = self.chunk(reference.node, id, from.clone(), true).await.ok()?;
+        let found = self.chunk(other.node, id, from, true).await.ok()?;
+        let end = expected.next.iter().chain(&found.next).min();
+        Some(report::differences(expected.entries, found.entries, end))
+    }
+
+    /// Writes the evidence to the log and to SHOW RANGE LOG.
+    fn publish(&self, marker: &CheckMarker, report: &RangeReport) {
+        let RangeStatuses { store, overview, .. } = &self.ranges;
+        let evidence =
+            format!("the replicas differ at log index {}: {}", marker.index, report.lines(false).join(". "));
+        self.found(format!("range {}: {evidence}", report.range.0));
+        let rebuilt = report.replicas.iter().filter(|replica| replica.rebuilt == Some(Ok(())));
+        let rebuilt: Vec<String> = rebuilt.map(|replica| replica.node.0.to_string()).collect();
+        let mut differences = report.replicas.iter().flat_map(|replica| &replica.differences);
+        overview.log().add(RangeEvent {
+            at: store.wall_time(),
+            node: store.node(),
+            range: report.range,
+            change: match rebuilt.is_empty() {
+                true => "keep replicas that differ".to_owned(),
+                false => format!("rebuild the replica on node {}, which differs", rebuilt.join(" and ")),
+            },
+            key: differences.find_map(|difference| difference.key.clone()),
+            reason: evidence,
+            error: report.replicas.iter().find_map(|replica| replica.rebuilt.clone()?.err()),
+        });
+    }
+}

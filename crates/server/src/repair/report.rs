@@ -1,0 +1,188 @@
+//! [`RangeReport`]: the checksums of the replicas of a range, and what follows from them. No I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::{Key, NodeId, RangeId, Span};
+use replica::{CheckError, Position};
+use serde::{Deserialize, Serialize};
+
+/// How many differing entries of a replica are reported.
+const DIFFERENCES_MAX: usize = 5;
+/// The bytes at the beginning of a row's key that identify its table and index.
+const INDEX_PREFIX_BYTES: usize = 9;
+
+/// The result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Everything was compared, and is equal.
+    Consistent,
+    /// No difference was found, but not everything could be compared.
+    Incomplete,
+    /// Something differs, or is unreadable.
+    Inconsistent,
+}
+
+/// The check of one range.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RangeReport {
+    /// The range.
+    pub range: RangeId,
+    /// Its keys.
+    pub span: Span,
+    /// The log index at which the replicas were compared, or why they were not.
+    pub index: Result<u64, String>,
+    /// All voters.
+    pub replicas: Vec<ReplicaReport>,
+}
+
+/// One voter in a check.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ReplicaReport {
+    /// Its node.
+    pub node: NodeId,
+    /// The checksum of its data.
+    pub checksum: Result<u128, CheckError>,
+    /// The first entries in which it differs from [`RangeReport::reference`].
+    pub differences: Vec<Difference>,
+    /// Set if it differs: whether it is rebuilt, or why not.
+    pub rebuilt: Option<Result<(), String>>,
+}
+
+/// An entry that differs between two replicas.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// What differs, for people. It contains no values of rows.
+    pub what: String,
+    /// The key. It contains values of rows.
+    pub key: Option<Key>,
+}
+
+impl RangeReport {
+    /// The result.
+    pub fn verdict(&self) -> Verdict {
+        let is_unreadable =
+            |replica: &ReplicaReport| matches!(replica.checksum, Err(CheckError::Unreadable(_)));
+        if self.groups().len() > 1 || self.replicas.iter().any(is_unreadable) {
+            Verdict::Inconsistent
+        } else if self.index.is_err() || self.replicas.iter().any(|replica| replica.checksum.is_err()) {
+            Verdict::Incomplete
+        } else {
+            Verdict::Consistent
+        }
+    }
+
+    /// The nodes with the most common checksum, and whether they are a majority of all voters.
+    pub(super) fn reference(&self) -> (Vec<NodeId>, bool) {
+        let largest =
+            self.groups().into_values().max_by_key(|nodes| (nodes.len(), std::cmp::Reverse(nodes[0])));
+        let largest = largest.unwrap_or_default();
+        let is_majority = largest.len() * 2 > self.replicas.len();
+        (largest, is_majority)
+    }
+
+    fn groups(&self) -> BTreeMap<u128, Vec<NodeId>> {
+        let mut groups: BTreeMap<u128, Vec<NodeId>> = BTreeMap::new();
+        for replica in &self.replicas {
+            if let Ok(checksum) = replica.checksum {
+                groups.entry(checksum).or_default().push(replica.node);
+            }
+        }
+        groups
+    }
+
+    /// The evidence, for people: a line for each replica. Only `with_keys` shows values of rows.
+    pub fn lines(&self, with_keys: bool) -> Vec<String> {
+        let line = |replica: &ReplicaReport| {
+            let mut line = format!("node {}: ", replica.node.0);
+            line += &match &replica.checksum {
+                Ok(checksum) => format!("checksum {checksum:032x}"),
+                Err(CheckError::Unreadable(why)) => format!("unreadable: {why}"),
+                Err(CheckError::Unknown(why)) => format!("unknown: {why}"),
+            };
+            for Difference { what, key } in &replica.differences {
+                line += &match key {
+                    Some(key) if with_keys => format!(", {what} of {key}"),
+                    Some(key) => format!(", {what} of {}", redacted(key)),
+                    None => format!(", {what}"),
+                };
+            }
+            match &replica.rebuilt {
+                Some(Ok(())) => line + "; it is rebuilt",
+                Some(Err(why)) => format!("{line}; it is not rebuilt: {why}"),
+                None => line,
+            }
+        };
+        self.replicas.iter().map(line).collect()
+    }
+}
+
+/// A key without the values of its row.
+pub(super) fn redacted(key: &Key) -> String {
+    match key.as_bytes().split_at_checked(INDEX_PREFIX_BYTES) {
+        Some((prefix, values)) if *key >= exec::first_row_key() => {
+            format!("{} and {} more bytes", Key::from(prefix), values.len())
+        }
+        _ => key.to_string(),
+    }
+}
+
+/// The first differences between the entries of two chunks with the same beginning. Entries from `end` on are in one
+/// chunk only, because the other one has ended.
+pub(super) fn differences(
+    reference: Vec<(Position, u128)>,
+    other: Vec<(Position, u128)>,
+    end: Option<&Position>,
+) -> Vec<Difference> {
+    let [reference, other] = [reference, other].map(BTreeMap::from_iter);
+    let all: BTreeSet<&Position> = reference.keys().chain(other.keys()).collect();
+    let difference = |at: &Position| {
+        let how = match (reference.get(at), other.get(at)) {
+            (expected, found) if expected == found => return None,
+            (_, None) => "lacks",
+            (None, _) => "has in addition",
+            _ => "differs in",
+        };
+        let (what, key) = at.describe();
+        Some(Difference { what: format!("{how} {what}"), key })
+    };
+    let within = all.into_iter().take_while(|at| end.is_none_or(|end| *at < end));
+    within.filter_map(difference).take(DIFFERENCES_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One character for each voter: a digit is a checksum, `?` is unknown, `!` is unreadable.
+    fn judged(voters: &str) -> (Verdict, Option<Vec<u64>>) {
+        let replica = |(node, state): (u64, char)| ReplicaReport {
+            node: NodeId(node),
+            checksum: match state {
+                '?' => Err(CheckError::Unknown(String::new())),
+                '!' => Err(CheckError::Unreadable(String::new())),
+                digit => Ok(digit as u128),
+            },
+            differences: Vec::new(),
+            rebuilt: None,
+        };
+        let replicas = (1..).zip(voters.chars()).map(replica).collect();
+        let report = RangeReport { range: RangeId(1), span: Span::all(), index: Ok(7), replicas };
+        let (nodes, is_majority) = report.reference();
+        (report.verdict(), is_majority.then(|| nodes.iter().map(|node| node.0).collect()))
+    }
+
+    #[test]
+    fn only_a_majority_of_all_voters_is_right() {
+        use Verdict::{Consistent, Incomplete, Inconsistent};
+        assert_eq!(judged("111"), (Consistent, Some(vec![1, 2, 3])));
+        assert_eq!(judged("211"), (Inconsistent, Some(vec![2, 3])));
+        assert_eq!(judged("1?1"), (Incomplete, Some(vec![1, 3])));
+        assert_eq!(judged("???"), (Incomplete, None));
+        assert_eq!(judged("12?"), (Inconsistent, None));
+        assert_eq!(judged("123"), (Inconsistent, None));
+        assert_eq!(judged("1122"), (Inconsistent, None));
+        assert_eq!(judged("112??"), (Inconsistent, None));
+        assert_eq!(judged("11!"), (Inconsistent, Some(vec![1, 2])));
+        assert_eq!(judged("!"), (Inconsistent, None));
+    }
+}

@@ -1,0 +1,127 @@
+//! Checks of three nodes whose engines the tests change.
+
+mod support;
+
+use std::time::Duration;
+
+use base::{Key, Span};
+use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
+use storage::{Engine as _, MemEngine, Space, WriteBatch};
+use support::TestNode;
+use tokio_postgres::Client;
+
+const SOON: Duration = Duration::from_secs(60);
+
+async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let waiting = async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(SOON, waiting).await.unwrap_or_else(|_| panic!("{what}: never"));
+}
+
+/// Three nodes with one range, which the first one leads, and a client of the first one.
+async fn three(check_interval: Duration) -> (Vec<TestNode>, Client) {
+    let mut nodes: Vec<TestNode> = Vec::new();
+    for _ in 0..3 {
+        let (data, log) = MemEngine::pair();
+        let join: Vec<String> = nodes.iter().map(|node| node.node.rpc_addr.clone()).collect();
+        let adjust = |config: &mut server::Config| {
+            config.bootstrap_expect = join.is_empty().then_some(1);
+            (config.join, config.check_interval) = (join, check_interval);
+            config.max_offset = Duration::from_millis(250);
+        };
+        nodes.push(TestNode::start_on(data, log, adjust).await);
+    }
+    let (client, _) = nodes[0].connect().await;
+    let table =
+        "CREATE TABLE t (name text PRIMARY KEY, n int UNIQUE, m int); INSERT INTO t VALUES ('secret', 1, 1)";
+    client.batch_execute(table).await.unwrap();
+    until_consistent(&nodes).await;
+    (nodes, client)
+}
+
+async fn check(node: &TestNode) -> RangeReport {
+    match node.node.repair().answer(RepairQuestion::CheckRanges(Key::MIN)).await {
+        Ok(RepairAnswer::Ranges(mut reports)) if reports.len() == 1 => reports.remove(0),
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn until_consistent(nodes: &[TestNode]) {
+    until("three replicas are equal", async || {
+        let report = check(&nodes[1]).await;
+        report.verdict() == Verdict::Consistent && report.replicas.len() == 3
+    })
+    .await;
+}
+
+/// The key and the value of the row in an engine.
+fn row(node: &TestNode) -> Option<(Vec<u8>, Vec<u8>)> {
+    let mut all = node.data.dump(Space::Mvcc).into_iter();
+    all.find(|(key, _)| key.windows(6).any(|bytes| bytes == b"secret"))
+        .map(|(key, value)| (key.to_vec(), value.to_vec()))
+}
+
+fn change_row(node: &TestNode, by: u8) {
+    let (key, mut value) = row(node).expect("a row");
+    *value.last_mut().expect("a value") ^= by;
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Mvcc, &key, &value);
+    node.data.write(&batch).expect("written");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_background_check_has_a_leader_rebuilt_that_differs() {
+    let (nodes, client) = three(Duration::from_millis(500)).await;
+    let range = client.query_one("SHOW RANGES", &[]).await.unwrap();
+    assert_eq!(range.get::<_, i64>("leaseholder"), 1);
+    change_row(&nodes[0], 4);
+    let evidence = tokio::time::timeout(SOON, nodes[0].node.repair().first_finding()).await.unwrap();
+    assert!(evidence.contains("differs in the version") && evidence.contains("it is rebuilt"), "{evidence}");
+    assert!(!evidence.contains("secret"), "{evidence}");
+    assert_eq!(
+        client.query_one("SELECT m FROM t WHERE name = 'secret'", &[]).await.unwrap().get::<_, i32>(0),
+        1
+    );
+    let events = client.query("SHOW RANGE LOG", &[]).await.unwrap();
+    let changes: Vec<&str> = events.iter().map(|event| event.get("change")).collect();
+    assert!(
+        changes.contains(&"rebuild the replica on node 1, which differs at /t/t_pkey/secret"),
+        "{changes:?}"
+    );
+    until("the row is right again", async || row(&nodes[0]) == row(&nodes[1])).await;
+    until_consistent(&nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_a_majority_nothing_is_deleted() {
+    let (mut nodes, client) = three(Duration::ZERO).await;
+    change_row(&nodes[1], 2);
+    change_row(&nodes[2], 4);
+    let refusals = |report: RangeReport| {
+        assert_eq!(report.verdict(), Verdict::Inconsistent);
+        let rebuilt = report.replicas.into_iter().filter_map(|replica| replica.rebuilt);
+        rebuilt.map(|rebuilt| assert!(rebuilt.unwrap_err().contains("no majority"))).count()
+    };
+    assert_eq!(refusals(check(&nodes[0]).await), 2);
+    // A replica that does not answer is not counted for either side.
+    nodes.remove(2).node.drain(std::future::ready(())).await.unwrap();
+    assert_eq!(refusals(check(&nodes[0]).await), 1);
+    client.batch_execute("INSERT INTO t VALUES ('both replicas vote', 2)").await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_background_check_finds_a_missing_index_entry() {
+    let (nodes, _) = three(Duration::from_millis(500)).await;
+    let mut txn = nodes[0].node.sql().coordinator.begin(txn::TxnOptions::default()).unwrap();
+    let all = txn.scan_all(Span::prefix(exec::first_row_key()), txn::ScanOptions::default()).await.unwrap();
+    txn.delete(all[1].0.clone()).unwrap();
+    txn.commit().await.unwrap();
+    let evidence = tokio::time::timeout(SOON, nodes[0].node.repair().first_finding()).await.unwrap();
+    assert!(
+        evidence.contains("holdfast.public.t") && evidence.contains("index t_n_key: missing entry"),
+        "{evidence}"
+    );
+}
