@@ -14,6 +14,7 @@ mod shell;
 mod sim;
 mod test;
 mod tidy;
+mod upgrade;
 
 use std::process::ExitCode;
 
@@ -39,6 +40,8 @@ cargo xtask COMMAND
                 one of them in detail
   chaos [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
+  upgrade-test BINARY
+                upgrade three real nodes under load, one by one, from an older BINARY to this version
   build         build the release binary, which takes longer and runs faster
   setup         install what the other commands need, and compile RocksDB for plain cargo and editors;
                 without it their first build takes half an hour
@@ -58,6 +61,7 @@ fn main() -> ExitCode {
         "fuzz" => fuzz::run(&rest),
         "sim" => sim::run(&rest),
         "chaos" => chaos::run(&rest),
+        "upgrade-test" => upgrade::run(&rest),
         "build" => demo::build().map(|path| println!("{}", path.display())),
         "setup" => setup::all(),
         "" | "help" | "--help" | "-h" => {

@@ -1,0 +1,289 @@
+"""Upgrades three real nodes one by one, while clients transfer money through all of them.
+
+    cargo xtask upgrade-test OLD_BINARY
+    python tests/upgrade.py OLD_BINARY NEW_BINARY
+
+The old binary creates the cluster. The nodes are upgraded with `--hold-version`, go back, and are upgraded for good.
+No acknowledged transfer may be lost, and no statement may fail, except with 57P01 at a node that stops.
+"""
+
+import pathlib
+import random
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import urllib.request
+from collections.abc import Callable
+from typing import Any
+
+import psycopg
+
+from chaos.cluster import own_host
+
+ACCOUNTS = 100
+# The cluster versions of the two binaries, and a statement that needs the new one.
+OLD_VERSION, NEW_VERSION = 4, 5
+NEW_FEATURE = "CREATE TABLE hashed (id int, PRIMARY KEY (id) USING HASH)"
+# The planner of placement calls all nodes once in this many seconds.
+PLAN_EVERY = 5
+
+
+def wait(what: str, condition: Callable[[], object], seconds: float = 120) -> None:
+    end = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < end, f"waited {seconds} s for: {what}"
+        time.sleep(0.2)
+
+
+class Node:
+    """A data directory and its ports. Its process changes."""
+
+    def __init__(self, folder: pathlib.Path, number: int) -> None:
+        self.data, self.log = folder / f"data{number}", folder / f"node{number}.log"
+        self.sql, self.rpc, self.http = (f"{own_host()}:{port + number}" for port in (5440, 7440, 8440))
+        self.join = ",".join(f"{own_host()}:{7440 + other}" for other in range(3))
+        self.process: Any = None
+        self.starts = 0
+        self.stopping = False
+
+    def start(self, binary: str, *options: str) -> None:
+        addresses = ["--sql-addr", self.sql, "--rpc-addr", self.rpc, "--http-addr", self.http, "--join", self.join]
+        command = [binary, "start", "--insecure", "--data-dir", str(self.data), "--bootstrap-expect", "3", *addresses]
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen([*command, *options], stdout=subprocess.PIPE, stderr=log, text=True)
+
+    def wait_until_ready(self) -> None:
+        deadline = threading.Timer(120, self.process.kill)
+        deadline.start()
+        ready = any(line == "ready\n" for line in self.process.stdout)
+        deadline.cancel()
+        assert ready, f"the node does not start: see {self.log}"
+        self.starts += 1
+        self.stopping = False
+
+    def stop(self, binary: str) -> None:
+        """Drains the node with the command of this binary."""
+        self.stopping = True
+        self.command(binary, "drain")
+        assert self.process.wait(60) == 0, f"the node did not stop cleanly: see {self.log}"
+
+    def command(self, binary: str, *words: str, status: int = 0) -> str:
+        done = subprocess.run([binary, "node", *words, "--rpc-addr", self.rpc], capture_output=True, text=True, timeout=60)
+        assert done.returncode == status, f"{binary} node {words}: {done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
+
+    def connect(self) -> psycopg.Connection[Any]:
+        return psycopg.connect(f"postgres://root@{self.sql}/holdfast", autocommit=True, connect_timeout=30)
+
+    def query(self, statement: str) -> list[Any]:
+        with self.connect() as connection:
+            cursor = connection.cursor(row_factory=psycopg.rows.dict_row).execute(statement)
+            return cursor.fetchall() if cursor.description else []
+
+    def metrics(self) -> str:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.http}/metrics") as answer:
+            return str(answer.read().decode())
+
+
+class Client(threading.Thread):
+    """Transfers money through one node, and checks the sum."""
+
+    def __init__(self, node: Node, number: int) -> None:
+        super().__init__(daemon=True)
+        self.node, self.chance, self.next_id = node, random.Random(number), number * 10**9
+        self.acknowledged: list[int] = []
+        self.errors: list[str] = []
+        self.longest = 0.0
+        self.over = threading.Event()
+
+    def run(self) -> None:
+        while not self.over.is_set():
+            starts, was_stopping = self.node.starts, self.node.stopping
+            try:
+                with self.node.connect() as connection:
+                    while not self.over.is_set():
+                        self.transfer(connection)
+            except psycopg.Error as error:
+                restarts = was_stopping or self.node.stopping or self.node.starts != starts
+                if not (restarts and error.sqlstate in (None, "57P01")):
+                    self.errors.append(f"{error.sqlstate}: {error}")
+                self.over.wait(0.1)
+
+    def transfer(self, connection: psycopg.Connection[Any]) -> None:
+        begun = time.monotonic()
+        self.next_id += 1
+        # In the order of the keys, so that clients do not deadlock.
+        source, target = sorted(self.chance.sample(range(ACCOUNTS), 2))
+        connection.execute("BEGIN")
+        connection.execute("UPDATE account SET n = n - 1 WHERE id = %s", [source])
+        connection.execute("UPDATE account SET n = n + 1 WHERE id = %s", [target])
+        connection.execute("INSERT INTO transfer VALUES (%s, %s, %s)", [self.next_id, source, target])
+        connection.execute("COMMIT")
+        self.acknowledged.append(self.next_id)
+        self.longest = max(self.longest, time.monotonic() - begun)
+        if self.next_id % 10 == 0 and (total := connection.execute("SELECT sum(n) FROM account").fetchall()) != [(0,)]:
+            self.errors.append(f"the sum is {total}")
+
+
+class Run:
+    """The cluster, its clients, and the steps of the test."""
+
+    def __init__(self, old: str, new: str, folder: pathlib.Path) -> None:
+        self.old, self.new = old, new
+        # A data directory from before the upgrade.
+        self.backup = folder / "backup"
+        self.nodes = [Node(folder, number) for number in range(4)]
+        *self.members, self.spare = self.nodes
+        self.clients = [Client(node, number) for number, node in enumerate(self.members)]
+
+    def create(self) -> None:
+        for node in self.members:
+            node.start(self.old)
+        for node in self.members:
+            node.wait_until_ready()
+        self.members[0].query(f"""
+            CREATE TABLE account (id int PRIMARY KEY, n int NOT NULL);
+            CREATE TABLE transfer (id int8 PRIMARY KEY, source int, target int);
+            INSERT INTO account SELECT i, 0 FROM generate_series(0, {ACCOUNTS - 1}) i""")
+        self.members[0].query("ALTER TABLE account SPLIT AT VALUES (20), (40), (60), (80)")
+        for client in self.clients:
+            client.start()
+        self.serves("the old binary has created the cluster")
+
+    def serves(self, step: str, seconds: float = 0) -> None:
+        """Waits until all ranges are whole and each client has made progress. Uses the commands of both binaries."""
+        counts, end = [len(client.acknowledged) for client in self.clients], time.monotonic() + seconds
+        for node in self.members:
+            self.wait_until_whole(node)
+            node.command(self.new, "status")
+        wait("transfers", lambda: all(len(c.acknowledged) >= n + 20 for c, n in zip(self.clients, counts)))
+        wait("the end of the step", lambda: time.monotonic() >= end)
+        errors = [error for client in self.clients for error in client.errors]
+        assert not errors, errors
+        done, longest = sum(len(c.acknowledged) for c in self.clients), max(c.longest for c in self.clients)
+        print(f"{step}: {done} transfers so far, the longest of this step took {longest:.2f} s", flush=True)
+        for client in self.clients:
+            client.longest = 0
+
+    def wait_until_whole(self, node: Node) -> None:
+        wait("all nodes are live", lambda: all("silent" not in node.command(binary, "ls") for binary in (self.old, self.new)))
+        wait("all ranges are whole", lambda: all("target" in row.values() for row in node.query("SHOW RANGES")))
+
+    def replace(self, number: int, binary: str, *options: str, seconds: float = 0) -> None:
+        node = self.members[number]
+        node.stop(self.old if binary == self.new else self.new)
+        node.start(binary, *options)
+        node.wait_until_ready()
+        self.serves(" ".join([f"node {number} runs the {'new' if binary == self.new else 'old'} binary", *options]), seconds)
+
+    def is_held(self, node: Node, why: str) -> None:
+        status = node.command(self.new, "status")
+        assert f"cluster version {OLD_VERSION}\n" in status and why in status, status
+        assert f"cluster_version {OLD_VERSION}\n" in node.metrics()
+        assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
+        node.query("SHOW RANGE LOG")
+        node.query("SHOW HOT RANGES")
+        try:
+            node.query(NEW_FEATURE)
+        except psycopg.errors.ObjectNotInPrerequisiteState:
+            return
+        raise AssertionError(f"{NEW_FEATURE} was accepted")
+
+    def upgrade(self) -> None:
+        first, second, third = self.members
+        self.replace(0, self.new, "--hold-version", str(OLD_VERSION))
+        self.is_held(first, f"its binary has version {OLD_VERSION}")
+        assert "older version" in second.command(self.new, "decommission", "1", status=1)
+        self.replace(1, self.new)
+        self.replace(2, self.new)
+        self.is_held(third, "--hold-version")
+        for number in (2, 1, 0):
+            self.replace(number, self.old)
+        self.replace(0, self.new)
+        self.replace(1, self.new)
+        # The leaderships go to the new nodes, so that one of them plans while the third node is old.
+        self.replace(2, self.old, seconds=2 * PLAN_EVERY)
+        # Schema changes and splits through both binaries.
+        for key, node, other in ((10, first, third), (30, third, first)):
+            node.query(f"ALTER TABLE account SPLIT AT VALUES ({key})")
+            node.query(f"CREATE TABLE t{key} (id int PRIMARY KEY, n int); CREATE INDEX ON t{key} (n)")
+            other.query(f"INSERT INTO t{key} VALUES (1, 2)")
+            assert node.query(f"SELECT id FROM t{key} WHERE n = 2") == [{"id": 1}]
+        self.is_held(second, f"its binary has version {OLD_VERSION}")
+        third.stop(self.old)
+        shutil.copytree(third.data, self.backup)
+        third.start(self.new)
+        third.wait_until_ready()
+        wait("the new version", lambda: all(f"cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members))
+        first.query(NEW_FEATURE)
+        self.serves("the cluster has the new version")
+
+    def old_binary_is_kept_out(self) -> None:
+        node = self.members[2]
+        node.stop(self.old)
+        # The engine keeps it out too, not only the file IDENTITY.
+        for _ in range(2):
+            node.start(self.old)
+            assert node.process.wait(60) == 1
+            print("  the old binary on its directory:", node.log.read_text().splitlines()[-1])
+            identity = node.data / "IDENTITY"
+            identity.write_text(re.sub(", cluster version .*", "", identity.read_text()))
+        self.spare.start(self.old)
+        wait("a refusal to join", lambda: "too old" in self.spare.log.read_text())
+        self.spare.process.kill()
+        self.spare.process.wait()
+        data, node.data = node.data, self.backup
+        node.start(self.old)
+        wait("a refused connection", lambda: all("too old" in other.log.read_text() for other in self.members[:2]))
+        assert "silent" in self.members[0].command(self.new, "ls")
+        node.process.kill()
+        node.process.wait()
+        node.data = data
+        node.start(self.new)
+        node.wait_until_ready()
+        self.serves("the old binary was kept out")
+
+    def check(self) -> None:
+        for client in self.clients:
+            client.over.set()
+            client.join()
+        acknowledged = {id for client in self.clients for id in client.acknowledged}
+        for node in self.members:
+            transfers = node.query("SELECT * FROM transfer")
+            assert {row["id"] for row in transfers} == acknowledged, "other transfers are stored than were acknowledged"
+            balances = [0] * ACCOUNTS
+            for row in transfers:
+                balances[row["source"]] -= 1
+                balances[row["target"]] += 1
+            assert [row["n"] for row in node.query("SELECT n FROM account ORDER BY id")] == balances
+            # "malformed" is part of the warnings of both binaries about a message that they cannot decode.
+            wrong = [line for line in node.log.read_text().splitlines() if re.search("malformed|panicked|older copy", line)]
+            assert not wrong, f"{node.log}: {wrong[:5]}"
+        print(f"all {len(acknowledged)} acknowledged transfers are stored, and no other")
+
+
+def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit("usage: upgrade.py OLD_BINARY NEW_BINARY")
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-upgrade-"))
+    print(f"logs and data are in {folder}, and stay there after a failure")
+    run = Run(sys.argv[1], sys.argv[2], folder)
+    try:
+        run.create()
+        run.upgrade()
+        run.old_binary_is_kept_out()
+        run.check()
+    finally:
+        for node in run.nodes:
+            if node.process:
+                node.process.kill()
+                node.process.wait()
+    shutil.rmtree(folder)
+
+
+if __name__ == "__main__":
+    main()
