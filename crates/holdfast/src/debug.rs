@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Subcommand;
-use server::cluster::join_service::{Answer, Question, decode_answer, encode_question};
+use server::cluster::admin;
+use server::cluster::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 
 pub use self::check::Inconsistent;
@@ -39,8 +40,7 @@ pub fn run(command: DebugCommand) -> Result<()> {
 }
 
 async fn ask(addr: &str, question: Question, within: Duration) -> Result<Answer> {
-    let answer = rpc::ask(&base::env::os::env(), addr, encode_question(question), within).await?;
-    match decode_answer(&answer).map_err(|why| anyhow!("{addr}: {why}"))? {
+    match admin::ask(&base::env::os::env(), addr, question, within).await? {
         Answer::Refused(why) => bail!("{addr}: {why}"),
         answer => Ok(answer),
     }

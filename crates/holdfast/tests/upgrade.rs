@@ -10,13 +10,16 @@ use tokio_postgres::error::SqlState;
 
 const SOON: Duration = Duration::from_secs(60);
 
-const HASH_SHARDED: [&str; 6] = [
+/// Statements that need version 5. Each one has the name of its feature in its text.
+const NEW_STATEMENTS: [&str; 8] = [
     "CREATE TABLE a (id int, PRIMARY KEY (id) USING HASH)",
     "CREATE TABLE b (id int PRIMARY KEY, n int, UNIQUE (n) USING HASH)",
     "CREATE INDEX ON t (n) USING HASH",
     "CREATE INDEX ON t USING hash (n)",
     "CREATE INDEX CONCURRENTLY ON t (id) USING HASH",
     "ALTER TABLE t ADD PRIMARY KEY (id) USING HASH",
+    "ALTER TABLE t CONFIGURE ZONE USING num_replicas = 3",
+    "ALTER TABLE t UNSPLIT ALL",
 ];
 
 /// Asks a node until `holdfast node status` ends with this text.
@@ -51,11 +54,12 @@ async fn new_features_wait_until_no_node_holds_the_version() {
         .batch_execute("CREATE TABLE t (id int, n int); INSERT INTO t VALUES (1, 2)")
         .await
         .expect("a table");
-    for statement in HASH_SHARDED {
+    for statement in NEW_STATEMENTS {
         let error = client.batch_execute(statement).await.expect_err(statement);
         let error = error.as_db_error().expect("an error of the server");
         assert_eq!(error.code(), &SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "{statement}: {error}");
-        assert_eq!(error.message(), "USING HASH needs cluster version 5, and the cluster has version 4");
+        let feature = error.message().strip_suffix(" needs cluster version 5, and the cluster has version 4");
+        assert!(feature.is_some_and(|feature| statement.to_uppercase().contains(feature)), "{error}");
         assert!(error.hint().is_some_and(|hint| hint.contains("holdfast node status")));
     }
     let refused = cluster.refused_command(0, &["decommission", "4"]);
@@ -70,7 +74,7 @@ async fn new_features_wait_until_no_node_holds_the_version() {
     );
     cluster.restart(2);
     (0..4).for_each(|node| wait_for_status(&cluster, node, "cluster version 5"));
-    for statement in HASH_SHARDED {
+    for statement in NEW_STATEMENTS {
         client.batch_execute(statement).await.expect(statement);
     }
 
@@ -89,5 +93,5 @@ async fn a_new_cluster_and_a_new_node_begin_at_the_newest_version() {
     for node in 0..3 {
         assert!(cluster.node_status(node).ends_with("cluster version 5\n"), "{}", cluster.node_status(node));
     }
-    cluster.connect(2).await.batch_execute(HASH_SHARDED[0]).await.expect("a table");
+    cluster.connect(2).await.batch_execute(NEW_STATEMENTS[0]).await.expect("a table");
 }

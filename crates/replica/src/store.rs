@@ -56,8 +56,9 @@ mod neighbours;
 mod quarantine;
 mod removal;
 
-pub(crate) use neighbours::Neighbours;
+pub(crate) use neighbours::{Neighbours, is_frozen_on};
 use quarantine::Quarantined;
+pub(crate) use removal::remove_state;
 
 /// The parameters of a store.
 pub struct Parts {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use base::{Key, RangeId, Span};
 use proto::{
     BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SplitRequest,
@@ -67,6 +68,10 @@ impl Ranges {
     }
 
     async fn allow_merge(&self, start: &Key, allowed: bool) -> Result<(), KvError> {
+        if !self.statuses.peers.network().version().is_active(Version::PLACEMENT) {
+            // Older nodes do not know the request, and no range has been allowed to merge yet.
+            return Ok(());
+        }
         let request = Request::Merge(MergeRequest::Allow(start.clone(), allowed));
         self.coordinator.sender().send(request).await.map(drop)
     }

@@ -1,5 +1,6 @@
 //! ALTER … CONFIGURE ZONE. It changes only the catalog. The nodes read it from there, and move the ranges.
 
+use base::version::Version;
 use catalog::Descriptor;
 use catalog::zone::{Filter, ZoneConfig};
 use datum::error::sqlstate;
@@ -11,6 +12,7 @@ use crate::zones::object;
 
 impl Ddl<'_> {
     pub(super) async fn configure_zone(&mut self, of: &ZoneOf, change: &ZoneChange) -> Result<()> {
+        self.node.require_version(Version::PLACEMENT, "CONFIGURE ZONE")?;
         let of = object(self.catalog(), of)?;
         let old = self.catalog().zone_config(of).map(|(id, config)| (id, config.clone()));
         let mut config = ZoneConfig::default();

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use base::{Key, Span};
 use catalog::{SessionCatalog, keys};
 use datum::{Batch, Datum, EvalContext, Expr, FormatSettings, Result, Type};
@@ -84,6 +85,7 @@ impl Session {
 
     /// Returns the keys at which ranges begin that may now be merged.
     pub(super) async fn unsplit(&mut self, of: &RangesOf, values: Option<&[Vec<Expr>]>) -> Result<Batch> {
+        self.node.require_version(Version::PLACEMENT, "UNSPLIT")?;
         let spans = match values {
             Some(values) => self.split_keys(of, values)?.into_iter().map(Span::point).collect(),
             None => vec![span_of(of)],

@@ -186,6 +186,8 @@ fn begin_alone(
     data.put(Space::Local, &state(RangeState::Descriptor), &range.encode());
     data.put(Space::Local, &state(RangeState::Applied), &applied.encode());
     data.delete(Space::Local, &state(RangeState::Quarantined));
+    // A merge cannot be committed any more, because both descriptors change (M2).
+    data.delete(Space::Local, &state(RangeState::Frozen));
     let (start, end) = keys::log_span(range.id);
     log.delete_range(Space::Log, &start, &end);
     let vote = Vote { term: first.term, node, committed: false };

@@ -12,8 +12,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 
 use base::RangeId;
+use proto::wire::Durable as _;
 use proto::{BoxFuture, Merge, RangeDescriptor};
-use storage::{Error, Space, WriteBatch};
+use storage::keys::{self, RangeState};
+use storage::{Engine, Error, Space, WriteBatch};
 
 use super::{Inner, Store, descriptors, removal};
 use crate::disk_admission::DISK_FULL_RETRY;
@@ -33,6 +35,15 @@ pub(crate) struct Absorbed {
 
 fn stopping() -> io::Error {
     io::Error::other("the node is stopping")
+}
+
+/// M2: whether this disk has all data of the right range, as they were when it was frozen for this merge.
+pub(crate) fn is_frozen_on(data: &dyn Engine, merge: &Merge) -> Result<bool, Error> {
+    let get = |state| data.get(Space::Local, &keys::range_state_key(merge.right.id, state));
+    let descriptor = get(RangeState::Descriptor)?.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?;
+    Ok(get(RangeState::Quarantined)?.is_none()
+        && descriptor.as_ref() == Some(&merge.right)
+        && range::frozen_for(|key| data.get(Space::Local, key), merge.right.id)?.as_ref() == Some(merge))
 }
 
 impl Neighbours {
@@ -140,12 +151,10 @@ impl Absorbed {
 }
 
 impl Store {
-    /// M2: whether this disk has all data of the right range, as they were when it was frozen for this merge.
+    /// [`is_frozen_on`] this node.
     pub(super) fn is_frozen_here(&self, merge: &Merge) -> Result<bool, Error> {
-        let (data, right) = (&self.0.shared.engines.data, merge.right.id);
-        Ok(!self.0.quarantined.read().contains_key(&right)
-            && self.stored_descriptor(right)?.as_ref() == Some(&merge.right)
-            && range::frozen_for(|key| data.get(Space::Local, key), right)?.as_ref() == Some(merge))
+        Ok(!self.0.quarantined.read().contains_key(&merge.right.id)
+            && is_frozen_on(&*self.0.shared.engines.data, merge)?)
     }
 
     /// Quarantines a replica from within its state machine, which cannot wait for its own end.

@@ -139,7 +139,7 @@ fn delete_data(data: &dyn Engine, range: &RangeDescriptor) -> Result<(), Error> 
 }
 
 /// Deletes what is stored by the id of a range, and marks that its log must still be deleted.
-pub(super) fn remove_state(range: RangeId, batch: &mut WriteBatch) {
+pub(crate) fn remove_state(range: RangeId, batch: &mut WriteBatch) {
     for (start, end) in [keys::range_span(range), keys::staged_span(range)] {
         batch.delete_range(Space::Local, &start, &end);
     }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use base::env::Blocking;
-use base::{Key, NodeId, RangeId, Span};
+use base::{Key, NodeId, RangeId, Span, Timestamp};
 use proto::wire::Durable as _;
-use proto::{RangeDescriptor, ReplicaDescriptor, Response};
+use proto::{Merge, MergeRequest, RangeDescriptor, ReplicaDescriptor, Request, Response};
 use storage::keys::{self, RaftState};
 use storage::{Engine as _, Engines, Space, WriteBatch};
 
@@ -104,5 +104,65 @@ async fn a_replica_whose_keys_a_newer_range_has_taken_over_ends_and_leaves_its_d
     let store = recover(&mut cluster, node, &Orders { keep: vec![whole.clone()], ..Orders::default() }).await;
     assert_eq!(store.descriptors(), Ok(vec![whole]));
     assert!(has(&store, R1, "x").await);
+    store.shutdown().await;
+}
+
+/// A survivor whose log has the commit of a merge, which it has not applied. `damage` changes its data.
+async fn before_a_merge(damage: &WriteBatch) -> (Cluster, Vec<(RangeId, Key)>) {
+    let (mut cluster, node) = (Cluster::start(Bugs::default()).await, NODES[0]);
+    let (leader, _) = cluster.send(R1, split("m", R2)).await;
+    cluster.send(R2, Request::Merge(MergeRequest::Allow(key("m"), true))).await;
+    cluster.send(R2, commit(&["x"])).await;
+    let [left, right] = cluster.store(leader).descriptors().expect("read").try_into().expect("two ranges");
+    let merge = Box::new(Merge { left, right, begun: Timestamp::new(1, 0) });
+    let (_, frozen) = cluster.send(R2, Request::Merge(MergeRequest::Freeze(merge.clone()))).await;
+    let Response::Frozen(mark) = frozen else { panic!("{frozen:?}") };
+    cluster.converge().await;
+    assert!(cluster.store(node).is_ready_to_merge(&merge, true).await);
+    let before = cluster.disks[0].crashed(false);
+    cluster.send(R1, Request::Merge(MergeRequest::Commit(merge, mark))).await;
+    cluster.send(R1, commit(&["y"])).await;
+    until("the survivor has the merge", || cluster.store(node).descriptors().is_ok_and(|all| all.len() == 1))
+        .await;
+    cluster.converge().await;
+    // The data from before the commit, and the log of the left range from after it.
+    let (start, end) = keys::log_span(R1);
+    let mut log = WriteBatch::new();
+    for (key, value) in cluster.disks[0].log.dump(Space::Log) {
+        if (&start[..]..&end[..]).contains(&&key[..]) {
+            log.put(Space::Log, &key, &value);
+        }
+    }
+    before.log.write_synced(&log).expect("written");
+    before.data.write_synced(damage).expect("written");
+    cluster.network.shutdown().await;
+    cluster.network.forget(node);
+    cluster.disks[0] = before;
+    let survivors = cluster.open(node).await.survivors().await.expect("read");
+    let mut ends: Vec<_> = survivors.into_iter().map(|s| (s.descriptor.id, s.descriptor.span.end)).collect();
+    ends.sort();
+    (cluster, ends)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_merge_that_is_only_in_the_log_is_completed() {
+    let (mut cluster, ends) = before_a_merge(&WriteBatch::new()).await;
+    assert_eq!(ends, [(R1, Key::MAX), (R2, Key::MAX)]);
+    let keep = vec![alone(NODES[0], R1, Key::MIN, Key::MAX)];
+    let store = recover(&mut cluster, NODES[0], &Orders { keep: keep.clone(), ..Orders::default() }).await;
+    assert_eq!(store.descriptors(), Ok(keep));
+    assert!(has(&store, R1, "x").await && has(&store, R1, "y").await);
+    store.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_merge_with_a_replica_in_quarantine_is_left_out() {
+    let mut damage = WriteBatch::new();
+    damage.put(Space::Local, &keys::range_state_key(R2, keys::RangeState::Quarantined), &[1]);
+    let (mut cluster, ends) = before_a_merge(&damage).await;
+    assert_eq!(ends, [(R1, key("m")), (R2, Key::MAX)]);
+    let keep = vec![alone(NODES[0], R1, Key::MIN, key("m")), alone(NODES[0], R2, key("m"), Key::MAX)];
+    let store = recover(&mut cluster, NODES[0], &Orders { keep, ..Orders::default() }).await;
+    assert!(has(&store, R2, "x").await, "the right range is not frozen any more");
     store.shutdown().await;
 }

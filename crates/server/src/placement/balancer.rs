@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use base::{NodeId, ProcessId};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use proto::{BoxFuture, RangeEvent};
@@ -146,6 +147,10 @@ impl Balancer {
                 (node.replicas, node.leaders, node.bytes) = (before.replicas, before.leaders, before.bytes);
             }
             overview.set(now);
+        }
+        if !peers.network().version().is_active(Version::PLACEMENT) {
+            // Older nodes neither report their ranges nor carry out moves.
+            return Ok(());
         }
         memory.failed.retain(|(_, at)| at.elapsed() < PLAN_EVERY);
         for step in plan(&view) {

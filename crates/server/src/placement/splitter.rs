@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
+use base::version::Version;
 use base::{Key, RangeId, Span};
 use catalog::zone::ZoneMap;
 use proto::{KvError, RangeDescriptor, RangeEvent, RangeLoad};
@@ -68,7 +69,9 @@ struct Splitter {
 
 impl Splitter {
     async fn pass(&mut self, number: u32) -> Result<(), KvError> {
-        let Some(zones) = self.overview.zones() else { return Ok(()) };
+        // Before this version, the new ranges could never be merged again.
+        let is_active = self.peers.network().version().is_active(Version::PLACEMENT);
+        let Some(zones) = self.overview.zones().filter(|_| is_active) else { return Ok(()) };
         if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY) {
             self.split_between(&zones).await?;
             if self.checked.is_none() {

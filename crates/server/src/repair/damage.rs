@@ -24,8 +24,8 @@ use tokio::time::Instant;
 
 use super::{Repair, RepairAnswer, RepairCall, RepairQuestion};
 use crate::cluster::calls::Call;
-use crate::cluster::identity;
-use crate::cluster::join_service::{Answer, Question, decode_answer, encode_question};
+use crate::cluster::join_service::{Answer, Question};
+use crate::cluster::{admin, identity};
 
 /// Interval between two looks at the engine, and at the other nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -135,12 +135,12 @@ pub async fn prepare_replacement(env: &Env, engines: &Engines) -> Result<(), Str
         if begun.elapsed() > CONFIRMED_WITHIN {
             return Err(format!("range {} has no quorum without this node", first.0));
         }
-        let question = RepairQuestion::WithQuorum(identity.cluster, open.iter().copied().collect());
-        let question = encode_question(Question::Repair(question));
-        let asking =
-            nodes.iter().map(|entry| rpc::ask(env, &entry.addr, question.clone(), CONFIRMED_WITHIN / 3));
+        let asking = nodes.iter().map(|entry| {
+            let question = RepairQuestion::WithQuorum(identity.cluster, open.iter().copied().collect());
+            admin::ask(env, &entry.addr, Question::Repair(question), CONFIRMED_WITHIN / 3)
+        });
         for answer in join_all(asking).await.into_iter().flatten() {
-            if let Ok(Answer::Repair(RepairAnswer::WithQuorum(confirmed))) = decode_answer(&answer) {
+            if let Answer::Repair(RepairAnswer::WithQuorum(confirmed)) = answer {
                 confirmed.iter().for_each(|range| _ = open.remove(range));
             }
         }

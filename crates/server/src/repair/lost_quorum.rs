@@ -185,7 +185,8 @@ pub async fn carry_out(env: &Env, engines: &Engines) -> Result<(), StartError> {
     let discard = stored.discard.iter().copied().map(RangeId).collect();
     let orders = Orders { keep: decode(&stored.keep)?, create: decode(&stored.create)?, discard };
     lost_quorum::carry_out(env, engines, me.node, &orders).await?;
-    identity::store(env, &engines.log, &Identity { cluster: stored.cluster, ..me }).await?;
+    let versions = identity::load_versions(&*engines.log)?;
+    identity::store(env, &engines.log, &Identity { cluster: stored.cluster, ..me }, versions).await?;
     let ids = |ranges: &[RangeDescriptor]| ranges.iter().map(|range| range.id.0).collect::<Vec<_>>();
     let (lost, kept, empty) = (&stored.lost, ids(&orders.keep), ids(&orders.create));
     tracing::warn!(
@@ -208,10 +209,22 @@ pub(crate) async fn finish(
     let lost: Vec<NodeId> = stored.lost.iter().copied().map(NodeId).collect();
     let skipped = if stored.has_first_range { CATALOG_IDS_SKIPPED } else { 0 };
     let finishing = async || {
-        raise(coordinator, exec::next_range_key(), stored.next_range, 0).await?;
-        raise(coordinator, exec::next_node_key(), stored.last_node, 0).await?;
-        raise(coordinator, exec::next_id_key(), 0, skipped).await?;
-        departures::change(coordinator, &lost, Some(Departure::Leaving)).await
+        let counters = [
+            (exec::next_range_key(), stored.next_range, 0),
+            (exec::next_node_key(), stored.last_node, 0),
+            (exec::next_id_key(), 0, skipped),
+        ];
+        for (key, floor, by) in counters {
+            raise(coordinator, key, floor, by).await.map_err(|error| error.to_string())?;
+        }
+        let lost = lost.clone();
+        let leaving = departures::update(coordinator, move |all| {
+            for node in &lost {
+                all.entry(*node).or_insert(Departure::Leaving);
+            }
+            Ok(())
+        });
+        leaving.await.map(drop)
     };
     while let Err(error) = finishing().await {
         tracing::warn!(%error, "cannot finish the recovery yet");

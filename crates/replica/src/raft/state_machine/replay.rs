@@ -16,7 +16,9 @@ use crate::metrics::Metrics;
 use crate::pending_splits::PendingSplits;
 use crate::planted::Bugs;
 use crate::raft::codec::log_id_from;
+use crate::raft::types::RaftEntry;
 use crate::raft::{LogStore, LogWriter};
+use crate::store::{Neighbours, is_frozen_on, remove_state};
 
 /// How many entries are in memory at once.
 const ENTRIES_MAX: u64 = 64;
@@ -47,6 +49,7 @@ impl Replayer {
     }
 
     /// Replays the log of a range. Without `write` nothing changes, and the range may be one of [`Replayed::children`].
+    /// Stops before a merge that the replica cannot apply.
     pub(crate) async fn replay(&self, range: &RangeDescriptor, write: bool) -> io::Result<Replayed> {
         let (id, Engines { data, log }) = (range.id, self.engines.clone());
         let (env, writer, bugs) = (self.env.clone(), self.writer.clone(), Bugs::default());
@@ -54,6 +57,7 @@ impl Replayer {
         let listeners = Listeners {
             log_grown: Arc::new(LogGrown::new(u64::MAX)),
             pending_splits: Arc::new(PendingSplits::new()),
+            neighbours: Neighbours::default(),
             check_snapshots: Arc::default(),
         };
         let (mut machine, _) =
@@ -64,7 +68,8 @@ impl Replayer {
         let applied_before = machine.applied.last.map_or(0, |last| last.index);
         // After a snapshot, the log may still have older entries.
         let last = log.get_log_state().await?.last_log_id.as_ref().map(log_id_from);
-        while machine.applied.last < last {
+        let mut is_stuck = false;
+        while machine.applied.last < last && !is_stuck {
             let next = machine.applied.last.map_or(0, |last| last.index + 1);
             let entries = log.limited_get_log_entries(next, next + ENTRIES_MAX).await?;
             if entries.is_empty() {
@@ -72,7 +77,14 @@ impl Replayer {
             }
             let mut batch = WriteBatch::new();
             for entry in &entries {
+                is_stuck = lacks_merged_data(&machine, entry)?;
+                if is_stuck {
+                    break;
+                }
                 machine.step(entry, &mut batch)?;
+                if let Some(merge) = machine.merge.take() {
+                    remove_state(merge.right.id, &mut batch);
+                }
             }
             if write {
                 machine.write(&mut batch).await?;
@@ -90,4 +102,17 @@ impl Replayer {
     pub(crate) async fn close(self) {
         self.writer.shutdown().await;
     }
+}
+
+/// M2: whether the entry merges a range into this one whose data are not on this disk.
+fn lacks_merged_data(machine: &StateMachine, entry: &RaftEntry) -> io::Result<bool> {
+    let openraft::EntryPayload::Normal(proposal) = &entry.payload else { return Ok(false) };
+    for merge in proposal.0.commands.iter().filter_map(|command| command.merge.as_deref()) {
+        if machine.descriptor.as_ref() == Some(&merge.left)
+            && !is_frozen_on(&*machine.data, merge).map_err(io::Error::other)?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
