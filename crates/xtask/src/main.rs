@@ -25,6 +25,7 @@ cargo xtask COMMAND
   test          everything that must pass: check, unit and integration tests, SQL files, drivers, crash tests
   test CRATE [FILTER]
                 the unit and integration tests of one crate; takes what `cargo test` takes
+  pytest [ARGS] the tests with psql and drivers in tests/; takes what pytest takes
   check         format, lints, types of Python and JavaScript, structure (no test is run)
   lint          Python and JavaScript only
   tidy          structure only: layers between crates, homes of third-party crates, forbidden words
@@ -54,6 +55,7 @@ fn main() -> ExitCode {
     let done = match command.as_str() {
         "demo" => demo::run(&rest),
         "test" => test::run_tests(&rest),
+        "pytest" => test::pytest(&rest),
         "check" => test::check(),
         "tidy" => tidy::run(),
         "lint" => lint::run(),

@@ -58,21 +58,30 @@ pub fn check() -> Result<()> {
 
 /// Tests that drive the binary from outside: psql, drivers, SQL files. They live in `tests/`.
 fn end_to_end() -> Result<()> {
-    run(rocksdb::cargo_with_rocksdb()?.args(["build", "--package", "holdfast"]))?;
-    let binary = demo::target_dir()?.join("debug/holdfast");
-    let (python, cache) = (python()?, cache_dir()?);
-    let pytest = |nodes: &str, folders: &[&str]| {
-        run(Command::new(&python)
-            .current_dir(root().join("tests"))
-            .args(["-m", "pytest", "-q", "-n", "2"])
-            .args(folders)
-            .env("HOLDFAST_BIN", &binary)
-            .env("HOLDFAST_CACHE", &cache)
-            .env("HOLDFAST_NODES", nodes))
+    let parallel = |nodes: &str, folders: &[&str]| {
+        run(pytest_command()?.args(["-n", "2"]).args(folders).env("HOLDFAST_NODES", nodes))
     };
-    pytest("1", &[])?;
+    parallel("1", &[])?;
     // The same again where every connection leads to another of three nodes.
-    pytest("3", &["drivers", "programs", "suites", "psql/test_psql.py"])
+    parallel("3", &["drivers", "programs", "suites", "psql/test_psql.py"])
+}
+
+/// `cargo xtask pytest`: some of the tests in `tests/`, chosen by pytest's arguments.
+pub fn pytest(args: &[String]) -> Result<()> {
+    setup::build_tools()?;
+    setup::test_tools()?;
+    run(pytest_command()?.args(args))
+}
+
+/// Builds the binary, and returns pytest with the environment that the tests need.
+fn pytest_command() -> Result<Command> {
+    run(rocksdb::cargo_with_rocksdb()?.args(["build", "--package", "holdfast"]))?;
+    let mut command = Command::new(python()?);
+    command.current_dir(root().join("tests")).args(["-m", "pytest", "-q"]);
+    command
+        .env("HOLDFAST_BIN", demo::target_dir()?.join("debug/holdfast"))
+        .env("HOLDFAST_CACHE", cache_dir()?);
+    Ok(command)
 }
 
 /// A Python that has what `tests/requirements.txt` asks for.
