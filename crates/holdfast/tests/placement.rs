@@ -37,7 +37,6 @@ async fn wait_for(client: &Client, show: &str, expected: impl Fn(&[Range]) -> bo
             return;
         }
         assert!(begun.elapsed() < SOON, "the ranges are {now:#?}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
 
@@ -59,8 +58,6 @@ async fn transfer(client: Client, seed: i32, stop: Arc<AtomicBool>) -> i32 {
         );
         client.batch_execute(&sql).await.unwrap_or_else(|error| panic!("transfer {done} failed: {error}"));
         done += 1;
-        // Other tests share the machine.
-        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     done
 }
@@ -190,6 +187,5 @@ async fn replicas_follow_localities_and_zone_configurations() {
     let begun = Instant::now();
     while cluster.node_ls(4).lines().count() > 4 {
         assert!(begun.elapsed() < SOON, "{}", cluster.node_ls(4));
-        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
