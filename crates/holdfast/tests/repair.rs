@@ -76,6 +76,12 @@ async fn range_log(client: &Client) -> String {
         .collect()
 }
 
+/// Compacts the data of a stopped node. Otherwise a compaction may find damage before a check does.
+fn compact(dir: &Path) {
+    let rocks = storage_rocks::open(&dir.join("engine"), &storage_rocks::Options::default()).expect("open");
+    rocks.data.compact(Space::Mvcc).and_then(|()| rocks.close()).expect("compacted");
+}
+
 /// Inverts some bytes of the largest file of a stopped node's data engine. `at` gets the length of the file.
 fn damage(dir: &Path, at: impl Fn(usize) -> usize) -> PathBuf {
     let files = std::fs::read_dir(dir.join("engine/data"))
@@ -107,6 +113,7 @@ async fn a_damaged_data_file_is_found_reported_and_rebuilt() {
     let mut cluster = filled_cluster().await;
     let id = cluster.id(2);
     cluster.drain(2);
+    compact(&cluster.dir(2));
     let file = damage(&cluster.dir(2), |length| length / 4);
     cluster.restart(2);
     until_all_live(&cluster).await;
@@ -120,6 +127,40 @@ async fn a_damaged_data_file_is_found_reported_and_rebuilt() {
     cluster.wait_for(2);
     assert_eq!(cluster.id(2), id);
     until_rebuilt(&mut cluster, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_whose_compaction_fails_is_rebuilt() {
+    let mut cluster = filled_cluster().await;
+    cluster.drain(2);
+    compact(&cluster.dir(2));
+    damage(&cluster.dir(2), |length| length / 4);
+    // Deletions of keys that do not exist: enough for a compaction with the damaged file at the next start.
+    let options = storage_rocks::Options { damage: Some("no compactions".to_owned()), ..Default::default() };
+    let rocks = storage_rocks::open(&cluster.dir(2).join("engine"), &options).expect("open");
+    for _ in 0..4 {
+        let mut batch = WriteBatch::new();
+        for n in 0..10_000_u64 {
+            batch.delete(
+                Space::Mvcc,
+                &storage::keys::intent_key(&n.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes()),
+            );
+        }
+        rocks.data.write_synced(&batch).expect("written");
+    }
+    drop(rocks);
+    cluster.restart_in_background(2);
+
+    let client = cluster.connect(0).await;
+    until("the replicas are rebuilt", async || {
+        // The node learns of the failure when it writes.
+        drop(client.batch_execute("UPDATE t SET filler = filler WHERE id = 1").await);
+        range_log(&client).await.contains("a replica is damaged")
+    })
+    .await;
+    let damaged = cluster.dir(2).join("engine/data.damaged");
+    until("the damaged engine is deleted", async || !damaged.exists()).await;
+    until_consistent(&cluster, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -146,6 +187,7 @@ async fn the_only_copy_of_damaged_data_is_kept() {
     let mut cluster = Cluster::start(1);
     fill(&cluster.connect(0).await).await;
     cluster.drain(0);
+    compact(&cluster.dir(0));
     let file = damage(&cluster.dir(0), |length| length / 4);
     // Each stop writes a file, and four files cause a compaction.
     for _ in 0..4 {
