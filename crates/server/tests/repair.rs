@@ -15,7 +15,7 @@ const SOON: Duration = Duration::from_secs(60);
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     let waiting = async {
         while !holds().await {
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::task::yield_now().await;
         }
     };
     tokio::time::timeout(SOON, waiting).await.unwrap_or_else(|_| panic!("{what}: never"));
