@@ -11,8 +11,8 @@ use super::replication::{
     Vote,
 };
 use super::*;
-use crate::LockStrength;
 use crate::records::{Evidence, Intent, RangeDescriptor, ReplicaDescriptor, Staged, TxnRecord, TxnRef};
+use crate::{LockStrength, Merge};
 
 fn span() -> Span {
     Span::new(Key::from(&b"a"[..]), Key::MAX)
@@ -182,6 +182,9 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         "aborted record",
     ];
     samples.extend(names.into_iter().zip(records().iter().map(Durable::encode)));
+    let merge = Box::new(Merge { left: side(1, b"a", b"m"), right: side(2, b"m", b"z"), begun: ts });
+    samples.push(("merge", merge.encode()));
+    samples.push(("merge entry", proposal(vec![Command { merge: Some(merge), ..command(1, None) }], None)));
     samples
 }
 
