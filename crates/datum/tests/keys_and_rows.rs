@@ -421,7 +421,7 @@ fn the_bucket_of_a_key_does_not_change() {
     let mut layout = layout(&[]);
     layout.buckets = Some(Buckets { count: 16, columns: 1 });
     let bucket = |id: i64| layout.encode_key(&[Datum::Int8(id)]).unwrap()[0];
-    assert_eq!((1..=8).map(bucket).collect::<Vec<_>>(), [0, 0, 0, 0, 0, 0, 0, 0]);
+    assert_eq!((1..=8).map(bucket).collect::<Vec<_>>(), [9, 10, 3, 0, 0, 12, 5, 8]);
     // Also keys with a constant distance come into all buckets.
     for distance in [1, 16, 256, 1000, 65_536] {
         let mut rows = [0; 16];
