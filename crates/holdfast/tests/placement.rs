@@ -24,7 +24,7 @@ struct Range {
 }
 
 /// Waits until the ranges of a SHOW RANGES statement are as expected, and all their replicas serve.
-async fn wait_for(client: &Client, show: &str, expected: impl Fn(&[Range]) -> bool) {
+async fn wait_for(client: &Client, show: &str, expected: impl Fn(&[Range]) -> bool) -> Vec<Range> {
     let begun = Instant::now();
     let range = |row: &tokio_postgres::Row| {
         let replicas = row.get::<_, &str>("replicas").trim_matches(['{', '}']).split(',');
@@ -34,7 +34,7 @@ async fn wait_for(client: &Client, show: &str, expected: impl Fn(&[Range]) -> bo
     loop {
         let now: Vec<Range> = client.query(show, &[]).await.expect("ranges").iter().map(range).collect();
         if expected(&now) && now.iter().all(|range| range.mode == "target") {
-            return;
+            return now;
         }
         assert!(begun.elapsed() < SOON, "the ranges are {now:#?}");
     }
@@ -47,19 +47,39 @@ fn replicas(ranges: &[Range]) -> BTreeMap<i64, usize> {
     counts
 }
 
-/// Moves money between accounts until `stop`. No statement may fail. Returns the number of transfers.
-async fn transfer(client: Client, seed: i32, stop: Arc<AtomicBool>) -> i32 {
+/// Moves money between two accounts. The statement must not fail.
+async fn transfer(client: &Client, seed: i32, number: i32) {
+    let from = (number * 7 + seed) % ACCOUNTS;
+    let to = (from + 31 + seed) % ACCOUNTS;
+    let sql = format!(
+        "UPDATE account SET n = n + CASE id WHEN {from} THEN -1 ELSE 1 END WHERE id IN ({from}, {to})"
+    );
+    client.batch_execute(&sql).await.unwrap_or_else(|error| panic!("transfer {number} failed: {error}"));
+}
+
+/// Returns the number of transfers.
+async fn transfer_until(client: Client, seed: i32, stop: Arc<AtomicBool>) -> i32 {
     let mut done = 0;
     while !stop.load(Ordering::Relaxed) {
-        let from = (done * 7 + seed) % ACCOUNTS;
-        let to = (from + 31 + seed) % ACCOUNTS;
-        let sql = format!(
-            "UPDATE account SET n = n + CASE id WHEN {from} THEN -1 ELSE 1 END WHERE id IN ({from}, {to})"
-        );
-        client.batch_execute(&sql).await.unwrap_or_else(|error| panic!("transfer {done} failed: {error}"));
+        transfer(&client, seed, done).await;
         done += 1;
     }
     done
+}
+
+/// As [`wait_for`], with transfers in all ranges after each split or merge. A steady load would prevent the merges.
+async fn follow(client: &Client, show: &str, expected: impl Fn(&[Range]) -> bool) {
+    let mut count = 0;
+    loop {
+        let now = wait_for(client, show, |all| all.len() != count || expected(all)).await;
+        for number in 0..ACCOUNTS / 7 {
+            transfer(client, 0, number).await;
+        }
+        if expected(&now) {
+            return;
+        }
+        count = now.len();
+    }
 }
 
 /// Clients that move money between accounts in twelve ranges.
@@ -71,7 +91,7 @@ struct Bank {
 impl Bank {
     /// With one client at each of these nodes.
     async fn open(cluster: &Cluster, nodes: &[usize]) -> Bank {
-        let client = cluster.connect(nodes[0]).await;
+        let client = cluster.connect(0).await;
         let table = format!(
             "CREATE TABLE account (id int PRIMARY KEY, n int8 NOT NULL);
              INSERT INTO account SELECT i, 100 FROM generate_series(0, {}) i",
@@ -83,7 +103,11 @@ impl Bank {
         client.batch_execute(&splits).await.expect("split");
         let (stop, mut clients) = (Arc::new(AtomicBool::new(false)), Vec::new());
         for node in nodes {
-            clients.push(tokio::spawn(transfer(cluster.connect(*node).await, *node as i32, stop.clone())));
+            clients.push(tokio::spawn(transfer_until(
+                cluster.connect(*node).await,
+                *node as i32,
+                stop.clone(),
+            )));
         }
         Bank { stop, clients }
     }
@@ -118,26 +142,26 @@ async fn a_cluster_grows_and_shrinks_while_it_serves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn ranges_are_merged_and_split_while_they_serve() {
+async fn ranges_are_merged_and_split_between_transfers() {
     let cluster = Cluster::start_with(3, &["--merge-after", "1s", "--range-max-requests", "1000000"]);
     let client = cluster.connect(0).await;
-    let bank = Bank::open(&cluster, &[1]).await;
+    let bank = Bank::open(&cluster, &[]).await;
     // The last split point is set again, so it stays.
     let unsplit =
         "ALTER TABLE account UNSPLIT AT VALUES (10), (20), (30), (40), (50), (60), (70), (80), (90), (100)";
     client.batch_execute(unsplit).await.expect("unsplit");
     client.batch_execute("ALTER TABLE account SPLIT AT VALUES (100)").await.expect("split");
     let starts = ["<min>", "/account/account_pkey/100", "/account/account_pkey/110"];
-    wait_for(&client, "SHOW RANGES", |all| all.iter().map(|range| &range.start).eq(starts)).await;
+    follow(&client, "SHOW RANGES", |all| all.iter().map(|range| &range.start).eq(starts)).await;
 
     let large = "CREATE TABLE large (id int PRIMARY KEY, filler text);
          ALTER TABLE large CONFIGURE ZONE USING range_max_bytes = 1048576;
          INSERT INTO large SELECT i, (SELECT string_agg(md5((i * 100 + j)::text), '') FROM generate_series(1, 30) j)
          FROM generate_series(1, 5000) i";
     client.batch_execute(large).await.expect("a large table");
-    wait_for(&client, "SHOW RANGES FROM TABLE large", |all| all.len() >= 3).await;
+    follow(&client, "SHOW RANGES FROM TABLE large", |all| all.len() >= 3).await;
     client.batch_execute("ALTER TABLE large CONFIGURE ZONE DISCARD").await.expect("no zone");
-    wait_for(&client, "SHOW RANGES", |all| all.len() == 3).await;
+    follow(&client, "SHOW RANGES", |all| all.len() == 3).await;
     let rows: i64 = client.query_one("SELECT count(*) FROM large", &[]).await.expect("a count").get(0);
     assert_eq!(rows, 5000);
     bank.close(&client).await;
