@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use support::Cluster;
 use tokio_postgres::Client;
 
-const SOON: Duration = Duration::from_secs(120);
+/// The split of an idle range by size can take two minutes.
+const SOON: Duration = Duration::from_secs(300);
 const ACCOUNTS: i32 = 120;
 
 /// A row of SHOW RANGES.
