@@ -20,7 +20,7 @@ fn is_near_clients(range: &RangeView) -> bool {
 }
 
 /// Whether this is the first range. The next planner would not know the moves that have begun.
-fn is_planner(range: &RangeView) -> bool {
+pub(super) fn is_planner(range: &RangeView) -> bool {
     range.span.start == Key::MIN
 }
 

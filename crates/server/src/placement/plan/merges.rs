@@ -3,6 +3,7 @@
 use base::RangeId;
 
 use super::draft::Draft;
+use super::leaders::is_planner;
 use super::{Change, RangeView, Reason};
 
 /// How many merges run at the same time. Each makes its nodes flush their data.
@@ -59,9 +60,9 @@ impl Draft<'_> {
     /// What must change next for a merge; `None` if the ranges cannot come together.
     fn next_step(&self, left_id: RangeId, right_id: RangeId) -> Option<(RangeId, Change)> {
         let (left, right) = (self.ranges.get(&left_id)?, self.ranges.get(&right_id)?);
-        // The smaller range moves.
-        let (id, range, other) =
-            if left.bytes < right.bytes { (left_id, left, right) } else { (right_id, right, left) };
+        // The smaller range moves, but never the first one: the next planner would not know why, and move it back.
+        let left_moves = left.bytes < right.bytes && !is_planner(left);
+        let (id, range, other) = if left_moves { (left_id, left, right) } else { (right_id, right, left) };
         if range.voters == other.voters {
             return Some(match range.leader == other.leader {
                 true => (left_id, Change::Merge { right: right_id, generation: right.generation }),

@@ -241,6 +241,17 @@ fn small_and_quiet_neighbours_are_brought_together_and_merged() {
 }
 
 #[test]
+fn the_planner_stays_where_it_is_for_a_merge() {
+    let small =
+        |leader, bytes| RangeView { quiet: true, mergeable: true, ..range(&[1, 2, 3], leader, bytes) };
+    let mut view = cluster(&[""; 3], vec![small(1, MIB), small(2, 2 * MIB)]);
+    view.ranges.get_mut(&RangeId(1)).expect("the first range").span.start = Key::MIN;
+    let moves: Vec<_> = settle(&mut view).into_iter().map(|step| (step.range, step.change)).collect();
+    let merge = Change::Merge { right: RangeId(2), generation: 1 };
+    assert_eq!(moves, [(RangeId(2), Change::Leader { to: NodeId(1) }), (RangeId(1), merge)]);
+}
+
+#[test]
 fn sizes_are_not_compared_while_ranges_are_missing() {
     let mut view = cluster(&[""; 4], vec![range(&[1, 2, 3], 1, 200 * MIB); 10]);
     view.complete = false;
