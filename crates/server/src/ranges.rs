@@ -56,11 +56,16 @@ impl Ranges {
     /// # Errors
     /// If the range is unavailable for long.
     pub async fn split(&self, at: Key, mergeable: bool) -> Result<(), KvError> {
+        let children = parking_lot::Mutex::new(Vec::new());
         patiently(|| async {
             // Each attempt has its own id. The range of an earlier one may have been created, and merged away since.
-            let request = Request::Split(SplitRequest { at: at.clone(), child: self.next_id().await? });
+            let child = self.next_id().await?;
+            children.lock().push(child);
+            let request = Request::Split(SplitRequest { at: at.clone(), child });
             let answer = self.coordinator.sender().send(request).await?;
-            let is_new = matches!(answer, Response::Split(ranges) if ranges.len() > 1);
+            // An attempt that has failed may have created it.
+            let is_ours = |range: &proto::RangeDescriptor| children.lock().contains(&range.id);
+            let is_new = matches!(answer, Response::Split(ranges) if ranges.iter().any(is_ours));
             // A new range is not mergeable. One that was there already stays as it is, unless it must not be merged.
             if is_new == mergeable { self.allow_merge(&at, mergeable).await } else { Ok(()) }
         })
