@@ -56,4 +56,4 @@ pub use planted::{Bug, plant};
 pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(feature = "unruly")]
 pub use raft_faults::misbehave;
-pub use store::{OpenError, Parts, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum};
+pub use store::{Among, OpenError, Parts, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum};

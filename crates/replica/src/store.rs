@@ -233,6 +233,21 @@ pub async fn join(env: &Env, engines: &Engines) -> Result<(), OpenError> {
     .await
 }
 
+/// The ranges that a periodic task looks at. A node may have thousands of idle ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Among {
+    /// All of them.
+    All,
+    /// Those that have had requests in the last seconds.
+    Active,
+}
+
+impl Among {
+    fn has(self, replica: &Replica) -> bool {
+        self == Among::All || !replica.is_quiescent()
+    }
+}
+
 impl Store {
     /// Opens every replica on the engines. Returns once all have applied the entries that they know to be committed.
     /// [`Store::wait_until_writable`] waits until they serve.
@@ -612,7 +627,15 @@ impl Store {
     /// # Errors
     /// If an engine cannot be read.
     pub fn led_ranges(&self) -> Result<Vec<RangeDescriptor>, KvError> {
-        let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
+        self.led_ranges_among(Among::All)
+    }
+
+    /// The same for some of the ranges.
+    ///
+    /// # Errors
+    /// If the engine cannot be read.
+    pub fn led_ranges_among(&self, among: Among) -> Result<Vec<RangeDescriptor>, KvError> {
+        let led = self.0.all_that(|replica| among.has(replica) && replica.is_leading()).into_iter();
         // A merge may have absorbed one since then.
         let known = led.filter_map(|replica| replica.known_descriptor().transpose());
         let mut ranges = known.collect::<Result<Vec<_>, KvError>>()?;

@@ -8,7 +8,7 @@ use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::Space;
 use tokio::time::Instant;
 
-use super::{OpenError, Store};
+use super::{Among, OpenError, Store};
 use crate::planted::Bug;
 
 /// How long a replica may need to apply what a merge expects. Requests to the frozen range wait meanwhile.
@@ -81,7 +81,12 @@ impl Store {
     /// The attempts for which ranges that are led here are frozen. If an attempt is not in progress, the caller sends
     /// [`MergeRequest::Abort`], and [`MergeRequest::Unfreeze`] if it was not committed (M3).
     pub fn frozen(&self) -> Vec<Merge> {
-        let frozen = self.0.all_that(|replica| replica.frozen().is_some());
+        self.frozen_among(Among::All)
+    }
+
+    /// The same for some of the ranges.
+    pub fn frozen_among(&self, among: Among) -> Vec<Merge> {
+        let frozen = self.0.all_that(|replica| among.has(replica) && replica.frozen().is_some());
         frozen.iter().filter_map(|replica| replica.frozen()).collect()
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use proto::{KvError, RangeEvent};
-use replica::Store;
+use replica::{Among, Store};
 use rpc::Network;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -21,6 +21,8 @@ use plan::{Seen, plan};
 
 /// Interval between two passes. A pass is cheap: it asks no other node.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Idle ranges are checked in every so many passes, if the nodes are as before and no range had to change.
+const IDLE_EVERY: u32 = 5;
 /// A new replica is not awaited if its node has been silent for longer.
 const GONE_AFTER: Duration = Duration::from_secs(5);
 /// How long to wait for a new replica. After that it continues to catch up while other ranges get their replicas.
@@ -55,11 +57,17 @@ pub async fn mind_losses(store: Store, network: Network, stop: CancellationToken
 pub async fn run(store: Store, network: Network, overview: Overview, stop: CancellationToken) {
     let looking = async {
         let mut unfit = BTreeMap::new();
-        loop {
+        // The nodes as they were when no range had to change.
+        let mut settled = None;
+        for number in (0..IDLE_EVERY).cycle() {
             tokio::time::sleep(LOOK_EVERY).await;
-            if let Err(error) = pass(&store, &network, &overview, &mut unfit).await {
+            let nodes = Some(look(&network, &overview, &unfit));
+            let among = if number > 0 && settled == nodes { Among::Active } else { Among::All };
+            let passed = pass(&store, &network, &overview, among, &mut unfit).await;
+            if let Err(error) = &passed {
                 tracing::debug!(%error, "cannot check the replicas of ranges now");
             }
+            settled = nodes.filter(|_| matches!(passed, Ok(true)));
         }
     };
     stop.run_until_cancelled(looking).await;
@@ -109,19 +117,23 @@ fn reason(before: &BTreeSet<NodeId>, after: &BTreeSet<NodeId>, broken: &BTreeSet
 }
 
 /// Checks each range once. `unfit` records the nodes on which a new replica did not catch up, and when.
+/// Returns whether all ranges had the right voters.
 async fn pass(
     store: &Store,
     network: &Network,
     overview: &Overview,
+    among: Among,
     unfit: &mut BTreeMap<NodeId, Instant>,
-) -> Result<(), KvError> {
+) -> Result<bool, KvError> {
+    let mut is_settled = true;
     let (mut nodes, zones) = (look(network, overview, unfit), overview.zones());
-    for range in store.led_ranges()? {
+    for range in store.led_ranges_among(among)? {
         // A range that lies in two zones is about to be split.
         let zone = zones.as_ref().filter(|zones| zones.boundary_in(&range.span).is_none());
         let zone = zone.map(|zones| &**zones.at(&range.span));
         let (broken, before) = (store.lost_log(range.id), range.voters().collect::<BTreeSet<NodeId>>());
         let Some(voters) = plan(&range, store.node(), zone, &nodes, &broken) else { continue };
+        is_settled = false;
         // A move in progress adds a replica that is no voter yet.
         let Some(_claim) = overview.claim(range.id) else { continue };
         let shrinks = voters.len() < before.len();
@@ -168,5 +180,5 @@ async fn pass(
         // The change may have taken long, so look at the nodes again.
         nodes = look(network, overview, unfit);
     }
-    Ok(())
+    Ok(is_settled)
 }

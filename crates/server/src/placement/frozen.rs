@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::{KvError, Merge, MergeRequest, Request, Response};
-use replica::Store;
+use replica::{Among, Store};
 use tokio_util::sync::CancellationToken;
 use txn::Coordinator;
 
@@ -12,13 +12,16 @@ use super::overview::Overview;
 
 /// Interval between two passes. Requests to a frozen range wait meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Every so many passes, idle ranges are checked too. No request waits for them.
+const IDLE_EVERY: u32 = 20;
 
 /// Runs until `stop`.
 pub async fn run(store: Store, coordinator: Arc<Coordinator>, overview: Overview, stop: CancellationToken) {
     let looking = async {
-        loop {
+        for pass in (0..IDLE_EVERY).cycle() {
             tokio::time::sleep(LOOK_EVERY).await;
-            let ending = store.frozen().into_iter().map(async |merge| {
+            let among = if pass == 0 { Among::All } else { Among::Active };
+            let ending = store.frozen_among(among).into_iter().map(async |merge| {
                 // A merge in progress has the claim.
                 let Some(_claim) = overview.claim(merge.right.id) else { return };
                 if let Err(error) = end(&store, &coordinator, &merge).await {

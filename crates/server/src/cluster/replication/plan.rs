@@ -11,7 +11,7 @@ use crate::placement::Locality;
 use crate::placement::fit::{self, Misfit};
 
 /// The state of a node, as this one sees it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Seen {
     /// The node.
     pub node: NodeId,
