@@ -11,6 +11,9 @@
 //! acknowledged messages that are at least as new, the lease runs from M and W. Neither is ever computed from the
 //! other: one of the clocks stops while a machine is suspended. A leader that is the only voter needs no
 //! acknowledgements, and reads both clocks now.
+//!
+//! W is never above the hybrid clock, which the message carries. So the follower has compared W with its own clock
+//! (T12), and a leader whose wall clock has jumped ahead gets no lease for that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +21,7 @@ use std::time::Duration;
 
 use base::env::PhysicalClock;
 use base::{NodeId, Timestamp};
+use hybrid_clock::Clock;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
@@ -35,6 +39,7 @@ pub(crate) struct Stamp {
 /// See the module.
 pub(crate) struct Lease {
     clock: Arc<dyn PhysicalClock>,
+    hybrid: Clock,
     node: NodeId,
     length: Duration,
     state: RwLock<State>,
@@ -69,8 +74,8 @@ enum Basis {
 
 impl Lease {
     /// A lease of this length for a replica on `node`. It covers nothing yet.
-    pub(crate) fn new(clock: Arc<dyn PhysicalClock>, node: NodeId, length: Duration) -> Lease {
-        Lease { clock, node, length, state: RwLock::default(), acknowledged: watch::Sender::new(()) }
+    pub(crate) fn new(clock: Arc<dyn PhysicalClock>, hybrid: Clock, node: NodeId, length: Duration) -> Lease {
+        Lease { clock, hybrid, node, length, state: RwLock::default(), acknowledged: watch::Sender::new(()) }
     }
 
     /// L.
@@ -80,7 +85,10 @@ impl Lease {
 
     /// Both clocks now. Read them before a message is sent, so that the lease never starts too late.
     pub(crate) fn stamp(&self) -> Stamp {
-        Stamp { monotonic: self.clock.monotonic(), wall: self.clock.wall() }
+        let (monotonic, wall) = (self.clock.monotonic(), self.clock.wall());
+        // After a jump of the wall clock, the hybrid clock stays behind until its next bound is stored.
+        let shown = self.hybrid.now().unwrap_or_else(|_| self.hybrid.last());
+        Stamp { monotonic, wall: wall.min(shown.wall) }
     }
 
     /// This node leads in `term`, with these voters. Acknowledgements of other terms do not count.
@@ -208,7 +216,9 @@ mod tests {
 
     fn lease() -> (Arc<ManualClock>, Lease) {
         let clock = Arc::new(ManualClock::default());
-        let lease = Lease::new(clock.clone(), NodeId(1), L);
+        let physical = clock.clone();
+        let hybrid = Clock::in_memory(Arc::new(move || physical.wall()), Duration::ZERO);
+        let lease = Lease::new(clock.clone(), hybrid, NodeId(1), L);
         (clock, lease)
     }
 
@@ -254,6 +264,26 @@ mod tests {
         lease.acknowledged(5, NodeId(2), lease.stamp());
         clock.advance_wall(L * 60);
         assert!(!lease.covers(5, at(&clock, Duration::ZERO)), "the wall clock says that a minute has passed");
+    }
+
+    #[test]
+    fn it_covers_no_time_that_the_followers_have_not_seen() {
+        let clock = Arc::new(ManualClock::default());
+        let (physical, bound) = (clock.clone(), Arc::new(hybrid_clock::MemoryBound::default()));
+        let hybrid = Clock::new(Arc::new(move || physical.wall()), bound, Default::default()).unwrap();
+        hybrid.extend().unwrap();
+        let before = hybrid.now().unwrap();
+        let lease = Lease::new(clock.clone(), hybrid.clone(), NodeId(1), L);
+        lease.begin(5, vec![nodes(&[1, 2, 3])]);
+        // Beyond the stored bound: a message still carries the time before the jump, and is accepted.
+        clock.advance_wall(L * 60);
+        lease.acknowledged(5, NodeId(2), lease.stamp());
+        assert_eq!(hybrid.last(), before);
+        assert!(lease.covers(5, before));
+        assert!(!lease.covers(5, at(&clock, Duration::ZERO)));
+        hybrid.extend().unwrap();
+        lease.acknowledged(5, NodeId(2), lease.stamp());
+        assert!(lease.covers(5, at(&clock, Duration::ZERO)));
     }
 
     #[test]

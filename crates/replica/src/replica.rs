@@ -165,7 +165,8 @@ impl Replica {
             bugs.clone(),
         )
         .map_err(|e| error(e.to_string()))?;
-        let lease = Arc::new(Lease::new(shared.env.clock().clone(), shared.node, shared.config.lease));
+        let (physical, hybrid) = (shared.env.clock().clone(), shared.clock.clone());
+        let lease = Arc::new(Lease::new(physical, hybrid, shared.node, shared.config.lease));
         let quiescence = Quiescence::default();
         let config = GroupConfig {
             node: shared.node,

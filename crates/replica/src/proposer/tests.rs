@@ -101,7 +101,9 @@ impl Test {
     fn new(entries_in_flight_max: usize, bugs: Bugs) -> Test {
         let script = Arc::new(Script { bugs, ..Script::default() });
         let clock: Arc<dyn base::env::PhysicalClock> = Arc::new(ManualClock::default());
-        let lease = Arc::new(Lease::new(clock, NodeId(1), Duration::from_secs(1)));
+        let physical = clock.clone();
+        let hybrid = hybrid_clock::Clock::in_memory(Arc::new(move || physical.wall()), Duration::ZERO);
+        let lease = Arc::new(Lease::new(clock, hybrid, NodeId(1), Duration::from_secs(1)));
         let limits = Limits {
             entries_in_flight_max,
             entry_bytes_max: 1 << 20,
