@@ -237,6 +237,13 @@ impl Clock {
         self.0.physical.nanos()
     }
 
+    /// When the machine was started, according to the physical clock. It changes only when that clock is set, and by as
+    /// much. `None` where the uptime is not known.
+    pub fn boot_time(&self) -> Option<u64> {
+        let uptime = u64::try_from(self.0.physical.uptime()?.elapsed.as_nanos()).ok()?;
+        self.physical().checked_sub(uptime)
+    }
+
     /// How long until the physical clock has passed everything that earlier runs of this node may have given out
     /// (T12); `None` = it has. Until then the node must not serve.
     pub fn wait_until_safe(&self) -> Option<Duration> {

@@ -325,6 +325,8 @@ impl Transaction {
                 begun: self.stays.then(|| Reading { clock: self.coordinator.clock.id(), ts: read_ts }),
             };
             match self.coordinator.send(request(read)).await {
+                // The read may have ignored versions that are uncertain now.
+                Ok(_) if self.follow_clock_step() => {}
                 Ok(response) => return Ok(response),
                 Err(KvError::Uncertain { key, at } | KvError::Conflict { key, at }) => {
                     refreshes += 1;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::memory::Account;
 use base::{Key, Span, Timestamp, TxnId};
@@ -43,6 +44,8 @@ pub struct FirstAttempt {
     /// below it. So the snapshot of a later attempt can pass it, and rows that are written all the time do not block
     /// reads for ever.
     pub limit: Option<Timestamp>,
+    /// [`hybrid_clock::Clock::boot_time`] when `limit` was computed.
+    pub boot_time: Option<u64>,
 }
 
 /// The result of a COMMIT.
@@ -59,6 +62,8 @@ pub struct Transaction {
     pub(crate) start_ts: Timestamp,
     pub(crate) snapshot: Option<Snapshot>,
     limit: Option<Timestamp>,
+    /// See [`FirstAttempt::boot_time`].
+    boot_time: Option<u64>,
     pub(crate) fixed: bool,
     /// See [`TxnOptions::stay_at`].
     pub(crate) stays: bool,
@@ -95,6 +100,7 @@ impl Transaction {
         Transaction {
             txn: coordinator.fresh_ref(options.first_attempt.map_or(start_ts, |first| first.age)),
             limit,
+            boot_time: options.first_attempt.and_then(|first| first.boot_time),
             start_ts,
             snapshot: options.read_at.map(|at| Snapshot { read_ts: at, limit: at }).or(stays),
             fixed: options.read_at.is_some(),
@@ -121,7 +127,7 @@ impl Transaction {
 
     /// The state that a retry needs.
     pub fn first_attempt(&self) -> FirstAttempt {
-        FirstAttempt { age: self.txn.age, limit: self.limit }
+        FirstAttempt { age: self.txn.age, limit: self.limit, boot_time: self.boot_time }
     }
 
     /// The timestamp of the snapshot, once a statement has begun.
@@ -278,11 +284,40 @@ impl Transaction {
             return Ok(snapshot);
         }
         let clock = &self.coordinator.clock;
+        if self.limit.is_none() {
+            // Before read_ts, so that no step of the clock is missed.
+            self.boot_time = clock.boot_time();
+        }
         let read_ts = clock.now()?;
         let limit = *self.limit.get_or_insert_with(|| read_ts.add(clock.max_offset()));
         let snapshot = Snapshot { read_ts, limit: limit.max(read_ts) };
         self.snapshot = Some(snapshot);
         Ok(snapshot)
+    }
+
+    /// Extends the uncertainty interval by as much as the clock was set forward since the interval was computed. Returns
+    /// whether it did.
+    ///
+    /// A node whose clock is too far behind gets no answers from other nodes (T12). If the clock is corrected while a
+    /// transaction waits for one, the old interval ends below commits that were acknowledged before it began.
+    pub(crate) fn follow_clock_step(&mut self) -> bool {
+        let clock = &self.coordinator.clock;
+        let Some(before) = self.boot_time.filter(|_| !self.fixed) else { return false };
+        let (Some(now), Some(limit), Some(snapshot)) =
+            (clock.boot_time(), &mut self.limit, &mut self.snapshot)
+        else {
+            return false;
+        };
+        let step = Duration::from_nanos(now.saturating_sub(before));
+        // The clocks of serving nodes differ by at most four fifths of max_offset, so the interval has room for the rest.
+        if step <= (clock.max_offset() / 5).max(CLOCK_STEP_MIN) {
+            return false;
+        }
+        base::sometimes!("the clock was set forward during a transaction");
+        *limit = limit.add(step);
+        snapshot.limit = snapshot.limit.max(*limit);
+        self.boot_time = Some(now);
+        true
     }
 
     /// Releases the locks in the background ([`Coordinator::unlocked`] waits for that).
@@ -369,6 +404,8 @@ impl Drop for Transaction {
     }
 }
 
+/// Smaller changes of the boot time are errors of measurement: its two clocks are read one after the other.
+const CLOCK_STEP_MIN: Duration = Duration::from_millis(1);
 const LOCK_KEYS_MAX: usize = 4096;
 /// The piece of keys whose piece is not known.
 const UNKNOWN_PIECE: Piece = Piece(u64::MAX);
