@@ -147,6 +147,9 @@ fn raft_config(range: RangeId, config: &Config, bugs: &Bugs) -> openraft::Config
         enable_leader_restore: Some(bugs.has(Bug::RestoreLeader)),
         // T7a: leadership moves only by our own transfer.
         removed_leader_step_down: StepDownPolicy::Never,
+        // `Peer::append` detects followers that have lost their log. The conflicts that it lets pass come from a new,
+        // empty replica, or are late. After them, openraft must search for the end of the follower's log again.
+        allow_log_reversion: Some(true),
         // `Group::truncate` orders snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
@@ -448,12 +451,8 @@ impl Group {
     }
 
     /// A follower has an empty replica. If this replica leads, it replicates to the follower from the beginning.
-    pub(crate) async fn reset_follower(&self, node: NodeId) {
+    pub(crate) fn reset_follower(&self, node: NodeId) {
         self.log_retention.reset(node);
-        let trigger = self.raft.trigger();
-        if let Err(error) = self.scoped(trigger.allow_next_revert(&node.0, true)).await {
-            tracing::debug!(range = %self.range, %error, "closed");
-        }
     }
 
     /// If this replica leads: sends a heartbeat to a replica that is new or was away. That replica may have the whole

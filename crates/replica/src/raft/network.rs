@@ -360,6 +360,10 @@ impl Peer {
                     let _lost = transport.call(node, range, Message(Request::LogLost), within).await;
                     Err(log_lost(node))
                 }
+                // The follower has acknowledged the entry since the message was sent, for example with a snapshot.
+                Reply(Response::Append(Conflict)) if has_prev(&log_retention) => {
+                    Err(Unreachable::from_string(format!("an answer of {node} is outdated")))
+                }
                 Reply(response @ (Response::Append(_) | Response::Unapplied)) => {
                     log_retention.applies(node, !matches!(response, Response::Unapplied));
                     let answer = if let Response::Append(answer) = response { answer } else { Success };
@@ -530,5 +534,64 @@ impl RaftNetworkV2<Types> for Peer {
             Response::Transfer(answer) => Ok(answer),
             _ => Err(mismatch(self.node).into()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::env::{Blocking, PhysicalClock};
+    use hybrid_clock::Clock;
+    use proto::wire::replication::LogId;
+
+    use super::*;
+    use crate::raft::codec::log_id_to;
+    use crate::testing::{ManualClock, R1};
+
+    /// A follower without a log.
+    struct Empty;
+
+    impl Transport for Empty {
+        fn call(
+            &self,
+            _: NodeId,
+            _: RangeId,
+            _: Message,
+            _: Duration,
+        ) -> BoxFuture<'static, Result<Reply, TransportError>> {
+            Box::pin(async { Ok(Reply(Response::Append(AppendEntriesResponse::Conflict))) })
+        }
+
+        fn tell_closed(&self, _: NodeId, _: Vec<Closed>) {}
+    }
+
+    /// openraft would conclude that the follower has lost the snapshot.
+    #[tokio::test]
+    async fn a_conflict_that_a_snapshot_has_overtaken_is_dropped() {
+        let clock = Arc::new(ManualClock::default());
+        let physical = clock.clone();
+        let hybrid = Clock::in_memory(Arc::new(move || physical.wall()), Duration::ZERO);
+        let within = Duration::from_secs(1);
+        let mut peers = Peers {
+            range: R1,
+            transport: Arc::new(Empty),
+            lease: Arc::new(Lease::new(clock.clone(), hybrid, NodeId(1), within)),
+            quiescent: Arc::default(),
+            log_retention: LogRetention::default(),
+            snapshot_rate: Arc::new(SnapshotRate::new(0)),
+            env: Env::new(clock, 1, Blocking::Inline),
+        };
+        let peer = peers.new_client(2, &EmptyNode::new()).await;
+        let heartbeat = || AppendEntriesRequest {
+            vote: RaftVote::new_committed(3, 1),
+            prev_log_id: Some(log_id_to(LogId { term: 3, index: 14 })),
+            entries: Vec::new(),
+            leader_commit: None,
+        };
+        let in_time = peer.append(heartbeat(), within).await;
+        assert!(matches!(in_time, Ok(AppendEntriesResponse::Conflict)), "{in_time:?}");
+        let late = peer.append(heartbeat(), within);
+        peers.log_retention.has_snapshot(NodeId(2), 3, 16);
+        assert!(late.await.is_err());
+        assert_eq!(peers.log_retention.without_log(), [].into());
     }
 }

@@ -40,7 +40,7 @@ impl Replica {
     /// Handles a message of another replica of the range.
     pub(crate) async fn receive(&self, message: Message) -> Option<Reply> {
         if let Some(node) = message.asks_which() {
-            self.group.reset_follower(node).await;
+            self.group.reset_follower(node);
             return self.known_descriptor().ok().flatten().map(Reply::range);
         }
         if message.asks_for_vote()
