@@ -68,8 +68,17 @@ impl ElectionTimer {
 
     /// This node cannot reach `node` any more. If that node led a quiescent range, the range needs another leader.
     pub(crate) fn lost(&self, node: NodeId) {
+        self.end_quiescence_if(|leader| leader == node);
+    }
+
+    /// The leader may send nothing more to this replica, so its silence is no longer taken for quiescence.
+    pub(crate) fn doubt(&self) {
+        self.end_quiescence_if(|_| true);
+    }
+
+    fn end_quiescence_if(&self, is_gone: impl FnOnce(NodeId) -> bool) {
         let mut heard = self.heard.lock();
-        if heard.quiescent && heard.leader == Some(node) {
+        if heard.quiescent && heard.leader.is_some_and(is_gone) {
             heard.quiescent = false;
             drop(heard);
             self.timeout_changed.notify_waiters();

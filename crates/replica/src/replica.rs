@@ -627,6 +627,12 @@ impl Replica {
         for node in voters.iter().filter(|node| !before.voters().any(|voter| voter == **node)) {
             self.wait_until_applied_at(*node, before.generation).await?;
         }
+        // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the range
+        // is quiescent.
+        if !self.group.members().is_subset(voters) && self.wake() {
+            self.quorum.reset();
+            self.tell_followers().await;
+        }
         self.has_quorum().await;
         // T7a: before these voters can elect a leader.
         self.lease.expect_voters(voters.clone());

@@ -137,6 +137,11 @@ impl Replica {
         self.election_timer.lost(node);
     }
 
+    /// See [`crate::Store::doubt_leader`].
+    pub(crate) fn doubt_leader(&self) {
+        self.election_timer.doubt();
+    }
+
     /// This node can reach `node` again.
     pub(crate) async fn found(&self, node: NodeId) {
         if self.is_leading() {

@@ -65,6 +65,10 @@ impl Store {
             return None;
         }
         if !self.is_missing(&remote) {
+            // The replicas that have these keys may have been removed from their ranges without noticing it.
+            let here = self.descriptors().unwrap_or_default().into_iter();
+            here.filter(|other| other.span.overlaps(&remote.span))
+                .for_each(|other| self.doubt_leader(other.id));
             return None;
         }
         if let Err(error) = self.create_empty(range).await {

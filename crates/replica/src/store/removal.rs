@@ -36,6 +36,15 @@ impl Store {
         self.0.all_that(|replica| replica.is_expired()).iter().map(|replica| replica.range()).collect()
     }
 
+    /// There is a sign that the replica of `range` here is outdated. If the range is quiescent, the replica would wait
+    /// minutes for a heartbeat; now it asks for votes. A leader that still has it as a member answers with a heartbeat.
+    /// Otherwise it becomes [`Store::leaderless`].
+    pub fn doubt_leader(&self, range: RangeId) {
+        if let Some(replica) = self.0.get(range) {
+            replica.doubt_leader();
+        }
+    }
+
     /// Those of `ranges` that are led here and of which `node` is no member any more.
     pub async fn without(&self, node: NodeId, ranges: &[RangeId]) -> Vec<RangeId> {
         let replicas = ranges.iter().filter_map(|range| self.0.get(*range));

@@ -298,3 +298,61 @@ async fn a_learner_that_is_not_needed_is_removed() {
     until("the learner is removed", || members() == 3).await;
     cluster.network.shutdown().await;
 }
+
+/// Waits until the range is quiescent, and its followers know it. Returns the leader, a follower, and the other members.
+async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
+    let (leader, _) = cluster.send(range, commit(&["z"])).await;
+    let replica = cluster.store(leader).replica(range).unwrap();
+    until("the range is quiescent", || replica.is_quiescent()).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let follower = NODES.into_iter().find(|node| *node != leader).unwrap();
+    let rest = NODES.into_iter().filter(|node| *node != follower).collect();
+    (cluster.store(leader), cluster.store(follower), rest)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_is_removed_from_a_quiescent_range_notices_it() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (_, removed, rest) = quiescent(&cluster, R1).await;
+    set_voters(&cluster, R1, &rest).await;
+    until("the removed replica has no leader", || removed.leaderless() == [R1]).await;
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_removed_replica_stays_without_a_leader_after_a_doubt() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, follower, rest) = quiescent(&cluster, R1).await;
+    follower.doubt_leader(R1);
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(follower.is_led(R1) && leader.is_leading(R1));
+    cluster.network.block_range(follower.node(), R1);
+    set_voters(&cluster, R1, &rest).await;
+    cluster.network.heal();
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(follower.is_led(R1), "it has missed all messages");
+    follower.doubt_leader(R1);
+    assert!(!follower.is_led(R1));
+    assert_eq!(follower.leaderless(), [R1]);
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removed_replica_that_has_the_keys_of_a_new_one_notices_its_removal() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    cluster.send(R1, split("m", R2)).await;
+    let (_, away, rest) = quiescent(&cluster, R2).await;
+    cluster.network.block_range(away.node(), R2);
+    set_voters(&cluster, R2, &rest).await;
+    // Like most nodes of a larger cluster, it lacks some keys.
+    set_voters(&cluster, R1, &rest).await;
+    assert_eq!(away.remove(R1, async { true }).await, Ok(true));
+    cluster.send(R2, split("t", R3)).await;
+    cluster.network.heal();
+    assert_eq!(away.leaderless(), []);
+    tokio::select! {
+        _ = set_voters(&cluster, R3, &NODES) => panic!("the keys are not free"),
+        () = until("the old replica has no leader", || away.leaderless() == [R2]) => {}
+    }
+    cluster.network.shutdown().await;
+}

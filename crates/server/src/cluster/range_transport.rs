@@ -35,7 +35,13 @@ impl RangeSender for RangeTransport {
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
             match self.peers.call_around(node, &Call::Range { range, request, begun }).await {
-                Ok(answer) => answer,
+                Ok(answer) => {
+                    // That node has no replica. The one here may be outdated, and `lookup` must not rely on it.
+                    if matches!(&answer, Err(KvError::RangeChanged { newer }) if newer.is_empty()) {
+                        self.store.doubt_leader(range);
+                    }
+                    answer
+                }
                 Err(error @ (CallError::NotSent(_) | CallError::TooOld(_))) => {
                     Err(KvError::Unavailable { range, why: error.to_string() })
                 }
