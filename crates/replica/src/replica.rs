@@ -658,6 +658,10 @@ impl Replica {
             if reply.ok().and_then(Reply::into_range).is_some_and(|there| there.generation >= generation) {
                 return Ok(());
             }
+            if self.group.lost_log().contains(&node) {
+                // It still has a vote in a joint configuration, and is rebuilt only after it has lost that.
+                return Err(self.unavailable(&format!("{node} has lost acknowledged log entries")));
+            }
             self.tell_followers().await;
             tokio::time::sleep(config.heartbeat_interval).await;
         }

@@ -109,7 +109,7 @@ async fn obsolete(network: &Network, had: &BTreeSet<NodeId>, planned: &BTreeSet<
 /// Why the voters of a range change, for people.
 fn reason(before: &BTreeSet<NodeId>, after: &BTreeSet<NodeId>, broken: &BTreeSet<NodeId>) -> &'static str {
     match after.len().cmp(&before.len()) {
-        _ if !before.is_disjoint(broken) => "a replica is damaged or has lost a part of its log",
+        _ if !broken.is_empty() => "a replica is damaged or has lost a part of its log",
         Ordering::Greater => "the range has too few replicas",
         Ordering::Less => "the range has too many replicas",
         Ordering::Equal => "a node is lost",

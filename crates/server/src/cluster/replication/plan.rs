@@ -29,8 +29,8 @@ pub struct Seen {
     pub bytes: u64,
 }
 
-/// The voters that a range should have instead, if a change is needed and possible. `broken` are the nodes whose
-/// replicas have lost acknowledged log. While its zone is not known, a range keeps its number of voters, or gets three.
+/// The voters that a range should have instead, if a change is needed and possible. `broken` are the Raft voters
+/// that have lost acknowledged log. While its zone is not known, a range keeps its number of voters, or gets three.
 pub fn plan(
     range: &RangeDescriptor,
     leader: NodeId,
@@ -39,8 +39,10 @@ pub fn plan(
     broken: &BTreeSet<NodeId>,
 ) -> Option<BTreeSet<NodeId>> {
     let voters: BTreeSet<NodeId> = range.voters().collect();
-    if !voters.is_disjoint(broken) {
+    if !broken.is_empty() {
         // Such a replica does not vote, and it can be rebuilt only when it is no voter. One at a time, as below.
+        // After an interrupted change it may be a voter of only one half of a joint configuration, which the descriptor
+        // shows as a learner. Then the same voters end that configuration.
         let one = voters.intersection(broken).next();
         return Some(voters.iter().copied().filter(|node| Some(node) != one).collect());
     }
@@ -264,5 +266,15 @@ mod tests {
         let of_five = |states| planned_for(&[("num_replicas", "5")], &[1, 2, 4, 5], &nodes(states));
         assert_eq!(of_five("+++++"), Some(vec![1, 2, 3, 4, 5]));
         assert_eq!(of_five("++~++"), None);
+    }
+
+    #[test]
+    fn an_interrupted_removal_of_a_broken_replica_is_finished_before_it_is_added_again() {
+        let replicas = (1..=3).map(|n| proto::ReplicaDescriptor { node: NodeId(n), voter: n != 1 }).collect();
+        let range =
+            RangeDescriptor { id: base::RangeId(1), span: base::Span::all(), replicas, generation: 1 };
+        let nodes = [1, 2, 3].map(|n| Seen { node: NodeId(n), live: true, ..Seen::default() });
+        let planned = plan(&range, &nodes, &[NodeId(1)].into());
+        assert_eq!(planned, Some([NodeId(2), NodeId(3)].into()));
     }
 }
