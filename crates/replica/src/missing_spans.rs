@@ -49,15 +49,19 @@ pub(crate) fn mark_all_missing(batch: &mut WriteBatch) {
     batch.put(Space::Local, &keys::range_state_key(no_range, RangeState::Overtaken), &all.encode());
 }
 
-/// The recorded spans without the keys of these ranges.
-pub(crate) fn missing(data: &dyn Engine, ranges: &[RangeDescriptor]) -> Result<Vec<Span>, Error> {
+/// The recorded spans without the keys of these ranges. `counts` selects records by the range that has lost the keys.
+pub(crate) fn missing(
+    data: &dyn Engine,
+    ranges: &[RangeDescriptor],
+    counts: impl Fn(RangeId) -> bool,
+) -> Result<Vec<Span>, Error> {
     let (lower, upper) = keys::all_ranges_span();
     let mut cursor = data.snapshot()?.cursor(Space::Local, CursorOptions::within(lower, upper))?;
     let mut out = Vec::new();
     let mut more = cursor.seek_to_first()?;
     while more {
-        let (_, state) = keys::decode_range_state_key(cursor.key())?;
-        if state == RangeState::Overtaken as u8 {
+        let (range, state) = keys::decode_range_state_key(cursor.key())?;
+        if state == RangeState::Overtaken as u8 && counts(range) {
             let lost = RangeDescriptor::decode(cursor.value())?.span;
             out.extend(without(lost, ranges));
         }
@@ -104,14 +108,17 @@ mod tests {
         };
         let whole = range(1, "a", "z");
         assert!(!lose(&whole, &whole));
-        assert_eq!(missing(&data, std::slice::from_ref(&whole)), Ok(vec![]));
+        assert_eq!(missing(&data, std::slice::from_ref(&whole), |_| true), Ok(vec![]));
         let (left, least) = (range(1, "a", "p"), range(1, "a", "f"));
         assert!(lose(&whole, &left));
-        assert_eq!(missing(&data, std::slice::from_ref(&left)), Ok(vec![range(0, "p", "z").span]));
+        assert_eq!(missing(&data, std::slice::from_ref(&left), |_| true), Ok(vec![range(0, "p", "z").span]));
         assert!(lose(&left, &least));
-        assert_eq!(missing(&data, std::slice::from_ref(&least)), Ok(vec![range(0, "f", "z").span]));
+        assert_eq!(missing(&data, std::slice::from_ref(&least), |_| true), Ok(vec![range(0, "f", "z").span]));
         let some = [least.clone(), range(2, "h", "k"), range(3, "k", "p")];
-        assert_eq!(missing(&data, &some), Ok(vec![range(0, "f", "h").span, range(0, "p", "z").span]));
-        assert_eq!(missing(&data, &[least, range(4, "f", "z")]), Ok(vec![]));
+        assert_eq!(
+            missing(&data, &some, |_| true),
+            Ok(vec![range(0, "f", "h").span, range(0, "p", "z").span])
+        );
+        assert_eq!(missing(&data, &[least, range(4, "f", "z")], |_| true), Ok(vec![]));
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct PendingSplits {
     /// How often keys went missing here ([`crate::missing_spans`]), and how many of these losses are repaired.
     lost: AtomicU64,
     found: AtomicU64,
+    /// Like `found`, but only for the keys of skipped splits.
+    skipped_found: AtomicU64,
 }
 
 /// Ranges to open; `None` ends the queue.
@@ -62,6 +64,7 @@ impl PendingSplits {
             receiver: Mutex::new(Some(receiver)),
             lost,
             found,
+            skipped_found: AtomicU64::new(0),
         }
     }
 
@@ -69,6 +72,16 @@ impl PendingSplits {
     pub(crate) fn missing(&self) -> Option<u64> {
         let lost = self.lost.load(Ordering::Acquire);
         (lost > self.found.load(Ordering::Acquire)).then_some(lost)
+    }
+
+    /// [`PendingSplits::missing`] for the keys of skipped splits.
+    pub(crate) fn skipped(&self) -> Option<u64> {
+        self.missing().filter(|lost| *lost > self.skipped_found.load(Ordering::Acquire))
+    }
+
+    /// [`PendingSplits::found`] for the keys of skipped splits.
+    pub(crate) fn found_skipped(&self, lost: u64) {
+        self.skipped_found.fetch_max(lost, Ordering::AcqRel);
     }
 
     /// Keys have gone missing.

@@ -5,6 +5,8 @@
 //!   leader: append ──► no replica here ──► "which keys?" ──► they are missing here ──► empty replica ──► snapshot
 //!                                                              └─ they are not: this node will still apply the split
 //! ```
+//!
+//! After a skipped split, a candidate can cause the same: the new range may need the vote of this node to get a leader.
 
 use std::sync::Arc;
 
@@ -24,10 +26,10 @@ impl Store {
         }
         let replica = match self.0.get(range) {
             Some(replica) => replica,
-            None => {
-                let (leader, _) = message.from_leader()?;
-                self.create_replica(range, leader).await?
-            }
+            None => match message.from_leader() {
+                Some((leader, _)) => self.create_replica(range, leader).await?,
+                None => self.create_voter(range, message.pre_vote_for()?).await?,
+            },
         };
         if let Some(found) = message.snapshot_of() {
             // Claim first: the check below then sees what other ranges have given up.
@@ -49,14 +51,49 @@ impl Store {
     /// was never applied. `leader` says which keys the range has. If they are not missing, this node will still apply
     /// the split.
     async fn create_replica(&self, range: RangeId, leader: NodeId) -> Option<Arc<Replica>> {
-        let Shared { pending_splits, transport, config, node, .. } = &*self.0.shared;
+        let pending_splits = &self.0.shared.pending_splits;
         let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(range))?;
         if self.missing(range)?.is_empty() {
             pending_splits.found(lost);
             return None;
         }
-        let reply = transport.call(leader, range, Message::which(*node), config.lease).await;
-        let remote = reply.ok().and_then(Reply::into_range)?;
+        self.create_if_missing(&self.descriptor_at(leader, range).await?).await
+    }
+
+    /// Creates an empty replica for a range whose split this node has skipped, so that it can vote.
+    ///
+    /// The record of a skipped split shows that this node has acknowledged nothing in the range; or it has, and the vote on
+    /// its disk makes the replica decline. Other missing keys do not show that, and neither do the records of replicas in
+    /// quarantine: the disk may be an older copy.
+    async fn create_voter(&self, range: RangeId, candidate: NodeId) -> Option<Arc<Replica>> {
+        let Shared { pending_splits, node, .. } = &*self.0.shared;
+        let lost = pending_splits.skipped().filter(|_| !pending_splits.awaits(range))?;
+        let skipped = || self.missing_of(range, |parent| self.0.get(parent).is_some());
+        if skipped()?.is_empty() {
+            // Unless a replica is closed for a moment, or a snapshot has claimed keys and may fail.
+            let (data, here) = (&*self.0.shared.engines.data, self.descriptors().ok()?);
+            if missing_spans::missing(data, &here, |parent| parent != RangeId(0)).ok()?.is_empty() {
+                pending_splits.found_skipped(lost);
+            }
+            return None;
+        }
+        let remote = self.descriptor_at(candidate, range).await?;
+        let is_voter = remote.voters().any(|voter| voter == *node);
+        if !is_voter || !skipped()?.iter().any(|span| span.contains_span(&remote.span)) {
+            return None;
+        }
+        self.create_if_missing(&remote).await
+    }
+
+    /// Asks another node for its descriptor of a range.
+    async fn descriptor_at(&self, other: NodeId, range: RangeId) -> Option<RangeDescriptor> {
+        let Shared { transport, config, node, .. } = &*self.0.shared;
+        let reply = transport.call(other, range, Message::which(*node), config.lease).await;
+        reply.ok().and_then(Reply::into_range).filter(|remote| remote.id == range)
+    }
+
+    async fn create_if_missing(&self, remote: &RangeDescriptor) -> Option<Arc<Replica>> {
+        let range = remote.id;
         let _lock = self.0.locks.lock(range).await;
         if let Some(replica) = self.0.get(range) {
             return Some(replica);
@@ -64,7 +101,7 @@ impl Store {
         if self.0.quarantined.read().contains_key(&range) {
             return None;
         }
-        if !self.is_missing(&remote) {
+        if !self.is_missing(remote) {
             // The replicas that have these keys may have been removed from their ranges without noticing it.
             let here = self.descriptors().unwrap_or_default().into_iter();
             here.filter(|other| other.span.overlaps(&remote.span))
@@ -85,10 +122,16 @@ impl Store {
 
     /// Keys that are missing here and that `range` may have. `None` if the engine cannot be read.
     fn missing(&self, range: RangeId) -> Option<Vec<Span>> {
+        self.missing_of(range, |_| true)
+    }
+
+    /// The same, but only keys that were lost by the ranges which `counts` accepts.
+    fn missing_of(&self, range: RangeId, counts: impl Fn(RangeId) -> bool) -> Option<Vec<Span>> {
         let found = self.descriptors().and_then(|mut ranges| {
             ranges.extend(self.0.incoming_snapshots.others(range));
             ranges.sort_by(|a, b| a.span.start.cmp(&b.span.start));
-            missing_spans::missing(&*self.0.shared.engines.data, &ranges).map_err(|e| e.into_kv(RangeId(0)))
+            missing_spans::missing(&*self.0.shared.engines.data, &ranges, counts)
+                .map_err(|e| e.into_kv(RangeId(0)))
         });
         found.inspect_err(|error| tracing::warn!(%error, "cannot read which keys are missing")).ok()
     }

@@ -11,6 +11,7 @@ use proto::{
 };
 use storage::Space;
 
+use super::removal::until;
 use super::three::TestNetwork;
 use crate::Store;
 use crate::config::Config;
@@ -362,6 +363,50 @@ async fn a_replica_whose_snapshot_skipped_a_split_gets_the_child_as_well() {
         cluster.send(range, commit(&[key])).await;
     }
     cluster.converge().await;
+    cluster.network.shutdown().await;
+}
+
+/// One node skips a split, and gets no message of the child until the leader of the child is lost. Returns that node and
+/// the remaining one.
+async fn with_skipped_child() -> (Cluster, Store, Store) {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["a", "x"])).await;
+    let away = NODES.into_iter().find(|node| *node != leader).unwrap();
+    cluster.store(away).shutdown().await;
+    cluster.network.forget(away);
+    cluster.send(R1, split("m", R2)).await;
+    cluster.send(R1, commit(&["b"])).await;
+    let (leader, _) = cluster.send(R2, commit(&["y"])).await;
+    for (_, store) in cluster.network.all() {
+        let group = store.replica(R1).unwrap().group().clone();
+        let applied = group.last_applied().unwrap();
+        assert_eq!(group.purge(applied.index).await, Ok(Some(applied)));
+    }
+    cluster.network.block_range(away, R2);
+    let store = cluster.open(away).await;
+    until("the split is skipped", || store.descriptors().unwrap()[0].span.end.as_bytes() == b"m").await;
+    cluster.network.cut(leader);
+    let third = cluster.store(NODES.into_iter().find(|node| ![leader, away].contains(node)).unwrap());
+    (cluster, store, third)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_skipped_a_split_helps_to_elect_a_leader_of_the_child() {
+    let (cluster, _, _) = with_skipped_child().await;
+    cluster.network.unblock_range();
+    assert!(is_there(Ok(cluster.send(R2, get("y")).await.1)));
+    cluster.send(R2, commit(&["z"])).await;
+    cluster.network.shutdown().await;
+}
+
+/// After the copy was made, the node may have acknowledged entries of the child.
+#[tokio::test(start_paused = true)]
+async fn an_old_disk_that_skipped_a_split_does_not_vote_in_the_child() {
+    let (cluster, skipped, third) = with_skipped_child().await;
+    assert_eq!(skipped.quarantine_all().await, Ok(()));
+    cluster.network.unblock_range();
+    tokio::time::sleep(Config::default().lease * 10).await;
+    assert!(skipped.replica(R2).is_none() && !third.is_leading(R2));
     cluster.network.shutdown().await;
 }
 

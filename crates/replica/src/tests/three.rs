@@ -179,6 +179,10 @@ impl TestNetwork {
         self.0.lock().blocked = Some((node, range));
     }
 
+    pub(super) fn unblock_range(&self) {
+        self.0.lock().blocked = None;
+    }
+
     pub(super) fn setup(&self, node: NodeId) -> Setup {
         let transport: Arc<dyn Transport> = Arc::new(From { node, network: self.clone() });
         let config = Config { leaseholder_wait_max: Duration::from_millis(200), ..Config::default() };
