@@ -17,6 +17,8 @@ pub struct Startup {
     pub settings: Vec<(String, String)>,
     /// Peer address, for pg_stat_activity.
     pub peer: String,
+    /// The result of the TLS handshake, if there was one.
+    pub tls: Option<security::Encrypted>,
 }
 
 /// Transaction status as ReadyForQuery shows it.

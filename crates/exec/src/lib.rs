@@ -16,6 +16,7 @@
 
 mod advisory;
 pub mod api;
+pub mod audit;
 mod bounds;
 pub mod cancel;
 mod conflict;
@@ -32,6 +33,7 @@ mod hot_rows;
 pub mod index_check;
 mod kv;
 mod layout_cache;
+mod login;
 pub mod node;
 pub mod notify;
 mod operators;

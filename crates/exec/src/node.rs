@@ -53,6 +53,10 @@ pub struct NodeConfig {
     pub commit_max: Duration,
     /// The settings of ranges where no zone configuration says otherwise.
     pub zone: Zone,
+    /// Clients authenticate, and privileges are always checked.
+    pub secure: bool,
+    /// Takes the records of the audit log. Without it they go to the log of the node.
+    pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
 }
 
 impl Default for NodeConfig {
@@ -66,6 +70,8 @@ impl Default for NodeConfig {
             garbage_ttl: Duration::from_secs(600),
             commit_max: Duration::ZERO,
             zone: Zone::default(),
+            secure: false,
+            audit_file: None,
         }
     }
 }

@@ -14,59 +14,31 @@ use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
 use exec::{CancelHandle, Session, TxnStatus};
 use pgwire::messages::extendedquery::{Bind, Describe, Parse};
-use pgwire::messages::startup::{Authentication, BackendKeyData, NegotiateProtocolVersion, SecretKey};
+use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 
 use crate::Gateway;
 use crate::error::{ErrorSeverity, with_hint};
 use crate::frame::{Frame, Framer, is_extended};
+use crate::handshake::Authenticated;
 use crate::registry::Entry;
 use crate::sink::ClientSink;
-use crate::startup::{self, Opening};
 
-/// A client that does not complete its startup within this time is disconnected.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// While a statement runs, at most this many bytes of the next messages are read.
 const READ_AHEAD_BYTES: usize = 64 << 10;
 
-/// Serves one connection to its end.
-pub async fn serve<R, W>(gateway: &Gateway, mut reader: R, mut writer: W, peer: String)
-where
-    R: AsyncRead + Unpin + Send,
-    W: AsyncWrite + Unpin + Send,
-{
-    let mut buf = BytesMut::with_capacity(8 << 10);
-    let opening = tokio::select! {
-        biased;
-        opening = startup::read(&mut reader, &mut writer, &mut buf) => Some(opening),
-        () = tokio::time::sleep(STARTUP_TIMEOUT) => return,
-        () = gateway.drained() => None,
-    };
+/// Opens the session of a client that has authenticated, and serves it to its end.
+pub async fn serve(gateway: &Gateway, client: Authenticated) {
+    let Authenticated { stream, buf, startup } = client;
+    let (reader, writer) = tokio::io::split(stream);
     let mut sink = ClientSink::new(writer);
-    let Some(opening) = opening else { return refuse(&mut sink, &no_new_sessions()).await };
-    let (mut startup, negotiate) = match opening {
-        Ok(Opening::Session { startup, negotiate }) => (startup, negotiate),
-        Ok(Opening::Cancel { pid, secret }) => {
-            // The protocol has no answer to a cancel request.
-            gateway.node.cancel(pid, secret).await;
-            return;
-        }
-        Ok(Opening::Closed) => return,
-        Err(error) => return refuse(&mut sink, &error).await,
-    };
-    startup.peer = peer;
     let Some(entry) = gateway.registry.enter() else {
         let error = Error::new(sqlstate::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
         return refuse(&mut sink, &error).await;
     };
     if gateway.draining() {
         return refuse(&mut sink, &no_new_sessions()).await;
-    }
-    if let Some(unknown) = negotiate {
-        // The only supported version is 3.0.
-        let message = NegotiateProtocolVersion::new(3 << 16, unknown);
-        sink.out.message(PgWireBackendMessage::NegotiateProtocolVersion(message));
     }
     let session = Session::open(gateway.node.clone(), startup, entry.pid, entry.secret).await;
     let session = match session {
@@ -451,7 +423,8 @@ fn bad_target(message: &str, kind: u8) -> Error {
     Error::new(sqlstate::PROTOCOL_VIOLATION, format!("invalid {message} message subtype {kind}"))
 }
 
-fn no_new_sessions() -> Error {
+/// The error for a client that arrives during a drain.
+pub fn no_new_sessions() -> Error {
     Error::new(sqlstate::CANNOT_CONNECT_NOW, "the database system is shutting down")
 }
 

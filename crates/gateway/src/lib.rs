@@ -3,9 +3,11 @@
 //! The gateway serves any byte stream, so that tests can use the protocol over a pipe. It translates messages into
 //! calls of sessions (crate `exec`), and knows nothing of planning or keys.
 
+mod authentication;
 mod conn;
 mod error;
 mod frame;
+mod handshake;
 mod out;
 mod registry;
 mod sink;
@@ -14,24 +16,29 @@ mod text;
 
 use std::sync::Arc;
 
-use tokio::io::{AsyncRead, AsyncWrite};
+use base::env::Stream;
+use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
 
 pub use registry::Registry;
 
-/// Limits of a gateway.
+/// Limits of a gateway, and how its clients log in.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The greatest number of connections. Further ones are refused with 53300.
     pub connections_max: usize,
     /// The greatest size of a message in bytes. A longer one fails with 54000, and the session continues.
     pub statement_bytes_max: usize,
+    /// Certificates and rules. Without them there is no TLS, and every client is the role that it names.
+    pub security: Option<Security>,
+    /// A number that all nodes know and no client does. The salts of users without a password come from it.
+    pub secret: u128,
 }
 
 impl Default for Config {
     fn default() -> Config {
         // 10,000 idle connections need about 100 MB. PostgreSQL drivers send no statements near 64 MiB.
-        Config { connections_max: 10_000, statement_bytes_max: 64 << 20 }
+        Config { connections_max: 10_000, statement_bytes_max: 64 << 20, security: None, secret: 0 }
     }
 }
 
@@ -40,6 +47,8 @@ pub struct Gateway {
     node: Arc<exec::Node>,
     config: Config,
     registry: Registry,
+    pending: Pending,
+    throttle: Throttle,
     drain: CancellationToken,
     terminate: CancellationToken,
 }
@@ -52,18 +61,19 @@ impl Gateway {
             node,
             config,
             registry,
+            pending: Pending::default(),
+            throttle: Throttle::default(),
             drain: CancellationToken::new(),
             terminate: CancellationToken::new(),
         }
     }
 
     /// Serves one connection to its end.
-    pub async fn serve<S>(&self, stream: S, peer: String)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send,
-    {
-        let (reader, writer) = tokio::io::split(stream);
-        conn::serve(self, reader, writer, peer).await;
+    pub async fn serve(&self, stream: Stream, peer: String) {
+        if let Some(client) = handshake::run(self, stream, peer).await {
+            // Boxed, so that a connection that never logs in does not have the memory of a session.
+            Box::pin(conn::serve(self, client)).await;
+        }
     }
 
     /// Accepts no new sessions. Ends each session with 57P01 as soon as it has no open transaction.

@@ -30,25 +30,32 @@ pub enum Opening {
         /// The secret of the other connection.
         secret: i32,
     },
+    /// The client asks for TLS, and has not been answered.
+    Tls,
     /// The client has closed it.
     Closed,
 }
 
-/// Reads messages until the purpose of the connection is known. Requests for encryption are refused with `N`.
+/// Reads messages until the purpose of the connection is known. Requests for encryption are refused with `N`, except
+/// one for TLS if the server `offers_tls`.
 ///
 /// # Errors
 /// 08P01 or 0A000 if there is no valid startup packet of protocol 3.
-pub async fn read<R, W>(reader: &mut R, writer: &mut W, buf: &mut BytesMut) -> Result<Opening>
+pub async fn read<S>(stream: &mut S, buf: &mut BytesMut, offers_tls: bool) -> Result<Opening>
 where
-    R: AsyncRead + Unpin,
-    W: AsyncWrite + Unpin,
+    S: AsyncRead + AsyncWrite + Unpin,
 {
     loop {
-        let Some(mut packet) = packet(reader, buf).await? else { return Ok(Opening::Closed) };
+        let Some(mut packet) = packet(stream, buf).await? else { return Ok(Opening::Closed) };
         let code = packet.get_u32();
         match code {
+            // These bytes would later seem to have come through TLS.
+            SSL_REQUEST if offers_tls && !buf.is_empty() => {
+                return Err(violation("received unencrypted data after SSL request"));
+            }
+            SSL_REQUEST if offers_tls => return Ok(Opening::Tls),
             SSL_REQUEST | GSS_REQUEST => {
-                if writer.write_all(b"N").await.is_err() || writer.flush().await.is_err() {
+                if stream.write_all(b"N").await.is_err() || stream.flush().await.is_err() {
                     return Ok(Opening::Closed);
                 }
             }
@@ -160,7 +167,8 @@ fn options(text: &str) -> Result<Vec<(String, String)>> {
     Ok(out)
 }
 
-fn violation(what: &str) -> Error {
+/// The error 08P01.
+pub fn violation(what: &str) -> Error {
     Error::new(sqlstate::PROTOCOL_VIOLATION, what)
 }
 
@@ -170,7 +178,7 @@ mod tests {
 
     async fn open(bytes: &[u8]) -> (Result<Opening>, Vec<u8>) {
         let mut written = Vec::new();
-        let opening = read(&mut &bytes[..], &mut written, &mut BytesMut::new()).await;
+        let opening = read(&mut tokio::io::join(bytes, &mut written), &mut BytesMut::new(), false).await;
         (opening, written)
     }
 

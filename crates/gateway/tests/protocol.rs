@@ -46,7 +46,7 @@ async fn run(script: &str, node: Arc<exec::Node>) -> String {
         if paragraph.connects() {
             let (client, server) = tokio::io::duplex(1 << 20);
             let gateway = gateway.clone();
-            tokio::spawn(async move { gateway.serve(server, "peer".into()).await });
+            tokio::spawn(async move { gateway.serve(Box::new(server), "peer".into()).await });
             connection = Some(client);
         }
         let connection = connection.as_mut().expect("a script begins with Connect");

@@ -5,13 +5,13 @@ mod recover;
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow};
 use clap::Subcommand;
-use server::cluster::admin;
 use server::cluster::join_service::{Answer, Question};
 use server::repair::{RepairAnswer, RepairQuestion};
 
 pub use self::check::Inconsistent;
+use crate::options::NodeOptions;
 
 /// Commands that check and repair.
 #[derive(Subcommand, Debug)]
@@ -39,17 +39,10 @@ pub fn run(command: DebugCommand) -> Result<()> {
     })
 }
 
-async fn ask(addr: &str, question: Question, within: Duration) -> Result<Answer> {
-    match admin::ask(&base::env::os::env(), addr, question, within).await? {
-        Answer::Refused(why) => bail!("{addr}: {why}"),
-        answer => Ok(answer),
-    }
-}
-
-async fn ask_repair(addr: &str, question: RepairQuestion, within: Duration) -> Result<RepairAnswer> {
-    match ask(addr, Question::Repair(question), within).await? {
+async fn ask_repair(node: &NodeOptions, question: RepairQuestion, within: Duration) -> Result<RepairAnswer> {
+    match node.ask(Question::Repair(question), within).await? {
         Answer::Repair(answer) => Ok(answer),
-        _ => Err(unexpected(addr)),
+        _ => Err(unexpected(&node.rpc_addr)),
     }
 }
 

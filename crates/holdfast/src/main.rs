@@ -1,5 +1,6 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
 
+mod cert;
 mod cluster_version;
 mod data_dir;
 mod debug;
@@ -36,6 +37,7 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo::run(&options),
         Command::Import(options) => import::run(&options),
         Command::Node(command) => node::run(command),
+        Command::Cert(command) => cert::run(&command),
         Command::Debug(command) => debug::run(command),
     };
     match done {

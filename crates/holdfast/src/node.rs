@@ -1,10 +1,12 @@
 //! `holdfast node …`: commands for running nodes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use base::NodeId;
 use base::version::Version;
+use security::net::Mutual;
 use server::cluster::admin::{self, AdminError};
 use server::cluster::join_service::{Answer, NodeStatus, Question};
 use server::placement::overview::Summary;
@@ -117,7 +119,7 @@ async fn decommission(options: &DepartureOptions) -> Result<()> {
         // That node may be one of those that leave, and have stopped.
         for node in nodes.iter().filter(|node| !ids(options).contains(&node.entry.node)) {
             if asked.is_err() {
-                asked = placement(&NodeOptions { rpc_addr: node.entry.addr.clone() }).await;
+                asked = placement(&options.through.at(&node.entry.addr)).await;
             }
         }
         let placement = asked?;
@@ -148,10 +150,29 @@ async fn placement(options: &NodeOptions) -> Result<Summary> {
 }
 
 async fn answer(options: &NodeOptions, question: Question) -> Result<Answer> {
-    let env = base::env::os::env();
-    match admin::ask(&env, &options.rpc_addr, question, ANSWER_WITHIN).await? {
-        Answer::Refused(why) => bail!("{}: {why}", options.rpc_addr),
-        answer => Ok(answer),
+    options.ask(question, ANSWER_WITHIN).await
+}
+
+impl NodeOptions {
+    /// The same options for another node.
+    pub fn at(&self, addr: &str) -> NodeOptions {
+        NodeOptions { rpc_addr: addr.to_owned(), certs_dir: self.certs_dir.clone() }
+    }
+
+    /// Sends an admin call to the node.
+    pub async fn ask(&self, question: Question, within: Duration) -> Result<Answer> {
+        let mut env = base::env::os::env();
+        if let Some(dir) = &self.certs_dir {
+            let net = Mutual::of_operator(env.net().clone(), &security::files::read_operator(dir)?)?;
+            env = env.with_net(Arc::new(net));
+        }
+        match admin::ask(&env, &self.rpc_addr, question, within).await {
+            Ok(Answer::Refused(why)) => bail!("{}: {why}", self.rpc_addr),
+            Err(error @ AdminError::Silent(_)) if self.certs_dir.is_none() => {
+                bail!("{error} (a secure cluster needs --certs-dir)")
+            }
+            answer => Ok(answer?),
+        }
     }
 }
 

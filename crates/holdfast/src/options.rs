@@ -37,6 +37,9 @@ pub enum Command {
     /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Make the certificates of a secure cluster: first the authority, then those of nodes and clients.
+    #[command(subcommand)]
+    Cert(crate::cert::CertCommand),
     /// Check the data of a cluster, or recover ranges that have lost their quorum.
     #[command(subcommand)]
     Debug(crate::debug::DebugCommand),
@@ -75,6 +78,9 @@ pub struct NodeOptions {
     /// The rpc address of the node.
     #[arg(long, env = "HOLDFAST_RPC_ADDR", default_value = "127.0.0.1:7433", value_name = "HOST:PORT")]
     pub rpc_addr: String,
+    /// For a secure cluster: a directory with ca.crt, and the certificate and key of the client root or of a node.
+    #[arg(long, env = "HOLDFAST_CERTS_DIR", value_name = "DIR")]
+    pub certs_dir: Option<PathBuf>,
 }
 
 /// Options of `holdfast start`.
@@ -110,12 +116,19 @@ pub struct StartOptions {
     /// Greatest allowed difference between the clocks of two nodes [default: 250ms].
     #[arg(long, env = "HOLDFAST_MAX_OFFSET", value_name = "DURATION")]
     pub max_offset: Option<String>,
-    /// Serve without encryption, and accept any existing user without a password.
+    /// Serve without encryption, accept any existing user without a password, and check no privileges.
     #[arg(long, env = "HOLDFAST_INSECURE", conflicts_with = "certs_dir")]
     pub insecure: bool,
-    /// Directory of certificates and keys. Not supported yet.
+    /// Directory with ca.crt, node.crt and node.key (or tls.crt and tls.key). `holdfast cert` makes them. Changed files
+    /// apply within seconds, or at once after SIGHUP.
     #[arg(long, env = "HOLDFAST_CERTS_DIR", value_name = "DIR")]
     pub certs_dir: Option<PathBuf>,
+    /// Rules for logins in the format of pg_hba.conf [default: TLS, and a client certificate or the password].
+    #[arg(long, env = "HOLDFAST_HBA_FILE", value_name = "FILE")]
+    pub hba_file: Option<PathBuf>,
+    /// File for the audit log, as JSON lines. The SQL setting audit_log says what is recorded [default: the log].
+    #[arg(long, env = "HOLDFAST_AUDIT_FILE", value_name = "FILE")]
+    pub audit_file: Option<PathBuf>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -199,6 +212,8 @@ impl StartOptions {
             max_offset: self.max_offset.or(file.max_offset),
             insecure: self.insecure || (file.insecure && self.certs_dir.is_none()),
             certs_dir: if self.insecure { self.certs_dir } else { self.certs_dir.or(file.certs_dir) },
+            hba_file: self.hba_file.or(file.hba_file),
+            audit_file: self.audit_file.or(file.audit_file),
             max_connections: self.max_connections.or(file.max_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
             memory_bytes: self.memory_bytes.or(file.memory_bytes),

@@ -9,10 +9,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
+use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::{Config, Node};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::cert::HOW_TO;
 use crate::data_dir::{DataDir, Identity};
 use crate::options::{StartOptions, WrongOption, duration};
 use crate::repair::{self, Restart, Supervision};
@@ -48,6 +50,8 @@ struct Chosen {
     rpc_addr: String,
     http_addr: String,
     advertise_addr: Option<String>,
+    security: Option<Security>,
+    audit_file: Option<PathBuf>,
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
     max_offset: Duration,
@@ -69,14 +73,20 @@ impl Chosen {
     fn from(options: &StartOptions) -> Result<Chosen> {
         let wrong = |text: &str| -> anyhow::Error { WrongOption(text.to_owned()).into() };
         let data_dir = options.data_dir.clone().ok_or_else(|| wrong("--data-dir DIR is required"))?;
-        match (options.insecure, &options.certs_dir) {
-            (false, None) => return Err(wrong("one of --insecure and --certs-dir DIR must be given")),
-            (true, Some(_)) => return Err(wrong("--insecure and --certs-dir cannot be used together")),
-            (false, Some(_)) => {
-                return Err(wrong("--certs-dir: this version does not support TLS; use --insecure"));
+        let security = match (options.insecure, &options.certs_dir) {
+            (false, None) => {
+                return Err(wrong(&format!("one of --insecure and --certs-dir DIR must be given; {HOW_TO}")));
             }
-            (true, None) => {}
-        }
+            (true, Some(_)) => return Err(wrong("--insecure and --certs-dir cannot be used together")),
+            (true, None) if options.hba_file.is_some() => {
+                return Err(wrong("--hba-file needs --certs-dir: with --insecure, all clients may log in"));
+            }
+            (true, None) => None,
+            (false, Some(dir)) => {
+                security::files::read_node(dir).map_err(|error| wrong(&format!("{error}; {HOW_TO}")))?;
+                Some(Security::load(dir, options.hba_file.as_deref()).map_err(|error| wrong(&error.0))?)
+            }
+        };
         let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
             .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
@@ -102,6 +112,8 @@ impl Chosen {
             rpc_addr: addr(&options.rpc_addr, RPC_ADDR),
             http_addr: addr(&options.http_addr, HTTP_ADDR),
             advertise_addr: options.advertise_addr.clone(),
+            security,
+            audit_file: options.audit_file.clone(),
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
@@ -130,6 +142,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
     // First, so that no signal during the start is lost.
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut hangup = chosen.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
     let mut dir = DataDir::open(&chosen.data_dir)?;
     let options = storage_rocks::Options {
@@ -159,6 +172,8 @@ async fn serve(chosen: Chosen) -> Result<()> {
         rpc_addr: resolve("--rpc-addr", &chosen.rpc_addr).await?,
         http_addr: resolve("--http-addr", &chosen.http_addr).await?,
         advertise_addr: chosen.advertise_addr,
+        security: chosen.security,
+        audit_file: chosen.audit_file,
         join: chosen.join,
         bootstrap_expect: chosen.bootstrap_expect,
         identity: known,
@@ -207,6 +222,14 @@ async fn serve(chosen: Chosen) -> Result<()> {
         }
         std::future::pending().await
     };
+    let reloading = async {
+        while let Some(hangup) = &mut hangup
+            && hangup.recv().await.is_some()
+        {
+            node.reload();
+        }
+        std::future::pending().await
+    };
     // After a restart, the reader of standard output may be gone.
     announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
     let mut is_damaged = false;
@@ -215,6 +238,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         _ = interrupt.recv() => false,
         () = node.asked_to_stop() => true,
         never = noting => never,
+        never = reloading => never,
         () = supervision.watch(&env, &node) => {
             is_damaged = true;
             true

@@ -31,6 +31,7 @@ mod source;
 mod sqlite;
 mod start;
 pub mod testing;
+mod url;
 
 pub use options::{Format, Options};
 pub use run::run;

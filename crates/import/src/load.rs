@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures::SinkExt as _;
 use tokio::sync::mpsc;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+use tokio_postgres::{Client, SimpleQueryMessage};
 
 use crate::journal::{self, Journal, Position};
 use crate::parts::Parts;
@@ -498,8 +498,8 @@ struct Refusal {
 /// # Errors
 /// If no server answers there, or it refuses the connection.
 pub async fn connect(url: &str) -> Result<Client> {
-    let config: tokio_postgres::Config = url.parse().context("--url is not a connection string")?;
-    let connecting = config.connect(NoTls);
+    let (config, tls) = crate::url::parse(url)?;
+    let connecting = config.connect(tls);
     let (client, connection) =
         connecting.await.map_err(|error| anyhow!("cannot connect: {}", describe(&error.into())))?;
     tokio::spawn(async move {

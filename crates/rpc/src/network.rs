@@ -505,6 +505,7 @@ impl Network {
             Ok(checked) => checked,
             Err(why) => {
                 stream.write_all(&packet::greeting(Kind::Refusal, &[why.as_bytes()], 0)).await?;
+                stream.flush().await?;
                 stream.shutdown().await?;
                 return Err(io::Error::other(why));
             }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use base::version::Version;
+use security::Security;
 
 use crate::cluster::Identity;
 use crate::placement::{Limits, Locality};
@@ -17,6 +18,10 @@ pub struct Config {
     pub rpc_addr: String,
     /// The address for health checks and metrics.
     pub http_addr: String,
+    /// Certificates, and the rules for logins. Without them nothing is encrypted, and nothing is checked.
+    pub security: Option<Security>,
+    /// The file for the audit log; `None` means the log of the node.
+    pub audit_file: Option<PathBuf>,
     /// The address at which other nodes reach this one; `None` means the rpc address.
     pub advertise_addr: Option<String>,
     /// Addresses of nodes to bootstrap with, or of a cluster to join, if the disk is empty.

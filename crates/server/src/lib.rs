@@ -7,6 +7,7 @@
 //!
 //! How data is read and written is decided in the other crates.
 
+mod audit_file;
 mod clock;
 pub mod cluster;
 mod config;
@@ -17,6 +18,7 @@ mod node;
 pub mod placement;
 mod ranges;
 mod recovery;
+mod reload;
 pub mod repair;
 
 pub use cluster::Identity;

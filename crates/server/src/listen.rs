@@ -8,6 +8,7 @@ use gateway::Gateway;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::config::Config;
 use crate::node::StartError;
 
 /// Pause after a failed accept, for example when the process is out of file descriptors.
@@ -19,6 +20,16 @@ pub struct Port {
     pub listener: Box<dyn Listener>,
     /// Its address, with the actual port number.
     pub addr: String,
+}
+
+impl Port {
+    /// The same port with TLS, if the node has certificates.
+    pub fn with_tls(self, kind: security::net::Port, config: &Config) -> Port {
+        match &config.security {
+            Some(security) => Port { listener: security::net::listener(self.listener, kind, security.clone()), ..self },
+            None => self,
+        }
+    }
 }
 
 /// Opens a port. `what` is its name in the error message.

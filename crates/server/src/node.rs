@@ -49,6 +49,9 @@ pub enum StartError {
         /// The reason.
         why: String,
     },
+    /// The file for the audit log cannot be written.
+    #[error("cannot write the audit file {0}: {1}")]
+    AuditFile(String, std::io::Error),
     /// The clock's bound cannot be read or written, or the clock is broken.
     #[error("clock: {0}")]
     Clock(String),
@@ -102,6 +105,8 @@ pub struct Node {
     running: StopOnDrop,
     overview: Overview,
     repair: Repair,
+    /// Asks for a look at the files of certificates and rules.
+    reload: Arc<tokio::sync::Notify>,
 }
 
 /// Ends the tasks of a node whose start fails or that is dropped without a drain. Also breaks a reference cycle: the store
@@ -132,6 +137,13 @@ impl Node {
         engines: Engines,
         identify: Identify,
     ) -> Result<Node, StartError> {
+        let env = match &config.security {
+            Some(security) => {
+                let net = security::net::Mutual::of_node(env.net().clone(), security.clone());
+                env.with_net(Arc::new(net))
+            }
+            None => env,
+        };
         let watched = engines.clone();
         tokio::select! {
             biased;
@@ -159,6 +171,11 @@ impl Node {
     /// The checks and repairs of this node.
     pub fn repair(&self) -> &Repair {
         &self.repair
+    }
+
+    /// Reads the certificates and the rules again now. Without this, changed files apply within seconds.
+    pub fn reload(&self) {
+        self.reload.notify_one();
     }
 
     /// Resolves when the node should drain: an operator has asked for it, or the node was removed from the cluster.

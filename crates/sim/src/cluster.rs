@@ -367,6 +367,8 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         sql_addr: "0.0.0.0:5432".to_owned(),
         rpc_addr: "0.0.0.0:7433".to_owned(),
         http_addr: "0.0.0.0:8433".to_owned(),
+        security: None,
+        audit_file: None,
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),
         bootstrap_expect: Some(3),

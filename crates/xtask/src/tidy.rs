@@ -26,8 +26,9 @@ const LAYERS: &[(&str, u32)] = &[
     ("golden", 0),
     ("workspace-hack", 0),
     ("base", 1),
-    ("import", 1),
+    ("security", 2),
     ("datum", 2),
+    ("import", 3),
     ("catalog", 3),
     ("proto", 3),
     ("storage", 4),
@@ -78,6 +79,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("tonic", &["rpc"]),
     ("rocksdb", &["storage-rocks"]),
     ("sqlparser", &["import"]),
+    ("rustls", &["security"]),
 ];
 
 /// Checks all laws.

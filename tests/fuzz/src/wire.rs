@@ -44,7 +44,7 @@ pub fn run(data: &[u8]) {
         let config = Config { statement_bytes_max: 2000, ..Config::default() };
         let gateway = Gateway::new(node.clone(), config, Rng::new(3));
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
-        let server = bounded(|| gateway.terminate_all(), gateway.serve(theirs, "peer".into()));
+        let server = bounded(|| gateway.terminate_all(), gateway.serve(Box::new(theirs), "peer".into()));
         let ((), said) = tokio::join!(server, talk(&gateway, ours, &steps));
         assert!(gateway.registry().is_empty() && node.sessions().is_empty(), "a session is left behind");
         said
@@ -118,7 +118,7 @@ async fn cancel(gateway: &Gateway, key: [u8; 8]) {
     let (mut ours, theirs) = tokio::io::duplex(PIPE_BYTES);
     let request = [&16u32.to_be_bytes()[..], &CANCEL_REQUEST.to_be_bytes(), &key].concat();
     ours.write_all(&request).await.expect("it fits into the pipe");
-    gateway.serve(theirs, "another".into()).await;
+    gateway.serve(Box::new(theirs), "another".into()).await;
 }
 
 /// The first message of an answer: type, body, and what follows.

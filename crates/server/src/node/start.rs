@@ -22,8 +22,9 @@ use range::WaitGraph;
 use replica::{Ranges, Store};
 use router::Router;
 use rpc::{Network, NodeEntry};
+use security::net::Port as TlsPort;
 use storage::{Engines, Health};
-use tokio::sync::watch;
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -51,7 +52,7 @@ use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
-use crate::{clock, gc, http, listen};
+use crate::{audit_file, clock, gc, http, listen, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
 /// nodes may start much later.
@@ -75,8 +76,11 @@ pub async fn start(
 ) -> Result<Node, StartError> {
     // Ports first: a port in use is the most common mistake, and is reported before anything is written.
     let sql_port = listen::open(&env, "SQL", &config.sql_addr).await?;
-    let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?;
-    let http_port = listen::open(&env, "HTTP", &config.http_addr).await?;
+    let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.with_tls(TlsPort::Rpc, &config);
+    let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.with_tls(TlsPort::Http, &config);
+    if let Some(path) = &config.audit_file {
+        audit_file::append(path, "").map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
+    }
     let rpc_addr = rpc_port.addr.clone();
 
     let mut start = Start {
@@ -87,7 +91,14 @@ pub async fn start(
         join_service: Arc::default(),
         tasks: Vec::new(),
         running: StopOnDrop::default(),
+        reload: Arc::default(),
     };
+    if let Some(security) = start.config.security.clone() {
+        // First, because the start may wait for nodes that only new certificates can reach.
+        let Start { env, metrics, reload, .. } = &start;
+        let reloading = reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
+        start.spawn("certificates", reloading);
+    }
     let member = start.join_cluster(rpc_port, identify).await?;
     let ranges = start.open_ranges(&member).await?;
     let sql = start.start_sql(&member, &ranges).await?;
@@ -104,6 +115,7 @@ struct Start {
     join_service: Arc<JoinService>,
     tasks: Vec<JoinHandle<()>>,
     running: StopOnDrop,
+    reload: Arc<Notify>,
 }
 
 /// This node as a member of its cluster.
@@ -311,6 +323,12 @@ impl Start {
             &self.env,
             router::Settings::default(),
         );
+        let audit_file = self.config.audit_file.clone().map(|path| {
+            let (sender, records) = mpsc::channel(audit_file::QUEUE);
+            let writing = audit_file::run(self.env.clone(), path, records, self.metrics.clone(), self.stop());
+            self.spawn("audit-file", writing);
+            sender
+        });
         let config = &self.config;
         let memory = Account::root("node", config.memory_bytes);
         let (commits, disk) = (txn::Settings::default(), self.engines.log.clone());
@@ -344,6 +362,8 @@ impl Start {
                 temp_dir: config.temp_dir.join("sql"),
                 garbage_ttl: config.gc_ttl,
                 commit_max: config.commit_deadline_max,
+                secure: config.security.is_some(),
+                audit_file,
                 zone: Zone {
                     range_max_bytes: config.range_limits.bytes,
                     gc_ttl: config.gc_ttl,
@@ -402,9 +422,16 @@ impl Start {
         let limits = gateway::Config {
             connections_max: self.config.connections_max,
             statement_bytes_max: self.config.statement_bytes_max,
+            security: self.config.security.clone(),
+            secret: identity.cluster,
         };
         let gateway = Arc::new(Gateway::new(node.clone(), limits, self.env.rng().child()));
-        let health = Arc::new(health(&identity, &status, &self.engines, &gateway, &memory, &self.metrics));
+        let mut health = health(&identity, &status, &self.engines, &gateway, &memory, &self.metrics);
+        if self.config.security.is_some() {
+            // The id of the cluster is the gateway's secret.
+            health.title = format!("Node {}.", identity.node);
+        }
+        let health = Arc::new(health);
         self.spawn("http", http::serve(http_port.listener, health.clone(), stop.clone()));
 
         let zones = Zones { sql: node.clone(), network: network.clone() };
@@ -460,7 +487,7 @@ impl Start {
 
         let (sql_addr, http_addr) = (sql_port.addr, http_port.addr);
         tracing::info!(%sql_addr, %rpc_addr, %http_addr, node = %identity.node, "serving");
-        let Start { env, config, engines, join_service, tasks, running, .. } = self;
+        let Start { env, config, engines, join_service, tasks, running, reload, .. } = self;
         Node {
             sql_addr,
             rpc_addr,
@@ -483,6 +510,7 @@ impl Start {
             running,
             overview,
             repair,
+            reload,
         }
     }
 }

@@ -66,6 +66,8 @@ pub async fn start(
     let temp = tempfile::tempdir().expect("a directory");
     let any = || "127.0.0.1:0".parse().expect("an address");
     let mut config = Config {
+        security: None,
+        audit_file: None,
         advertise_addr: None,
         join: Vec::new(),
         bootstrap_expect: Some(1),

@@ -1,0 +1,127 @@
+//! The client's side of TLS: for nodes that connect to each other, and for commands that connect to a node.
+
+use std::sync::Arc;
+
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+
+use crate::certificate::{Facts, NODE, parse_all};
+use crate::{Error, Result};
+
+/// What a client requires of the server's certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verify {
+    /// Nothing: libpq's `sslmode=require`.
+    Nothing,
+    /// A trusted authority has signed it: `verify-ca`.
+    Authority,
+    /// It also has the host name: `verify-full`.
+    Host,
+    /// A trusted authority has signed it for a node. The address does not matter, because nodes change theirs.
+    Node,
+}
+
+/// The settings of a client. `authorities` and `identity` (a certificate and its key) are in PEM format.
+///
+/// # Errors
+/// If they cannot be read.
+pub fn config(verify: Verify, authorities: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<ClientConfig> {
+    let roots = match verify {
+        Verify::Nothing => Arc::new(RootCertStore::empty()),
+        _ => roots(authorities)?,
+    };
+    let verifier = Verifier { verify, roots, algorithms: provider().signature_verification_algorithms };
+    let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+    let builder = builder.map_err(|error| Error(error.to_string()))?;
+    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+    let mut config = match identity {
+        Some((certificate, key)) => {
+            let identity = certified_key(certificate, key, "the client's certificate")?;
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
+        }
+        None => builder.with_no_client_auth(),
+    };
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}
+
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+pub(crate) fn roots(pem: &[u8]) -> Result<Arc<RootCertStore>> {
+    let mut roots = RootCertStore::empty();
+    for (der, _) in parse_all(pem, "the file of the authority")? {
+        roots.add(der).map_err(|error| Error(format!("the certificate of an authority is unusable: {error}")))?;
+    }
+    Ok(Arc::new(roots))
+}
+
+/// A certificate with its key. `name` names it in errors.
+pub(crate) fn certified_key(certificate: &[u8], key: &[u8], name: &str) -> Result<CertifiedKey> {
+    let chain = parse_all(certificate, name)?.into_iter().map(|(der, _)| der).collect();
+    let key = PrivateKeyDer::from_pem_slice(key)
+        .map_err(|_| Error(format!("the key of {name} is not an unencrypted private key in PEM format")))?;
+    CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
+        rustls::Error::InconsistentKeys(_) => Error(format!("the key of {name} belongs to another certificate")),
+        other => Error(format!("{name} or its key is unusable: {other}")),
+    })
+}
+
+#[derive(Debug)]
+pub(crate) struct Verifier {
+    pub verify: Verify,
+    pub roots: Arc<RootCertStore>,
+    pub algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> std::result::Result<ServerCertVerified, rustls::Error> {
+        if self.verify != Verify::Nothing {
+            let parsed = ParsedCertificate::try_from(own)?;
+            verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, self.algorithms.all)?;
+            if self.verify == Verify::Host {
+                verify_server_name(&parsed, host)?;
+            }
+        }
+        if self.verify == Verify::Node && !Facts::of(own).is_some_and(|facts| facts.is_node) {
+            return Err(rustls::Error::General(format!("the certificate does not have the name `{NODE}`")));
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
