@@ -24,7 +24,12 @@ use crate::startup::violation;
 const MESSAGE_BYTES_MAX: usize = 4096;
 
 /// Returns when the client has proved that it is the role that it names.
-pub async fn run(gateway: &Gateway, security: &Security, wire: &mut Wire, startup: &Startup) -> Result<(), Ended> {
+pub async fn run(
+    gateway: &Gateway,
+    security: &Security,
+    wire: &mut Wire,
+    startup: &Startup,
+) -> Result<(), Ended> {
     let Startup { user, database, peer, .. } = startup;
     let credentials = gateway.node.credentials(user).await?;
     let address = peer.parse::<SocketAddr>().ok().map(|addr| addr.ip());
@@ -33,7 +38,9 @@ pub async fn run(gateway: &Gateway, security: &Security, wire: &mut Wire, startu
     let rules = security.rules();
     let checked = match rules.find(&client) {
         None => Err(refused_by_rules("no pg_hba.conf entry", &client)),
-        Some(rule) if rule.method == Method::Reject => Err(refused_by_rules("pg_hba.conf rejects connection", &client)),
+        Some(rule) if rule.method == Method::Reject => {
+            Err(refused_by_rules("pg_hba.conf rejects connection", &client))
+        }
         Some(rule) => {
             let mock = Verifier::mock(&gateway.config.secret.to_be_bytes(), user);
             check(gateway, wire, startup, rule, credentials.password.unwrap_or(mock)).await
@@ -49,7 +56,8 @@ fn refused_by_rules(what: &str, client: &Client<'_>) -> Ended {
     let Client { user, database, .. } = client;
     let host = client.address.map(|address| address.to_canonical().to_string()).unwrap_or_default();
     let encryption = if client.encrypted { "SSL encryption" } else { "no encryption" };
-    let message = format!("{what} for host \"{host}\", user \"{user}\", database \"{database}\", {encryption}");
+    let message =
+        format!("{what} for host \"{host}\", user \"{user}\", database \"{database}\", {encryption}");
     Error::new(sqlstate::INVALID_AUTHORIZATION, message).into()
 }
 
@@ -144,7 +152,11 @@ async fn answer(wire: &mut Wire) -> Result<BytesMut, Ended> {
                 b'p' if (4..=MESSAGE_BYTES_MAX).contains(&length) => {}
                 b'p' => return Err(violation("invalid message length").into()),
                 b'X' => return Err(Ended::Quiet),
-                _ => return Err(violation(&format!("expected password response, got message type {kind}")).into()),
+                _ => {
+                    return Err(
+                        violation(&format!("expected password response, got message type {kind}")).into()
+                    );
+                }
             }
             if wire.buf.len() > length {
                 return Ok(wire.buf.split_to(length + 1).split_off(5));
@@ -159,7 +171,8 @@ async fn answer(wire: &mut Wire) -> Result<BytesMut, Ended> {
 
 /// Takes a string that ends with a zero byte.
 fn string(body: &mut BytesMut) -> Result<BytesMut, Error> {
-    let end = body.iter().position(|byte| *byte == 0).ok_or_else(|| violation("invalid string in message"))?;
+    let end =
+        body.iter().position(|byte| *byte == 0).ok_or_else(|| violation("invalid string in message"))?;
     let text = body.split_to(end);
     body.advance(1);
     Ok(text)

@@ -109,7 +109,8 @@ impl Wire {
             self.stream.read_buf(&mut self.buf).await?;
             if self.buf.first() == Some(&TLS_RECORD) && !self.encrypt(security).await?.names_protocol {
                 // The client may speak another protocol, and have been led here.
-                let why = "received direct SSL connection request without ALPN protocol negotiation extension";
+                let why =
+                    "received direct SSL connection request without ALPN protocol negotiation extension";
                 return Err(violation(why).into());
             }
         }
@@ -152,7 +153,8 @@ impl Wire {
             plain = Box::new(tokio::io::join(std::io::Cursor::new(self.buf.split()).chain(reader), writer));
         }
         let accepted = Box::pin(security.tls().accept_sql(plain)).await;
-        let (stream, encrypted) = accepted.inspect_err(|error| tracing::debug!(%error, "a TLS handshake has failed"))?;
+        let (stream, encrypted) =
+            accepted.inspect_err(|error| tracing::debug!(%error, "a TLS handshake has failed"))?;
         self.stream = stream;
         Ok(self.encrypted.insert(encrypted))
     }

@@ -28,7 +28,9 @@ pub fn parse(url: &str) -> Result<(Config, MakeRustlsConnect)> {
         "disable" => (SslMode::Disable, Verify::Nothing),
         "allow" | "prefer" => (SslMode::Prefer, if_known),
         "require" => (SslMode::Require, if_known),
-        "verify-ca" | "verify-full" if authority.is_none() => bail!("--url: this sslmode needs sslrootcert=FILE"),
+        "verify-ca" | "verify-full" if authority.is_none() => {
+            bail!("--url: this sslmode needs sslrootcert=FILE")
+        }
         "verify-ca" => (SslMode::Require, Verify::Authority),
         "verify-full" => (SslMode::Require, Verify::Host),
         other => bail!("--url: `{other}` is not an sslmode"),
@@ -54,10 +56,13 @@ fn split(url: &str) -> (String, [Option<String>; 4]) {
     };
     let (mut values, mut others) = (<[Option<String>; 4]>::default(), Vec::new());
     for setting in settings.split(separator) {
-        let known = setting.split_once('=').and_then(|(name, value)| Some((NAMES.iter().position(|n| *n == name)?, value)));
+        let known = setting
+            .split_once('=')
+            .and_then(|(name, value)| Some((NAMES.iter().position(|n| *n == name)?, value)));
         match known {
             Some((at, value)) if is_url => {
-                values[at] = Some(percent_encoding::percent_decode_str(value).decode_utf8_lossy().into_owned());
+                values[at] =
+                    Some(percent_encoding::percent_decode_str(value).decode_utf8_lossy().into_owned());
             }
             Some((at, value)) => values[at] = Some(value.trim_matches('\'').to_owned()),
             None => others.push(setting),

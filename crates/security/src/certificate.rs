@@ -40,7 +40,8 @@ impl Facts {
             _ => None,
         };
         let alternatives = certificate.subject_alternative_name().ok().flatten();
-        let is_named = alternatives.is_some_and(|all| all.value.general_names.contains(&GeneralName::DNSName(NODE)));
+        let is_named =
+            alternatives.is_some_and(|all| all.value.general_names.contains(&GeneralName::DNSName(NODE)));
         Some(Facts {
             is_node: is_named || common_name.as_deref() == Some(NODE),
             common_name,
@@ -73,5 +74,6 @@ pub fn parse_all(pem: &[u8], what: &str) -> Result<Vec<(CertificateDer<'static>,
         Facts::of(&der).map(|facts| (der, facts))
     };
     let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(pem).map(read).collect();
-    all.filter(|all| !all.is_empty()).ok_or_else(|| Error(format!("{what} is not a certificate in PEM format")))
+    all.filter(|all| !all.is_empty())
+        .ok_or_else(|| Error(format!("{what} is not a certificate in PEM format")))
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -58,7 +60,9 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
 pub(crate) fn roots(pem: &[u8]) -> Result<Arc<RootCertStore>> {
     let mut roots = RootCertStore::empty();
     for (der, _) in parse_all(pem, "the file of the authority")? {
-        roots.add(der).map_err(|error| Error(format!("the certificate of an authority is unusable: {error}")))?;
+        roots
+            .add(der)
+            .map_err(|error| Error(format!("the certificate of an authority is unusable: {error}")))?;
     }
     Ok(Arc::new(roots))
 }
@@ -69,7 +73,9 @@ pub(crate) fn certified_key(certificate: &[u8], key: &[u8], name: &str) -> Resul
     let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|_| Error(format!("the key of {name} is not an unencrypted private key in PEM format")))?;
     CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
-        rustls::Error::InconsistentKeys(_) => Error(format!("the key of {name} belongs to another certificate")),
+        rustls::Error::InconsistentKeys(_) => {
+            Error(format!("the key of {name} belongs to another certificate"))
+        }
         other => Error(format!("{name} or its key is unusable: {other}")),
     })
 }
@@ -92,7 +98,13 @@ impl ServerCertVerifier for Verifier {
     ) -> std::result::Result<ServerCertVerified, rustls::Error> {
         if self.verify != Verify::Nothing {
             let parsed = ParsedCertificate::try_from(own)?;
-            verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, self.algorithms.all)?;
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &self.roots,
+                intermediates,
+                now,
+                self.algorithms.all,
+            )?;
             if self.verify == Verify::Host {
                 verify_server_name(&parsed, host)?;
             }

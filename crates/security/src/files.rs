@@ -65,10 +65,12 @@ pub fn read_operator(dir: &Path) -> Result<Pem> {
 /// # Errors
 /// If a file cannot be written.
 pub fn write_pair((certificate, key): (&Path, &Path), texts: (&str, &str)) -> Result<()> {
-    let failed = |path: &Path, error: std::io::Error| Error(format!("cannot write {}: {error}", path.display()));
+    let failed =
+        |path: &Path, error: std::io::Error| Error(format!("cannot write {}: {error}", path.display()));
     // Both files are complete before the first one is replaced, so a full disk leaves the old pair.
     let new_key = write_beside(key, texts.1, 0o600).map_err(|error| failed(key, error))?;
-    let new_certificate = write_beside(certificate, texts.0, 0o644).map_err(|error| failed(certificate, error))?;
+    let new_certificate =
+        write_beside(certificate, texts.0, 0o644).map_err(|error| failed(certificate, error))?;
     std::fs::rename(new_key, key).map_err(|error| failed(key, error))?;
     std::fs::rename(new_certificate, certificate).map_err(|error| failed(certificate, error))
 }

@@ -130,7 +130,8 @@ impl Rules {
             Some(group) => is_member(group),
             None => word.keyword() == "all" || word.text == client.user,
         };
-        let contains = |net: &IpNet| client.address.is_some_and(|address| net.contains(&address.to_canonical()));
+        let contains =
+            |net: &IpNet| client.address.is_some_and(|address| net.contains(&address.to_canonical()));
         self.0.iter().find(|rule| {
             rule.encrypted.is_none_or(|encrypted| encrypted == client.encrypted)
                 && rule.addresses.as_ref().is_none_or(|nets| nets.iter().any(contains))
@@ -152,7 +153,9 @@ fn fields(line: &str) -> std::result::Result<Vec<Vec<Word>>, String> {
                 let word = word.get_or_insert_default();
                 (word.quoted, in_quotes) = (word.quoted || word.text.is_empty(), !in_quotes);
             }
-            _ if in_quotes || !(c.is_whitespace() || c == ',' || c == '#') => word.get_or_insert_default().text.push(c),
+            _ if in_quotes || !(c.is_whitespace() || c == ',' || c == '#') => {
+                word.get_or_insert_default().text.push(c)
+            }
             _ => {
                 if let Some(word) = word.take() {
                     match fields.last_mut().filter(|_| continues) {
@@ -193,7 +196,9 @@ fn rule(line: usize, fields: Vec<Vec<Word>>) -> std::result::Result<Option<Rule>
     let address = single(next("address")?);
     let addresses = match (address.as_str(), address.parse::<IpAddr>()) {
         ("all", _) => None,
-        ("localhost", _) => Some(["127.0.0.1/32", "::1/128"].iter().filter_map(|net| net.parse().ok()).collect()),
+        ("localhost", _) => {
+            Some(["127.0.0.1/32", "::1/128"].iter().filter_map(|net| net.parse().ok()).collect())
+        }
         (_, Ok(ip)) => {
             let mask = single(next("netmask")?);
             let net = mask.parse().ok().and_then(|mask: IpAddr| IpNet::with_netmask(ip, mask).ok());

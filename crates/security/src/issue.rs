@@ -84,11 +84,14 @@ impl Authority {
     /// If none has it.
     pub fn new(certificates: &[u8], key: &[u8]) -> Result<Authority> {
         let key = KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(|_| {
-            Error("the key of the authority is not an unencrypted private key in PKCS #8 PEM format".to_owned())
+            Error(
+                "the key of the authority is not an unencrypted private key in PKCS #8 PEM format".to_owned(),
+            )
         })?;
         let all = parse_all(certificates, "ca.crt")?;
         let found = all.iter().find(|(_, facts)| facts.public_key == key.public_key_raw());
-        let (der, facts) = found.ok_or_else(|| Error("the key of the authority does not fit ca.crt".to_owned()))?;
+        let (der, facts) =
+            found.ok_or_else(|| Error("the key of the authority does not fit ca.crt".to_owned()))?;
         Ok(Authority {
             issuer: Issuer::from_ca_cert_der(der, key).map_err(failed)?,
             certificates: certificates.to_vec(),
@@ -101,9 +104,12 @@ impl Authority {
     /// # Errors
     /// If a host is neither a name nor an address, or the authority has expired.
     pub fn node(&self, hosts: &[String], validity: Validity) -> Result<Issued> {
-        let is_host = |host: &str| rustls::pki_types::ServerName::try_from(host.trim_start_matches("*.")).is_ok();
+        let is_host =
+            |host: &str| rustls::pki_types::ServerName::try_from(host.trim_start_matches("*.")).is_ok();
         if let Some(wrong) = hosts.iter().find(|host| !is_host(host)) {
-            return Err(Error(format!("`{wrong}` is neither a host name nor an IP address; leave out any port")));
+            return Err(Error(format!(
+                "`{wrong}` is neither a host name nor an IP address; leave out any port"
+            )));
         }
         let local = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
         let all = hosts.iter().chain(local.iter().filter(|host| !hosts.contains(host)));
@@ -139,9 +145,12 @@ impl Authority {
         validity: Validity,
     ) -> Result<Issued> {
         let left = self.expires.checked_sub(validity.now).ok_or_else(|| {
-            Error("the authority has expired; `holdfast cert create-ca --overwrite` makes a new one".to_owned())
+            Error(
+                "the authority has expired; `holdfast cert create-ca --overwrite` makes a new one".to_owned(),
+            )
         })?;
-        let mut parameters = parameters(name, hosts, Validity { lifetime: validity.lifetime.min(left), ..validity })?;
+        let mut parameters =
+            parameters(name, hosts, Validity { lifetime: validity.lifetime.min(left), ..validity })?;
         parameters.is_ca = IsCa::ExplicitNoCa;
         parameters.use_authority_key_identifier_extension = true;
         parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];

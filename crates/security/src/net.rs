@@ -101,7 +101,9 @@ impl Encrypting {
 
     fn failed(&mut self, error: &io::Error, peer: &str) {
         // A check whether the port is open is no failure.
-        if error.kind() != io::ErrorKind::UnexpectedEof && self.logged.is_none_or(|at| at.elapsed() > LOG_EVERY) {
+        if error.kind() != io::ErrorKind::UnexpectedEof
+            && self.logged.is_none_or(|at| at.elapsed() > LOG_EVERY)
+        {
             self.logged = Some(Instant::now());
             tracing::warn!(port = ?self.port, peer, %error, "a TLS handshake has failed");
         }

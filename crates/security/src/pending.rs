@@ -118,7 +118,11 @@ impl Displaceable {
 }
 
 impl AsyncRead for Displaceable {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         self.open(cx)?.poll_read(cx, buf)
     }
 }

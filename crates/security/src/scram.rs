@@ -86,13 +86,17 @@ impl Verifier {
     pub fn matches(&self, password: &[u8]) -> bool {
         // More iterations would occupy a thread for seconds.
         self.iterations.get() <= 2_000_000
-            && Verifier::derive(password, self.salt.clone(), self.iterations).stored_key.ct_eq(&self.stored_key).into()
+            && Verifier::derive(password, self.salt.clone(), self.iterations)
+                .stored_key
+                .ct_eq(&self.stored_key)
+                .into()
     }
 }
 
 impl fmt::Display for Verifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [salt, stored, server] = [&self.salt[..], &self.stored_key, &self.server_key].map(|b| STANDARD.encode(b));
+        let [salt, stored, server] =
+            [&self.salt[..], &self.stored_key, &self.server_key].map(|b| STANDARD.encode(b));
         write!(f, "{PLAIN}${}:{salt}${stored}:{server}", self.iterations)
     }
 }
@@ -192,7 +196,9 @@ impl Exchange {
         let signature = sign(&self.verifier.stored_key, transcript.as_bytes());
         client_key.iter_mut().zip(signature).for_each(|(byte, mask)| *byte ^= mask);
         let is_right: bool = hash(&client_key).ct_eq(&self.verifier.stored_key).into();
-        Ok(is_right.then(|| format!("v={}", STANDARD.encode(sign(&self.verifier.server_key, transcript.as_bytes())))))
+        Ok(is_right.then(|| {
+            format!("v={}", STANDARD.encode(sign(&self.verifier.server_key, transcript.as_bytes())))
+        }))
     }
 }
 

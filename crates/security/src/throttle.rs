@@ -41,7 +41,8 @@ impl Throttle {
         }
         if all.len() >= ENTRIES_MAX {
             // Many failures count more than new ones, so that other names cannot push out the one that is attacked.
-            let weight = |failures: &Failures| (failures.last.elapsed() < FORGET_AFTER, failures.delay, failures.last);
+            let weight =
+                |failures: &Failures| (failures.last.elapsed() < FORGET_AFTER, failures.delay, failures.last);
             let least = all.iter().min_by_key(|(_, failures)| weight(failures)).map(|(key, _)| key.clone());
             least.and_then(|key| all.remove(&key));
         }

@@ -80,12 +80,15 @@ impl Tls {
         let roots = roots(&pem.authorities)?;
         let identity = certified_key(&pem.certificate, &pem.key, name)?;
         let (chain, facts): (Vec<_>, Vec<_>) = parse_all(&pem.certificate, name)?.into_iter().unzip();
-        let (Some((own, intermediates)), Some(first), Some(last)) = (chain.split_first(), facts.first(), facts.last())
+        let (Some((own, intermediates)), Some(first), Some(last)) =
+            (chain.split_first(), facts.first(), facts.last())
         else {
             return Err(Error(format!("{name} is empty")));
         };
         if !first.is_node {
-            return Err(Error(format!("{name} is not for a node: it needs the common name or DNS name `{NODE}`")));
+            return Err(Error(format!(
+                "{name} is not for a node: it needs the common name or DNS name `{NODE}`"
+            )));
         }
         let clients = || WebPkiClientVerifier::builder_with_provider(roots.clone(), provider());
         let unusable = |error: rustls::server::VerifierBuilderError| Error(error.to_string());
@@ -101,7 +104,8 @@ impl Tls {
 
         let identity = Arc::new(SingleCertAndKey::from(identity));
         let acceptor = |clients: Arc<dyn ClientCertVerifier>, protocols: &[&[u8]]| {
-            let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+            let builder =
+                ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
             let builder = builder.map_err(|error| Error(error.to_string()))?;
             let mut config = builder.with_client_cert_verifier(clients).with_cert_resolver(identity.clone());
             config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
@@ -149,7 +153,9 @@ impl Tls {
         let stream = self.rpc.accept(stream).await?;
         let is_trusted = |facts: Facts| facts.is_node || facts.common_name.as_deref() == Some(OPERATOR);
         if !client_of(stream.get_ref().1).is_some_and(is_trusted) {
-            return Err(io::Error::other(format!("the certificate is neither for a node nor for {OPERATOR}")));
+            return Err(io::Error::other(format!(
+                "the certificate is neither for a node nor for {OPERATOR}"
+            )));
         }
         Ok(Box::new(stream))
     }

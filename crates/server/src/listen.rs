@@ -26,7 +26,9 @@ impl Port {
     /// The same port with TLS, if the node has certificates.
     pub fn with_tls(self, kind: security::net::Port, config: &Config) -> Port {
         match &config.security {
-            Some(security) => Port { listener: security::net::listener(self.listener, kind, security.clone()), ..self },
+            Some(security) => {
+                Port { listener: security::net::listener(self.listener, kind, security.clone()), ..self }
+            }
             None => self,
         }
     }

@@ -30,14 +30,19 @@ pub async fn run(env: Env, security: Security, metrics: Registry, now: Arc<Notif
             let tls = security.tls();
             node.set(tls.node_expires);
             authority.set(tls.authority_expires);
-            let left = tls.node_expires.min(tls.authority_expires) - (env.clock().wall() / 1_000_000_000) as i64;
+            let left =
+                tls.node_expires.min(tls.authority_expires) - (env.clock().wall() / 1_000_000_000) as i64;
             if left < WARN_DAYS * DAY && warned.is_none_or(|at| at.elapsed().as_secs() as i64 >= DAY) {
                 warned = Some(Instant::now());
-                tracing::warn!(days = left / DAY, "the certificate of this node or of its authority expires soon");
+                tracing::warn!(
+                    days = left / DAY,
+                    "the certificate of this node or of its authority expires soon"
+                );
             }
             let was_asked = tokio::time::timeout(LOOK_EVERY, now.notified()).await.is_ok();
             let security = security.clone();
-            let results = env.run_blocking(move || [security.reload_certificates(), security.reload_rules()]).await;
+            let results =
+                env.run_blocking(move || [security.reload_certificates(), security.reload_rules()]).await;
             files.iter_mut().zip(results).for_each(|(files, result)| files.report(result, was_asked));
         }
     };
@@ -55,7 +60,11 @@ struct Files {
 impl Files {
     fn new(what: &'static str, metrics: &Registry) -> Files {
         let help = "1 while files have changed and cannot be used, so that their older contents apply.";
-        Files { what, unusable: metrics.gauge("security_files_unusable", &[("files", what)], help), failure: None }
+        Files {
+            what,
+            unusable: metrics.gauge("security_files_unusable", &[("files", what)], help),
+            failure: None,
+        }
     }
 
     fn report(&mut self, result: security::Result<bool>, was_asked: bool) {

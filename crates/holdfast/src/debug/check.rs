@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 use server::cluster::join_service::Question;
 use server::repair::{RangeReport, RepairAnswer, RepairQuestion, TableReport, Verdict};
 
-use super::{ask, ask_repair, say, unexpected};
+use super::{ask_repair, say, unexpected};
 use crate::options::NodeOptions;
 
 const MEET_WITHIN: Duration = Duration::from_secs(5);
@@ -39,17 +39,17 @@ enum Part {
 
 /// Runs the checks.
 pub async fn run(options: &Options) -> Result<()> {
-    let addr = &options.through.rpc_addr;
+    let node = &options.through;
     // A wrong address must not wait as long as a check may take.
-    ask(addr, Question::Nodes, MEET_WITHIN).await?;
+    node.ask(Question::Nodes, MEET_WITHIN).await?;
     let (mut ranges, mut tables) = (Vec::new(), Vec::new());
     let checking = async {
         if options.only != Some(Part::Indexes) {
-            check_ranges(addr, &mut ranges).await?;
+            check_ranges(node, &mut ranges).await?;
             summarize("ranges", &ranges);
         }
         if options.only != Some(Part::Replicas) {
-            check_tables(addr, &mut tables).await?;
+            check_tables(node, &mut tables).await?;
             summarize("tables with indexes", &tables);
         }
         Ok::<(), anyhow::Error>(())
@@ -66,12 +66,12 @@ pub async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-async fn check_ranges(addr: &str, verdicts: &mut Vec<Verdict>) -> Result<()> {
+async fn check_ranges(node: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
     let mut from = Key::MIN;
     while from < Key::MAX {
-        let answer = ask_repair(addr, RepairQuestion::CheckRanges(from), CHECK_WITHIN).await?;
-        let RepairAnswer::Ranges(reports) = answer else { return Err(unexpected(addr)) };
-        from = reports.last().ok_or_else(|| unexpected(addr))?.span.end.clone();
+        let answer = ask_repair(node, RepairQuestion::CheckRanges(from), CHECK_WITHIN).await?;
+        let RepairAnswer::Ranges(reports) = answer else { return Err(unexpected(&node.rpc_addr)) };
+        from = reports.last().ok_or_else(|| unexpected(&node.rpc_addr))?.span.end.clone();
         reports.iter().for_each(show_range);
         verdicts.extend(reports.iter().map(RangeReport::verdict));
     }
@@ -93,12 +93,12 @@ fn show_range(report: &RangeReport) {
     report.lines(true).iter().for_each(|line| say(format_args!("  {line}")));
 }
 
-async fn check_tables(addr: &str, verdicts: &mut Vec<Verdict>) -> Result<()> {
-    let answer = ask_repair(addr, RepairQuestion::Tables, CHECK_WITHIN).await?;
-    let RepairAnswer::Tables(tables) = answer else { return Err(unexpected(addr)) };
+async fn check_tables(node: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result<()> {
+    let answer = ask_repair(node, RepairQuestion::Tables, CHECK_WITHIN).await?;
+    let RepairAnswer::Tables(tables) = answer else { return Err(unexpected(&node.rpc_addr)) };
     for (id, name) in tables {
-        let answer = ask_repair(addr, RepairQuestion::CheckTable(id, name.clone()), CHECK_WITHIN).await?;
-        let RepairAnswer::Table(report) = answer else { return Err(unexpected(addr)) };
+        let answer = ask_repair(node, RepairQuestion::CheckTable(id, name.clone()), CHECK_WITHIN).await?;
+        let RepairAnswer::Table(report) = answer else { return Err(unexpected(&node.rpc_addr)) };
         show_table(&name, &report);
         verdicts.push(report.verdict());
     }

@@ -14,7 +14,7 @@ use server::repair::lost_quorum::{Kept, Plan, Survey, plan};
 use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;
 
-use super::{ask, ask_repair, say, unexpected};
+use super::{ask_repair, say, unexpected};
 use crate::options::NodeOptions;
 
 const MEET_WITHIN: Duration = Duration::from_secs(5);
@@ -45,16 +45,17 @@ pub struct Options {
 /// Runs the command.
 pub async fn run(options: &Options) -> Result<()> {
     let lost: Vec<NodeId> = options.lost.iter().copied().map(NodeId).collect();
-    let survivors = survivors(&options.through.rpc_addr, &lost).await?;
-    let surveys = survey(&survivors).await?;
+    let through = &options.through;
+    let survivors = survivors(through, &lost).await?;
+    let surveys = survey(through, &survivors).await?;
     if let Some(cluster) = interrupted(&surveys)? {
         if options.dry_run {
             bail!("an earlier recovery was interrupted: run this command without --dry-run to finish it");
         }
         say("finishing an earlier recovery that was interrupted");
         let rest = survivors.iter().zip(&surveys).filter(|(_, survey)| survey.cluster != cluster);
-        commit(rest.map(|(entry, _)| entry), cluster).await?;
-        return wait_until_back(&survivors, cluster).await;
+        commit(through, rest.map(|(entry, _)| entry), cluster).await?;
+        return wait_until_back(through, &survivors, cluster).await;
     }
     let shown = make_plan(surveys)?;
     if shown.is_empty() {
@@ -71,7 +72,7 @@ pub async fn run(options: &Options) -> Result<()> {
         confirm()?;
     }
     tokio::time::sleep(SURVEY_PAUSE).await;
-    let plan = make_plan(survey(&survivors).await?)?;
+    let plan = make_plan(survey(through, &survivors).await?)?;
     if !plan.is_like(&shown) {
         bail!("the ranges have changed since the plan was made, and nothing was done: run the command again");
     }
@@ -80,16 +81,16 @@ pub async fn run(options: &Options) -> Result<()> {
         survivors.iter().map(|entry| entry.node).chain(lost.iter().copied()).max().unwrap_or(NodeId(0));
     for entry in &survivors {
         let stage = RepairQuestion::Stage(plan.assignment(entry.node, cluster, &lost, last_node));
-        ask_repair(&entry.addr, stage, ANSWER_WITHIN).await.context("nothing was done")?;
+        ask_repair(&through.at(&entry.addr), stage, ANSWER_WITHIN).await.context("nothing was done")?;
     }
-    commit(survivors.iter(), cluster).await?;
-    wait_until_back(&survivors, cluster).await
+    commit(through, survivors.iter(), cluster).await?;
+    wait_until_back(through, &survivors, cluster).await
 }
 
 /// All nodes that are not lost.
-async fn survivors(addr: &str, lost: &[NodeId]) -> Result<Vec<NodeEntry>> {
-    let Answer::Nodes(nodes) = ask(addr, Question::Nodes, MEET_WITHIN).await? else {
-        return Err(unexpected(addr));
+async fn survivors(through: &NodeOptions, lost: &[NodeId]) -> Result<Vec<NodeEntry>> {
+    let Answer::Nodes(nodes) = through.ask(Question::Nodes, MEET_WITHIN).await? else {
+        return Err(unexpected(&through.rpc_addr));
     };
     for id in lost {
         match nodes.iter().find(|node| node.entry.node == *id) {
@@ -101,12 +102,15 @@ async fn survivors(addr: &str, lost: &[NodeId]) -> Result<Vec<NodeEntry>> {
     Ok(nodes.into_iter().map(|node| node.entry).filter(|entry| !lost.contains(&entry.node)).collect())
 }
 
-async fn survey(survivors: &[NodeEntry]) -> Result<Vec<Survey>> {
+async fn survey(through: &NodeOptions, survivors: &[NodeEntry]) -> Result<Vec<Survey>> {
     let mut all = Vec::new();
     for NodeEntry { node, addr, .. } in survivors {
         let advice = || format!("node {} must run, or be named as lost", node.0);
-        ask(addr, Question::Meet, MEET_WITHIN).await.with_context(advice)?;
-        match ask_repair(addr, RepairQuestion::Survey, ANSWER_WITHIN).await.with_context(advice)? {
+        through.at(addr).ask(Question::Meet, MEET_WITHIN).await.with_context(advice)?;
+        match ask_repair(&through.at(addr), RepairQuestion::Survey, ANSWER_WITHIN)
+            .await
+            .with_context(advice)?
+        {
             RepairAnswer::Survey(survey) if survey.node == *node => all.push(survey),
             _ => return Err(anyhow!("another node answers at {addr}").context(advice())),
         }
@@ -189,23 +193,24 @@ fn confirm() -> Result<()> {
     Ok(())
 }
 
-async fn commit(nodes: impl Iterator<Item = &NodeEntry>, cluster: u128) -> Result<()> {
+async fn commit(through: &NodeOptions, nodes: impl Iterator<Item = &NodeEntry>, cluster: u128) -> Result<()> {
     for entry in nodes {
-        let committed = ask_repair(&entry.addr, RepairQuestion::Commit(cluster), ANSWER_WITHIN).await;
+        let committed =
+            ask_repair(&through.at(&entry.addr), RepairQuestion::Commit(cluster), ANSWER_WITHIN).await;
         committed.context("the recovery is incomplete: run the command again when all survivors answer")?;
     }
     Ok(())
 }
 
 /// Waits until all survivors serve with the new cluster id.
-async fn wait_until_back(survivors: &[NodeEntry], cluster: u128) -> Result<()> {
+async fn wait_until_back(through: &NodeOptions, survivors: &[NodeEntry], cluster: u128) -> Result<()> {
     say("waiting for the survivors to restart");
     let begun = Instant::now();
     for NodeEntry { node, addr, .. } in survivors {
         let is_back = async || {
-            let identity = ask(addr, Question::Meet, MEET_WITHIN).await;
+            let identity = through.at(addr).ask(Question::Meet, MEET_WITHIN).await;
             matches!(identity, Ok(Answer::Member(identity)) if identity.cluster == cluster)
-                && ask(addr, Question::Placement, MEET_WITHIN).await.is_ok()
+                && through.at(addr).ask(Question::Placement, MEET_WITHIN).await.is_ok()
         };
         while !is_back().await {
             if begun.elapsed() > BACK_WITHIN {

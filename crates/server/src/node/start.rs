@@ -79,7 +79,8 @@ pub async fn start(
     let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.with_tls(TlsPort::Rpc, &config);
     let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.with_tls(TlsPort::Http, &config);
     if let Some(path) = &config.audit_file {
-        audit_file::append(path, "").map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
+        audit_file::append(path, "")
+            .map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
     }
     let rpc_addr = rpc_port.addr.clone();
 
