@@ -15,7 +15,7 @@ use crate::shell::{cargo, output, root, run as run_command};
 
 /// Name, the crate whose tests replay what is found, and what gets the bytes.
 const TARGETS: &[(&str, &str, &str)] = &[
-    ("wire", "gateway", "a client's bytes: startup, both protocols, COPY, cancel requests"),
+    ("wire", "gateway", "a client's bytes: TLS, login, both protocols, COPY, cancel requests"),
     ("sql", "exec", "text: parser, printer, binder, planner, execution"),
     ("functions", "datum", "built-in functions and operators with odd arguments"),
     ("decode", "exec", "what lies on disk, comes from another node or stands for a value"),

@@ -9,6 +9,7 @@
 mod check;
 pub mod decode;
 pub mod functions;
+mod login;
 pub mod sql;
 pub mod wire;
 mod world;

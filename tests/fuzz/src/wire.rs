@@ -4,6 +4,7 @@
 //!   00  the bytes of a whole connection, startup packet included
 //!   01  messages to an open session, in one go:   ff fe  type  body    ff fe  type  body …
 //!   02  the same, each after everything is quiet
+//!   03 to 06  a gateway with TLS and passwords: see `login.rs`
 //! ```
 //! Lengths are put right. `K` stands for a cancel request that another connection sends in the middle.
 //!
@@ -19,9 +20,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use super::world::{self, bounded};
 
 /// Time stands still while any task works (`start_paused`). So after this long all tasks wait for the client.
-const QUIET: Duration = Duration::from_millis(10);
+pub const QUIET: Duration = Duration::from_millis(10);
 /// Small, so that answers wait for the client to read.
-const PIPE_BYTES: usize = 1024;
+pub const PIPE_BYTES: usize = 1024;
 const STARTUP: &[u8] = b"\0\0\0\x25\0\x03\0\0user\0root\0database\0holdfast\0\0";
 const CANCEL_REQUEST: u32 = 80_877_102;
 
@@ -38,6 +39,7 @@ pub fn run(data: &[u8]) {
         0 => vec![Step::Send(rest.to_vec())],
         1 => messages(rest, false),
         2 => messages(rest, true),
+        3..=6 => return drop(super::login::run(*mode, rest)),
         _ => return,
     };
     let said = world::with_node(async |node| {
@@ -52,13 +54,20 @@ pub fn run(data: &[u8]) {
     check(&said, *mode == 0);
 }
 
-fn messages(data: &[u8], one_by_one: bool) -> Vec<Step> {
-    let mut steps = vec![Step::Send(STARTUP.to_vec())];
-    let mut rest = data;
+/// Splits an input at each `ff fe`.
+pub fn pieces(mut rest: &[u8]) -> Vec<&[u8]> {
+    let mut pieces = Vec::new();
     while !rest.is_empty() {
         let end = rest.windows(2).position(|two| two == b"\xff\xfe").unwrap_or(rest.len());
-        let message = &rest[..end];
+        pieces.push(&rest[..end]);
         rest = rest.get(end + 2..).unwrap_or_default();
+    }
+    pieces
+}
+
+fn messages(data: &[u8], one_by_one: bool) -> Vec<Step> {
+    let mut steps = vec![Step::Send(STARTUP.to_vec())];
+    for message in pieces(data) {
         let Some((kind, body)) = message.split_first() else { continue };
         if *kind == b'K' {
             steps.push(Step::Cancel);
@@ -140,7 +149,8 @@ fn key_of(mut said: &[u8]) -> Option<[u8; 8]> {
     }
 }
 
-fn check(mut said: &[u8], raw: bool) {
+/// Panics unless the server has said only messages of the protocol.
+pub fn check(mut said: &[u8], raw: bool) {
     // Encryption is refused with a single byte.
     while raw && said.first() == Some(&b'N') {
         said = &said[1..];
