@@ -213,7 +213,11 @@ class Client(Session):
             self.load.attempts.append(made)
             self.load.acknowledged += made.outcome == "acknowledged"
         if made.code in ("40001", "40P01") and not self.connection.closed:
-            self.connection.rollback()
+            try:
+                self.connection.rollback()
+            except psycopg.OperationalError:
+                # The node has stopped since the conflict.
+                return False
             return True
         return not made.code
 
