@@ -122,7 +122,7 @@ impl Bootstrap {
     /// Creates a cluster or joins one. The caller must store the result.
     pub async fn run(&self, env: &Env, wanted: &Wanted) -> Joined {
         let mut logged = Instant::now();
-        let mut refusals = BTreeMap::new();
+        let (mut refusals, mut failures) = (BTreeMap::new(), BTreeSet::new());
         loop {
             let asked = wanted.join.iter().map(|addr| async move {
                 let answer = self.ask(env, addr, Question::Meet).await;
@@ -142,6 +142,10 @@ impl Bootstrap {
                         _ => {}
                     },
                     Ok(Answer::Founder(founder)) if founder.number != self.number => founders.push(founder),
+                    // A wrong certificate must not look like a node that has not started yet.
+                    Err(error) if failures.insert(error.to_string()) => {
+                        tracing::info!(%error, "cannot reach a node of --join yet");
+                    }
                     _ => {}
                 }
             }
