@@ -178,6 +178,8 @@ impl Node {
         command.args(["--rpc-addr", &spec.rpc_addr]);
         command.args(["--http-addr", &spec.http_addr]);
         command.args(["--bootstrap-expect", &all.len().to_string(), "--insecure"]);
+        // These may be set for another cluster, and conflict with --insecure.
+        command.env_remove("HOLDFAST_CERTS_DIR").env_remove("HOLDFAST_HBA_FILE");
         if all.len() > 1 {
             let join: Vec<&str> = all.iter().map(|spec| spec.rpc_addr.as_str()).collect();
             command.args(["--join", &join.join(",")]);

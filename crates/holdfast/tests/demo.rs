@@ -18,6 +18,8 @@ impl Demo {
         let mut child = Command::new(env!("CARGO_BIN_EXE_holdfast"))
             .arg("demo")
             .args(arguments)
+            // Set for another cluster, it must not reach the nodes.
+            .env("HOLDFAST_CERTS_DIR", "elsewhere")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
