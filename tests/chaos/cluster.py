@@ -14,8 +14,12 @@ from typing import IO, Any
 
 import psycopg
 
+from .certs import Certs
+
 HERE = pathlib.Path(__file__).resolve().parent
 HOLD = -1
+# A text in each row of the history. With TLS, nobody between the nodes can read it.
+MARKER = "in-clear-text"
 PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
@@ -43,8 +47,8 @@ class Network:
 
     def __init__(self, folder: pathlib.Path, host: str, ports: list[int]) -> None:
         binary, rules = folder / "proxy", folder / "rules"
-        subprocess.run(["gcc", "-O2", "-pthread", "-o", binary, HERE / "proxy.c"], check=True)
-        rules.write_bytes(bytes(4 * self.WIDTH**2))
+        subprocess.run(["gcc", "-O2", "-pthread", f'-DMARKER="{MARKER}"', "-o", binary, HERE / "proxy.c"], check=True)
+        rules.write_bytes(bytes(4 * self.WIDTH**2 + 16))
         with open(rules, "r+b") as file:
             self.rules = mmap.mmap(file.fileno(), 0)
         self.process = subprocess.Popen([binary, rules, host, *map(str, ports)], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -53,6 +57,10 @@ class Network:
     def rule(self, source: int, target: int, late: int) -> None:
         """Bytes from one node to another are so many milliseconds late, or wait (HOLD)."""
         struct.pack_into("=i", self.rules, 4 * (source * self.WIDTH + target), late)
+
+    def seen(self) -> tuple[int, int]:
+        """How many bytes have passed, and how often MARKER could be read in them."""
+        return struct.unpack_from("=qq", self.rules, 4 * self.WIDTH**2)
 
     def isolate(self, node: int) -> None:
         for other in range(1, len(self.ports) + 1):
@@ -85,6 +93,8 @@ class Node:
         self.port: int | None = None
         self.id: int | None = None
         self.ready = threading.Event()
+        # libpq's settings for TLS.
+        self.tls: dict[str, str] = {}
 
     def start(self) -> None:
         """Begins; `ready` tells when it serves."""
@@ -179,7 +189,8 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def connect(self, **options: Any) -> psycopg.Connection[Any]:
-        return psycopg.connect(host="127.0.0.1", port=self.port, user="root", dbname="holdfast", connect_timeout=3, **options)
+        return psycopg.connect(host="127.0.0.1", port=self.port, user="root", dbname="holdfast", connect_timeout=3,
+                               **{**self.tls, **options})
 
     def usage(self) -> tuple[float, int, int, int] | None:
         """Seconds of processor time so far, MiB of memory, threads, and open files."""
@@ -207,8 +218,10 @@ class Broken(Exception):
 class Cluster:
     """See the module."""
 
-    def __init__(self, folder: pathlib.Path, binary: str, count: int = 3) -> None:
+    def __init__(self, folder: pathlib.Path, binary: str, count: int = 3, secure: bool = False) -> None:
         self.folder = folder
+        self.certs = Certs(binary, folder / "certs") if secure else None
+        self.flags = self.certs.flags if self.certs else []
         preload = folder / "preload.so"
         subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", preload, HERE / "preload.c", "-ldl"], check=True)
         host, ports = own_host(), [next(RPC_PORTS) for _ in range(count)]
@@ -216,10 +229,12 @@ class Cluster:
         outside = [f"127.0.0.1:{port}" for port in self.network.ports]
         self.nodes = [
             Node(number, folder, binary, preload,
-                 ["--insecure", "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--rpc-addr", f"{host}:{port}",
+                 [*(self.flags or ["--insecure"]), "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--rpc-addr", f"{host}:{port}",
                   "--advertise-addr", advertise, "--join", ",".join(outside), "--bootstrap-expect", str(count)])
             for number, (port, advertise) in enumerate(zip(ports, outside), 1)
         ]
+        for node in self.nodes:
+            node.tls = self.certs.settings("root") if self.certs else {}
         self.binary, self.rpc_addrs = binary, [f"{host}:{port}" for port in ports]
         self.start()
 
@@ -276,7 +291,7 @@ class Cluster:
                 missing.append(f"node {node.number} does not list the ranges")
             bad = [row for row in ranges if row["replicas"] != everywhere or row["mode"] != "target" or not row["leaseholder"]]
             missing += [f"node {node.number} sees {row}" for row in bad[:3]]
-            listed = subprocess.run([self.binary, "node", "ls", "--rpc-addr", addr], capture_output=True, text=True)
+            listed = subprocess.run([self.binary, "node", "ls", "--rpc-addr", addr, *self.flags], capture_output=True, text=True)
             if listed.stdout.count(" live ") != len(self.nodes):
                 missing.append(f"node {node.number} sees {listed.stdout or listed.stderr}")
         return missing

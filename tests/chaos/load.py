@@ -10,7 +10,7 @@ from typing import Any
 
 import psycopg
 
-from .cluster import Cluster, Node
+from .cluster import MARKER, Cluster, Node
 
 ACCOUNTS, TELLERS, BRANCHES = 1000, 64, 32
 # A statement that takes longer than that hangs.
@@ -23,7 +23,7 @@ CREATE TABLE accounts (id int PRIMARY KEY, balance bigint NOT NULL DEFAULT 0, tu
 CREATE TABLE tellers (id int PRIMARY KEY, balance bigint NOT NULL DEFAULT 0);
 CREATE TABLE branches (id int PRIMARY KEY, balance bigint NOT NULL DEFAULT 0);
 CREATE TABLE history (client int, n int, account int, teller int, branch int, delta int, turn int, balance bigint,
-    PRIMARY KEY (client, n));
+    note text DEFAULT '{MARKER}', PRIMARY KEY (client, n));
 INSERT INTO accounts SELECT i FROM generate_series(0, {ACCOUNTS - 1}) i;
 INSERT INTO tellers SELECT i FROM generate_series(0, {TELLERS - 1}) i;
 INSERT INTO branches SELECT i FROM generate_series(0, {BRANCHES - 1}) i;

@@ -3,6 +3,8 @@
 // RULES is a mapped file of numbers, [from][to] in rows of 8: how many milliseconds bytes of that direction are late, or
 // HOLD: they wait, as in a cable that is pulled out, and come late if anybody still listens. Nodes are counted from 1 and
 // come from 127.0.0.10 + N; 0 is everybody else.
+//
+// After the rules, the file has two counters: all bytes, and the pieces in which MARKER can be read.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -22,6 +24,7 @@
 
 enum { WIDTH = 8, HOLD = -1, PIECE_MAX = 1 << 16, WAITING_MAX = 8 << 20 };
 static _Atomic int32_t *rules;
+static _Atomic int64_t *counters;
 static in_addr_t host;
 
 // One direction of a connection.
@@ -85,6 +88,8 @@ static void *carry(void *argument) {
         int full = got <= 0 || waiting > WAITING_MAX;
         if (first && ppoll(&source, !full, &(struct timespec){wait / 1000000000, wait % 1000000000}, NULL) <= 0) continue;
         if ((got = recv(way.source, bytes, PIECE_MAX, 0)) <= 0) continue;
+        atomic_fetch_add(&counters[0], got);
+        if (memmem(bytes, got, MARKER, strlen(MARKER))) atomic_fetch_add(&counters[1], 1);
         int late = rule(way.from, way.to);
         struct piece *piece = malloc(sizeof *piece + got);
         *piece = (struct piece){NULL, now() + (late > 0 ? late * 1000000LL : 0), got};
@@ -171,8 +176,9 @@ static void *serve(void *argument) {
 int main(int count, char **arguments) {
     signal(SIGPIPE, SIG_IGN);
     int file = open(arguments[1], O_RDWR);
-    rules = mmap(NULL, WIDTH * WIDTH * 4, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    rules = mmap(NULL, WIDTH * WIDTH * 4 + 16, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (file < 0 || rules == MAP_FAILED) return 1;
+    counters = (_Atomic int64_t *)(rules + WIDTH * WIDTH);
     host = inet_addr(arguments[2]);
     for (int node = 1; node + 2 < count; node++) {
         struct accepted *door = malloc(sizeof *door);

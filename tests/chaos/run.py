@@ -37,7 +37,7 @@ class Usage(threading.Thread):
 
 def run(
     folder: str | pathlib.Path, binary: str, seed: int, seconds: float, names: list[str], patience: float = 1.0, every: float = 10,
-    nodes: int = 3, clients: int = 16, say: Callable[[str], object] = print,
+    nodes: int = 3, clients: int = 16, say: Callable[[str], object] = print, secure: bool = False,
 ) -> str:
     """Runs so long, and leaves everything in `folder`. `patience` multiplies the gaps that are wanted, `every` is
     the time from one fault to the next. The verdict."""
@@ -51,7 +51,7 @@ def run(
         say(line)
 
     tell(f"seed {seed}, faults {','.join(names)}, in {folder}")
-    cluster = Cluster(folder, binary, nodes)
+    cluster = Cluster(folder, binary, nodes, secure)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
     try:
         load.begin()
@@ -90,11 +90,17 @@ def run(
     gaps, rows = table(load, struck, began, done, patience)
     findings += gaps + verdict.of_durations(load.attempts, patience)
     good = sum(a.outcome == "acknowledged" for a in load.attempts)
+    passed, readable = cluster.network.seen()
+    if secure and readable:
+        findings.append("rows have passed between the nodes in clear text")
+    if not secure and nodes > 1 and good and not readable:
+        findings.append("the proxy sees no rows even without TLS, so it cannot tell whether they are encrypted")
     result = verdict.verdict(findings, good, any(not read.code for read in load.reads))
     for row in rows:
         tell(row)
     tell(f"{good} transactions acknowledged, {Counter(a.outcome for a in load.attempts)['unknown']} unknown, "
          f"{len(load.reads)} snapshots read")
+    tell(f"{passed / 1e6:.1f} MB between the nodes, rows readable {readable} times")
     for node in cluster.nodes:
         mine = [sample for sample in usage.samples if sample[1] == node.number]
         if mine:

@@ -6,10 +6,13 @@ from .run import run
 
 
 def test_nothing_is_lost(tmp_path):
-    """A fault of each kind of world: a crash, a cut cable, a dead disk."""
-    assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 13, ["kill-leader", "isolate", "disk-fails"], patience=5, every=4) == "pass"
+    """A fault of each kind of world: a crash, a cut cable, a dead disk. With TLS; the other test is without."""
+    assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 13, ["kill-leader", "isolate", "disk-fails"], patience=5, every=4,
+               secure=True) == "pass"
 
 
 def test_a_loss_is_seen(tmp_path):
     assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 1, ["forget"], patience=5, every=4) == "fail"
-    assert "acknowledged transactions are lost" in (tmp_path / "report.txt").read_text()
+    report = (tmp_path / "report.txt").read_text()
+    assert "acknowledged transactions are lost" in report
+    assert "rows readable 0 times" not in report
