@@ -4,25 +4,36 @@ HOLDFAST_BIN is the binary; `cargo xtask test` sets it. Every node has its own d
 With HOLDFAST_NODES=3 the shared node is a cluster of three, and each connection goes to the next of them.
 """
 
+import fcntl
 import os
 import pathlib
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
+import time
+import urllib.parse
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
 
+from chaos.certs import Certs
 from chaos.cluster import RPC_PORTS, own_host
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 
 
 class Node:
-    """One `holdfast start`, which can be killed and started again on the same directory."""
+    """One `holdfast start`, which can be killed and started again on the same directory.
 
-    def __init__(self, directory, *options):
+    With `certs` it is secure. `options` replace those for a cluster of one node, and `flags` are added.
+    """
+
+    def __init__(self, directory, *options, certs=None, flags=(), sql_host="127.0.0.1"):
+        self.host = sql_host
+        self.certs, self.flags = certs, [*(certs.flags if certs else ["--insecure"]), *flags]
         self.directory = pathlib.Path(directory)
         self.options = options
         self.log = self.directory.with_suffix(".log")
@@ -37,8 +48,8 @@ class Node:
         binary = os.environ.get("HOLDFAST_BIN")
         assert binary, "HOLDFAST_BIN names no binary: run `cargo xtask test`"
         options = self.options or ["--bootstrap-expect", "1", "--rpc-addr", "127.0.0.1:0"]
-        command = [binary, "start", "--data-dir", str(self.directory), "--insecure",
-                   "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", *options]
+        command = [binary, "start", "--data-dir", str(self.directory), *self.flags,
+                   "--sql-addr", f"{self.host}:0", "--http-addr", "127.0.0.1:0", *options]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
 
@@ -52,12 +63,38 @@ class Node:
             said[name] = value
         else:
             raise AssertionError(f"the node did not start: {self.log.read_text()[-2000:]}")
-        self.sql_addr, self.http_addr = said["sql_addr"], said["http_addr"]
+        self.sql_addr, self.http_addr, self.rpc_addr = said["sql_addr"], said["http_addr"], said["rpc_addr"]
         self.host, _, port = self.sql_addr.rpartition(":")
         self.port = int(port)
 
-    def url(self, database="holdfast", user="root"):
-        return f"postgres://{user}@{self.sql_addr}/{database}"
+    def url(self, database="holdfast", user="root", **settings):
+        """At a secure node it has verify-full, and for root the certificate."""
+        if self.certs:
+            settings = {**self.certs.settings("root" if user == "root" else None), **settings}
+        query = urllib.parse.urlencode(settings, quote_via=urllib.parse.quote)
+        return f"postgres://{user}@{self.sql_addr}/{database}" + (f"?{query}" if query else "")
+
+    def get(self, path):
+        """A page of the HTTP port."""
+        context = self.certs and ssl.create_default_context(cafile=self.certs.authority)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        with opener.open(f"{'https' if self.certs else 'http'}://{self.http_addr}{path}", timeout=30) as answer:
+            return answer.read().decode()
+
+    def metrics(self):
+        """Each value by its name and labels."""
+        lines = (line.rpartition(" ") for line in self.get("/metrics").splitlines() if not line.startswith("#"))
+        return {name: float(value) for name, _, value in lines}
+
+    def logs(self, text, cause):
+        """Calls `cause`, and waits until the node has logged this text."""
+        before = self.log.stat().st_size
+        cause()
+        eventually(lambda: text.encode() in self.log.read_bytes()[before:])
+
+    def hang_up(self):
+        """SIGHUP"""
+        self.process.send_signal(signal.SIGHUP)
 
     def kill(self):
         """kill -9"""
@@ -86,6 +123,8 @@ class Founder(Node):
 
 class Cluster:
     """Several nodes behind one port, which sends each connection to the next of them."""
+
+    certs = None
 
     def __init__(self, directory, count):
         addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(count)]
@@ -138,6 +177,44 @@ def fresh_node(tmp_path):
     assert node.panics() == []
 
 
+@pytest.fixture(scope="session")
+def secure_node(tmp_path_factory):
+    """A secure node shared by the tests of one worker. Its role ann has the password `pencil`."""
+    directory = tmp_path_factory.mktemp("secure")
+    node = Node(directory / "node", certs=make_certs(directory / "certs"))
+    try:
+        psql(node.url(), "-c", "CREATE ROLE ann LOGIN PASSWORD 'pencil'")
+        yield node
+    finally:
+        assert node.stop() == 0
+    assert node.panics() == []
+
+
+def make_certs(directory):
+    return Certs(os.environ["HOLDFAST_BIN"], directory)
+
+
+@pytest.fixture
+def certs(tmp_path):
+    """Certificates of the test's own."""
+    return make_certs(tmp_path / "certs")
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Starts nodes of the test's own, with the arguments of `Node`."""
+    nodes = []
+
+    def start(*options, kind=Node, **more):
+        nodes.append(kind(tmp_path / f"node{len(nodes)}", *options, **more))
+        return nodes[-1]
+
+    yield start
+    for node in nodes:
+        node.kill()
+    assert [line for node in nodes for line in node.panics()] == []
+
+
 @pytest.fixture
 def database(node, request):
     """A new database of the shared node; its URL."""
@@ -155,6 +232,39 @@ def psql(url, *arguments, check=True, stdin=None):
         assert done.returncode == 0, done.stderr
         return done.stdout
     return done.stdout + done.stderr
+
+
+def holdfast(*arguments, **options):
+    """Runs a command of the binary; its exit status, and all that it prints."""
+    command = [os.environ["HOLDFAST_BIN"], *map(str, arguments)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, **options)
+    return done.returncode, done.stdout + done.stderr
+
+
+def node_js(script, *arguments):
+    """Runs a script of `drivers` with node; what it prints. node-postgres is installed once, outside the checkout."""
+    drivers = ROOT / "tests" / "drivers"
+    cache = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast")) / "node-postgres"
+    cache.mkdir(parents=True, exist_ok=True)
+    wanted, installed = (drivers / "package.json").read_text(), cache / "installed.json"
+    with open(cache / "install.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not installed.exists() or installed.read_text() != wanted:
+            (cache / "package.json").write_text(wanted)
+            subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=cache, check=True, timeout=300)
+            installed.write_text(wanted)
+    env = {**os.environ, "NODE_PATH": str(cache / "node_modules")}
+    done = subprocess.run(["node", drivers / script, *arguments], env=env, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def eventually(condition, seconds=60):
+    """Waits for an event that nothing announces."""
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, "it has not happened"
+        time.sleep(0.02)
 
 
 def shared(*parts):

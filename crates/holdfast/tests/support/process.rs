@@ -20,10 +20,12 @@ impl Process {
         Process::start_with(data_dir, &["--bootstrap-expect", "1"], &[])
     }
 
-    /// The same, with these options and environment variables.
+    /// The same, with these options and environment variables. It is insecure unless they name certificates.
     pub fn start_with(data_dir: &Path, options: &[&str], variables: &[(&str, &str)]) -> Process {
         let mut child = Command::new(env!("CARGO_BIN_EXE_holdfast"))
-            .args(["start", "--insecure", "--data-dir"])
+            .arg("start")
+            .args((!options.contains(&"--certs-dir")).then_some("--insecure"))
+            .arg("--data-dir")
             .arg(data_dir)
             .args(options)
             .envs(variables.iter().copied())
