@@ -85,6 +85,17 @@ def test_connection_limit_and_nologin(secure_node):
     assert 'FATAL:  role "single" is not permitted to log in' in login(secure_node, "single", password="a")
 
 
+def test_a_startup_packet_cannot_choose_another_role(secure_node):
+    for setting in ("role", "session_authorization"):
+        said = login(secure_node, "ann", password="pencil", options=f"-c {setting}=root")
+        assert said == "ann" or "FATAL" in said
+    # Names are cut after 63 bytes. The password and the session must belong to the same role.
+    name = "n" * 63
+    psql(secure_node.url(), "-c", f"CREATE ROLE {name} LOGIN")
+    secure_node.certs.create("client", name + "x")
+    assert name != login(secure_node, name + "x", **secure_node.certs.settings(name + "x"))
+
+
 def test_a_verifier_that_libpq_has_made(secure_node):
     with psycopg.connect(secure_node.url(), autocommit=True) as c:
         verifier = c.pgconn.encrypt_password(b"secret", b"dumped", b"scram-sha-256").decode()

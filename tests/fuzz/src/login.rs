@@ -10,7 +10,8 @@
 //! SCRAM, and `bob` with a password in clear text. No password fits either. After an input of odd length, the client
 //! stays connected.
 //!
-//! Wrong is also: a client that is let in, and a connection that lasts longer than a login may.
+//! Wrong is also: a client that is let in, and a connection that lasts longer than a login may. Waiting costs
+//! no real time (`start_paused`).
 
 use std::cell::RefCell;
 use std::sync::{Arc, LazyLock};
