@@ -289,3 +289,13 @@ async fn a_timeout_does_not_stop_a_commit() {
     a.rows("SET statement_timeout = 0").await;
     assert_eq!(a.one("SELECT count(*) FROM t").await, "4");
 }
+
+#[tokio::test]
+async fn a_locking_scan_releases_its_locks_in_all_ranges() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)").await;
+    client.rows("ALTER TABLE t SPLIT AT VALUES (2), (3)").await;
+    client.rows("SELECT id FROM t FOR UPDATE").await;
+    assert_eq!(client.code("SELECT id FROM t FOR UPDATE NOWAIT").await, "00000");
+}

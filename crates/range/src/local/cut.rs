@@ -83,7 +83,9 @@ async fn send_scan(kv: &LocalKv, request: &ScanRequest) -> Result<Response, KvEr
             None => found.rows,
             Some(before) => join(before, found.rows)?,
         });
-        let full = (request.row_limit != 0 && rows >= request.row_limit)
+        // Like the router: a scan that locks returns after each range, so that the transaction can note the range.
+        let full = request.read.lock.is_some()
+            || (request.row_limit != 0 && rows >= request.row_limit)
             || (request.byte_limit != 0 && bytes >= request.byte_limit);
         let behind = |rest: &Span| {
             if request.reverse {
