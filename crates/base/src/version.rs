@@ -22,6 +22,8 @@ impl Version {
     pub const INITIAL: Version = Version(4);
     /// Automatic placement, decommissioning, hash-sharded indexes, and the repair of replicas.
     pub const PLACEMENT: Version = Version(5);
+    /// Passwords, privileges and policies. They are released together with [`Version::PLACEMENT`].
+    pub const SECURITY: Version = Version::PLACEMENT;
 
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::access::Rights;
 use crate::{
     DatabaseDescriptor, DescriptorId, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
     TableStatistics, TypeDescriptor,
@@ -44,6 +45,10 @@ pub trait CatalogView: Send + Sync {
     /// The type of values of such a type.
     fn type_of(&self, descriptor: &TypeDescriptor) -> datum::Type {
         descriptor.ty(datum::deparse::quote_name(&descriptor.name))
+    }
+    /// What the session may do; `None` if the system itself binds a text.
+    fn rights(&self) -> Option<&Rights> {
+        None
     }
     /// Statistics, if there are any.
     fn statistics(&self, table: DescriptorId) -> Option<Arc<TableStatistics>>;

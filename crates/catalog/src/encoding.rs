@@ -1,6 +1,7 @@
 //! The format of descriptors on disk: `format version · kind · fields in order`. Integers are varints; texts and lists
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
+mod access;
 mod reader;
 mod writer;
 
@@ -77,8 +78,13 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             });
         }
         Descriptor::Role(d) => {
-            w.byte(5);
+            // Nodes of the first release know only the first kind.
+            let is_plain = d.password.is_none() && d.admin_of.is_empty();
+            w.byte(if is_plain { 5 } else { 13 });
             w.role(d);
+            if !is_plain {
+                w.list(&d.admin_of, |w, id| w.id(*id));
+            }
         }
         Descriptor::Comment(id, text) => {
             w.byte(6);
@@ -96,6 +102,15 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             w.byte(12);
             w.id(*of);
             w.pairs(&config.settings());
+        }
+        Descriptor::Access(of, access) => {
+            w.byte(14);
+            w.id(*of);
+            w.access(access);
+        }
+        Descriptor::DefaultPrivileges(d) => {
+            w.byte(15);
+            w.default_privileges(d);
         }
     }
     Ok(w.done())
@@ -148,7 +163,14 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             .into(),
         ),
         4 => Descriptor::Sequence(r.sequence()?.into()),
-        5 => Descriptor::Role(r.role()?.into()),
+        // The first release stored any text as a password, and never checked it. It does not count.
+        5 => Descriptor::Role(RoleDescriptor { password: None, ..r.role()? }.into()),
+        13 => {
+            let role = r.role()?;
+            Descriptor::Role(RoleDescriptor { admin_of: r.list(|r| r.id())?, ..role }.into())
+        }
+        14 => Descriptor::Access(r.id()?, r.access()?.into()),
+        15 => Descriptor::DefaultPrivileges(r.default_privileges()?.into()),
         6 => Descriptor::Comment(r.id()?, r.text()?),
         7 => Descriptor::Settings(
             SettingsDescriptor {
@@ -283,6 +305,42 @@ mod tests {
         let Descriptor::Zone(DescriptorId(7), config) = &zone else { panic!("{zone:?}") };
         assert_eq!(config.num_replicas, Some(5));
         assert_eq!(encode(&zone).expect("encodes"), bytes);
+    }
+
+    #[test]
+    fn the_formats_of_roles_and_privileges_do_not_change() {
+        let role = b"\x01\x0d\x07\x01a\0\0\0\x01\x01\0\0\x01\x01\x01p\0\x01\x09\x01\x09";
+        let access =
+            b"\x01\x0e\x07\x01\x01\x09\x0a\x03\x02\x01\x02\0\x01\0\x01\x08\x01p\x01\x01\x04\x01\0\x01\x01a\0";
+        let defaults = b"\x01\x0f\x07\x06\x0a\x01\x08r\x01\0\x0a\x02\0";
+        for (bytes, expected) in [
+            (
+                &role[..],
+                r#"password: Some("p"), valid_until: None, member_of: [DescriptorId(9)], admin_of: [Desc"#,
+            ),
+            (
+                access,
+                "privileges: INSERT|SELECT, grantable: SELECT }])), columns: [(2, Acl([]))], row_security: true",
+            ),
+            (
+                access,
+                r#"permissive: true, command: Some(UPDATE), roles: [DescriptorId(0)], using: Some("a"), check: None"#,
+            ),
+            (
+                defaults,
+                "schema: Some(DescriptorId(8)), kind: Table, acl: Acl([AclItem { grantee: DescriptorId(0)",
+            ),
+        ] {
+            let descriptor = decode(bytes).expect("decodes");
+            assert!(format!("{descriptor:?}").contains(expected), "{descriptor:?}");
+            assert_eq!(encode(&descriptor).expect("encodes"), bytes);
+        }
+    }
+
+    #[test]
+    fn a_role_of_the_first_release_has_no_password() {
+        let role = decode(b"\x01\x05\x07\x01a\0\0\0\x01\x01\0\0\x01\x01\x01p\0\0").expect("decodes");
+        assert!(matches!(role, Descriptor::Role(role) if role.login && role.password.is_none()));
     }
 
     #[test]

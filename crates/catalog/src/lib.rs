@@ -9,6 +9,7 @@
 //! This crate does no I/O. `sql` binds names with it. `exec` reads and writes the descriptors in transactions, and
 //! computes the rows of system tables.
 
+pub mod access;
 mod catalog_view;
 mod descriptor;
 pub mod encoding;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use datum::Type;
 use datum::deparse::quote_name;
 
+use crate::access::{Privileges, Rights};
 use crate::descriptor::*;
 use crate::names::split_identifiers;
 use crate::{CatalogView, Relation, Snapshot, system};
@@ -22,6 +23,8 @@ pub struct SessionCatalog {
     pub temporary: Option<DescriptorId>,
     /// The setting search_path begins with pg_temp, so that new objects are temporary.
     pub makes_temporary: bool,
+    /// What the session may do; `None` if the system itself binds a text.
+    pub rights: Option<Arc<Rights>>,
 }
 
 impl SessionCatalog {
@@ -55,7 +58,20 @@ impl SessionCatalog {
         }
         let makes_temporary = names.first().is_some_and(|name| is_own(name));
         let temporary = own.map(|own| own.id);
-        SessionCatalog { snapshot, database, path: Arc::new(path), temporary, makes_temporary }
+        SessionCatalog { snapshot, database, path: Arc::new(path), temporary, makes_temporary, rights: None }
+    }
+
+    /// The same catalog for a session with these rights. Its search path lacks the schemas that it may not use.
+    pub fn with_rights(mut self, rights: Arc<Rights>) -> SessionCatalog {
+        if !rights.user.unrestricted {
+            let is_usable = |s: &Arc<SchemaDescriptor>| {
+                s.id == system::PG_CATALOG
+                    || self.temporary == Some(s.id)
+                    || rights.require(s.id, Privileges::USAGE).is_ok()
+            };
+            Arc::make_mut(&mut self.path).retain(is_usable);
+        }
+        SessionCatalog { rights: Some(rights), ..self }
     }
 
     /// The catalog for a view's query, which uses the search path of the time when the view was made.
@@ -140,6 +156,10 @@ impl CatalogView for SessionCatalog {
             Relation::Index(table, index) => Some((self.snapshot.table_by_id(table)?.clone(), index)),
             _ => None,
         }
+    }
+
+    fn rights(&self) -> Option<&Rights> {
+        self.rights.as_deref()
     }
 
     fn statistics(&self, table: DescriptorId) -> Option<Arc<TableStatistics>> {

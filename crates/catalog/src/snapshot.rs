@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use datum::deparse::quote_name;
 use datum::{ColumnType, Type};
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 
+use crate::access::{Access, DefaultPrivileges};
 use crate::descriptor::*;
 use crate::system;
 use crate::zone::ZoneConfig;
@@ -40,6 +41,7 @@ pub struct Snapshot {
     index_oids: OrdMap<DescriptorId, (DescriptorId, IndexId)>,
     comments: OrdMap<DescriptorId, DescriptorId>,
     zones: OrdMap<DescriptorId, DescriptorId>,
+    default_privileges: OrdSet<DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
 }
 
@@ -85,7 +87,10 @@ impl Snapshot {
             Descriptor::Zone(of, _) => {
                 self.zones.insert(*of, id);
             }
-            Descriptor::Settings(_) => {}
+            Descriptor::DefaultPrivileges(_) => {
+                self.default_privileges.insert(id);
+            }
+            Descriptor::Settings(_) | Descriptor::Access(..) => {}
         }
         self.descriptors.insert(id, descriptor);
     }
@@ -137,7 +142,10 @@ impl Snapshot {
             Descriptor::Zone(of, _) => {
                 self.zones.remove(of);
             }
-            Descriptor::Settings(_) => {}
+            Descriptor::DefaultPrivileges(_) => {
+                self.default_privileges.remove(&id);
+            }
+            Descriptor::Settings(_) | Descriptor::Access(..) => {}
         }
         Some(descriptor)
     }
@@ -201,9 +209,10 @@ impl Snapshot {
         self.types.values().filter_map(|id| self.type_by_id(*id)).filter(move |t| t.database == database)
     }
 
-    /// Every role, by name.
+    /// Every role: the stored ones by name, then the predefined ones.
     pub fn roles(&self) -> impl Iterator<Item = &Arc<RoleDescriptor>> {
-        self.roles.values().filter_map(|id| self.role_by_id(*id))
+        let predefined = system::roles().iter().filter(|role| self.get(role.id).is_none());
+        self.roles.values().filter_map(|id| self.role_by_id(*id)).chain(predefined)
     }
 
     /// Defaults of settings that apply to a role in a database, weakest first.
@@ -381,15 +390,42 @@ impl Snapshot {
 
     /// A role by name.
     pub fn role(&self, name: &str) -> Option<&Arc<RoleDescriptor>> {
-        self.roles.get(name).and_then(|id| self.role_by_id(*id))
+        match self.roles.get(name) {
+            Some(id) => self.role_by_id(*id),
+            None => system::roles().iter().find(|role| role.name == name),
+        }
     }
 
     /// A role.
     pub fn role_by_id(&self, id: DescriptorId) -> Option<&Arc<RoleDescriptor>> {
         match self.get(id) {
             Some(Descriptor::Role(r)) => Some(r),
+            _ => system::roles().iter().find(|role| role.id == id),
+        }
+    }
+
+    /// The privileges and policies of an object, unless they are the default.
+    pub fn access(&self, of: DescriptorId) -> Option<&Access> {
+        match self.get(Access::id(of)) {
+            Some(Descriptor::Access(_, access)) => Some(access),
             _ => None,
         }
+    }
+
+    /// Every object that has such, by id.
+    pub fn accesses(&self) -> impl Iterator<Item = (DescriptorId, &Access)> {
+        self.descriptors.range(Access::id(DescriptorId(0))..).filter_map(|(_, descriptor)| match descriptor {
+            Descriptor::Access(of, access) => Some((*of, &**access)),
+            _ => None,
+        })
+    }
+
+    /// The default privileges of all databases.
+    pub fn default_privileges(&self) -> impl Iterator<Item = &Arc<DefaultPrivileges>> {
+        self.default_privileges.iter().filter_map(|id| match self.get(*id) {
+            Some(Descriptor::DefaultPrivileges(defaults)) => Some(defaults),
+            _ => None,
+        })
     }
 
     /// The zone settings of an object, and the id of their descriptor.
@@ -406,11 +442,15 @@ impl Snapshot {
         self.zones.keys().filter_map(|of| Some((*of, self.zone_config(*of)?.1)))
     }
 
-    /// The descriptors that go with an object when it is dropped: its comment and its zone settings.
+    /// The descriptors that go with an object when it is dropped: its comment, zone settings and privileges.
     pub fn attachments(&self, of: DescriptorId) -> Vec<DescriptorId> {
+        let defaults =
+            self.default_privileges().filter(|d| d.database == of || d.role == of || d.schema == Some(of));
         [&self.comments, &self.zones]
             .into_iter()
             .filter_map(|by_object| by_object.get(&of).copied())
+            .chain(self.access(of).map(|_| Access::id(of)))
+            .chain(defaults.map(|defaults| defaults.id))
             .collect()
     }
 

@@ -17,6 +17,20 @@ static SCHEMAS: LazyLock<[Arc<SchemaDescriptor>; 2]> = LazyLock::new(|| {
     })
 });
 
+static ROLES: LazyLock<[Arc<RoleDescriptor>; 8]> = LazyLock::new(|| {
+    [
+        (CHECKPOINT, "pg_checkpoint", vec![]),
+        (MONITOR, "pg_monitor", vec![READ_ALL_SETTINGS, READ_ALL_STATS, STAT_SCAN_TABLES]),
+        (READ_ALL_DATA, "pg_read_all_data", vec![]),
+        (READ_ALL_SETTINGS, "pg_read_all_settings", vec![]),
+        (READ_ALL_STATS, "pg_read_all_stats", vec![]),
+        (SIGNAL_BACKEND, "pg_signal_backend", vec![]),
+        (STAT_SCAN_TABLES, "pg_stat_scan_tables", vec![]),
+        (WRITE_ALL_DATA, "pg_write_all_data", vec![]),
+    ]
+    .map(|(id, name, member_of)| Arc::new(RoleDescriptor { member_of, ..RoleDescriptor::new(id, name) }))
+});
+
 struct Virtual {
     by_name: HashMap<DescriptorId, HashMap<&'static str, Arc<TableDescriptor>>>,
     by_id: HashMap<DescriptorId, Arc<TableDescriptor>>,
@@ -69,6 +83,11 @@ fn describe(table: &SystemTable) -> TableDescriptor {
 /// The system's schemas.
 pub fn schemas() -> &'static [Arc<SchemaDescriptor>] {
     &*SCHEMAS
+}
+
+/// The predefined roles. One is stored only after its memberships have changed.
+pub fn roles() -> &'static [Arc<RoleDescriptor>] {
+    &*ROLES
 }
 
 /// A virtual table by name.

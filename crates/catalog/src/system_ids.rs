@@ -12,6 +12,22 @@ pub const ROOT: DescriptorId = DescriptorId(10);
 pub const POSTGRES_ROLE: DescriptorId = DescriptorId(9);
 /// The role pg_database_owner.
 pub const DATABASE_OWNER: DescriptorId = DescriptorId(6171);
+/// The role pg_monitor.
+pub const MONITOR: DescriptorId = DescriptorId(3373);
+/// The role pg_read_all_settings.
+pub const READ_ALL_SETTINGS: DescriptorId = DescriptorId(3374);
+/// The role pg_read_all_stats.
+pub const READ_ALL_STATS: DescriptorId = DescriptorId(3375);
+/// The role pg_stat_scan_tables.
+pub const STAT_SCAN_TABLES: DescriptorId = DescriptorId(3377);
+/// The role pg_signal_backend.
+pub const SIGNAL_BACKEND: DescriptorId = DescriptorId(4200);
+/// The role pg_checkpoint.
+pub const CHECKPOINT: DescriptorId = DescriptorId(4544);
+/// The role pg_read_all_data.
+pub const READ_ALL_DATA: DescriptorId = DescriptorId(6181);
+/// The role pg_write_all_data.
+pub const WRITE_ALL_DATA: DescriptorId = DescriptorId(6182);
 /// The database template1.
 pub const TEMPLATE1: DescriptorId = DescriptorId(1);
 /// The database template0.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 pub use objects::*;
 pub use table::*;
 
+use crate::access::{Access, DefaultPrivileges};
 use crate::zone::ZoneConfig;
 
 /// Stable id of a descriptor, also its OID in pg_catalog. Ids below [`FIRST_USER_ID`] belong to the system.
@@ -39,6 +40,10 @@ pub enum Descriptor {
     Settings(Arc<SettingsDescriptor>),
     /// CONFIGURE ZONE: the id of the object, and its settings.
     Zone(DescriptorId, Arc<ZoneConfig>),
+    /// GRANT and CREATE POLICY: the id of the object, and the access to it.
+    Access(DescriptorId, Arc<Access>),
+    /// ALTER DEFAULT PRIVILEGES.
+    DefaultPrivileges(Arc<DefaultPrivileges>),
 }
 
 /// A role.
@@ -64,12 +69,14 @@ pub struct RoleDescriptor {
     pub bypass_rls: bool,
     /// CONNECTION LIMIT, -1 = none.
     pub connection_limit: i32,
-    /// The verifier of the password.
+    /// The SCRAM verifier of the password.
     pub password: Option<String>,
     /// VALID UNTIL
     pub valid_until: Option<String>,
     /// Roles that it is a member of.
     pub member_of: Vec<DescriptorId>,
+    /// Those of them for which it has the ADMIN OPTION.
+    pub admin_of: Vec<DescriptorId>,
 }
 
 impl RoleDescriptor {
@@ -89,6 +96,7 @@ impl RoleDescriptor {
             password: None,
             valid_until: None,
             member_of: Vec::new(),
+            admin_of: Vec::new(),
         }
     }
 }

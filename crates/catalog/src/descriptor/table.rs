@@ -60,7 +60,7 @@ pub struct TableDescriptor {
     pub storage_id: u32,
     /// COMMENT ON, by column id (0 = the table).
     pub comments: Vec<(ColumnId, String)>,
-    /// WITH (…) options, kept for display.
+    /// WITH (…) options. Most are only kept for display.
     pub options: Vec<(String, String)>,
     /// What COMMIT does to a temporary table.
     pub on_commit: OnCommit,
@@ -121,6 +121,22 @@ pub struct ColumnDescriptor {
 
 /// The storage parameter with the number of buckets of an index.
 pub const BUCKET_COUNT: &str = "bucket_count";
+
+/// The option of a view whose conditions must be checked before those of a query.
+pub const SECURITY_BARRIER: &str = "security_barrier";
+/// The option of a view that runs with the rights of its user, not of its owner.
+pub const SECURITY_INVOKER: &str = "security_invoker";
+/// The option of a table or view, and the setting, with the classes of statements that are audited.
+pub const AUDIT_LOG: &str = "audit_log";
+
+/// The value of a Boolean option.
+pub fn option_flag(value: &str) -> Option<bool> {
+    match value.to_ascii_lowercase().as_str() {
+        "true" | "t" | "on" | "yes" | "y" | "1" => Some(true),
+        "false" | "f" | "off" | "no" | "n" | "0" => Some(false),
+        _ => None,
+    }
+}
 
 /// An index.
 #[derive(Clone, Debug)]
@@ -252,6 +268,16 @@ impl TableDescriptor {
     /// A column's position by id.
     pub fn column_ordinal(&self, id: ColumnId) -> Option<usize> {
         self.columns.iter().position(|c| c.id == id)
+    }
+
+    /// The value of an option.
+    pub fn option(&self, name: &str) -> Option<&str> {
+        self.options.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Whether a Boolean option is set.
+    pub fn is_on(&self, name: &str) -> bool {
+        self.option(name).and_then(option_flag) == Some(true)
     }
 
     /// An index by id.

@@ -293,6 +293,7 @@ impl<'a> Reader<'a> {
             password: self.option(|r| r.text())?,
             valid_until: self.option(|r| r.text())?,
             member_of: self.list(|r| r.id())?,
+            admin_of: Vec::new(),
         })
     }
 }

@@ -1,0 +1,218 @@
+//! [`Authority`]: a role with all that it inherits. [`Rights`]: what a session may do.
+
+use std::sync::Arc;
+
+use datum::Result;
+
+use super::{Access, Object, ObjectKind, PUBLIC, Policy, Privileges};
+use crate::{ColumnId, DescriptorId, RoleDescriptor, Snapshot, system};
+
+impl Snapshot {
+    /// A role, and all roles that it is a member of. `inherited`: only those whose privileges it has without SET ROLE.
+    /// The owner of `database` is a member of pg_database_owner.
+    pub fn roles_of(&self, role: DescriptorId, database: DescriptorId, inherited: bool) -> Vec<DescriptorId> {
+        let database_owner = self.database_by_id(database).map(|database| &database.owner);
+        let (mut found, mut at) = (vec![role], 0);
+        while let Some(id) = found.get(at) {
+            at += 1;
+            let Some(role) = self.role_by_id(*id).filter(|role| role.inherit || !inherited) else { continue };
+            let implicit = (database_owner == Some(&role.name)).then_some(system::DATABASE_OWNER);
+            for group in role.member_of.iter().copied().chain(implicit) {
+                if !found.contains(&group) {
+                    found.push(group);
+                }
+            }
+        }
+        found
+    }
+}
+
+/// See the module.
+#[derive(Clone, Debug)]
+pub struct Authority {
+    /// The role. If it has been dropped, it has no attributes.
+    pub role: Arc<RoleDescriptor>,
+    /// The role itself, and the roles whose privileges it has.
+    pub roles: Vec<DescriptorId>,
+    /// It passes all checks of privileges: it is a superuser, or nothing is checked.
+    pub unrestricted: bool,
+}
+
+impl Authority {
+    /// Whether it has the privileges of a role.
+    pub fn has_role(&self, role: DescriptorId) -> bool {
+        self.unrestricted || self.roles.contains(&role)
+    }
+}
+
+/// See the module.
+#[derive(Clone, Debug)]
+pub struct Rights {
+    /// The current user.
+    pub user: Authority,
+    /// Whether privileges are checked.
+    pub enforced: bool,
+    database: DescriptorId,
+    /// The catalog that decides. A statement that reads the past has the privileges of the present.
+    present: Arc<Snapshot>,
+    /// The catalog that the statement reads. It decides about objects that have been dropped since.
+    read: Arc<Snapshot>,
+}
+
+impl Rights {
+    /// The rights of a role in a database. `user`: its id, and its name in case that it has been dropped.
+    pub fn new(
+        (present, read): (Arc<Snapshot>, Arc<Snapshot>),
+        database: DescriptorId,
+        user: (DescriptorId, &str),
+        enforced: bool,
+    ) -> Rights {
+        let user = authority(&present, database, user, enforced);
+        Rights { user, enforced, database, present, read }
+    }
+
+    /// The same rights in a catalog that the session's own transaction has changed.
+    pub fn with(&self, changed: &Arc<Snapshot>) -> Rights {
+        let role = &self.user.role;
+        Rights::new((changed.clone(), changed.clone()), self.database, (role.id, &role.name), self.enforced)
+    }
+
+    /// The authority of any role.
+    pub fn of(&self, role: DescriptorId) -> Authority {
+        authority(&self.present, self.database, (role, ""), self.enforced)
+    }
+
+    /// The authority that a role has where privileges are checked.
+    pub fn checked(&self, role: DescriptorId) -> Authority {
+        authority(&self.present, self.database, (role, ""), true)
+    }
+
+    /// Whether a role may SET ROLE to another one.
+    pub fn is_member(&self, who: &Authority, of: DescriptorId) -> bool {
+        who.unrestricted || self.present.roles_of(who.role.id, self.database, false).contains(&of)
+    }
+
+    /// Whether a role has the ADMIN OPTION for another one.
+    pub fn is_admin(&self, who: &Authority, of: DescriptorId) -> bool {
+        let administers = |id| self.present.role_by_id(id).is_some_and(|role| role.admin_of.contains(&of));
+        who.unrestricted
+            || self.present.roles_of(who.role.id, self.database, false).into_iter().any(administers)
+    }
+
+    /// An object.
+    pub fn object(&self, id: DescriptorId) -> Option<Object<'_>> {
+        self.present.object(id).or_else(|| self.read.object(id))
+    }
+
+    fn deciding(&self, id: DescriptorId) -> &Snapshot {
+        let was_dropped = self.present.get(id).is_none() && self.read.get(id).is_some();
+        if was_dropped { &self.read } else { &self.present }
+    }
+
+    /// What has been set for an object.
+    pub fn access(&self, id: DescriptorId) -> Option<&Access> {
+        self.deciding(id).access(id)
+    }
+
+    /// The privileges of a role on an object, and those that it may grant. Not those on single columns.
+    pub fn privileges(&self, who: &Authority, object: &Object<'_>) -> (Privileges, Privileges) {
+        let all = object.kind.privileges();
+        if who.unrestricted {
+            return (all, all);
+        }
+        let (mut held, grantable) = self.deciding(object.id).acl(object).of(&who.roles);
+        let (reads, writes) = (who.has_role(system::READ_ALL_DATA), who.has_role(system::WRITE_ALL_DATA));
+        let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
+        for (applies, more) in match object.kind {
+            ObjectKind::Table | ObjectKind::Sequence => [(reads, Privileges::SELECT), (writes, changes)],
+            ObjectKind::Schema => [(reads, Privileges::USAGE), (writes, Privileges::USAGE)],
+            _ => Default::default(),
+        } {
+            held = if applies { held | more & all } else { held };
+        }
+        (held, if who.has_role(object.owner) { all } else { grantable })
+    }
+
+    /// The same on a column, including those on its table. `None`: on any column.
+    pub fn column_privileges(
+        &self,
+        who: &Authority,
+        table: &Object<'_>,
+        column: Option<ColumnId>,
+    ) -> (Privileges, Privileges) {
+        let columns = self.access(table.id).into_iter().flat_map(|access| &access.columns);
+        let acls = columns.filter(|(id, _)| column.is_none_or(|column| column == *id));
+        let add = |(held, grantable), more: (Privileges, Privileges)| (held | more.0, grantable | more.1);
+        acls.map(|(_, acl)| acl.of(&who.roles)).fold(self.privileges(who, table), add)
+    }
+
+    /// Whether a role has a privilege on all of these columns. If there are none, one column is enough.
+    pub fn has_on_columns(
+        &self,
+        who: &Authority,
+        table: &Object<'_>,
+        needed: Privileges,
+        columns: &[ColumnId],
+    ) -> bool {
+        let has = |column| self.column_privileges(who, table, column).0.has(needed);
+        self.privileges(who, table).0.has(needed)
+            || if columns.is_empty() { has(None) } else { columns.iter().all(|id| has(Some(*id))) }
+    }
+
+    /// Checks that the current user has one of these privileges. An object that does not exist is the caller's error.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn require(&self, id: DescriptorId, any: Privileges) -> Result<()> {
+        if self.user.unrestricted {
+            return Ok(());
+        }
+        match self.object(id) {
+            Some(object) if !self.privileges(&self.user, &object).0.has_any(any) => Err(object.denied()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the current user has the privileges of an object's owner.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn require_owner(&self, id: DescriptorId) -> Result<()> {
+        match self.object(id) {
+            Some(object) if !self.user.has_role(object.owner) => Err(object.not_owned()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The policies of a table that apply to a role; `None` if it sees all rows.
+    pub fn policies(&self, who: &Authority, table: DescriptorId) -> Option<Vec<&Policy>> {
+        let access = self.access(table).filter(|access| access.row_security)?;
+        // Programs for the first release could enable row security, but not create policies.
+        let is_idle = !self.enforced && access.policies.is_empty();
+        let is_owner = self.object(table).is_some_and(|table| who.roles.contains(&table.owner));
+        if is_idle || who.role.superuser || who.role.bypass_rls || is_owner && !access.force_row_security {
+            return None;
+        }
+        let applies =
+            |policy: &&Policy| policy.roles.iter().any(|role| *role == PUBLIC || who.roles.contains(role));
+        Some(access.policies.iter().filter(applies).collect())
+    }
+
+    /// Whether messages may show the current user these columns of any row of a table.
+    pub fn may_see(&self, table: DescriptorId, columns: &[ColumnId]) -> bool {
+        let is_readable =
+            |table: Object<'_>| self.has_on_columns(&self.user, &table, Privileges::SELECT, columns);
+        self.policies(&self.user, table).is_none()
+            && (self.user.unrestricted || self.object(table).is_some_and(is_readable))
+    }
+}
+
+fn authority(
+    catalog: &Snapshot,
+    database: DescriptorId,
+    (id, name): (DescriptorId, &str),
+    enforced: bool,
+) -> Authority {
+    let role = catalog.role_by_id(id).cloned().unwrap_or_else(|| Arc::new(RoleDescriptor::new(id, name)));
+    Authority { unrestricted: role.superuser || !enforced, roles: catalog.roles_of(id, database, true), role }
+}
