@@ -36,9 +36,10 @@ use datum::{Error, Expr, FormatSettings, Result, Type};
 
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{bind_default, bind_index, bind_table_expr};
-pub use crate::bind::{Renaming, ViewText, keys_comparable, rename_in_view};
+pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
+pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 use crate::parse::to_characters;
-pub use crate::parse::{Parsed, parse};
+pub use crate::parse::{Parsed, parse, redact};
 pub use crate::statement::{Statement, StatementKind};
 
 /// What binding depends on besides text and catalog.
@@ -92,10 +93,21 @@ pub fn compile(text: &str, catalog: &dyn CatalogView, context: &BindContext<'_>)
 /// # Errors
 /// As PostgreSQL's parse analysis: 42P01, 42703, 42883, 42804, 42803 … with positions in the text that was parsed.
 pub fn bind(parsed: &Parsed, catalog: &dyn CatalogView, context: &BindContext<'_>) -> Result<Statement> {
-    let bound = bind::statement(parsed, catalog, context)?;
-    bound
-        .complete(|query| optimize::plan(query, catalog, context.session))
-        .map_err(|error| to_characters(error, &parsed.source))
+    bind_with_uses(parsed, catalog, context).map(|(statement, _)| statement)
+}
+
+/// [`bind()`], and the tables and functions that the statement needs privileges for. The caller checks them.
+///
+/// # Errors
+/// As [`bind()`].
+pub fn bind_with_uses(
+    parsed: &Parsed,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<(Statement, Uses)> {
+    let (bound, uses) = bind::statement(parsed, catalog, context)?;
+    let statement = bound.complete(|query| optimize::plan(query, catalog, context.session));
+    Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, uses))
 }
 
 /// The moment that a statement reads at, or the transaction that it begins: AS OF SYSTEM TIME. `None` is the present.

@@ -386,7 +386,7 @@ pub enum PlanKind {
         on_conflict: Option<OnConflict>,
         /// CHECK conditions over the table's row with the constraint's name.
         checks: Vec<(String, Expr)>,
-        /// RETURNING over the table's row.
+        /// RETURNING over the table's row. With ON CONFLICT DO UPDATE the old row follows, or NULLs.
         returning: Vec<Expr>,
     },
     /// UPDATE: input is the table's row (all columns), then columns of FROM.

@@ -1,6 +1,7 @@
 //! COPY: its table or query, and its options.
 
 use catalog::RelationKind;
+use catalog::access::Privileges;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
@@ -82,10 +83,20 @@ impl Binder<'_> {
         let names: Vec<String> = columns.iter().map(|i| table.columns[*i].name.clone()).collect();
         let (options, _) = copy_options(copy, &names)?;
         if !copy.from {
-            let (scan, ids) = self.scan(&table);
+            let (scan, ids) = self.read(&table)?;
+            self.seen.extend(columns.iter().map(|i| (ids[*i], ast::NO_POS)));
             let exprs = columns.iter().map(|i| (ids[*i], self.column(ids[*i]))).collect();
             let query = self.finish(Rel::Project { input: Box::new(scan), exprs })?;
             return Ok(copy_to(query, options));
+        }
+        self.note_use(table.id, Privileges::INSERT)
+            .need(Privileges::INSERT, columns.iter().map(|i| table.columns[*i].id));
+        if self.policies(&table, None)?.is_some() {
+            return Err(Error::new(
+                sqlstate::FEATURE_NOT_SUPPORTED,
+                "COPY FROM not supported with row-level security",
+            )
+            .hint("Use INSERT statements instead."));
         }
         self.writes = true;
         // Expressions for a complete row, over the values of one line of input.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use catalog::{RelationKind, SequenceDescriptor, TableDescriptor};
+use catalog::access::Privileges;
+use catalog::{RelationKind, SECURITY_BARRIER, SequenceDescriptor, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type, function};
 use smol_str::SmolStr;
@@ -118,14 +119,18 @@ impl Binder<'_> {
         let renamed = alias.map_or(0, |alias| alias.columns.len());
         let pos = name.first().map_or(0, |n| n.pos);
         if let RelationKind::View { query, search_path } = &table.kind {
+            // The view is checked before the tables in it.
+            let at = self.uses.tables.len();
             let (rel, cols) = self.view(&table, query, search_path)?;
+            self.note_read(&table, &cols);
+            self.uses.tables[at..].rotate_right(1);
             let mut item = self.item(Some(&SmolStr::new(&table.name)), cols, alias, pos)?;
             item.table = Some(table.id);
             item.schema = self.schema_name(&table);
             self.note_table(&table, &item, renamed);
             return Ok((rel, vec![item]));
         }
-        let (rel, cols) = self.scan(&table);
+        let (rel, cols) = self.read(&table)?;
         let mut item = self.item(Some(&SmolStr::new(&table.name)), cols, alias, pos)?;
         for (col, column) in item.cols.iter_mut().zip(&table.columns) {
             col.hidden = column.hidden;
@@ -138,6 +143,18 @@ impl Binder<'_> {
         Ok((rel, vec![item]))
     }
 
+    /// A scan of the rows of a table that the user may read.
+    pub(super) fn read(&mut self, table: &Arc<TableDescriptor>) -> Result<(Rel, Vec<ColId>)> {
+        let (mut rel, cols) = self.scan(table);
+        self.note_read(table, &cols);
+        let Some(&first) = cols.first() else { return Ok((rel, cols)) };
+        self.scan_owners.extend(self.view_owner.map(|owner| (first, owner)));
+        if let Some(policies) = self.policies(table, self.view_owner)? {
+            self.hide_rows(&mut rel, first, &policies, Privileges::SELECT)?;
+        }
+        Ok((rel, cols))
+    }
+
     /// A sequence as a relation: one row with its state.
     fn sequence_row(
         &mut self,
@@ -145,6 +162,7 @@ impl Binder<'_> {
         alias: Option<&Alias>,
         pos: Pos,
     ) -> Result<(Rel, Vec<ScopeItem>)> {
+        self.note_use(sequence.id, Privileges::SELECT);
         let id = Expr::Const(Datum::Oid(sequence.id.0), Type::RegClass);
         let state = self.function_by_name("pg_get_sequence_data", vec![(id, pos)], pos)?;
         let whole = self.new_col("state", ColumnType::plain(Type::Record));
@@ -207,6 +225,8 @@ impl Binder<'_> {
         let before_path = self.path.replace(schemas);
         let before_ctes = std::mem::take(&mut self.cte_scope);
         let before_lateral = std::mem::replace(&mut self.lateral, false);
+        let owner = self.owner_inside(table);
+        let before_owner = std::mem::replace(&mut self.view_owner, owner);
         self.view_depth += 1;
         self.view_levels += levels;
         // This level hides all outer levels.
@@ -221,9 +241,13 @@ impl Binder<'_> {
         self.view_depth -= 1;
         self.view_levels -= levels;
         self.lateral = before_lateral;
+        self.view_owner = before_owner;
         self.cte_scope = before_ctes;
         self.path = before_path;
-        let rel = bound.map_err(without_position)?;
+        let mut rel = bound.map_err(without_position)?;
+        if table.is_on(SECURITY_BARRIER) {
+            rel = Rel::Barrier { input: Box::new(rel) };
+        }
         let inner = rel.cols();
         // The columns keep the names and types that they had when the view was created.
         let mut exprs = Vec::with_capacity(table.columns.len());

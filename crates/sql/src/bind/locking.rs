@@ -3,6 +3,7 @@
 //! A clause locks rows of every table in FROM, or of the tables that OF names. For a subquery or view in FROM, it
 //! locks rows of the tables inside. Their keys are added to the select lists in between.
 
+use catalog::access::Privileges;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use smol_str::SmolStr;
@@ -50,10 +51,22 @@ impl Binder<'_> {
             }
             let mut scans = Vec::new();
             scans_of(origin(rel, item), &mut scans).map_err(|what| refused(lock.clause(), what))?;
+            // Of a view too, and of the tables and views in a subquery.
+            let mut inside = Vec::new();
+            locked_columns(origin(rel, item), &mut inside);
+            for table in &mut self.uses.tables {
+                if table.readable.iter().any(|(id, _)| inside.contains(id)) {
+                    table.need(Privileges::UPDATE, []);
+                }
+            }
             for first in scans {
                 let Some((_, table)) = self.scans.iter().find(|(scan, _)| *scan == first).cloned() else {
                     continue;
                 };
+                let owner = self.scan_owners.iter().find(|(scan, _)| *scan == first).map(|(_, owner)| *owner);
+                if let Some(policies) = self.policies(&table, owner)? {
+                    self.hide_rows(rel, first, &policies, Privileges::UPDATE)?;
+                }
                 let mut key = Vec::new();
                 for ordinal in catalog::layout::primary_key_ordinals(&table) {
                     match self.hand_up(rel, first + ordinal as u32) {
@@ -145,6 +158,7 @@ impl Binder<'_> {
             | Rel::Sort { .. }
             | Rel::Limit { .. }
             | Rel::LockRows { .. }
+            | Rel::Barrier { .. }
             | Rel::Join { .. }
             | Rel::Apply { kind: ApplyUse::Lateral { .. }, .. } => {
                 rel.inputs_mut().into_iter().find_map(|input| with_stack(|| self.hand_up(input, column)))
@@ -192,6 +206,17 @@ fn scans_of(rel: &Rel, out: &mut Vec<ColId>) -> std::result::Result<(), &'static
             with_stack(|| scans_of(input, out))
         }
         _ => with_stack(|| rel.inputs().into_iter().try_for_each(|input| scans_of(input, out))),
+    }
+}
+
+/// The columns of all tables and views whose rows a lock on the rows of this tree concerns.
+fn locked_columns(rel: &Rel, out: &mut Vec<ColId>) {
+    out.extend(rel.cols());
+    match rel {
+        Rel::Apply { input, kind, .. } if !matches!(kind, ApplyUse::Lateral { .. }) => {
+            with_stack(|| locked_columns(input, out));
+        }
+        _ => with_stack(|| rel.inputs().into_iter().for_each(|input| locked_columns(input, out))),
     }
 }
 

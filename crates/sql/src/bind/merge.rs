@@ -1,12 +1,14 @@
 //! MERGE: the rows of the source, each with the matching row of the table, and the actions for them.
 
+use catalog::access::Privileges;
 use catalog::{Generated, RelationKind};
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{Datum, Error, Expr, Result, Type};
 
-use super::Binder;
+use super::row_security::{Policies, Test, refusal};
 use super::scope::{Clause, ScopeItem};
 use super::writable::Writable;
+use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel, volatile};
 use crate::parse::ast::{self, ExprKind, NO_POS, Target};
 use crate::plan::{JoinKind, MergeAction, MergeStep};
@@ -38,6 +40,7 @@ impl Binder<'_> {
         let target = self.target_table(&merge.table, "merge into")?;
         let table = target.table.clone();
         let (scan, old) = self.scan(&table);
+        self.may_read(&target, &old);
         let own = target.item(merge.alias.as_ref(), &old);
         let source = self.from_list(std::slice::from_ref(&merge.source))?;
         let others = std::mem::take(&mut self.level().items);
@@ -86,7 +89,10 @@ impl Binder<'_> {
             let from = self.level().pending.len();
             let action = match &step.action {
                 ast::MergeAction::Nothing => MergeAction::Nothing,
-                ast::MergeAction::Delete => MergeAction::Delete,
+                ast::MergeAction::Delete => {
+                    self.need(&target, Privileges::DELETE, &[]);
+                    MergeAction::Delete
+                }
                 ast::MergeAction::Update(set) => {
                     MergeAction::Update(self.assignments(&target, set, &old, &mut once)?)
                 }
@@ -110,9 +116,66 @@ impl Binder<'_> {
             exprs.extend(once);
             input = Rel::Project { input: Box::new(input), exprs };
         }
+        if steps.iter().all(|step| matches!(step.action, MergeAction::Nothing)) {
+            self.need(&target, Privileges::SELECT, &[]);
+        }
+        if let (Some(policies), Some(first)) = (&target.policies, old.first()) {
+            self.hide_rows(&mut input, *first, policies, Privileges::SELECT)?;
+            input = self.check_steps(input, policies, &mut steps, refuted, &old)?;
+        }
         let cols = self.table_cols(&table);
         let checks = self.checks(&table, &cols)?;
         Ok(Rel::Merge { table, input: Box::new(input), old, steps, checks, cols })
+    }
+
+    /// Fails for a row whose step the policies refuse. `applies` has the condition of each step.
+    fn check_steps(
+        &mut self,
+        input: Rel,
+        policies: &Policies,
+        steps: &mut [MergeStep],
+        applies: Vec<Expr>,
+        old: &[ColId],
+    ) -> Result<Rel> {
+        // The step of a row is chosen once, and so are its values.
+        let number = |at: usize| Expr::Const(Datum::Int8(at as i64), Type::Int8);
+        let whens = applies.into_iter().enumerate().map(|(at, applies)| (applies, number(at))).collect();
+        let mut chosen = Expr::Case { whens, otherwise: None, ty: Type::Int8 };
+        let input = self.compute_once(input, std::iter::once(&mut chosen));
+        let only_for = |at: usize, value: Expr| {
+            let is_chosen = Expr::IsDistinct {
+                left: Box::new(chosen.clone()),
+                right: Box::new(number(at)),
+                negated: true,
+            };
+            Expr::Case { ty: value.ty(), whens: vec![(is_chosen, value)], otherwise: None }
+        };
+        for (at, step) in steps.iter_mut().enumerate() {
+            step.when = Some(Expr::bool(true));
+            for value in step.exprs_mut() {
+                *value = only_for(at, value.clone());
+            }
+        }
+        let input = self.compute_once(input, steps.iter_mut().flat_map(MergeStep::exprs_mut));
+        let (old, mut subqueries, mut conds) = (self.columns(old), Vec::new(), Vec::new());
+        for (at, step) in steps.iter().enumerate() {
+            let mut test = |b: &mut Self, tests: &[Test], row: &[Expr]| {
+                conds.push(refusal(only_for(at, b.violation(policies, tests, row, &mut subqueries)?)));
+                Ok::<(), Error>(())
+            };
+            match &step.action {
+                MergeAction::Nothing => {}
+                MergeAction::Delete => test(self, &[Test::Target(Privileges::DELETE)], &old)?,
+                MergeAction::Insert(row) => test(self, &[Test::New(Privileges::INSERT)], row)?,
+                MergeAction::Update(set) => {
+                    test(self, &[Test::Target(Privileges::UPDATE)], &old)?;
+                    let mut new = old.clone();
+                    set.iter().for_each(|(ordinal, value)| new[*ordinal] = value.clone());
+                    test(self, &[Test::New(Privileges::UPDATE), Test::NewVisible], &new)?;
+                }
+            }
+        }
+        Ok(Rel::Filter { input: Box::new(attach_all(input, subqueries)), conds })
     }
 
     /// Sets which items an action can name: the source, and the table if a row of it matches.
@@ -135,6 +198,7 @@ impl Binder<'_> {
         let targets = self.insert_targets(target, columns)?;
         let extra = values.get(targets.len()).map_or(NO_POS, |e| e.pos);
         self.check_width(values.len(), &targets, !columns.is_empty(), columns, extra)?;
+        self.need(target, Privileges::INSERT, &targets[..values.len()]);
         self.level().clause = Clause::InsertTarget;
         let mut given = Vec::with_capacity(values.len());
         let mut defaulted = Vec::with_capacity(values.len());

@@ -25,21 +25,24 @@ mod merge;
 mod prepare;
 mod query;
 mod ranges;
+mod row_security;
 pub(crate) mod scope;
 mod statement;
 pub(crate) mod system_time;
 pub(crate) mod table;
 mod types;
+pub(crate) mod uses;
 mod view_text;
 mod window;
 mod writable;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
-pub use view_text::{Renaming, ViewText, rename as rename_in_view};
+pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
 
 use std::sync::Arc;
 
+use catalog::access::Privileges;
 use catalog::{CatalogView, DescriptorId, SchemaDescriptor, TableDescriptor};
 use coerce::Coercion;
 use datum::error::sqlstate;
@@ -106,6 +109,14 @@ pub(crate) struct Binder<'a> {
     pub(crate) stored_text: bool,
     /// Collects what the text names, if the caller needs that.
     pub(crate) mentions: Option<Box<view_text::Mentions>>,
+    /// What the statement needs privileges for.
+    pub(crate) uses: uses::Uses,
+    /// The owner of the view that is being bound. Its rights apply instead of the current user's.
+    pub(crate) view_owner: Option<DescriptorId>,
+    /// The tables whose policies are being bound.
+    pub(crate) in_policies: Vec<DescriptorId>,
+    /// For scans inside of views: the first column, and the owner of the view.
+    pub(crate) scan_owners: Vec<(ColId, DescriptorId)>,
 }
 
 impl<'a> Binder<'a> {
@@ -137,6 +148,10 @@ impl<'a> Binder<'a> {
             allow_into: false,
             stored_text: false,
             mentions: None,
+            uses: uses::Uses::default(),
+            view_owner: None,
+            in_policies: Vec::new(),
+            scan_owners: Vec::new(),
         }
     }
 
@@ -273,7 +288,15 @@ impl<'a> Binder<'a> {
         let (schema, name) = self.split_name(name)?;
         match schema {
             Some(schema) => match self.catalog.schema(schema) {
-                Some(found) => Ok(find(found.id, name)),
+                Some(found) => {
+                    // The names in stored text were checked when it was written.
+                    let is_written_now =
+                        self.path.is_none() && !self.stored_text && found.temporary.is_none();
+                    if let Some(rights) = self.catalog.rights().filter(|_| is_written_now) {
+                        rights.require(found.id, Privileges::USAGE).map_err(|e| e.at(schema.pos as usize))?;
+                    }
+                    Ok(find(found.id, name))
+                }
                 None => Err(missing_schema(&schema.text).at(schema.pos as usize)),
             },
             None => Ok(self.search_path().iter().find_map(|s| find(s.id, name))),
@@ -331,9 +354,15 @@ pub(crate) fn apply_out(kind: &ApplyUse) -> Option<ColId> {
     }
 }
 
-pub(crate) fn statement(parsed: &Parsed, catalog: &dyn CatalogView, ctx: &BindContext<'_>) -> Result<Bound> {
+pub(crate) fn statement(
+    parsed: &Parsed,
+    catalog: &dyn CatalogView,
+    ctx: &BindContext<'_>,
+) -> Result<(Bound, uses::Uses)> {
     let mut binder = Binder::new(catalog, ctx, parsed.source.clone());
-    binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))
+    let bound =
+        binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;
+    Ok((bound, binder.finish_uses()))
 }
 
 pub(crate) fn execute_arguments(

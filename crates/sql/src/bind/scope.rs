@@ -94,6 +94,7 @@ pub(crate) enum Clause {
     SplitAt,
     SystemTime,
     MergeWhen,
+    Policy,
 }
 
 impl Clause {
@@ -128,6 +129,7 @@ impl Clause {
             Clause::SplitAt => "SPLIT AT",
             Clause::SystemTime => "AS OF SYSTEM TIME",
             Clause::MergeWhen => "MERGE WHEN conditions",
+            Clause::Policy => "policy expressions",
         }
     }
 

@@ -149,19 +149,26 @@ impl Binder<'_> {
             Ast::Comment { on, text } => {
                 Ok(Statement::Comment { object: self.comment_object(on)?, text: text.clone() })
             }
-            Ast::CreateRole { name, options, .. } => self.create_role(name, options),
+            Ast::CreateRole { name, options, .. } => Ok(self.create_role(name, options)),
             Ast::AlterRole { name, options } => {
                 Ok(Statement::AlterRole { name: self.role_name(name), options: options.clone() })
             }
             Ast::RenameRole { name, new_name } => {
                 Ok(Statement::RenameRole { name: self.role_name(name), new_name: new_name.text.to_string() })
             }
-            Ast::AlterRoleSet { name, setting, value } => Ok(Statement::AlterRoleSet {
+            Ast::AlterRoleSet { name, database, setting, value } => Ok(Statement::AlterRoleSet {
+                database: text(database),
                 name: name.as_ref().map(|n| self.role_name(n)),
                 setting: setting.clone(),
                 value: value.clone(),
             }),
             Ast::Grant(grant) => self.grant(grant),
+            Ast::Policy(policy) => self.policy(policy),
+            Ast::Owned { roles, new_owner, cascade } => Ok(Statement::Owned {
+                roles: roles.iter().map(|role| self.role_name(role)).collect(),
+                new_owner: new_owner.as_ref().map(|role| self.role_name(role)),
+                cascade: *cascade,
+            }),
             Ast::SplitAt { of, values } => {
                 let of = self.ranges_of(of)?;
                 Ok(Statement::SplitAt { values: self.split_values(&of, values)?, of })
@@ -239,6 +246,7 @@ impl Binder<'_> {
                 cte.rel.map_exprs(&mut |e| late(e));
             }
         }
+        self.note_functions(&rel);
         let reads = self.columns_read();
         let special_indexes = self.special_indexes();
         Ok(BoundQuery {

@@ -15,6 +15,7 @@ use smol_str::SmolStr;
 use super::Binder;
 use super::from::without_position;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
+use super::uses::NEXT_IDENTITY;
 use crate::BindContext;
 use crate::logical::SpecialIndex;
 use crate::parse::{ast, parse_expr};
@@ -136,7 +137,12 @@ impl Binder<'_> {
         };
         if let Some(sequence) = sequence {
             let oid = Expr::Const(Datum::Oid(sequence.0), Type::RegClass);
-            let call = self.function_by_name("nextval", vec![(oid, 0)], 0)?;
+            let call = match column.generated {
+                Generated::Identity { .. } => {
+                    Expr::Call { function: &NEXT_IDENTITY, args: vec![oid], ty: Type::Int8 }
+                }
+                _ => self.function_by_name("nextval", vec![(oid, 0)], 0)?,
+            };
             return self.coerce_assignment(call, 0, column.ty, &column.name);
         }
         let Some(text) = &column.default else {

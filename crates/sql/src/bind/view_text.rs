@@ -91,6 +91,25 @@ impl Mentions {
         Ok(splice(text, part, edits))
     }
 
+    /// The same, with the name that `name` gives for each table and type.
+    pub(crate) fn qualified(
+        &self,
+        text: &str,
+        part: Range<usize>,
+        name: &dyn Fn(DescriptorId) -> Option<String>,
+    ) -> Result<String> {
+        let mut edits = self.star_edits(text)?;
+        edits.extend(self.object_edits(&tokens(text)?, name));
+        Ok(splice(text, part, edits))
+    }
+
+    fn object_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
+        let edit = |(id, first, last, _): &(DescriptorId, Pos, Pos, bool)| {
+            Some((*first as usize..tokens.iter().find(|token| token.pos == *last)?.end as usize, name(*id)?))
+        };
+        self.objects.iter().filter_map(edit).collect()
+    }
+
     fn star_edits(&self, text: &str) -> Result<Vec<Edit>> {
         let tokens = tokens(text)?;
         let mut out = Vec::with_capacity(self.stars.len());
@@ -235,13 +254,7 @@ impl<'t> ViewText<'t> {
     /// Those of reading the text, which has been read before.
     pub fn explained(&self, name: &dyn Fn(DescriptorId) -> Option<String>) -> Result<String> {
         let tokens = tokens(self.text)?;
-        let mut edits = Vec::new();
-        for (id, first, last, _) in &self.mentions.objects {
-            let last = tokens.iter().find(|token| token.pos == *last);
-            if let (Some(last), Some(name)) = (last, name(*id)) {
-                edits.push((*first as usize..last.end as usize, name));
-            }
-        }
+        let mut edits = self.mentions.object_edits(&tokens, name);
         let all = 0..self.text.len();
         let named = splice(self.text, all.clone(), edits.clone());
         edits.extend(self.column_edits(&tokens, name));
@@ -296,6 +309,63 @@ impl<'t> ViewText<'t> {
             .chunks(2)
             .take_while(|pair| matches!(pair, [dot, part] if source(self.text, dot) == "." && is_name(part)));
         Some(parts.last().map_or(first.end, |pair| pair[1].end))
+    }
+}
+
+/// The condition of a policy, and the objects that it names.
+pub struct PolicyText<'t> {
+    /// The text and its names.
+    pub names: ViewText<'t>,
+    table: DescriptorId,
+    /// The ids of the columns of the policy's own row.
+    own: Range<ColId>,
+}
+
+impl<'t> PolicyText<'t> {
+    /// Binds a stored condition of a policy of this table.
+    ///
+    /// # Errors
+    /// Those of binding.
+    pub fn new(
+        text: &'t str,
+        table: &TableDescriptor,
+        catalog: &dyn CatalogView,
+        context: &BindContext<'_>,
+    ) -> Result<PolicyText<'t>> {
+        let mut binder = Binder::new(catalog, context, Arc::from(text));
+        (binder.mentions, binder.path) = (Some(Box::default()), Some(binder.policy_path()));
+        let bound = crate::parse::parse_expr(text).and_then(|expr| binder.over_policy_row(table, &expr));
+        let first = bound.map_err(without_position)?.first;
+        let names = ViewText { text, mentions: binder.mentions.take().unwrap_or_default() };
+        Ok(PolicyText { names, table: table.id, own: first..first + table.columns.len() as ColId })
+    }
+
+    /// The text after a rename. The new name of a table must have its schema.
+    ///
+    /// # Errors
+    /// 0A000 where the name cannot be replaced.
+    pub fn renamed(&self, change: Renaming<'_>) -> Result<String> {
+        let ViewText { text, mentions } = &self.names;
+        let mut edits = mentions.edits(text, change)?;
+        let tokens = tokens(text)?;
+        for (_, pos) in mentions.columns.iter().filter(|(id, _)| self.own.contains(id)) {
+            // The policy's own table stands in no FROM, where an alias could keep its old name.
+            let column = tokens.partition_point(|token| token.pos < *pos);
+            let qualifiers =
+                tokens[..column].rchunks_exact(2).take_while(|pair| source(text, &pair[1]) == ".");
+            let new = match change {
+                Renaming::Object { id, name } if id == self.table => crate::parse::lexer::tokens(name)?
+                    .iter()
+                    .rfind(|token| token.tok != Tok::End)
+                    .map(|token| source(name, token)),
+                Renaming::Schema { .. } => column.checked_sub(2).map(|table| source(text, &tokens[table])),
+                _ => None,
+            };
+            if let (Some(first), Some(new)) = (qualifiers.last(), new) {
+                edits.push((first[0].pos as usize..*pos as usize, format!("{new}.")));
+            }
+        }
+        Ok(splice(text, 0..text.len(), edits))
     }
 }
 

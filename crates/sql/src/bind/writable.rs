@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
-use catalog::{RelationKind, SchemaDescriptor, TableDescriptor};
+use catalog::access::Privileges;
+use catalog::{ColumnId, DescriptorId, RelationKind, SECURITY_BARRIER, SchemaDescriptor, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use smol_str::SmolStr;
 
 use super::errors::system_catalog;
+use super::row_security::Policies;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
@@ -28,6 +30,10 @@ pub(super) struct Writable {
     conds: Vec<ViewCond>,
     /// Of what the statement names.
     schema: Option<SmolStr>,
+    /// The table and each view on the way to it: its place in [`Binder::uses`], and its ids of the table's columns.
+    uses: Vec<(usize, Vec<Option<ColumnId>>)>,
+    /// The policies of the table, if they apply.
+    pub(super) policies: Option<Policies>,
 }
 
 /// The WHERE of a view, and what its names mean.
@@ -36,6 +42,9 @@ struct ViewCond {
     name: SmolStr,
     columns: Vec<(SmolStr, usize)>,
     path: Vec<Arc<SchemaDescriptor>>,
+    /// See [`Binder::view_owner`].
+    owner: Option<DescriptorId>,
+    is_barrier: bool,
 }
 
 impl Writable {
@@ -63,7 +72,10 @@ impl Binder<'_> {
             RelationKind::Table => {
                 let order = (0..table.columns.len()).filter(|i| !table.columns[*i].hidden).collect();
                 let schema = self.schema_name(&table);
-                Ok(Writable { shown: table.clone(), table, order, conds: Vec::new(), schema })
+                let uses = vec![(self.uses.tables.len(), table.columns.iter().map(|c| Some(c.id)).collect())];
+                self.note_use(table.id, Privileges::NONE);
+                let policies = self.policies(&table, self.view_owner)?;
+                Ok(Writable { shown: table.clone(), table, order, conds: Vec::new(), schema, uses, policies })
             }
             RelationKind::Virtual => Err(system_catalog(&table.name)),
             RelationKind::View { query, search_path } => {
@@ -105,7 +117,12 @@ impl Binder<'_> {
             return Err(refuse(SINGLE));
         }
         self.depend(&base);
-        let mut target = self.writable(base, verb)?;
+        let (used, owner) = (self.uses.tables.len(), self.owner_inside(view));
+        self.note_use(view.id, Privileges::NONE);
+        let before = std::mem::replace(&mut self.view_owner, owner);
+        let target = self.writable(base, verb);
+        self.view_owner = before;
+        let mut target = target?;
         let columns: Vec<(SmolStr, usize)> =
             target.order.iter().map(|at| (SmolStr::new(&target.shown.columns[*at].name), *at)).collect();
         let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.text.clone());
@@ -138,10 +155,38 @@ impl Binder<'_> {
             }
         }
         if let Some(expr) = &select.filter {
-            target.conds.push(ViewCond { expr: expr.clone(), name, columns, path });
+            target.conds.push(ViewCond {
+                expr: expr.clone(),
+                name,
+                columns,
+                path,
+                owner,
+                is_barrier: view.is_on(SECURITY_BARRIER),
+            });
         }
         let schema = self.schema_name(&shown);
-        Ok(Writable { table: target.table, shown: Arc::new(shown), order, conds: target.conds, schema })
+        let own_id = |at| Some(view.columns.get(order.iter().position(|o| *o == at)?)?.id);
+        target.uses.push((used, (0..shown.columns.len()).map(own_id).collect()));
+        Ok(Writable { shown: Arc::new(shown), order, schema, ..target })
+    }
+
+    /// Records that a statement needs a privilege on these columns of its target.
+    pub(super) fn need(&mut self, target: &Writable, privilege: Privileges, ordinals: &[usize]) {
+        for (at, columns) in &target.uses {
+            let table = &mut self.uses.tables[*at];
+            match privilege {
+                Privileges::DELETE => table.whole = table.whole | privilege,
+                _ => table.need(privilege, ordinals.iter().filter_map(|ordinal| columns[*ordinal])),
+            }
+        }
+    }
+
+    /// Records ids of the target's columns. Those that the text names need SELECT.
+    pub(super) fn may_read(&mut self, target: &Writable, ids: &[ColId]) {
+        for (at, columns) in &target.uses {
+            let readable = ids.iter().zip(columns).filter_map(|(id, column)| Some((*id, (*column)?)));
+            self.uses.tables[*at].readable.extend(readable);
+        }
     }
 
     /// Only rows that the views show are changed.
@@ -160,16 +205,23 @@ impl Binder<'_> {
             level.items.push(item);
             let before_path = self.path.replace(cond.path.clone());
             let before_ctes = std::mem::take(&mut self.cte_scope);
+            let before_owner = std::mem::replace(&mut self.view_owner, cond.owner);
             self.view_depth += 1;
             self.levels.push(level);
             let bound = self.expr(&cond.expr).and_then(|e| self.coerce_bool(e, cond.expr.pos, "WHERE"));
             let level = self.levels.pop();
             self.view_depth -= 1;
+            self.view_owner = before_owner;
+            // The statement itself has not named any of them yet.
+            self.seen.retain(|(id, _)| !ids.contains(id));
             self.cte_scope = before_ctes;
             self.path = before_path;
             let bound = bound.map_err(super::from::without_position)?;
             rel = attach_all(rel, level.map(|level| level.pending).unwrap_or_default());
             rel = Rel::Filter { input: Box::new(rel), conds: vec![bound] };
+            if cond.is_barrier {
+                rel = Rel::Barrier { input: Box::new(rel) };
+            }
         }
         Ok(rel)
     }

@@ -125,8 +125,10 @@ impl Show<'_> {
                     self.show(from, true);
                     self.push(")");
                 }
-                // SQL's words without parentheses have no OID.
-                (_, name, []) if function.oid == 0 => self.push(&name.to_uppercase()),
+                // SQL's words without parentheses. Most have no OID.
+                (_, name, []) if function.oid == 0 || matches!(name, "current_user" | "session_user") => {
+                    self.push(&name.to_uppercase());
+                }
                 (_, name, args) => self.call(&quote_identifier(name), args),
             },
             Expr::And(parts) => self.junction(parts, " AND "),

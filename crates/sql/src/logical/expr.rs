@@ -53,6 +53,26 @@ pub(crate) fn volatile(expr: &Expr) -> bool {
     expr.volatility() == Volatility::Volatile
 }
 
+/// Whether an expression cannot fail: it only compares columns, constants and parameters. So it tells nothing about a
+/// row except by its result. Even the error of `1 / $1` would tell that a hidden row has met the conditions before it.
+pub(crate) fn is_leakproof(expr: &Expr) -> bool {
+    !expr.any(&|part| match strip(part) {
+        Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
+            function.comparison.is_none() && !matches!(function.name, "current_user" | "session_user" | "now")
+        }
+        Expr::Cast { expr, to, .. } => {
+            use datum::Type::{Int2, Int4, Int8, Name, Numeric, Text};
+            to.typmod != -1
+                || !matches!(
+                    (expr.ty(), to.ty),
+                    (Int2, Int4) | (Int2 | Int4, Int8) | (Int2 | Int4 | Int8, Numeric) | (Name, Text)
+                )
+        }
+        Expr::Subscript { .. } | Expr::Slice { .. } | Expr::Field(..) => true,
+        _ => false,
+    })
+}
+
 /// Cuts nested ANDs into their parts.
 pub(crate) fn conjuncts(expr: Expr, out: &mut Vec<Expr>) {
     match expr {

@@ -6,7 +6,7 @@
 
 mod expr;
 
-pub(crate) use expr::{conjuncts, expr_cols, plain, same_expr, split_and, strip, volatile};
+pub(crate) use expr::{conjuncts, expr_cols, is_leakproof, plain, same_expr, split_and, strip, volatile};
 
 use std::sync::Arc;
 
@@ -139,6 +139,10 @@ pub(crate) enum Rel {
         input: Box<Rel>,
         conds: Vec<Expr>,
     },
+    /// The rows of its input. No condition that could show a value moves below it, because the input hides rows.
+    Barrier {
+        input: Box<Rel>,
+    },
     /// The output has exactly these columns.
     Project {
         input: Box<Rel>,
@@ -236,6 +240,7 @@ pub(crate) enum Rel {
         cols: Vec<ColId>,
         /// Ids of the existing row, for ON CONFLICT.
         existing: Vec<ColId>,
+        /// Over `cols`. After ON CONFLICT DO UPDATE also over `existing`, which are NULL for an inserted row.
         returning: Vec<(ColId, Expr)>,
     },
     Update {
@@ -295,6 +300,7 @@ impl Rel {
             | Rel::Limit { input, .. }
             | Rel::Sort { input, .. }
             | Rel::Distinct { input }
+            | Rel::Barrier { input }
             | Rel::DistinctOn { input, .. }
             | Rel::With { input, .. }
             | Rel::LockRows { input, .. } => input.cols(),
@@ -356,6 +362,7 @@ impl Rel {
             | Rel::Limit { input, .. }
             | Rel::Sort { input, .. }
             | Rel::Distinct { input }
+            | Rel::Barrier { input }
             | Rel::DistinctOn { input, .. }
             | Rel::Aggregate { input, .. }
             | Rel::Window { input, .. }
@@ -387,6 +394,7 @@ impl Rel {
             | Rel::Limit { input, .. }
             | Rel::Sort { input, .. }
             | Rel::Distinct { input }
+            | Rel::Barrier { input }
             | Rel::DistinctOn { input, .. }
             | Rel::Aggregate { input, .. }
             | Rel::Window { input, .. }
@@ -462,6 +470,7 @@ impl Rel {
             Rel::Scan { .. }
             | Rel::Virtual { .. }
             | Rel::Distinct { .. }
+            | Rel::Barrier { .. }
             | Rel::Append { .. }
             | Rel::SetOp { .. }
             | Rel::Recursive { .. }
@@ -537,6 +546,7 @@ impl Rel {
             Rel::Scan { .. }
             | Rel::Virtual { .. }
             | Rel::Distinct { .. }
+            | Rel::Barrier { .. }
             | Rel::Append { .. }
             | Rel::SetOp { .. }
             | Rel::Recursive { .. }

@@ -102,6 +102,7 @@ impl Planner<'_> {
                 Some(_) => self.rows(input).min(100.0),
                 None => self.rows(input),
             },
+            Rel::Barrier { input } => self.rows(input),
             Rel::Distinct { input } => self.groups(self.rows(input), &input.cols()),
             Rel::DistinctOn { input, on } => {
                 let columns: Vec<ColId> = on.iter().flat_map(expr_cols).collect();

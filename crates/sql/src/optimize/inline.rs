@@ -193,6 +193,7 @@ fn rename(
         | Rel::Limit { .. }
         | Rel::Sort { .. }
         | Rel::Distinct { .. }
+        | Rel::Barrier { .. }
         | Rel::DistinctOn { .. }
         | Rel::Join { .. } => {}
     }

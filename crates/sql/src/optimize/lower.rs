@@ -145,6 +145,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => {
                 self.scan(input, conds, needed, None, None)
             }
+            Rel::Barrier { input } => self.lower(input, needed),
             Rel::Virtual { table, cols } => {
                 Ok(self.done(PlanKind::VirtualScan(table.clone()), cols.clone(), rows, rows))
             }

@@ -17,6 +17,8 @@ impl Lowering<'_, '_> {
         let written = positions(cols);
         let both: Vec<ColId> = existing.iter().chain(cols).copied().collect();
         let both = positions(&both);
+        let returned: Vec<ColId> = cols.iter().chain(existing).copied().collect();
+        let returned = positions(&returned);
         let on_conflict = match on_conflict {
             None => None,
             Some(OnConflict::Nothing(index)) => Some(OnConflict::Nothing(*index)),
@@ -35,7 +37,7 @@ impl Lowering<'_, '_> {
                 .iter()
                 .map(|(n, e)| Ok((n.clone(), self.expr(e, &written)?)))
                 .collect::<Result<_>>()?,
-            returning: returning.iter().map(|(_, e)| self.expr(e, &written)).collect::<Result<_>>()?,
+            returning: returning.iter().map(|(_, e)| self.expr(e, &returned)).collect::<Result<_>>()?,
             input: Box::new(input.plan),
         };
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))

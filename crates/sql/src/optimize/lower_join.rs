@@ -200,6 +200,10 @@ impl Lowering<'_, '_> {
             JoinKind::Left => &[(left, right)],
             _ => return Ok(None),
         };
+        // `on` would be mixed with conditions that hide rows.
+        if self.planner.has_barriers && !on.iter().all(crate::logical::is_leakproof) {
+            return Ok(None);
+        }
         let fits = |(outer, inner): &&(&Rel, &Rel)| self.is_bounded(outer, inner, on);
         let Some((outer, inner)) = sides.iter().find(fits) else { return Ok(None) };
         let (input, own): (&Rel, &[Expr]) = match inner {

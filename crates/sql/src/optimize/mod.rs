@@ -44,6 +44,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) cte_rows: Vec<f64>,
     /// See [`Planner::new_cte`].
     pub(crate) next_cte: usize,
+    /// The statement has had a [`Rel::Barrier`], so filters may hide rows.
+    pub(crate) has_barriers: bool,
 }
 
 impl Planner<'_> {
@@ -101,6 +103,7 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
         read_through: HashSet::default(),
         cte_rows: Vec::new(),
         next_cte: 0,
+        has_barriers: false,
     };
     let eval = EvalContext::of(session);
     root.map_exprs(&mut |e| e.fold(&eval));

@@ -9,7 +9,7 @@ use datum::function::Comparison;
 use datum::{Datum, Expr};
 
 use super::{Planner, filtered, join_order, nodes, stays_small, subquery};
-use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, strip, volatile};
+use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 use crate::stack::with_stack;
 
@@ -114,6 +114,13 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
             let (down, up) = split(conds, |_| true);
             let input = boxed(planner, input, down);
             filtered(Rel::Distinct { input }, up)
+        }
+        Rel::Barrier { input } => {
+            planner.has_barriers = true;
+            let (down, up) = split(conds, is_leakproof);
+            let input = boxed(planner, input, down);
+            // Without a condition above it, nothing has to be kept apart: joins can look up rows in the input.
+            if up.is_empty() { *input } else { filtered(Rel::Barrier { input }, up) }
         }
         Rel::Append { inputs, cols } => {
             let (down, up) = split(conds, |_| true);

@@ -24,6 +24,7 @@ pub(crate) mod parser;
 mod prepare;
 mod query;
 mod ranges;
+mod redact;
 mod settings;
 mod statement;
 pub(crate) mod system_time;
@@ -35,9 +36,11 @@ use std::sync::Arc;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-use crate::statement::StatementKind;
+use crate::statement::{PolicyAction, StatementKind};
 use lexer::Tok;
 use parser::Parser;
+
+pub use redact::redact;
 
 /// One statement of a string, parsed.
 #[derive(Clone, Debug)]
@@ -242,12 +245,20 @@ pub(crate) fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::AlterRole { .. } | S::RenameRole { .. } | S::AlterRoleSet { .. } => {
             StatementKind::Ddl("ALTER ROLE")
         }
-        S::Grant(g) => StatementKind::Ddl(match (&g.on, g.revoke) {
+        S::Grant(g) => StatementKind::Ddl(match (&g.on, g.change.revoke) {
+            (ast::GrantOn::Defaults(..), _) => "ALTER DEFAULT PRIVILEGES",
             (ast::GrantOn::Roles, false) => "GRANT ROLE",
             (ast::GrantOn::Roles, true) => "REVOKE ROLE",
             (_, false) => "GRANT",
             (_, true) => "REVOKE",
         }),
+        S::Policy(policy) => StatementKind::Ddl(match policy.action {
+            PolicyAction::Create { .. } => "CREATE POLICY",
+            PolicyAction::Alter | PolicyAction::Rename(_) => "ALTER POLICY",
+            PolicyAction::Drop { .. } => "DROP POLICY",
+        }),
+        S::Owned { new_owner: Some(_), .. } => StatementKind::Ddl("REASSIGN OWNED"),
+        S::Owned { .. } => StatementKind::Ddl("DROP OWNED"),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => {
             StatementKind::Utility(if of.index { "ALTER INDEX" } else { "ALTER TABLE" })
         }

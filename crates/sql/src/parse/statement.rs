@@ -180,7 +180,10 @@ impl Parser<'_> {
             K::REFRESH => self.refuse("REFRESH MATERIALIZED VIEW"),
             K::IMPORT => self.refuse("IMPORT FOREIGN SCHEMA"),
             K::SECURITY => self.refuse("SECURITY LABEL"),
-            K::REASSIGN => self.refuse("REASSIGN OWNED"),
+            K::REASSIGN => {
+                self.next();
+                self.owned(true)
+            }
             K::LOAD => self.refuse("LOAD"),
             _ => Err(self.error()),
         }

@@ -121,7 +121,13 @@ pub enum AlterAction {
     ValidateConstraint(String),
     /// RENAME TO, SET SCHEMA, OWNER TO.
     Name(NameChange),
-    /// SET (…), RESET (…), SET STATISTICS, CLUSTER ON, REPLICA IDENTITY, SET STORAGE …: accepted.
+    /// SET (…) and RESET (…) of the options that have an effect.
+    SetOptions(Vec<(String, Option<String>)>),
+    /// ENABLE or DISABLE ROW LEVEL SECURITY.
+    RowSecurity(bool),
+    /// \[NO\] FORCE ROW LEVEL SECURITY.
+    ForceRowSecurity(bool),
+    /// SET STATISTICS, CLUSTER ON, REPLICA IDENTITY, SET STORAGE …: accepted.
     Nothing,
 }
 

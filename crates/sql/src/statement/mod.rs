@@ -252,13 +252,26 @@ pub enum Statement {
     AlterRoleSet {
         /// `None` is ALL.
         name: Option<String>,
+        /// IN DATABASE.
+        database: Option<String>,
         /// The setting; `None` is RESET ALL.
         setting: Option<String>,
         /// `None` resets.
         value: Option<Vec<String>>,
     },
-    /// GRANT and REVOKE: checked for existing objects, recorded by `exec` as far as it keeps privileges.
+    /// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
     Grant(Box<Grant>),
+    /// CREATE POLICY, ALTER POLICY, DROP POLICY.
+    Policy(Box<PolicyChange>),
+    /// REASSIGN OWNED, DROP OWNED.
+    Owned {
+        /// The owners.
+        roles: Vec<String>,
+        /// `None` drops the objects.
+        new_owner: Option<String>,
+        /// CASCADE.
+        cascade: bool,
+    },
     /// ALTER TABLE or INDEX … SPLIT AT VALUES: ranges begin at these values of its first key columns.
     SplitAt {
         /// Where.

@@ -47,6 +47,8 @@ pub struct CreateView {
     pub query: String,
     /// Names of the schemas in the search path, for `RelationKind::View::search_path`.
     pub search_path: Vec<String>,
+    /// security_barrier and security_invoker.
+    pub options: Vec<(String, String)>,
     /// Tables and views it reads.
     pub depends_on: Vec<DescriptorId>,
 }

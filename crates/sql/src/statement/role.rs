@@ -1,8 +1,7 @@
 //! Roles and privileges.
 
-use std::sync::Arc;
-
-use catalog::{SequenceDescriptor, TableDescriptor};
+use catalog::DescriptorId;
+use catalog::access::{ObjectKind, Privileges};
 
 /// Options of a role; `None` = not given.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -37,19 +36,28 @@ pub struct RoleOptions {
     pub admins: Vec<String>,
 }
 
-/// GRANT and REVOKE.
+/// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
 #[derive(Clone, Debug)]
 pub struct Grant {
+    /// What is granted to whom.
+    pub change: GrantChange,
+    /// On what.
+    pub objects: GrantObjects,
+}
+
+/// What a GRANT gives, or a REVOKE takes.
+#[derive(Clone, Debug, Default)]
+pub struct GrantChange {
     /// REVOKE.
     pub revoke: bool,
-    /// Privileges with their columns; empty = ALL. Of a role grant: the roles.
+    /// Privileges with their columns, or `all`. Of a role grant: the roles.
     pub privileges: Vec<(String, Vec<String>)>,
-    /// On what; `None` for GRANT role TO role.
-    pub objects: GrantObjects,
     /// To whom (`public` for PUBLIC).
     pub grantees: Vec<String>,
     /// WITH GRANT OPTION, GRANT OPTION FOR, WITH ADMIN OPTION.
     pub grant_option: bool,
+    /// GRANTED BY.
+    pub granted_by: Option<String>,
     /// CASCADE.
     pub cascade: bool,
 }
@@ -59,18 +67,59 @@ pub struct Grant {
 pub enum GrantObjects {
     /// Membership in roles.
     Roles,
-    /// Tables and views.
-    Tables(Vec<Arc<TableDescriptor>>),
-    /// Sequences.
-    Sequences(Vec<Arc<SequenceDescriptor>>),
-    /// All tables in these schemas.
-    AllTables(Vec<String>),
-    /// All sequences in these schemas.
-    AllSequences(Vec<String>),
-    /// Schemas.
-    Schemas(Vec<String>),
-    /// Databases.
-    Databases(Vec<String>),
-    /// Functions, types, languages …: accepted. Their kind and names.
-    Others(String, Vec<String>),
+    /// These objects. Tables may include sequences.
+    Named(ObjectKind, Vec<DescriptorId>),
+    /// Functions: names, and the OIDs of the types of their arguments if they are given.
+    Functions(Vec<(String, Option<Vec<u32>>)>),
+    /// All objects of a kind in these schemas.
+    All(ObjectKind, Vec<DescriptorId>),
+    /// Objects that will be created.
+    Defaults {
+        /// Their kind.
+        kind: ObjectKind,
+        /// The roles that create them; empty for the current user.
+        roles: Vec<String>,
+        /// Their schemas; empty for all.
+        schemas: Vec<DescriptorId>,
+    },
+    /// Objects that have no privileges here: what they are, or why they cannot be found.
+    Others(datum::Error),
+}
+
+/// CREATE POLICY, ALTER POLICY, DROP POLICY.
+#[derive(Clone, Debug)]
+pub struct PolicyChange {
+    /// Its table.
+    pub table: DescriptorId,
+    /// Its name.
+    pub name: String,
+    /// What happens to it.
+    pub action: PolicyAction,
+    /// TO; empty if it is not given.
+    pub roles: Vec<String>,
+    /// USING, as the catalog stores it.
+    pub using: Option<String>,
+    /// WITH CHECK.
+    pub check: Option<String>,
+}
+
+/// What happens to a policy.
+#[derive(Clone, Debug)]
+pub enum PolicyAction {
+    /// CREATE
+    Create {
+        /// AS PERMISSIVE
+        permissive: bool,
+        /// FOR; `None` is ALL.
+        command: Option<Privileges>,
+    },
+    /// ALTER
+    Alter,
+    /// ALTER … RENAME TO
+    Rename(String),
+    /// DROP
+    Drop {
+        /// IF EXISTS
+        if_exists: bool,
+    },
 }

@@ -51,7 +51,7 @@ impl Binder<'_> {
                 [Alter::RenameTo(new)] => {
                     Ok(Statement::RenameIndex { table, index, new_name: new.text.to_string() })
                 }
-                [Alter::Nothing] => Ok(Statement::Nothing("ALTER INDEX")),
+                [Alter::Nothing | Alter::SetOptions(_)] => Ok(Statement::Nothing("ALTER INDEX")),
                 _ => Err(Error::unsupported("this form of ALTER INDEX")),
             };
         }
@@ -87,6 +87,7 @@ impl Binder<'_> {
                             | Alter::RenameColumn(..)
                             | Alter::SetSchema(_)
                             | Alter::OwnerTo(_)
+                            | Alter::SetOptions(_)
                             | Alter::Nothing
                     )
                 });
@@ -154,6 +155,15 @@ impl Binder<'_> {
                 *primary |= constraints.iter().any(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
                 AlterAction::AddColumn { column, constraints, if_not_exists: *if_not_exists }
             }
+            Alter::SetOptions(options) => {
+                let options = options.iter().map(|(name, value)| (name, value.as_ref()));
+                AlterAction::SetOptions(super::view::security_options(
+                    options,
+                    table.kind != RelationKind::Table,
+                )?)
+            }
+            Alter::RowSecurity(on) => AlterAction::RowSecurity(*on),
+            Alter::ForceRowSecurity(on) => AlterAction::ForceRowSecurity(*on),
             Alter::DropColumn(name, if_exists, cascade) => {
                 match find(known, name) {
                     Ok(i) => {

@@ -101,6 +101,8 @@ impl Binder<'_> {
                 }
                 TableElement::Like(like) => {
                     if let Some(source) = likes.next() {
+                        self.note_use(source.id, catalog::access::Privileges::NONE).whole =
+                            catalog::access::Privileges::SELECT;
                         self.like(&source, like, &known, &mut out, &mut primary)?;
                     }
                 }

@@ -1,78 +1,84 @@
-//! GRANT and REVOKE: the objects that are meant.
+//! GRANT, REVOKE and ALTER DEFAULT PRIVILEGES: the objects that are meant.
 
+use catalog::DescriptorId;
+use catalog::access::ObjectKind;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::names::full;
 use crate::bind::Binder;
 use crate::bind::errors::missing_schema;
-use crate::parse::ast::{self, Name};
+use crate::bind::from::without_position;
+use crate::parse::ast::{self, GrantOn, Name};
 use crate::statement::{Grant, GrantObjects, Statement};
 
 impl Binder<'_> {
     pub(crate) fn grant(&mut self, grant: &ast::Grant) -> Result<Statement> {
-        let names = |list: &[Name]| list.iter().map(|n| n.text.to_string()).collect::<Vec<String>>();
-        let schemas = |b: &Self, list: &[Name]| -> Result<Vec<String>> {
-            for name in list {
-                if b.catalog.schema(name).is_none() {
-                    return Err(missing_schema(&name.text));
-                }
-            }
-            Ok(names(list))
-        };
         let objects = match &grant.on {
-            ast::GrantOn::Roles => GrantObjects::Roles,
-            ast::GrantOn::Tables(list) => {
-                let mut out = Vec::with_capacity(list.len());
-                let mut sequences = Vec::new();
-                for name in list {
-                    // GRANT ON TABLE accepts sequences too.
-                    match self.find_table(name)? {
-                        Some(table) => {
-                            self.depend(&table);
-                            out.push(table);
-                        }
-                        None => sequences.push(self.sequence(name)?),
-                    }
-                }
-                if out.is_empty() && !sequences.is_empty() {
-                    GrantObjects::Sequences(sequences)
-                } else {
-                    GrantObjects::Tables(out)
+            GrantOn::Roles => GrantObjects::Roles,
+            GrantOn::Named(kind, names) => {
+                match names.iter().map(|name| self.granted_object(*kind, name)).collect() {
+                    Ok(ids) => GrantObjects::Named(*kind, ids),
+                    Err(error) if *kind == ObjectKind::Type => GrantObjects::Others(without_position(error)),
+                    Err(error) => return Err(without_position(error)),
                 }
             }
-            ast::GrantOn::Sequences(list) => {
-                let mut out = Vec::with_capacity(list.len());
-                for name in list {
-                    out.push(self.sequence(name)?);
+            GrantOn::Functions(all) => {
+                match all.iter().map(|(name, types)| self.signature(name, types)).collect() {
+                    Ok(all) => GrantObjects::Functions(all),
+                    Err(error) => GrantObjects::Others(error),
                 }
-                GrantObjects::Sequences(out)
             }
-            ast::GrantOn::AllTables(list) => GrantObjects::AllTables(schemas(self, list)?),
-            ast::GrantOn::AllSequences(list) => GrantObjects::AllSequences(schemas(self, list)?),
-            ast::GrantOn::Schemas(list) => GrantObjects::Schemas(schemas(self, list)?),
-            ast::GrantOn::Databases(list) => {
-                for name in list {
-                    if self.catalog.database(name).is_none() {
-                        return Err(Error::new(
-                            sqlstate::INVALID_CATALOG_NAME,
-                            format!("database \"{}\" does not exist", name.text),
-                        ));
-                    }
-                }
-                GrantObjects::Databases(names(list))
-            }
-            ast::GrantOn::Others(kind, list) => {
-                GrantObjects::Others(kind.clone(), list.iter().map(|name| full(name)).collect())
+            GrantOn::All(kind, schemas) => GrantObjects::All(*kind, self.granted_schemas(schemas)?),
+            GrantOn::Defaults(kind, roles, schemas) => GrantObjects::Defaults {
+                kind: *kind,
+                roles: roles.iter().map(|role| self.role_name(role)).collect(),
+                schemas: self.granted_schemas(schemas)?,
+            },
+            GrantOn::Others(kind) => {
+                GrantObjects::Others(Error::unsupported(format!("a privilege ON {kind}")))
             }
         };
-        Ok(Statement::Grant(Box::new(Grant {
-            revoke: grant.revoke,
-            privileges: grant.privileges.clone(),
-            objects,
-            grantees: grant.grantees.clone(),
-            grant_option: grant.grant_option,
-            cascade: grant.cascade,
-        })))
+        let mut change = grant.change.clone();
+        change
+            .grantees
+            .iter_mut()
+            .chain(&mut change.granted_by)
+            .for_each(|role| *role = self.role_named(role));
+        Ok(Statement::Grant(Box::new(Grant { change, objects })))
+    }
+
+    fn granted_schemas(&self, names: &[Name]) -> Result<Vec<DescriptorId>> {
+        names.iter().map(|name| self.granted_object(ObjectKind::Schema, std::slice::from_ref(name))).collect()
+    }
+
+    fn granted_object(&self, kind: ObjectKind, name: &[Name]) -> Result<DescriptorId> {
+        let text = full(name);
+        Ok(match kind {
+            ObjectKind::Schema => self.catalog.schema(&text).ok_or_else(|| missing_schema(&text))?.id,
+            ObjectKind::Database => {
+                let missing = || {
+                    Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{text}\" does not exist"))
+                };
+                self.catalog.database(&text).ok_or_else(missing)?.id
+            }
+            ObjectKind::Type => self.named_type(name)?.id,
+            _ => match self.find_table(name)?.filter(|_| kind == ObjectKind::Table) {
+                Some(table) => table.id,
+                None => self.sequence(name)?.id,
+            },
+        })
+    }
+
+    fn signature(
+        &mut self,
+        name: &[Name],
+        types: &Option<Vec<ast::TypeName>>,
+    ) -> Result<(String, Option<Vec<u32>>)> {
+        let oids = types
+            .as_ref()
+            .map(|types| types.iter().map(|ty| Ok(self.type_of(ty)?.ty.oid())).collect::<Result<_>>());
+        let name = full(name);
+        Ok((name.strip_prefix("pg_catalog.").unwrap_or(&name).to_owned(), oids.transpose()?))
     }
 }

@@ -12,6 +12,7 @@ mod drop;
 mod grant;
 mod index;
 mod names;
+mod policy;
 mod role;
 mod schema;
 mod sequence;

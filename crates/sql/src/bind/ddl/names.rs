@@ -176,8 +176,17 @@ impl Binder<'_> {
 
     /// A role as written: CURRENT_USER is the session's.
     pub(crate) fn role_name(&self, name: &Name) -> String {
-        match &*name.text {
-            "current_user" | "session_user" | "current_role" => self.ctx.user.to_owned(),
+        self.role_named(&name.text)
+    }
+
+    /// The same for a name without a position.
+    pub(crate) fn role_named(&self, name: &str) -> String {
+        match name {
+            "current_user" | "current_role" => self.ctx.user.to_owned(),
+            "session_user" => {
+                let found = self.ctx.session.call("session_user", &[]).ok();
+                found.as_ref().and_then(|name| name.as_str()).unwrap_or(self.ctx.user).to_owned()
+            }
             other => other.to_owned(),
         }
     }

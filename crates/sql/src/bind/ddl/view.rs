@@ -1,6 +1,6 @@
 //! CREATE VIEW: its columns, and the text that the catalog keeps.
 
-use catalog::{DescriptorId, SESSION_SCHEMA};
+use catalog::{AUDIT_LOG, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
 
@@ -70,9 +70,35 @@ impl Binder<'_> {
             columns,
             query: text,
             search_path,
+            options: security_options(create.options.iter().map(|(name, value)| (name, Some(value))), true)?
+                .into_iter()
+                .filter_map(|(name, value)| Some((name, value?)))
+                .collect(),
             depends_on,
         })))
     }
+}
+
+/// The options of a view or table that have an effect. All others are accepted and ignored.
+pub(super) fn security_options<'o>(
+    options: impl Iterator<Item = (&'o String, Option<&'o String>)>,
+    is_view: bool,
+) -> Result<Vec<(String, Option<String>)>> {
+    let mut out = Vec::new();
+    for (name, value) in options {
+        match name.as_str() {
+            SECURITY_BARRIER | SECURITY_INVOKER if is_view => {
+                if let Some(value) = value.filter(|value| option_flag(value).is_none()) {
+                    let message = format!("invalid value for boolean option \"{name}\": {value}");
+                    return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+                }
+            }
+            AUDIT_LOG => {}
+            _ => continue,
+        }
+        out.push((name.clone(), value.cloned()));
+    }
+    Ok(out)
 }
 
 /// Where the WITH of a view's query begins, in the text before its body: after `AS`.

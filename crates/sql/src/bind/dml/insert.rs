@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
+use catalog::access::Privileges;
 use catalog::{Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::finish_returning;
 use crate::bind::errors::duplicate_column;
+use crate::bind::row_security::Test;
 use crate::bind::scope::{Clause, Pending};
 use crate::bind::writable::Writable;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ColId, Rel, expr_cols};
 use crate::parse::ast::{self, ExprKind, NO_POS, Pos, SetExpr, Target};
+use crate::plan::OnConflict;
 
 impl Binder<'_> {
     /// The columns that values are given for.
@@ -84,6 +87,7 @@ impl Binder<'_> {
                 }
             },
         };
+        self.need(&target, Privileges::INSERT, &targets[..given.len()]);
         let values: Vec<Expr> = given.iter().map(|id| self.column(*id)).collect();
         let mut row = self.complete_row(&table, &targets, &values, &defaulted, insert.overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
@@ -108,14 +112,32 @@ impl Binder<'_> {
         }
         let cols = self.table_cols(&table);
         let existing = self.table_cols(&table);
+        self.may_read(&target, &cols);
+        self.may_read(&target, &existing);
         let checks = self.checks(&table, &cols)?;
         let on_conflict = match &insert.on_conflict {
             Some(clause) => Some(self.on_conflict(&target, insert, clause, &existing, &cols)?),
             None => None,
         };
         self.level().items = vec![target.item(insert.alias.as_ref(), &cols)];
-        let (returning, wrap) = self.returning(&insert.returning, &cols)?;
-        let rel = Rel::Insert {
+        let (mut returning, mut wrap) = self.returning(&insert.returning, &cols)?;
+        let mut updates = None;
+        if let Some(policies) = &target.policies {
+            let reads = self.reads_any(&cols) || self.reads_any(&existing);
+            let tests = &[Test::New(Privileges::INSERT), Test::NewVisible][..1 + usize::from(reads)];
+            input = self.check_new_rows(input, &mut row, policies, tests)?;
+            if let Some(OnConflict::Update { index, filter, .. }) = &on_conflict {
+                let ids = (existing.as_slice(), cols.as_slice());
+                input = self.check_conflicting_rows(input, &target, *index, filter.as_ref(), ids, &row)?;
+                // The updated rows are checked afterwards, because only then their values are known.
+                let both = cols.iter().chain(&existing).map(|id| (*id, self.column(*id))).collect();
+                let shown = std::mem::replace(&mut returning, both);
+                wrap = wrap.or(Some((Vec::new(), shown)));
+                updates = Some(policies);
+            }
+        }
+        let ids = (existing.clone(), cols.clone());
+        let mut rel = Rel::Insert {
             table,
             input: Box::new(input),
             row,
@@ -125,6 +147,9 @@ impl Binder<'_> {
             existing,
             returning,
         };
+        if let Some(policies) = updates {
+            rel = self.check_updated_rows(rel, &target.table, policies, (&ids.0, &ids.1))?;
+        }
         Ok(finish_returning(rel, wrap))
     }
 

@@ -4,6 +4,7 @@ mod insert;
 mod on_conflict;
 mod update;
 
+use catalog::access::Privileges;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
@@ -117,6 +118,7 @@ impl Binder<'_> {
         from: &[ast::TableRef],
     ) -> Result<(Rel, Vec<ColId>, Vec<ScopeItem>)> {
         let (scan, old) = self.scan(&written.table);
+        self.may_read(written, &old);
         let item = written.item(alias, &old);
         let mut rel = self.seen_rows(written, scan, &old)?;
         let mut items = Vec::new();
@@ -137,6 +139,20 @@ impl Binder<'_> {
         Ok((rel, old, items))
     }
 
+    /// Hides the rows of the target that policies do not let a statement change, or not read if it `reads` them.
+    fn hide_targets(
+        &mut self,
+        rel: &mut Rel,
+        target: &Writable,
+        old: &[ColId],
+        command: Privileges,
+        reads: bool,
+    ) -> Result<()> {
+        let (Some(policies), Some(first)) = (&target.policies, old.first()) else { return Ok(()) };
+        self.hide_rows(rel, *first, policies, command)?;
+        if reads { self.hide_rows(rel, *first, policies, Privileges::SELECT) } else { Ok(()) }
+    }
+
     fn filtered(&mut self, mut rel: Rel, filter: Option<&ast::Expr>) -> Result<Rel> {
         if let Some(e) = filter {
             let bound = self.in_clause(Clause::Where, |b| b.expr(e))?;
@@ -155,9 +171,11 @@ impl Binder<'_> {
         let target = self.target_table(&delete.table, "delete from")?;
         let table = target.table.clone();
         let (rel, old, _) = self.target_and_from(&target, delete.alias.as_ref(), &delete.using)?;
-        let input = self.filtered(rel, delete.filter.as_ref())?;
+        let mut input = self.filtered(rel, delete.filter.as_ref())?;
         let available = input.cols();
         let (returning, wrap) = self.returning(&delete.returning, &available)?;
+        self.need(&target, Privileges::DELETE, &[]);
+        self.hide_targets(&mut input, &target, &old, Privileges::DELETE, self.reads_any(&old))?;
         let rel = Rel::Delete { table, input: Box::new(input), old, returning };
         Ok(finish_returning(rel, wrap))
     }

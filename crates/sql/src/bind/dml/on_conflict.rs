@@ -1,14 +1,17 @@
 //! ON CONFLICT, and the unique index that decides.
 
-use catalog::IndexKeyKind;
+use catalog::access::Privileges;
+use catalog::{IndexId, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
+use datum::function::{self, Comparison};
 use datum::{ColumnType, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
-use crate::bind::Binder;
+use crate::bind::row_security::{Policies, Test, refusal};
 use crate::bind::scope::Clause;
 use crate::bind::writable::Writable;
-use crate::logical::{ColId, plain, same_expr, split_and};
+use crate::bind::{Binder, attach_all};
+use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
 use crate::parse::ast::{self, ConflictTarget, Pos};
 use crate::plan::OnConflict;
 
@@ -22,6 +25,11 @@ impl Binder<'_> {
         proposed: &[ColId],
     ) -> Result<OnConflict> {
         let index = self.arbiter(target, &clause.target, clause.pos)?;
+        // A conflict tells the user that the key exists.
+        for key in index.and_then(|id| target.table.index(id)).map_or(&[][..], |index| &index.keys) {
+            let read = self.index_key(&target.table, &key.what)?.columns();
+            self.seen.extend(read.iter().filter_map(|at| Some((*existing.get(*at as usize)?, clause.pos))));
+        }
         let Some((set, filter)) = &clause.update else { return Ok(OnConflict::Nothing(index)) };
         let Some(index) = index else {
             return Err(Error::internal("ON CONFLICT DO UPDATE without an index"));
@@ -43,6 +51,82 @@ impl Binder<'_> {
             return Err(Error::unsupported("a subquery in ON CONFLICT DO UPDATE").at(clause.pos as usize));
         }
         Ok(OnConflict::Update { index, set: assignments, filter })
+    }
+
+    /// Fails for a proposed `row` that conflicts with a row which policies do not let the user update. `filter` is
+    /// the WHERE of DO UPDATE, over the `ids` of the existing and the proposed row.
+    pub(super) fn check_conflicting_rows(
+        &mut self,
+        input: Rel,
+        target: &Writable,
+        index: IndexId,
+        filter: Option<&Expr>,
+        (existing, proposed): (&[ColId], &[ColId]),
+        row: &[Expr],
+    ) -> Result<Rel> {
+        let table = &target.table;
+        let (Some(policies), Some(index)) = (&target.policies, table.index(index)) else { return Ok(input) };
+        let (scan, found) = self.scan(table);
+        let found = self.columns(&found);
+        let over = |expr: &Expr, row: &[Expr]| expr.replace_columns(&|at| row.get(at as usize).cloned());
+        let mut conds = Vec::new();
+        for key in &index.keys {
+            let key = self.index_key(table, &key.what)?;
+            let function = function::comparison(Comparison::Eq, key.ty())
+                .ok_or_else(|| Error::internal("a key without ="))?;
+            conds.push(Expr::Call {
+                function,
+                args: vec![over(&key, &found), over(&key, row)],
+                ty: Type::Bool,
+            });
+        }
+        if let Some(predicate) = &index.predicate {
+            let predicate = self.stored(predicate, table)?;
+            conds.extend([over(&predicate, &found), over(&predicate, row)]);
+        }
+        // A row that WHERE excludes is not updated. But a WHERE that can fail must not run on a hidden row.
+        let value =
+            |ids: &[ColId], row: &[Expr], id| Some(row[ids.iter().position(|own| *own == id)?].clone());
+        let both = |id| value(existing, &found, id).or_else(|| value(proposed, row, id));
+        conds
+            .extend(filter.filter(|filter| is_leakproof(filter)).map(|filter| filter.replace_columns(&both)));
+        let mut subqueries = Vec::new();
+        let tests = [Test::Conflicting(Privileges::UPDATE), Test::Conflicting(Privileges::SELECT)];
+        let violation = self.violation(policies, &tests, &found, &mut subqueries)?;
+        let conflicting = attach_all(Rel::Filter { input: Box::new(scan), conds }, subqueries);
+        let (inside, message) = (self.column_for("", &violation), self.column_for("", &violation));
+        let inner = Box::new(Rel::Project { input: Box::new(conflicting), exprs: vec![(inside, violation)] });
+        let input = Box::new(Rel::Apply { input: Box::new(input), inner, kind: ApplyUse::Scalar(message) });
+        Ok(Rel::Filter { input, conds: vec![refusal(self.column(message))] })
+    }
+
+    /// Fails for a row that DO UPDATE has written and policies refuse. `written` returns the old and the new row.
+    pub(super) fn check_updated_rows(
+        &mut self,
+        written: Rel,
+        table: &TableDescriptor,
+        policies: &Policies,
+        (old, new): (&[ColId], &[ColId]),
+    ) -> Result<Rel> {
+        let key = catalog::layout::primary_key_ordinals(table).first().and_then(|at| old.get(*at));
+        let key = self.column(*key.ok_or_else(|| Error::internal("a table without a primary index"))?);
+        let (tests, mut subqueries) = ([Test::New(Privileges::UPDATE), Test::NewVisible], Vec::new());
+        let violation = self.violation(policies, &tests, &self.columns(new), &mut subqueries)?;
+        let whens = vec![(Expr::Not(Box::new(Expr::IsNull(Box::new(key)))), violation)];
+        let conds = vec![refusal(Expr::Case { whens, otherwise: None, ty: Type::Text })];
+        Ok(Rel::Filter { input: Box::new(attach_all(written, subqueries)), conds })
+    }
+
+    /// A key of an index over the positions of the table's columns.
+    fn index_key(&mut self, table: &TableDescriptor, key: &IndexKeyKind) -> Result<Expr> {
+        match key {
+            IndexKeyKind::Column(id) => {
+                let ordinal = table.column_ordinal(*id).unwrap_or(usize::MAX);
+                let ty = table.columns.get(ordinal).map_or(Type::Unknown, |c| c.ty.ty);
+                Ok(Expr::Column(ordinal as u32, ty))
+            }
+            IndexKeyKind::Expression(text, _) => self.stored(text, table),
+        }
     }
 
     fn arbiter(
@@ -100,14 +184,7 @@ impl Binder<'_> {
                     }
                     let mut index_keys = Vec::with_capacity(index.keys.len());
                     for key in &index.keys {
-                        index_keys.push(match &key.what {
-                            IndexKeyKind::Column(id) => {
-                                let ordinal = table.column_ordinal(*id).unwrap_or(usize::MAX);
-                                let ty = table.columns.get(ordinal).map_or(Type::Unknown, |c| c.ty.ty);
-                                Expr::Column(ordinal as u32, ty)
-                            }
-                            IndexKeyKind::Expression(text, _) => self.stored(text, table)?,
-                        });
+                        index_keys.push(self.index_key(table, &key.what)?);
                     }
                     let covers = |a: &[Expr], b: &[Expr]| a.iter().all(|x| b.iter().any(|y| same(x, y)));
                     if covers(&wanted, &index_keys) && covers(&index_keys, &wanted) {

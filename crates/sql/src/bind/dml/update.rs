@@ -1,11 +1,13 @@
 //! UPDATE, and the assignments of SET.
 
+use catalog::access::Privileges;
 use catalog::{Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
 
 use super::finish_returning;
 use crate::bind::Binder;
+use crate::bind::row_security::{Test, refusal};
 use crate::bind::scope::Clause;
 use crate::bind::writable::Writable;
 use crate::logical::{ColId, Rel, volatile};
@@ -22,7 +24,7 @@ impl Binder<'_> {
         let (rel, old, from_items) = self.target_and_from(&target, update.alias.as_ref(), &update.from)?;
         let rel = self.filtered(rel, update.filter.as_ref())?;
         let mut once = Vec::new();
-        let set = self.assignments(&target, &update.set, &old, &mut once)?;
+        let mut set = self.assignments(&target, &update.set, &old, &mut once)?;
         let mut input = self.attach(rel);
         let shown = input.cols();
         if !once.is_empty() {
@@ -31,12 +33,29 @@ impl Binder<'_> {
             input = Rel::Project { input: Box::new(input), exprs };
         }
         let cols = self.table_cols(&table);
-        let checks = self.checks(&table, &cols)?;
+        self.may_read(&target, &cols);
+        let mut checks = self.checks(&table, &cols)?;
         let item = target.item(update.alias.as_ref(), &cols);
         let mut available = cols.clone();
         available.extend(shown.into_iter().filter(|id| !old.contains(id)));
         self.level().items = std::iter::once(item).chain(from_items).collect();
         let (returning, wrap) = self.returning(&update.returning, &available)?;
+        if let Some(policies) = &target.policies {
+            let reads = self.reads_any(&old) || self.reads_any(&cols);
+            self.hide_targets(&mut input, &target, &old, Privileges::UPDATE, reads)?;
+            let tests = &[Test::New(Privileges::UPDATE), Test::NewVisible][..1 + usize::from(reads)];
+            let mut subqueries = Vec::new();
+            let violation = self.violation(policies, tests, &self.columns(&cols), &mut subqueries)?;
+            if subqueries.is_empty() {
+                // With the scan directly below it, the update locks its rows as it reads them.
+                checks.insert(0, (String::new(), refusal(violation)));
+            } else {
+                let mut row = self.columns(&old);
+                set.iter().for_each(|(ordinal, value)| row[*ordinal] = value.clone());
+                input = self.check_new_rows(input, &mut row, policies, tests)?;
+                set.iter_mut().for_each(|(ordinal, value)| *value = row[*ordinal].clone());
+            }
+        }
         let rel = Rel::Update { table, input: Box::new(input), old, set, checks, cols, returning };
         Ok(finish_returning(rel, wrap))
     }
@@ -109,6 +128,7 @@ impl Binder<'_> {
                 },
             }
         }
+        self.need(written, Privileges::UPDATE, &out.iter().map(|(ordinal, _)| *ordinal).collect::<Vec<_>>());
         // Generated columns are computed from the new values.
         let stored =
             |column: &catalog::ColumnDescriptor| matches!(column.generated, Generated::Stored { .. });

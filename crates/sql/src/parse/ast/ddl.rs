@@ -256,6 +256,8 @@ pub struct CreateView {
     pub temporary: bool,
     /// Column names.
     pub columns: Vec<Name>,
+    /// WITH (…)
+    pub options: Vec<(String, String)>,
     /// Query.
     pub query: Box<Query>,
 }
@@ -299,6 +301,12 @@ pub enum AlterAction {
     SetSchema(Name),
     /// OWNER TO
     OwnerTo(Name),
+    /// SET (…), and RESET (…) without values.
+    SetOptions(Vec<(String, Option<String>)>),
+    /// ENABLE or DISABLE ROW LEVEL SECURITY.
+    RowSecurity(bool),
+    /// \[NO\] FORCE ROW LEVEL SECURITY.
+    ForceRowSecurity(bool),
     /// Accepted without effect.
     Nothing,
     /// Refused.
@@ -357,21 +365,13 @@ pub enum CommentOn {
     Unsupported(&'static str),
 }
 
-/// GRANT, REVOKE.
+/// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
 #[derive(Clone, Debug)]
 pub struct Grant {
-    /// REVOKE
-    pub revoke: bool,
-    /// Privileges or roles.
-    pub privileges: Vec<(String, Vec<String>)>,
+    /// What is granted to whom.
+    pub change: crate::statement::GrantChange,
     /// Objects.
     pub on: GrantOn,
-    /// Grantees.
-    pub grantees: Vec<String>,
-    /// WITH GRANT OPTION
-    pub grant_option: bool,
-    /// CASCADE
-    pub cascade: bool,
 }
 
 /// Object kinds of GRANT.
@@ -379,18 +379,29 @@ pub struct Grant {
 pub enum GrantOn {
     /// Roles.
     Roles,
-    /// ON \[TABLE\] …
-    Tables(Vec<QName>),
-    /// ON SEQUENCE …
-    Sequences(Vec<QName>),
-    /// ON ALL TABLES IN SCHEMA
-    AllTables(Vec<Name>),
-    /// ON ALL SEQUENCES IN SCHEMA
-    AllSequences(Vec<Name>),
-    /// ON SCHEMA
-    Schemas(Vec<Name>),
-    /// ON DATABASE
-    Databases(Vec<Name>),
-    /// Others.
-    Others(String, Vec<QName>),
+    /// Objects of one kind by name. ON TABLE accepts sequences too.
+    Named(catalog::access::ObjectKind, Vec<QName>),
+    /// ON FUNCTION: names, and the types of the arguments if they are given.
+    Functions(Vec<(QName, Option<Vec<TypeName>>)>),
+    /// ON ALL … IN SCHEMA
+    All(catalog::access::ObjectKind, Vec<Name>),
+    /// ALTER DEFAULT PRIVILEGES: the kind, FOR ROLE, IN SCHEMA.
+    Defaults(catalog::access::ObjectKind, Vec<Name>, Vec<Name>),
+    /// Languages, tablespaces …: the kind.
+    Others(String),
+}
+
+/// CREATE POLICY, ALTER POLICY, DROP POLICY.
+#[derive(Clone, Debug)]
+pub struct Policy {
+    /// Its name.
+    pub name: Name,
+    /// Its table.
+    pub table: QName,
+    /// What happens to it.
+    pub action: crate::statement::PolicyAction,
+    /// TO; empty if it is not given.
+    pub roles: Vec<Name>,
+    /// USING and WITH CHECK, each with its place in the text.
+    pub conditions: [Option<(Expr, std::ops::Range<usize>)>; 2],
 }

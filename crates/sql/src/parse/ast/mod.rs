@@ -209,10 +209,18 @@ pub enum Statement {
     },
     AlterRoleSet {
         name: Option<Name>,
+        database: Option<Name>,
         setting: Option<String>,
         value: Option<Vec<String>>,
     },
     Grant(Box<Grant>),
+    Policy(Box<Policy>),
+    /// REASSIGN OWNED BY … TO; without a new owner, DROP OWNED BY
+    Owned {
+        roles: Vec<Name>,
+        new_owner: Option<Name>,
+        cascade: bool,
+    },
     /// ALTER TABLE or INDEX … SPLIT AT VALUES (…), (…)
     SplitAt {
         of: RangesOf,

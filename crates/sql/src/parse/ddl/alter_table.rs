@@ -81,7 +81,10 @@ impl Parser<'_> {
             }
             K::SET => {
                 if self.is_punct(b'(') {
-                    self.relation_options()?;
+                    let options = self.relation_options()?.into_iter();
+                    return Ok(AlterAction::SetOptions(
+                        options.map(|(name, value)| (name, Some(value))).collect(),
+                    ));
                 } else if self.eat(K::TABLESPACE) || self.eat_all(&[K::ACCESS, K::METHOD]) {
                     self.col_id()?;
                 } else if self.eat(K::WITHOUT) {
@@ -93,9 +96,17 @@ impl Parser<'_> {
                 }
                 Ok(AlterAction::Nothing)
             }
-            K::RESET => {
-                self.relation_options()?;
-                Ok(AlterAction::Nothing)
+            K::RESET => Ok(AlterAction::SetOptions(
+                self.relation_options()?.into_iter().map(|(name, _)| (name, None)).collect(),
+            )),
+            K::ENABLE | K::DISABLE if self.eat_all(&[K::ROW, K::LEVEL, K::SECURITY]) => {
+                Ok(AlterAction::RowSecurity(t.kw == K::ENABLE))
+            }
+            K::FORCE if self.eat_all(&[K::ROW, K::LEVEL, K::SECURITY]) => {
+                Ok(AlterAction::ForceRowSecurity(true))
+            }
+            K::NO if self.eat_all(&[K::FORCE, K::ROW, K::LEVEL, K::SECURITY]) => {
+                Ok(AlterAction::ForceRowSecurity(false))
             }
             K::CLUSTER => {
                 self.expect(K::ON)?;
@@ -114,7 +125,7 @@ impl Parser<'_> {
                 while !matches!(self.peek().tok, Tok::End | Tok::Punct(b';') | Tok::Punct(b',')) {
                     self.next();
                 }
-                // There are no triggers and rules to enable or disable, and no row security.
+                // There are no triggers and rules to enable or disable.
                 Ok(AlterAction::Nothing)
             }
             K::ATTACH | K::DETACH => {

@@ -24,8 +24,12 @@ impl Parser<'_> {
             K::DOMAIN => return self.refuse("DROP DOMAIN"),
             K::TRIGGER => return self.refuse("DROP TRIGGER"),
             K::EXTENSION => return self.refuse("DROP EXTENSION"),
+            K::POLICY => {
+                self.next();
+                return self.drop_policy();
+            }
+            K::OWNED => return self.owned(false),
             K::RULE
-            | K::POLICY
             | K::CAST
             | K::COLLATION
             | K::OPERATOR
@@ -36,7 +40,6 @@ impl Parser<'_> {
             | K::FOREIGN
             | K::SERVER
             | K::LANGUAGE
-            | K::OWNED
             | K::EVENT => {
                 return self.refuse("this kind of DROP");
             }

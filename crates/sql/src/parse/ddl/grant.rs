@@ -1,105 +1,140 @@
-//! GRANT and REVOKE.
+//! GRANT, REVOKE and ALTER DEFAULT PRIVILEGES.
 
+use catalog::access::ObjectKind;
 use datum::Result;
 
-use crate::parse::ast::*;
+use crate::parse::ast::{Grant, GrantOn, QName, Statement, TypeName};
 use crate::parse::keywords::K;
 use crate::parse::lexer::Tok;
 use crate::parse::parser::Parser;
+use crate::statement::GrantChange;
 
 impl Parser<'_> {
     pub(crate) fn grant(&mut self) -> Result<Statement> {
-        let revoke = self.next().kw == K::REVOKE;
-        let mut grant_option = false;
-        if revoke {
-            grant_option =
-                self.eat_all(&[K::GRANT, K::OPTION, K::FOR]) || self.eat_all(&[K::ADMIN, K::OPTION, K::FOR]);
-        }
-        let mut privileges = Vec::new();
-        if self.eat(K::ALL) {
-            self.eat(K::PRIVILEGES);
-            if self.is_punct(b'(') {
-                let columns = self.name_list()?;
-                privileges
-                    .push(("all".to_owned(), columns.into_iter().map(|c| c.text.to_string()).collect()));
+        self.grant_on(|p| if p.eat(K::ON) { p.grant_objects() } else { Ok(GrantOn::Roles) })
+    }
+
+    /// After ALTER DEFAULT.
+    pub(super) fn default_privileges(&mut self) -> Result<Statement> {
+        self.expect(K::PRIVILEGES)?;
+        let (mut roles, mut schemas) = (Vec::new(), Vec::new());
+        while !matches!(self.kw(), K::GRANT | K::REVOKE) {
+            if self.eat_all(&[K::FOR, K::ROLE]) || self.eat_all(&[K::FOR, K::USER]) {
+                roles = self.list(Self::role)?;
+            } else if self.eat_all(&[K::IN, K::SCHEMA]) {
+                schemas = self.list(Self::col_id)?;
+            } else {
+                return Err(self.error());
             }
-        } else {
-            privileges = self.list(|p| {
-                let name = p.col_label()?.text.to_string();
-                let columns = p.opt_name_list()?.into_iter().map(|c| c.text.to_string()).collect();
-                Ok((name, columns))
-            })?;
         }
-        let on = if self.eat(K::ON) { self.grant_objects()? } else { GrantOn::Roles };
+        self.grant_on(|p| {
+            p.expect(K::ON)?;
+            let word = p.next();
+            let kind = match word.kw {
+                K::TABLES => ObjectKind::Table,
+                K::SEQUENCES => ObjectKind::Sequence,
+                K::FUNCTIONS | K::ROUTINES => ObjectKind::Function,
+                K::TYPES => ObjectKind::Type,
+                K::SCHEMAS => ObjectKind::Schema,
+                _ => return Err(p.error_at(word)),
+            };
+            Ok(GrantOn::Defaults(kind, roles, schemas))
+        })
+    }
+
+    fn grant_on(&mut self, objects: impl FnOnce(&mut Self) -> Result<GrantOn>) -> Result<Statement> {
+        let revoke = self.next().kw == K::REVOKE;
+        let mut grant_option = revoke
+            && (self.eat_all(&[K::GRANT, K::OPTION, K::FOR]) || self.eat_all(&[K::ADMIN, K::OPTION, K::FOR]));
+        let columns = |p: &mut Self| -> Result<Vec<String>> {
+            Ok(p.opt_name_list()?.into_iter().map(|c| c.text.to_string()).collect())
+        };
+        let privileges = if self.eat(K::ALL) {
+            self.eat(K::PRIVILEGES);
+            vec![("all".to_owned(), columns(self)?)]
+        } else {
+            self.list(|p| Ok((p.col_label()?.text.to_string(), columns(p)?)))?
+        };
+        let on = objects(self)?;
         self.expect(if revoke { K::FROM } else { K::TO })?;
         let grantees = self.list(|p| Ok(p.role()?.text.to_string()))?;
-        if self.eat(K::WITH) {
+        if !revoke && self.eat(K::WITH) {
             if !self.eat(K::GRANT) {
                 self.expect(K::ADMIN)?;
             }
             self.expect(K::OPTION)?;
             grant_option = true;
         }
-        if self.eat_all(&[K::GRANTED, K::BY]) {
-            self.role()?;
-        }
-        let cascade = self.cascade();
-        Ok(Statement::Grant(Box::new(Grant { revoke, privileges, on, grantees, grant_option, cascade })))
+        let granted_by =
+            if self.eat_all(&[K::GRANTED, K::BY]) { Some(self.role()?.text.to_string()) } else { None };
+        let change =
+            GrantChange { revoke, privileges, grantees, grant_option, granted_by, cascade: self.cascade() };
+        Ok(Statement::Grant(Box::new(Grant { change, on })))
     }
 
     fn grant_objects(&mut self) -> Result<GrantOn> {
-        if self.is(K::ALL) {
-            self.next();
-            let what = self.next().kw;
+        if self.eat(K::ALL) {
+            let word = self.next();
+            let kind = match word.kw {
+                K::TABLES => ObjectKind::Table,
+                K::SEQUENCES => ObjectKind::Sequence,
+                K::FUNCTIONS | K::PROCEDURES | K::ROUTINES => ObjectKind::Function,
+                _ => return Err(self.error_at(word)),
+            };
             self.expect(K::IN)?;
             self.expect(K::SCHEMA)?;
-            let schemas = self.list(Self::col_id)?;
-            return Ok(match what {
-                K::TABLES => GrantOn::AllTables(schemas),
-                K::SEQUENCES => GrantOn::AllSequences(schemas),
-                other => GrantOn::Others(
-                    format!("all {}", other.text()),
-                    schemas.into_iter().map(|n| vec![n]).collect(),
-                ),
-            });
+            return Ok(GrantOn::All(kind, self.list(Self::col_id)?));
         }
         // A word before TO, FROM or punctuation is the name of a table, even if it is a key word here.
         let plain = matches!(self.peek_at(1).tok, Tok::Punct(_)) || matches!(self.kw_at(1), K::TO | K::FROM);
-        if !plain {
-            match self.kw() {
-                K::SEQUENCE => {
-                    self.next();
-                    return Ok(GrantOn::Sequences(self.qname_list()?));
-                }
-                K::SCHEMA => {
-                    self.next();
-                    return Ok(GrantOn::Schemas(self.list(Self::col_id)?));
-                }
-                K::DATABASE => {
-                    self.next();
-                    return Ok(GrantOn::Databases(self.list(Self::col_id)?));
-                }
-                k @ (K::FUNCTION
-                | K::PROCEDURE
-                | K::ROUTINE
-                | K::TYPE
-                | K::DOMAIN
-                | K::LANGUAGE
-                | K::TABLESPACE
-                | K::FOREIGN
-                | K::LARGE
-                | K::PARAMETER) => {
-                    while !matches!(self.kw(), K::TO | K::FROM) && self.peek().tok != Tok::End {
-                        self.next();
-                    }
-                    return Ok(GrantOn::Others(k.text().to_owned(), Vec::new()));
-                }
-                K::TABLE => {
-                    self.next();
-                }
-                _ => {}
+        let kind = match self.kw() {
+            _ if plain => return Ok(GrantOn::Named(ObjectKind::Table, self.qname_list()?)),
+            K::TABLE => ObjectKind::Table,
+            K::SEQUENCE => ObjectKind::Sequence,
+            K::SCHEMA => ObjectKind::Schema,
+            K::DATABASE => ObjectKind::Database,
+            K::TYPE => ObjectKind::Type,
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE => {
+                self.next();
+                return Ok(GrantOn::Functions(self.list(Self::signature)?));
             }
+            other @ (K::DOMAIN | K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::LARGE | K::PARAMETER) => {
+                while !matches!(self.kw(), K::TO | K::FROM) && self.peek().tok != Tok::End {
+                    self.next();
+                }
+                return Ok(GrantOn::Others(other.text().to_uppercase()));
+            }
+            _ => return Ok(GrantOn::Named(ObjectKind::Table, self.qname_list()?)),
+        };
+        self.next();
+        Ok(GrantOn::Named(kind, self.qname_list()?))
+    }
+
+    /// The name of a function, and the types of its arguments if they follow.
+    fn signature(&mut self) -> Result<(QName, Option<Vec<TypeName>>)> {
+        let mut name = vec![self.col_label()?];
+        while self.eat_punct(b'.') {
+            name.push(self.col_label()?);
         }
-        Ok(GrantOn::Tables(self.qname_list()?))
+        if !self.eat_punct(b'(') {
+            return Ok((name, None));
+        }
+        let mut types = Vec::new();
+        while !self.eat_punct(b')') {
+            // The mode and the name of an argument stand before its type.
+            let mut is_result = false;
+            let ty = loop {
+                let start = self.i;
+                match self.type_name() {
+                    Ok(ty) if self.is_punct(b',') || self.is_punct(b')') => break ty,
+                    _ => self.i = start,
+                }
+                is_result |= self.is(K::OUT);
+                self.col_label()?;
+            };
+            types.extend((!is_result).then_some(ty));
+            self.eat_punct(b',');
+        }
+        Ok((name, Some(types)))
     }
 }

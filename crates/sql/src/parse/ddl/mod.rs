@@ -10,6 +10,7 @@ mod database;
 mod drop;
 mod grant;
 mod index;
+mod policy;
 mod role;
 mod schema;
 mod sequence;
@@ -90,7 +91,10 @@ impl Parser<'_> {
             K::CAST => self.refuse("CREATE CAST"),
             K::COLLATION => self.refuse("CREATE COLLATION"),
             K::OPERATOR => self.refuse("CREATE OPERATOR"),
-            K::POLICY => self.refuse("CREATE POLICY"),
+            K::POLICY => {
+                self.next();
+                self.create_policy()
+            }
             K::PUBLICATION => self.refuse("CREATE PUBLICATION"),
             K::SUBSCRIPTION => self.refuse("CREATE SUBSCRIPTION"),
             K::STATISTICS => self.refuse("CREATE STATISTICS"),
@@ -194,7 +198,8 @@ impl Parser<'_> {
                 Ok(Statement::AlterDatabase { name, change })
             }
             K::ROLE | K::USER | K::GROUP => self.alter_role(),
-            K::DEFAULT => self.refuse("ALTER DEFAULT PRIVILEGES"),
+            K::DEFAULT => self.default_privileges(),
+            K::POLICY => self.alter_policy(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.refuse("ALTER DOMAIN"),
@@ -209,7 +214,6 @@ impl Parser<'_> {
             | K::LANGUAGE
             | K::LARGE
             | K::MATERIALIZED
-            | K::POLICY
             | K::PUBLICATION
             | K::RULE
             | K::SERVER

@@ -1,4 +1,4 @@
-//! CREATE ROLE and ALTER ROLE.
+//! CREATE ROLE, ALTER ROLE, REASSIGN OWNED and DROP OWNED.
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -7,7 +7,7 @@ use crate::parse::ast::*;
 use crate::parse::keywords::K;
 use crate::parse::lexer::Tok;
 use crate::parse::parser::Parser;
-use crate::statement::RoleOptions;
+use crate::statement::{GrantChange, RoleOptions};
 
 impl Parser<'_> {
     pub(crate) fn create_role(&mut self, what: K) -> Result<Statement> {
@@ -38,7 +38,8 @@ impl Parser<'_> {
                 K::CONNECTION => {
                     self.next();
                     self.expect(K::LIMIT)?;
-                    o.connection_limit = Some(self.signed_integer()?.clamp(-1, i64::from(i32::MAX)) as i32);
+                    o.connection_limit =
+                        Some(self.signed_integer()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32);
                     continue;
                 }
                 K::VALID => {
@@ -106,11 +107,21 @@ impl Parser<'_> {
         }
     }
 
+    /// After REASSIGN, or DROP.
+    pub(crate) fn owned(&mut self, reassign: bool) -> Result<Statement> {
+        self.expect(K::OWNED)?;
+        self.expect(K::BY)?;
+        let roles = self.list(Self::role)?;
+        if !reassign {
+            return Ok(Statement::Owned { roles, new_owner: None, cascade: self.cascade() });
+        }
+        self.expect(K::TO)?;
+        Ok(Statement::Owned { roles, new_owner: Some(self.role()?), cascade: false })
+    }
+
     pub(crate) fn alter_role(&mut self) -> Result<Statement> {
         let name = if self.eat(K::ALL) { None } else { Some(self.role()?) };
-        if self.eat_all(&[K::IN, K::DATABASE]) {
-            self.col_id()?;
-        }
+        let database = if self.eat_all(&[K::IN, K::DATABASE]) { Some(self.col_id()?) } else { None };
         if let Some(name) = &name {
             if self.eat_all(&[K::RENAME, K::TO]) {
                 return Ok(Statement::RenameRole { name: name.clone(), new_name: self.role()? });
@@ -119,23 +130,18 @@ impl Parser<'_> {
                 let drop = self.next().kw == K::DROP;
                 self.expect(K::USER)?;
                 let grantees = self.list(|p| Ok(p.role()?.text.to_string()))?;
-                return Ok(Statement::Grant(Box::new(Grant {
-                    revoke: drop,
-                    privileges: vec![(name.text.to_string(), Vec::new())],
-                    on: GrantOn::Roles,
-                    grantees,
-                    grant_option: false,
-                    cascade: false,
-                })));
+                let privileges = vec![(name.text.to_string(), Vec::new())];
+                let change = GrantChange { revoke: drop, privileges, grantees, ..GrantChange::default() };
+                return Ok(Statement::Grant(Box::new(Grant { change, on: GrantOn::Roles })));
             }
         }
         if self.eat(K::SET) {
             let (setting, value) = self.setting_assignment()?;
-            return Ok(Statement::AlterRoleSet { name, setting: Some(setting), value });
+            return Ok(Statement::AlterRoleSet { name, database, setting: Some(setting), value });
         }
         if self.eat(K::RESET) {
             let setting = if self.eat(K::ALL) { None } else { Some(self.setting_name()?) };
-            return Ok(Statement::AlterRoleSet { name, setting, value: None });
+            return Ok(Statement::AlterRoleSet { name, database, setting, value: None });
         }
         let Some(name) = name else { return Err(self.error()) };
         self.eat(K::WITH);

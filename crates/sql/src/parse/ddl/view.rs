@@ -10,9 +10,7 @@ impl Parser<'_> {
     pub(super) fn create_view(&mut self, or_replace: bool, temporary: bool) -> Result<Statement> {
         let name = self.qname()?;
         let columns = self.opt_name_list()?;
-        if self.eat(K::WITH) {
-            self.relation_options()?;
-        }
+        let options = if self.eat(K::WITH) { self.relation_options()? } else { Vec::new() };
         self.expect(K::AS)?;
         let query = Box::new(self.query()?);
         if self.is(K::WITH) {
@@ -21,6 +19,13 @@ impl Parser<'_> {
                 return Err(Error::unsupported("WITH CHECK OPTION").at(pos as usize));
             }
         }
-        Ok(Statement::CreateView(Box::new(CreateView { name, or_replace, temporary, columns, query })))
+        Ok(Statement::CreateView(Box::new(CreateView {
+            name,
+            or_replace,
+            temporary,
+            columns,
+            options,
+            query,
+        })))
     }
 }

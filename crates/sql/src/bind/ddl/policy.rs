@@ -1,0 +1,84 @@
+//! CREATE POLICY, ALTER POLICY and DROP POLICY: the text that the catalog keeps.
+
+use std::ops::Range;
+
+use catalog::{RelationKind, TableDescriptor};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+
+use super::names::full;
+use crate::bind::errors::system_catalog;
+use crate::bind::from::without_position;
+use crate::bind::{Binder, missing_relation};
+use crate::deparse::qualified;
+use crate::parse::ast;
+use crate::statement::{Drop, PolicyAction, PolicyChange, Statement};
+
+impl Binder<'_> {
+    pub(crate) fn policy(&mut self, policy: &ast::Policy) -> Result<Statement> {
+        let Some(table) = self.find_table(&policy.table)? else {
+            if let PolicyAction::Drop { if_exists: true } = policy.action {
+                let skipped = vec![format!("relation \"{}\" does not exist, skipping", full(&policy.table))];
+                return Ok(Statement::Drop(Box::new(Drop {
+                    objects: Vec::new(),
+                    if_exists: true,
+                    skipped,
+                    cascade: false,
+                })));
+            }
+            return Err(without_position(missing_relation(&policy.table)));
+        };
+        match table.kind {
+            RelationKind::Table => {}
+            RelationKind::Virtual => return Err(system_catalog(&table.name)),
+            RelationKind::View { .. } => {
+                return Err(Error::new(
+                    sqlstate::WRONG_OBJECT_TYPE,
+                    format!("\"{}\" is not a table", table.name),
+                ));
+            }
+        }
+        let [using, check] = policy.conditions.each_ref().map(|condition| {
+            condition.as_ref().map(|(expr, place)| self.policy_text(&table, expr, place.clone())).transpose()
+        });
+        Ok(Statement::Policy(Box::new(PolicyChange {
+            table: table.id,
+            name: policy.name.text.to_string(),
+            action: policy.action.clone(),
+            roles: policy.roles.iter().map(|role| self.role_name(role)).collect(),
+            using: using.map_err(without_position)?,
+            check: check.map_err(without_position)?,
+        })))
+    }
+
+    /// A condition in a form that means the same under any search path.
+    fn policy_text(
+        &mut self,
+        table: &TableDescriptor,
+        expr: &ast::Expr,
+        place: Range<usize>,
+    ) -> Result<String> {
+        self.mentions = Some(Box::default());
+        let bound = self.over_policy_row(table, expr);
+        let (mentions, bound) = (self.mentions.take().unwrap_or_default(), bound?);
+        if bound.subqueries.is_empty() {
+            let columns: Vec<_> = table.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
+            return Ok(self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns).text);
+        }
+        let is_temporary = |id| {
+            let schema =
+                self.catalog.table_by_id(id).and_then(|table| self.catalog.schema_by_id(table.schema));
+            schema.is_some_and(|schema| schema.temporary.is_some())
+        };
+        if !is_temporary(table.id) && self.depends.iter().any(|(id, _)| is_temporary(*id)) {
+            return Err(Error::unsupported("a policy that reads a temporary table"));
+        }
+        let schema_of =
+            |id| self.catalog.rights()?.object(id).and_then(|object| Some((object.schema?, object.name)));
+        let name = |id| {
+            schema_of(id)
+                .and_then(|(schema, name)| Some(qualified(&self.catalog.schema_by_id(schema)?.name, name)))
+        };
+        mentions.qualified(&self.source, place, &name)
+    }
+}

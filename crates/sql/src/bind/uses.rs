@@ -1,0 +1,156 @@
+//! [`Uses`]: the tables, columns and functions that a statement needs privileges for.
+//!
+//! The binder only collects them. As in PostgreSQL, they are checked when the statement runs, not when it is prepared.
+
+use catalog::access::{Privileges, Rights};
+use catalog::{ColumnId, DescriptorId, SECURITY_INVOKER, TableDescriptor};
+use datum::function::{self, ArgType, Function, ReturnType, Volatility};
+use datum::{Expr, Result, Type};
+
+use super::Binder;
+use crate::logical::{ColId, Rel};
+use crate::stack::with_stack;
+
+/// nextval for an identity column. It needs no privilege on the sequence, so the session knows it by another name.
+pub(super) static NEXT_IDENTITY: Function = Function {
+    name: "nextval",
+    oid: 1574,
+    args: &[ArgType::Exact(Type::RegClass)],
+    variadic: false,
+    ret: ReturnType::Exact(Type::Int8),
+    strict: true,
+    volatility: Volatility::Volatile,
+    eval: |args, context| context.session.call(IDENTITY_NEXTVAL, args),
+    typed: None,
+    comparison: None,
+    operator: None,
+};
+
+/// The name under which the session is asked for the next value of an identity column.
+pub const IDENTITY_NEXTVAL: &str = "nextval for identity";
+
+/// See the module.
+#[derive(Clone, Debug, Default)]
+pub struct Uses {
+    /// Tables, views and sequences, once for each place that names them.
+    pub tables: Vec<TableUse>,
+    /// The OIDs and names of functions. Collected only for a user whose privileges are limited.
+    pub functions: Vec<(u32, &'static str)>,
+}
+
+/// One use of a table, view or sequence.
+#[derive(Clone, Debug)]
+pub struct TableUse {
+    /// The relation.
+    pub table: DescriptorId,
+    /// The owner of the view that uses it. Without one, the current user needs the privileges.
+    pub role: Option<DescriptorId>,
+    /// Privileges that are needed on the whole relation.
+    pub whole: Privileges,
+    /// Privileges that are needed on these columns. Without columns, any column is enough.
+    pub on_columns: Vec<(Privileges, Vec<ColumnId>)>,
+    /// The statement's ids for its columns. Those that the text names need SELECT.
+    pub(super) readable: Vec<(ColId, ColumnId)>,
+}
+
+impl TableUse {
+    /// Adds a privilege that is needed on these columns.
+    pub(super) fn need(&mut self, privilege: Privileges, columns: impl IntoIterator<Item = ColumnId>) {
+        match self.on_columns.iter_mut().find(|(known, _)| *known == privilege) {
+            Some((_, known)) => known.extend(columns),
+            None => self.on_columns.push((privilege, columns.into_iter().collect())),
+        }
+    }
+
+    /// Checks the privileges.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn check(&self, rights: &Rights) -> Result<()> {
+        let owner = self.role.map(|role| rights.of(role));
+        let who = owner.as_ref().unwrap_or(&rights.user);
+        let Some(table) = rights.object(self.table).filter(|_| !who.unrestricted) else { return Ok(()) };
+        let has = |(needed, columns): &(_, Vec<_>)| rights.has_on_columns(who, &table, *needed, columns);
+        let is_allowed = rights.privileges(who, &table).0.has(self.whole) && self.on_columns.iter().all(has);
+        if is_allowed { Ok(()) } else { Err(table.denied()) }
+    }
+}
+
+impl Binder<'_> {
+    /// Records a use of a relation, for which this privilege is needed on some column.
+    pub(super) fn note_use(&mut self, table: DescriptorId, privilege: Privileges) -> &mut TableUse {
+        let on_columns = if privilege.is_empty() { Vec::new() } else { vec![(privilege, Vec::new())] };
+        let (role, at) = (self.view_owner, self.uses.tables.len());
+        self.uses.tables.push(TableUse {
+            table,
+            role,
+            whole: Privileges::NONE,
+            on_columns,
+            readable: Vec::new(),
+        });
+        &mut self.uses.tables[at]
+    }
+
+    /// Records a table or view of FROM, whose columns have these ids.
+    pub(super) fn note_read(&mut self, table: &TableDescriptor, ids: &[ColId]) {
+        let readable = ids.iter().zip(&table.columns).map(|(id, column)| (*id, column.id));
+        self.note_use(table.id, Privileges::SELECT).readable = readable.collect();
+    }
+
+    /// The role whose rights apply inside of a view; `None` for the current user.
+    pub(super) fn owner_inside(&self, view: &TableDescriptor) -> Option<DescriptorId> {
+        let owner = self.catalog.rights()?.object(view.id)?.owner;
+        (!view.is_on(SECURITY_INVOKER)).then_some(owner)
+    }
+
+    /// Whether the text names one of these columns.
+    pub(super) fn reads_any(&self, ids: &[ColId]) -> bool {
+        self.seen.iter().any(|(id, _)| ids.contains(id))
+    }
+
+    /// Records the functions that a statement calls.
+    pub(super) fn note_functions(&mut self, rel: &Rel) {
+        if self.catalog.rights().is_some_and(|rights| !rights.user.unrestricted) {
+            for rel in self.ctes.iter().map(|cte| &cte.rel).chain([rel]) {
+                functions_of(rel, &mut self.uses.functions);
+            }
+        }
+    }
+
+    /// The uses of the whole statement.
+    pub(super) fn finish_uses(&mut self) -> Uses {
+        let mut named: Vec<ColId> = self.seen.iter().map(|(id, _)| *id).collect();
+        named.sort_unstable();
+        for table in &mut self.uses.tables {
+            let mut read = std::mem::take(&mut table.readable);
+            read.retain(|(id, _)| named.binary_search(id).is_ok());
+            if !read.is_empty() {
+                table.need(Privileges::SELECT, read.into_iter().map(|(_, column)| column));
+            }
+        }
+        self.uses.functions.sort_unstable();
+        self.uses.functions.dedup();
+        std::mem::take(&mut self.uses)
+    }
+}
+
+fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
+    for expr in rel.exprs() {
+        expr.walk(&mut |part| {
+            if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part {
+                out.push((function.oid, function.name));
+            }
+        });
+    }
+    // The tree has only the names of these, so all functions of the name count.
+    let sets = |name| function::set_functions(name).iter().map(|function| (function.oid, function.name));
+    match rel {
+        Rel::Functions { calls, .. } => out.extend(calls.iter().flat_map(|call| sets(call.0))),
+        Rel::ProjectSet { calls, .. } => out.extend(calls.iter().flat_map(|call| sets(call.1))),
+        Rel::Aggregate { aggs, .. } => {
+            out.extend(aggs.iter().map(|(_, call)| (call.function.oid, call.function.name)))
+        }
+        _ => {}
+    }
+    with_stack(|| rel.inputs().into_iter().for_each(|input| functions_of(input, out)));
+}
