@@ -5,6 +5,7 @@ use catalog::{Descriptor, SessionCatalog, keys, layout::SYSTEM_PREFIX};
 use datum::error::sqlstate;
 use datum::{Error, FormatSettings};
 
+use crate::dml::violation::may_see_index;
 use crate::table_key::TableKey;
 
 /// The error 40001. Its detail may be added by [`explain`].
@@ -42,7 +43,12 @@ pub(crate) fn explain(
     let Some(found) = TableKey::decode(key, catalog) else { return unnamed(error, key, what) };
     let table = found.table;
     let schema = catalog.snapshot.schema_by_id(table.schema).map(|schema| schema.name.clone());
-    let detail = match found.text(settings) {
+    let is_hidden = catalog
+        .rights
+        .as_ref()
+        .zip(found.index)
+        .is_some_and(|(rights, index)| !may_see_index(table, index, rights));
+    let detail = match found.text(settings).filter(|_| !is_hidden) {
         Some(key) => format!("Key {key} of table \"{}\" {what}.", table.name),
         None => format!("A row of table \"{}\" {what}.", table.name),
     };

@@ -8,6 +8,11 @@ use proto::KvError;
 
 pub(crate) use catalog::corrupt;
 
+/// The error 42501.
+pub(crate) fn denied(message: impl Into<String>) -> Error {
+    Error::new(code::INSUFFICIENT_PRIVILEGE, message)
+}
+
 /// The SQL error for an error of the transaction layer. [`crate::conflict::explain`] adds the key of a conflict.
 pub(crate) fn from_txn(error: &txn::Error) -> Error {
     match error {

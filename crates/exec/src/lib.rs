@@ -61,6 +61,7 @@ pub use catalog::keys::{
     next_range as next_range_key,
 };
 pub use gateways::{Gateways, may_be_at, process_id};
+pub use login::Credentials;
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};
 pub use session::Session;
 

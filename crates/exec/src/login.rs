@@ -1,21 +1,203 @@
-//! Logins.
+//! Logins: what a client must prove, whether its role may open a session, and the settings that the session starts with.
+//!
+//! The gateway authenticates the client. This module knows the roles.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use catalog::access::{Privileges, Rights};
+use catalog::{AUDIT_LOG, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use security::scram::Verifier;
+use txn::TxnOptions;
+
+use crate::api::Startup;
+use crate::audit::{Class, Classes, Event, Record};
+use crate::error::denied;
+use crate::node::Node;
+use crate::session::identity::{check_setting, role_to_set};
+use crate::settings::{Identity, Settings};
+
+/// A read of the past may use privileges that are this old.
+const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
+/// How long such a read waits for the present catalog. Then it uses the last known one.
+const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
+/// After such a wait, reads do not wait again for this long.
+const CATALOG_PAUSE: Duration = Duration::from_secs(10);
 
 /// What a client must prove.
 pub struct Credentials {
-    /// Its password.
-    pub password: Option<security::scram::Verifier>,
-    /// Its roles.
+    /// The verifier of its password. `None` if the role does not exist or has no valid password.
+    pub password: Option<Verifier>,
+    /// The role and all roles that it is a member of, for rules that name a group.
     pub roles: Vec<String>,
 }
 
-impl crate::Node {
-    /// The credentials of a role.
-    pub async fn credentials(&self, user: &str) -> datum::Result<Credentials> {
-        let catalog = self.catalog.latest();
-        let password = catalog.role(user).and_then(|role| security::scram::Verifier::parse(role.password.as_deref()?));
-        Ok(Credentials { password, roles: vec![user.to_owned()] })
+/// What a session starts with.
+pub(crate) struct Login {
+    pub database: Arc<DatabaseDescriptor>,
+    pub settings: Settings,
+    /// The most sessions that the role may have in the cluster.
+    pub connection_limit: Option<usize>,
+}
+
+fn database_name(startup: &Startup) -> &str {
+    if startup.database.is_empty() { &startup.user } else { &startup.database }
+}
+
+impl Node {
+    /// The catalog as it is now. Without a quorum the past can still be read, so then it is the last known one.
+    pub(crate) async fn present_catalog(&self) -> Result<Arc<Snapshot>> {
+        match crate::session::transaction::begin(&self.catalog, TxnOptions::default()).await {
+            Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
+                Some(self.catalog.latest()).filter(|known| known.version > 0).ok_or(error)
+            }
+            found => Ok(found?.1),
+        }
     }
 
-    /// A login has failed.
-    pub async fn login_refused(&self, _: &crate::Startup, _: &datum::Error) {}
+    /// Keeps the node's latest catalog recent, also if all of its sessions only read the past.
+    pub(crate) async fn follow_catalog(&self) {
+        let clock = self.env.clock();
+        let now = clock.monotonic();
+        if now < *self.catalog_due.lock() {
+            return;
+        }
+        let loaded = tokio::time::timeout(CATALOG_WAIT_MAX, self.present_catalog()).await;
+        *self.catalog_due.lock() = now + if loaded.is_ok() { PRIVILEGES_AGE_MAX } else { CATALOG_PAUSE };
+    }
+
+    /// The credentials of a role. The answer does not say whether the role exists.
+    ///
+    /// # Errors
+    /// If the catalog cannot be read.
+    pub async fn credentials(&self, user: &str) -> Result<Credentials> {
+        let catalog = self.present_catalog().await?;
+        let Some(role) = catalog.role(user) else {
+            return Ok(Credentials { password: None, roles: Vec::new() });
+        };
+        let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
+        let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
+        Ok(Credentials {
+            password,
+            roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
+        })
+    }
+
+    fn has_expired(&self, role: &RoleDescriptor) -> bool {
+        role.valid_until.as_deref().is_some_and(|until| {
+            let until =
+                datum::text::from_text(until, Type::TimestampTz.into(), datum::expr::default_settings());
+            !matches!(until, Ok(Datum::TimestampTz(until)) if until >= self.now())
+        })
+    }
+
+    /// Checks that a role may open a session in a database.
+    pub(crate) async fn login(&self, startup: &Startup) -> Result<Login> {
+        let catalog = self.present_catalog().await?;
+        let refused =
+            |why| Error::new(sqlstate::INVALID_AUTHORIZATION, format!("role \"{}\" {why}", startup.user));
+        let role = catalog.role(&startup.user).ok_or_else(|| refused("does not exist"))?;
+        if !role.login {
+            return Err(refused("is not permitted to log in"));
+        }
+        let name = database_name(startup);
+        let database = catalog.database(name).ok_or_else(|| {
+            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+        })?;
+        if database.id == system::TEMPLATE0 {
+            return Err(Error::new(
+                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!("database \"{name}\" is not currently accepting connections"),
+            ));
+        }
+        let stored = catalog.default_settings(database.id, role.id);
+        let stored: Vec<&(String, String)> = stored.iter().flat_map(|defaults| &defaults.values).collect();
+        let mut settings = Settings::default();
+        for (name, value) in stored.iter().copied().chain(&startup.settings) {
+            settings.set_default(name, value)?;
+        }
+        if self.config.secure {
+            settings.force("ssl", "on");
+            settings.force("enforce_privileges", "on");
+        }
+        let enforced = settings.fast().enforce_privileges;
+        let rights =
+            Rights::new((catalog.clone(), catalog.clone()), database.id, (role.id, &role.name), enforced);
+        if rights.require(database.id, Privileges::CONNECT).is_err() {
+            let message = format!("permission denied for database \"{name}\"");
+            return Err(denied(message).detail("User does not have CONNECT privilege."));
+        }
+        for (name, value) in &startup.settings {
+            check_setting(&rights, self.config.secure, name, Some(value))?;
+        }
+        let is_role = |setting: &&(String, String)| setting.0.eq_ignore_ascii_case("role");
+        let to_set = |setting: &(String, String)| role_to_set(&catalog, &rights, role.id, &setting.1);
+        let set = match startup.settings.iter().rfind(is_role) {
+            Some(asked) => to_set(asked)?,
+            // A stored default that is no longer allowed must not keep the role out.
+            None => stored.into_iter().rfind(is_role).and_then(|default| to_set(default).ok()?),
+        };
+        settings.set_identity(Identity { session: (&**role).into(), role: set });
+        let connection_limit =
+            usize::try_from(role.connection_limit).ok().filter(|_| !rights.user.unrestricted);
+        Ok(Login { database: database.clone(), settings, connection_limit })
+    }
+
+    /// Returns 53300 if a role has more than `limit` sessions on the nodes that answer.
+    pub(crate) async fn check_connections(&self, user: &str, limit: usize) -> Result<()> {
+        if self.statuses().await.iter().filter(|session| session.user == user).count() <= limit {
+            return Ok(());
+        }
+        Err(Error::new(sqlstate::TOO_MANY_CONNECTIONS, format!("too many connections for role \"{user}\"")))
+    }
+
+    /// The gateway has refused a client.
+    pub async fn login_refused(&self, startup: &Startup, error: &Error) {
+        self.note_login(startup, Err(error));
+    }
+
+    /// Counts and audits a login. `outcome`: the process id of its session.
+    pub(crate) fn note_login(&self, startup: &Startup, outcome: std::result::Result<i32, &Error>) {
+        let (user, database, peer) = (&startup.user, database_name(startup), &startup.peer);
+        match outcome {
+            Ok(_) => self.counters.logins_accepted.inc(),
+            Err(error) => {
+                self.counters.logins_refused.inc();
+                if self.config.secure {
+                    tracing::warn!(?user, ?database, peer, sqlstate = error.code(), "a login was refused");
+                }
+            }
+        }
+        // Only stored settings count: a client that is refused must not choose whether it is audited.
+        let catalog = self.catalog.latest();
+        let none = DescriptorId(0);
+        let ids =
+            (catalog.database(database).map_or(none, |d| d.id), catalog.role(user).map_or(none, |r| r.id));
+        let stored = catalog.default_settings(ids.0, ids.1);
+        let list =
+            stored.iter().flat_map(|d| &d.values).rfind(|(name, _)| name.eq_ignore_ascii_case(AUDIT_LOG));
+        if list.and_then(|(_, list)| Classes::parse(list)).is_some_and(|classes| classes.has(Class::Login)) {
+            let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
+            let application = application.map_or("", |(_, value)| value);
+            let failure = outcome.err().map(Error::code);
+            let event = Event {
+                class: Class::Login,
+                command: "LOGIN",
+                statement: None,
+                objects: Vec::new(),
+                failure,
+            };
+            self.audit(&Record {
+                session: outcome.ok(),
+                user,
+                role: user,
+                database,
+                peer,
+                application,
+                event,
+            });
+        }
+    }
 }

@@ -125,6 +125,8 @@ pub struct Node {
     pub(crate) rmw_prediction: RmwPrediction,
     pub(crate) digest_key: DigestKey,
     pub(crate) garbage: tokio::sync::Notify,
+    /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
+    pub(crate) catalog_due: Mutex<Duration>,
     /// See [`Node::set_sole_gateway`].
     sole: AtomicBool,
     rowids: AtomicU64,
@@ -134,6 +136,8 @@ pub struct Node {
 /// Metrics of sessions.
 pub(crate) struct Counters {
     pub sessions: Gauge,
+    pub logins_accepted: Counter,
+    pub logins_refused: Counter,
     pub statements: Counter,
     pub plans: Counter,
     pub errors: Counter,
@@ -146,7 +150,10 @@ impl Node {
     /// Builds a node from its parts.
     pub fn new(parts: NodeParts) -> Arc<Node> {
         let registry = &parts.metrics;
+        let logins = |outcome| registry.counter("sql_logins_total", &[("outcome", outcome)], "Logins.");
         let counters = Counters {
+            logins_accepted: logins("accepted"),
+            logins_refused: logins("refused"),
             sessions: registry.gauge("sql_sessions", &[], "Open sessions."),
             statements: registry.counter("sql_statements_total", &[], "Statements begun."),
             plans: registry.counter("sql_plans_total", &[], "Statements bound and planned."),
@@ -190,6 +197,7 @@ impl Node {
             rmw_prediction: RmwPrediction::default(),
             digest_key,
             garbage: tokio::sync::Notify::new(),
+            catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
             sessions: Mutex::default(),
         })

@@ -3,6 +3,7 @@
 //! The value of a setting comes from SET LOCAL, SET, the start-up packet, or the default, in this order. A rollback of
 //! the transaction or to a savepoint restores the old values.
 
+mod identity;
 pub(crate) mod units;
 
 use std::sync::Arc;
@@ -12,6 +13,9 @@ use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
 use datum::{Error, FormatSettings, Result};
+
+use crate::audit::Classes;
+pub use identity::{Identity, Role};
 
 /// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -71,6 +75,7 @@ const MESSAGE_LEVELS: &[&str] = &[
 pub static DEFINITIONS: &[Definition] = &[
     s("allow_in_place_tablespaces", "off", Kind::Bool, "Accepted and ignored."),
     r("application_name", "", Kind::Text, "Sets the application name to be reported in statistics and logs."),
+    s("audit_log", "none", Kind::Special, "Sets the classes of statements that are written to the audit log."),
     s("autovacuum", "on", Kind::Fixed, "Old versions are removed in the background."),
     s("backslash_quote", "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), "Sets whether \"\\'\" is allowed in string literals."),
     s("block_size", "8192", Kind::Fixed, "Shows the size of a disk block."),
@@ -104,6 +109,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("enable_nestloop", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_seqscan", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_sort", "on", Kind::Bool, "Accepted and ignored."),
+    s("enforce_privileges", "off", Kind::Bool, "Checks privileges on an insecure node. A secure node always checks them."),
     s("escape_string_warning", "on", Kind::Bool, "Warn about backslash escapes in ordinary string literals."),
     s("extra_float_digits", "1", Kind::Int(-15, 3), "Sets the number of digits displayed for floating-point values."),
     s("force_parallel_mode", "off", Kind::Enum(&["off", "on", "regress"]), "Accepted and ignored."),
@@ -143,7 +149,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("quote_all_identifiers", "off", Kind::Bool, "When generating SQL fragments, quote all identifiers."),
     s("random_page_cost", "4", Kind::Real, "Accepted and ignored."),
     s("role", "none", Kind::Special, "Sets the current role."),
-    s("row_security", "on", Kind::Bool, "Accepted and ignored."),
+    s("row_security", "on", Kind::Bool, "Applies row security. If off, a statement that a policy would affect fails."),
     s("search_path", "\"$user\", public", Kind::Special, "Sets the schema search order for names that are not schema-qualified."),
     s("seq_page_cost", "1", Kind::Real, "Accepted and ignored."),
     r("server_encoding", "UTF8", Kind::Fixed, "Shows the server (database) character set encoding."),
@@ -184,6 +190,25 @@ pub fn definition(name: &str) -> Option<&'static Definition> {
     DEFINITIONS.iter().find(|d| d.name.eq_ignore_ascii_case(name))
 }
 
+/// Whether only a superuser may change a setting.
+pub fn is_for_superusers(name: &str) -> bool {
+    const NAMES: [&str; 12] = [
+        "allow_in_place_tablespaces",
+        "audit_log",
+        "commit_delay",
+        "deadlock_timeout",
+        "lc_messages",
+        "lo_compat_privileges",
+        "log_min_messages",
+        "log_statement",
+        "mistyped_columns",
+        "session_replication_role",
+        "track_activities",
+        "zero_damaged_pages",
+    ];
+    NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
+}
+
 /// The error 42704 for an unknown setting.
 pub fn unknown(name: &str) -> Error {
     Error::new(sqlstate::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
@@ -221,8 +246,10 @@ pub struct Fast {
     pub replay: bool,
     /// commit_wait
     pub commit_wait: bool,
-    /// role, unless it is `none`.
-    pub role: Option<String>,
+    /// enforce_privileges
+    pub enforce_privileges: bool,
+    /// audit_log
+    pub(crate) audit: Classes,
     /// search_path
     pub search_path: String,
     /// client_encoding, unless it is UTF8.
@@ -236,6 +263,7 @@ pub struct Settings {
     defaults: Arc<HashMap<String, String>>,
     format: Arc<FormatSettings>,
     fast: Arc<Fast>,
+    identity: Arc<Identity>,
     /// Increases with every change: plans from before it are outdated.
     pub generation: u64,
 }
@@ -247,6 +275,7 @@ impl Default for Settings {
             defaults: Arc::default(),
             format: Arc::new(FormatSettings::default()),
             fast: Arc::default(),
+            identity: Arc::default(),
             generation: 0,
         };
         settings.refresh_fast();
@@ -267,6 +296,9 @@ impl Settings {
     /// The value, if the setting exists.
     pub fn get(&self, name: &str) -> Option<String> {
         let key = canonical(name).ok()?;
+        if let Some(value) = self.identity.setting(&key) {
+            return Some(value.to_owned());
+        }
         if let Some(value) = self.values.get(&key) {
             return Some(value.clone());
         }
@@ -294,7 +326,8 @@ impl Settings {
             transaction_read_only: self.is_on("transaction_read_only"),
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
-            role: self.get("role").filter(|role| role != "none"),
+            enforce_privileges: self.is_on("enforce_privileges"),
+            audit: self.get("audit_log").and_then(|list| Classes::parse(&list)).unwrap_or_default(),
             search_path: self.get("search_path").unwrap_or_default(),
             client_encoding: self
                 .get("client_encoding")
@@ -346,14 +379,26 @@ impl Settings {
         self.changed(&key)
     }
 
-    /// Sets a value that only the session itself can change (is_superuser, session_authorization).
+    /// Sets a value that comes from the node's configuration.
     pub fn force(&mut self, name: &str, value: &str) {
         Arc::make_mut(&mut self.defaults).insert(name.to_owned(), value.to_owned());
+        self.refresh_fast();
     }
 
-    /// RESET ALL.
-    pub fn reset_all(&mut self) {
-        self.values = Arc::default();
+    /// The roles of the session.
+    pub fn identity(&self) -> &Arc<Identity> {
+        &self.identity
+    }
+
+    /// Changes the roles of the session. The caller has checked that it may.
+    pub fn set_identity(&mut self, identity: Identity) {
+        self.identity = Arc::new(identity);
+        self.generation += 1;
+    }
+
+    /// RESET ALL. It keeps the roles, and for an ordinary role also what only a superuser may set.
+    pub fn reset_all(&mut self, is_superuser: bool) {
+        Arc::make_mut(&mut self.values).retain(|name, _| !is_superuser && is_for_superusers(name));
         // The defaults were checked when they were set.
         let _ = self.refresh_format();
         self.refresh_fast();
@@ -527,6 +572,10 @@ fn in_range(
 
 fn special(d: &'static Definition, value: &str) -> Result<String> {
     match d.name {
+        "audit_log" => match Classes::parse(value) {
+            Some(_) => Ok(value.to_ascii_lowercase()),
+            None => Err(invalid(d, value).hint(Classes::HINT)),
+        },
         "client_encoding" => {
             let encoding = Encoding::named(value).ok_or_else(|| invalid(d, value))?;
             if !encoding.is_supported() {
@@ -639,7 +688,7 @@ mod tests {
         let mut settings = Settings::default();
         settings.set_default("application_name", "psql").expect("known");
         settings.set("application_name", Some("x")).expect("known");
-        settings.reset_all();
+        settings.reset_all(true);
         assert_eq!(settings.get("application_name").as_deref(), Some("psql"));
     }
 }

@@ -24,7 +24,7 @@ impl Node {
                 pid: session.pid,
                 database: session.database.0,
                 database_name: session.database_name.clone(),
-                user: session.session_user.clone(),
+                user: session.login.session.name.clone(),
                 application_name: session.settings().get("application_name"),
                 peer: session.peer.clone(),
                 started: session.started,

@@ -27,7 +27,8 @@ enum Ranges {
 }
 
 async fn transcript(sql: &str, ranges: Ranges) -> String {
-    let world = World::new().await;
+    // PostgreSQL has recorded the answers with its privileges checked.
+    let world = World::with(|config| config.secure = true).await;
     let mut client = world.client().await;
     let mut out = String::new();
     let mut statement = String::new();

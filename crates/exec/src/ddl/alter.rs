@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use catalog::access::Access;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::function::Volatility;
@@ -10,7 +11,7 @@ use sql::Renaming;
 use sql::statement::*;
 
 use super::Ddl;
-use super::create::ROWID;
+use super::create::{ROWID, check_audit_option};
 use super::names::has_constraint;
 use super::rewrite::{TableScan, contains_nulls};
 use crate::dml::foreign_keys;
@@ -121,6 +122,18 @@ impl Ddl<'_> {
                         "cannot alter type of a column used by a view or rule",
                     )
                     .detail(format!("rule _RETURN on view {} depends on column \"{name}\"", view.name)));
+                }
+                if old.columns[at].ty != *ty
+                    && let Some((table, policy)) = self.policies_over(old.id, Some(column)).first()
+                {
+                    return Err(Error::new(
+                        sqlstate::FEATURE_NOT_SUPPORTED,
+                        "cannot alter type of a column used in a policy definition",
+                    )
+                    .detail(format!(
+                        "policy {policy} on {} depends on column \"{name}\"",
+                        self.describe(*table)
+                    )));
                 }
                 self.keys_still_fit(&old, column, *ty)?;
                 let mut new = (*old).clone();
@@ -322,6 +335,24 @@ impl Ddl<'_> {
                 self.put_table(new)?;
                 self.put_views(views)
             }
+            AlterAction::SetOptions(options) => {
+                let mut new = (*old).clone();
+                for (name, value) in options {
+                    new.options.retain(|(known, _)| known != name);
+                    new.options.extend(value.clone().map(|value| (name.clone(), value)));
+                }
+                check_audit_option(&new)?;
+                if new.options != old.options {
+                    self.put_table(new)?;
+                }
+                Ok(())
+            }
+            AlterAction::RowSecurity(on) => {
+                self.put_access(id, Access { row_security: *on, ..self.access(id) })
+            }
+            AlterAction::ForceRowSecurity(on) => {
+                self.put_access(id, Access { force_row_security: *on, ..self.access(id) })
+            }
             AlterAction::Nothing => Ok(()),
         }
     }
@@ -482,6 +513,9 @@ impl Ddl<'_> {
             }
         }
         self.drop_views_over_column(old, id, &name, cascade)?;
+        let mut access = self.access(old.id);
+        access.columns.retain(|(column, _)| *column != id);
+        self.put_access(old.id, access)?;
         // Foreign keys of other tables that reference the column.
         let mut pointing = Vec::new();
         for child in old.referenced_by.iter().filter(|child| **child != old.id) {
@@ -782,7 +816,7 @@ fn ordinal(table: &TableDescriptor, name: &str) -> Result<usize> {
         .ok_or_else(|| undefined_column(table, name))
 }
 
-fn undefined_column(table: &TableDescriptor, name: &str) -> Error {
+pub(super) fn undefined_column(table: &TableDescriptor, name: &str) -> Error {
     Error::new(
         sqlstate::UNDEFINED_COLUMN,
         format!("column \"{name}\" of relation \"{}\" does not exist", table.name),

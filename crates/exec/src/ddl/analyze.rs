@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use base::map::HashSet;
 use catalog::*;
-use datum::{Datum, Result};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
 use proto::{LockOptions, LockStrength, LockWait};
 use sql::plan::LockWaitPolicy;
 use sql::statement::TableLockMode;
 
 use super::Ddl;
+use crate::api::Severity;
 
 /// Distinct values are counted up to this number, and extrapolated beyond it.
 const DISTINCT_MAX: usize = 20_000;
@@ -23,7 +25,14 @@ impl Ddl<'_> {
         } else {
             tables.iter().filter(|t| t.kind == RelationKind::Table).cloned().collect()
         };
+        let rights = self.rights();
         for table in tables {
+            if rights.require_owner(table.id).or_else(|_| rights.require_owner(table.database)).is_err() {
+                let message =
+                    format!("skipping \"{}\" --- only table or database owner can analyze it", table.name);
+                self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
+                continue;
+            }
             let mut rows = 0u64;
             let width = table.columns.len();
             let mut seen: Vec<HashSet<Datum>> = vec![HashSet::default(); width];

@@ -10,6 +10,7 @@ use sql::statement::*;
 
 use super::Ddl;
 use super::names::{choose, joined};
+use crate::audit::Classes;
 use crate::dml::RowWriter;
 use crate::operators::Running;
 
@@ -25,6 +26,7 @@ impl Ddl<'_> {
         }
         let mut table = self.empty_table(schema, &create.name.name).await?;
         table.options = create.options.clone();
+        check_audit_option(&table)?;
         self.set_on_commit(&mut table, create.on_commit);
         for spec in &create.columns {
             self.add_column(&mut table, spec).await?;
@@ -500,6 +502,13 @@ impl Ddl<'_> {
         };
         table.kind =
             RelationKind::View { query: create.query.clone(), search_path: create.search_path.clone() };
+        // Only a superuser ends the audit of a view.
+        let audited = table.option(AUDIT_LOG).is_some();
+        table.options.retain(|(name, _)| name == AUDIT_LOG);
+        table
+            .options
+            .extend(create.options.iter().filter(|(name, _)| !audited || name != AUDIT_LOG).cloned());
+        check_audit_option(&table)?;
         table.columns.clear();
         for (id, (name, ty)) in (1..).zip(&create.columns) {
             table.columns.push(ColumnDescriptor {
@@ -527,7 +536,9 @@ impl Ddl<'_> {
         options: &SequenceOptions,
     ) -> Result<DescriptorId> {
         let id = self.next_id().await?;
-        let (database, owner) = (self.database(), self.user());
+        let table = options.owned_by.flatten().and_then(|(table, _)| self.catalog().table_by_id(table));
+        let (database, owner) =
+            (self.database(), table.map_or_else(|| self.user(), |table| table.owner.clone()));
         let fresh = SequenceDescriptor {
             id,
             database,
@@ -551,6 +562,17 @@ impl Ddl<'_> {
     /// An unused name for the sequence of an existing table's column.
     pub(super) fn free_sequence_name(&self, table: &TableDescriptor, column: &str) -> String {
         choose(&table.name, Some(column), "seq", |name| self.catalog().relation(table.schema, name).is_some())
+    }
+}
+
+/// Returns 22023 if the option `audit_log` of a table names an unknown class.
+pub(super) fn check_audit_option(table: &TableDescriptor) -> Result<()> {
+    match table.option(AUDIT_LOG).filter(|list| Classes::parse(list).is_none()) {
+        Some(list) => {
+            let message = format!("invalid value for option \"{AUDIT_LOG}\": {list}");
+            Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message).hint(Classes::HINT))
+        }
+        None => Ok(()),
     }
 }
 

@@ -26,6 +26,8 @@ enum Dependent {
     Default(DescriptorId, ColumnId),
     /// A table, view or sequence in a schema.
     Relation(DescriptorId),
+    /// A policy: its table, and its name.
+    Policy(DescriptorId, String),
 }
 
 impl Ddl<'_> {
@@ -123,6 +125,7 @@ impl Ddl<'_> {
             Dependent::ForeignKey(table, name) => {
                 format!("constraint {name} on {}", self.describe(*table))
             }
+            Dependent::Policy(table, name) => format!("policy {name} on {}", self.describe(*table)),
             Dependent::View(id) | Dependent::Relation(id) => self.describe(*id),
             Dependent::Default(table, column) => {
                 let found = self.catalog().table_by_id(*table);
@@ -152,6 +155,9 @@ impl Ddl<'_> {
                         out.push(Dependent::View(view));
                     }
                 }
+                let policies = self.policies_over(id, None).into_iter();
+                let others = policies.filter(|(table, _)| *table != id && !named.contains(table));
+                out.extend(others.map(|(table, name)| Dependent::Policy(table, name)));
             }
             Some(Descriptor::Sequence(sequence)) => {
                 let needle = format!("'{}'::regclass", id.0);
@@ -195,7 +201,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Views that read a dropped column: CASCADE drops them, otherwise the statement fails.
+    /// Views and policies that read a dropped column: CASCADE drops them, otherwise the statement fails.
     pub(super) fn drop_views_over_column(
         &mut self,
         table: &catalog::TableDescriptor,
@@ -203,8 +209,10 @@ impl Ddl<'_> {
         name: &str,
         cascade: bool,
     ) -> Result<()> {
-        let views: Vec<Dependent> =
+        let mut views: Vec<Dependent> =
             self.views_over_column(table.id, column).into_iter().map(Dependent::View).collect();
+        let policies = self.policies_over(table.id, Some(column));
+        views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
         if views.is_empty() {
             return Ok(());
         }
@@ -214,6 +222,10 @@ impl Ddl<'_> {
         let mut named = BTreeSet::new();
         let mut along = Vec::new();
         for view in &views {
+            if let Dependent::Policy(table, name) = view {
+                along.push(self.describe_dependent(view));
+                self.remove_policy(*table, name)?;
+            }
             let Dependent::View(id) = view else { continue };
             if self.catalog().get(*id).is_some() && named.insert(*id) {
                 along.push(self.describe_dependent(view));
@@ -270,6 +282,7 @@ impl Ddl<'_> {
                 let what = self.describe_dependent(dependent);
                 match dependent {
                     Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
+                    Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
                     Dependent::View(view) | Dependent::Relation(view) => {
                         if self.catalog().get(*view).is_none() || !named.insert(*view) {
                             continue;
@@ -532,44 +545,5 @@ impl Ddl<'_> {
             self.remove(id)?;
         }
         self.remove(database.id)
-    }
-
-    fn drop_role(&mut self, name: &str, if_exists: bool) -> Result<()> {
-        let Some(role) = self.catalog().role(name).cloned() else {
-            if if_exists {
-                self.notice(
-                    sqlstate::SUCCESSFUL_COMPLETION,
-                    format!("role \"{name}\" does not exist, skipping"),
-                );
-                return Ok(());
-            }
-            return Err(super::misc::undefined_role(name));
-        };
-        if role.name == self.user() || role.name == self.shared.session_user {
-            return Err(Error::new(sqlstate::OBJECT_IN_USE, "current user cannot be dropped"));
-        }
-        let owned = self.catalog().descriptors().find_map(|(_, descriptor)| match descriptor {
-            Descriptor::Table(t) if t.owner == name => Some(format!("owner of table {}", t.name)),
-            Descriptor::Sequence(s) if s.owner == name => Some(format!("owner of sequence {}", s.name)),
-            Descriptor::Type(t) if t.owner == name => Some(format!("owner of type {}", t.name)),
-            Descriptor::Schema(s) if s.owner == name => Some(format!("owner of schema {}", s.name)),
-            Descriptor::Database(d) if d.owner == name => Some(format!("owner of database {}", d.name)),
-            _ => None,
-        });
-        if let Some(owned) = owned {
-            return Err(Error::new(
-                sqlstate::DEPENDENT_OBJECTS_STILL_EXIST,
-                format!("role \"{name}\" cannot be dropped because some objects depend on it"),
-            )
-            .detail(owned));
-        }
-        let members: Vec<_> =
-            self.catalog().roles().filter(|r| r.member_of.contains(&role.id)).cloned().collect();
-        for member in members {
-            let mut next = (*member).clone();
-            next.member_of.retain(|id| *id != role.id);
-            self.put(next.id, Descriptor::Role(Arc::new(next)))?;
-        }
-        self.remove(role.id)
     }
 }

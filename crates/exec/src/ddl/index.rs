@@ -170,6 +170,9 @@ pub(super) fn duplicated(
     let mut error = violation::unique(table, descriptor, row, &exprs, cx);
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);
-    fields.detail = Some(format!("Key {key} is duplicated."));
+    fields.detail = Some(match fields.detail {
+        Some(_) => format!("Key {key} is duplicated."),
+        None => "Duplicate keys exist.".to_owned(),
+    });
     Ok(error)
 }

@@ -1,18 +1,19 @@
-//! Sequences, schemas, databases, roles, comments, grants.
+//! Sequences, schemas, databases, comments.
 
 use std::sync::Arc;
 
+use base::version::Version;
+use catalog::access::ObjectKind;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use sql::statement::*;
 
 use super::Ddl;
+use super::roles::undefined_role;
 use crate::sequence::{SequenceState, type_bounds};
-
-pub(super) fn undefined_role(name: &str) -> Error {
-    Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
-}
+use crate::session::identity::check_setting;
+use crate::settings::is_for_superusers;
 
 fn bad(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
@@ -162,7 +163,18 @@ impl Ddl<'_> {
                 self.is_taken(*schema, &next.name, false)?;
                 next.schema = *schema;
             }
-            NameChange::Owner(owner) => next.owner = self.owner(owner)?,
+            NameChange::Owner(owner) => {
+                next.owner = self.owner(owner)?;
+                let table = next.owned_by.and_then(|(table, _)| self.catalog().table_by_id(table));
+                if let Some(table) = table.filter(|table| table.owner != next.owner && self.rights().enforced)
+                {
+                    let message = format!("cannot change owner of sequence \"{}\"", next.name);
+                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
+                        "Sequence \"{}\" is linked to table \"{}\".",
+                        next.name, table.name
+                    )));
+                }
+            }
         }
         self.put(next.id, Descriptor::Sequence(Arc::new(next)))
     }
@@ -171,7 +183,7 @@ impl Ddl<'_> {
     pub(super) fn owner(&self, name: &str) -> Result<String> {
         let name = match name {
             "current_user" | "current_role" => self.user(),
-            "session_user" => self.shared.session_user.clone(),
+            "session_user" => self.shared.session_user(),
             name => name.to_owned(),
         };
         if self.catalog().role(&name).is_none() {
@@ -207,7 +219,11 @@ impl Ddl<'_> {
         let id = self.next_id().await?;
         let database = self.database();
         let schema = SchemaDescriptor { id, database, name: name.to_owned(), owner, temporary: None };
-        self.put(id, Descriptor::Schema(Arc::new(schema)))
+        self.put(id, Descriptor::Schema(Arc::new(schema)))?;
+        match self.owner_of(id).filter(|_| name == "public") {
+            Some(owner) => self.pin_schema_acl(id, ObjectKind::Schema.default_acl(owner)),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn alter_schema(&mut self, name: &str, change: &NameChange) -> Result<()> {
@@ -233,6 +249,11 @@ impl Ddl<'_> {
         let new_name = next.name.clone();
         if new_name == schema.name {
             return self.put(next.id, Descriptor::Schema(Arc::new(next)));
+        }
+        if let Some(object) =
+            self.catalog().object(schema.id).filter(|_| name == "public" || new_name == "public")
+        {
+            self.pin_schema_acl(schema.id, self.catalog().acl(&object).into_owned())?;
         }
         let views = self.rename_schema_in_views(&schema.name, &new_name)?;
         self.put(next.id, Descriptor::Schema(Arc::new(next)))?;
@@ -317,7 +338,7 @@ impl Ddl<'_> {
     }
 
     /// Changes the default settings of a database or a role.
-    async fn set_defaults(
+    pub(super) async fn set_defaults(
         &mut self,
         database: Option<DescriptorId>,
         role: Option<DescriptorId>,
@@ -329,11 +350,18 @@ impl Ddl<'_> {
             None => SettingsDescriptor { id: self.next_id().await?, database, role, values: Vec::new() },
         };
         match setting {
-            None => next.values.clear(),
+            None => {
+                next.values.retain(|(name, _)| is_for_superusers(name) && !self.rights().user.unrestricted)
+            }
             Some(setting) => {
+                let text = value.map(|value| value.join(", "));
+                check_setting(&self.rights(), self.node.config.secure, setting, text.as_deref())?;
+                if ["audit_log", "enforce_privileges"].iter().any(|new| new.eq_ignore_ascii_case(setting)) {
+                    // A node of the first release refuses logins with a setting that it does not know.
+                    self.node.require_version(Version::SECURITY, "a default for this setting")?;
+                }
                 next.values.retain(|(name, _)| !name.eq_ignore_ascii_case(setting));
-                if let Some(value) = value {
-                    let value = value.join(", ");
+                if let Some(value) = text {
                     // Checks the value as SET does.
                     crate::settings::Settings::default().set_default(setting, &value)?;
                     next.values.push((setting.to_owned(), value));
@@ -341,144 +369,6 @@ impl Ddl<'_> {
             }
         }
         self.put(next.id, Descriptor::Settings(Arc::new(next)))
-    }
-
-    pub(super) async fn create_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
-        if name.starts_with("pg_") {
-            return Err(Error::new(sqlstate::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
-                .detail("Role names starting with \"pg_\" are reserved."));
-        }
-        if self.catalog().role(name).is_some() {
-            return Err(Error::new(sqlstate::DUPLICATE_OBJECT, format!("role \"{name}\" already exists")));
-        }
-        let id = self.next_id().await?;
-        let mut role = RoleDescriptor::new(id, name);
-        role.login = options.user;
-        self.apply_role_options(&mut role, options)?;
-        self.put(id, Descriptor::Role(Arc::new(role)))?;
-        for member in options.members.iter().chain(&options.admins) {
-            self.add_member(member, id, true)?;
-        }
-        Ok(())
-    }
-
-    fn apply_role_options(&self, role: &mut RoleDescriptor, options: &RoleOptions) -> Result<()> {
-        let set = |flag: &mut bool, option: Option<bool>| {
-            if let Some(option) = option {
-                *flag = option;
-            }
-        };
-        set(&mut role.superuser, options.superuser);
-        set(&mut role.create_db, options.create_db);
-        set(&mut role.create_role, options.create_role);
-        set(&mut role.inherit, options.inherit);
-        set(&mut role.login, options.login);
-        set(&mut role.replication, options.replication);
-        set(&mut role.bypass_rls, options.bypass_rls);
-        if let Some(limit) = options.connection_limit {
-            role.connection_limit = limit;
-        }
-        if let Some(password) = &options.password {
-            role.password = password.clone();
-        }
-        if let Some(until) = &options.valid_until {
-            role.valid_until = Some(until.clone());
-        }
-        for parent in &options.in_roles {
-            let parent = self.catalog().role(parent).ok_or_else(|| undefined_role(parent))?;
-            if !role.member_of.contains(&parent.id) {
-                role.member_of.push(parent.id);
-            }
-        }
-        Ok(())
-    }
-
-    fn add_member(&mut self, member: &str, of: DescriptorId, add: bool) -> Result<()> {
-        let member = self.catalog().role(member).cloned().ok_or_else(|| undefined_role(member))?;
-        let mut next = (*member).clone();
-        next.member_of.retain(|id| *id != of);
-        if add {
-            next.member_of.push(of);
-        }
-        self.put(next.id, Descriptor::Role(Arc::new(next)))
-    }
-
-    pub(super) fn alter_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
-        let role = self.catalog().role(name).cloned().ok_or_else(|| undefined_role(name))?;
-        let mut next = (*role).clone();
-        self.apply_role_options(&mut next, options)?;
-        self.put(next.id, Descriptor::Role(Arc::new(next)))
-    }
-
-    pub(super) fn rename_role(&mut self, name: &str, new_name: &str) -> Result<()> {
-        let role = self.catalog().role(name).cloned().ok_or_else(|| undefined_role(name))?;
-        if self.catalog().role(new_name).is_some() {
-            return Err(Error::new(
-                sqlstate::DUPLICATE_OBJECT,
-                format!("role \"{new_name}\" already exists"),
-            ));
-        }
-        if role.name == self.shared.session_user {
-            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "session user cannot be renamed"));
-        }
-        let mut next = (*role).clone();
-        next.name = new_name.to_owned();
-        // Owners are stored by name.
-        let owned: Vec<(DescriptorId, Descriptor)> = self
-            .catalog()
-            .descriptors()
-            .filter_map(|(id, descriptor)| {
-                let changed = match descriptor {
-                    Descriptor::Table(t) if t.owner == name => {
-                        let mut t = (**t).clone();
-                        t.owner = new_name.to_owned();
-                        t.version = self.node.catalog.next_version();
-                        Descriptor::Table(Arc::new(t))
-                    }
-                    Descriptor::Sequence(s) if s.owner == name => {
-                        Descriptor::Sequence(Arc::new(SequenceDescriptor {
-                            owner: new_name.to_owned(),
-                            ..(**s).clone()
-                        }))
-                    }
-                    Descriptor::Type(t) if t.owner == name => Descriptor::Type(Arc::new(TypeDescriptor {
-                        owner: new_name.to_owned(),
-                        ..(**t).clone()
-                    })),
-                    Descriptor::Schema(s) if s.owner == name => {
-                        Descriptor::Schema(Arc::new(SchemaDescriptor {
-                            owner: new_name.to_owned(),
-                            ..(**s).clone()
-                        }))
-                    }
-                    Descriptor::Database(d) if d.owner == name => {
-                        Descriptor::Database(Arc::new(DatabaseDescriptor {
-                            owner: new_name.to_owned(),
-                            ..(**d).clone()
-                        }))
-                    }
-                    _ => return None,
-                };
-                Some((id, changed))
-            })
-            .collect();
-        for (id, descriptor) in owned {
-            self.put(id, descriptor)?;
-        }
-        self.put(next.id, Descriptor::Role(Arc::new(next)))
-    }
-
-    pub(super) async fn alter_role_set(
-        &mut self,
-        name: Option<&str>,
-        setting: Option<&str>,
-        value: Option<&[String]>,
-    ) -> Result<()> {
-        let role = match name {
-            Some(name) => Some(self.catalog().role(name).ok_or_else(|| undefined_role(name))?.id),
-            None => None,
-        };
-        self.set_defaults(None, role, setting, value).await
     }
 
     /// COMMENT ON.
@@ -539,48 +429,6 @@ impl Ddl<'_> {
                 Some(id) => self.tx.remove(id),
                 None => Ok(()),
             },
-        }
-    }
-
-    /// GRANT and REVOKE. Membership in roles is stored. For privileges on objects, only the existence of the roles and
-    /// objects is checked, because every role that can log in has access to everything.
-    pub(super) fn grant(&mut self, grant: &Grant) -> Result<()> {
-        for grantee in &grant.grantees {
-            if grantee != "public" {
-                self.owner(grantee)?;
-            }
-        }
-        match &grant.objects {
-            GrantObjects::Roles => {
-                for (role, _) in &grant.privileges {
-                    let of = self.catalog().role(role).ok_or_else(|| undefined_role(role))?.id;
-                    for grantee in &grant.grantees {
-                        self.add_member(grantee, of, !grant.revoke)?;
-                    }
-                }
-                Ok(())
-            }
-            GrantObjects::Schemas(names)
-            | GrantObjects::AllTables(names)
-            | GrantObjects::AllSequences(names) => {
-                names.iter().try_for_each(|name| match self.catalog().schema(self.database(), name) {
-                    Some(_) => Ok(()),
-                    None => Err(Error::new(
-                        sqlstate::INVALID_SCHEMA_NAME,
-                        format!("schema \"{name}\" does not exist"),
-                    )),
-                })
-            }
-            GrantObjects::Databases(names) => {
-                names.iter().try_for_each(|name| match self.catalog().database(name) {
-                    Some(_) => Ok(()),
-                    None => Err(Error::new(
-                        sqlstate::INVALID_CATALOG_NAME,
-                        format!("database \"{name}\" does not exist"),
-                    )),
-                })
-            }
-            GrantObjects::Tables(_) | GrantObjects::Sequences(_) | GrantObjects::Others(..) => Ok(()),
         }
     }
 }

@@ -1,18 +1,24 @@
-//! DDL: tables, indexes, sequences, views, schemas, databases, roles.
+//! DDL: tables, indexes, sequences, views, schemas, databases, roles, privileges.
 //!
 //! Each change is part of the transaction that makes it: it writes the descriptors, its later statements see them, and
 //! a rollback undoes them. The same transaction writes rows that must be created or copied (for a new index or a new
 //! primary key).
 
+mod access;
 mod alter;
 mod analyze;
+mod authorize;
 mod create;
 mod drop;
+mod grants;
 mod index;
 mod misc;
 mod mistyped;
 mod names;
+mod owned;
+mod policies;
 mod rewrite;
+mod roles;
 mod temporary;
 mod truncate;
 mod types;
@@ -23,6 +29,7 @@ use std::sync::Arc;
 
 use base::Span;
 use base::version::Version;
+use catalog::access::Rights;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -56,6 +63,7 @@ impl Session {
 
 impl Ddl<'_> {
     async fn run(&mut self, statement: &Statement, tag: &str) -> Result<String> {
+        self.authorize(statement)?;
         match statement {
             Statement::CreateTable(create) => self.create_table(create).await?,
             Statement::CreateTableAs(create) => {
@@ -93,10 +101,19 @@ impl Ddl<'_> {
             Statement::CreateRole { name, options } => self.create_role(name, options).await?,
             Statement::AlterRole { name, options } => self.alter_role(name, options)?,
             Statement::RenameRole { name, new_name } => self.rename_role(name, new_name)?,
-            Statement::AlterRoleSet { name, setting, value } => {
-                self.alter_role_set(name.as_deref(), setting.as_deref(), value.as_deref()).await?;
+            Statement::AlterRoleSet { name, database, setting, value } => {
+                self.alter_role_set(
+                    name.as_deref(),
+                    database.as_deref(),
+                    setting.as_deref(),
+                    value.as_deref(),
+                )
+                .await?;
             }
-            Statement::Grant(grant) => self.grant(grant)?,
+            Statement::Grant(grant) => self.grant(grant).await?,
+            Statement::Policy(change) => self.policy(change).await?,
+            Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,
+            Statement::Owned { roles, new_owner: None, cascade } => self.drop_owned(roles, *cascade).await?,
             Statement::Analyze(tables) => self.analyze(tables).await?,
             Statement::Vacuum { tables, analyze } => {
                 if *analyze {
@@ -127,17 +144,23 @@ impl Ddl<'_> {
         self.state.session.user.clone()
     }
 
+    /// What the session may do, as the statement found it.
+    pub fn rights(&self) -> Arc<Rights> {
+        self.state.session.rights.clone()
+    }
+
     /// Makes the changes of the catalog so far visible to later reads and writes of this statement.
     pub fn refresh(&mut self) {
         let old = &self.state.session;
         let path = self.shared.change_settings(|settings| settings.fast().search_path.clone());
         let (database, temporary) = (old.catalog.database, self.shared.temporary());
         let catalog = SessionCatalog::new(self.tx.catalog.clone(), database, &old.user, &path, temporary);
+        let rights = Arc::new(old.rights.with(&self.tx.catalog));
         let next = StatementSession::new(
             self.node,
             self.shared,
-            catalog,
-            old.user.clone(),
+            catalog.with_rights(rights.clone()),
+            rights,
             &old.deferred,
             old.format.clone(),
             old.transaction_ts,
@@ -157,7 +180,10 @@ impl Ddl<'_> {
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }
-        self.tx.put_table(table)
+        let before = self.owner_of(table.id);
+        let table = self.tx.put_table(table)?;
+        self.follow_owner(table.id, before)?;
+        Ok(table)
     }
 
     /// The current version of a table.
@@ -202,18 +228,21 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Removes an object, its comment and its zone settings.
+    /// Removes an object and its attachments.
     pub fn remove(&mut self, id: DescriptorId) -> Result<()> {
         self.remove_attachments(id)?;
         self.tx.remove(id)
     }
 
-    /// Removes the comment and the zone settings of an object.
+    /// Removes the comment, the zone settings and the privileges of an object.
     pub fn remove_attachments(&mut self, of: DescriptorId) -> Result<()> {
         self.catalog().attachments(of).into_iter().try_for_each(|id| self.tx.remove(id))
     }
 
+    /// Writes a descriptor. The privileges on an object follow its owner.
     pub fn put(&mut self, id: DescriptorId, descriptor: Descriptor) -> Result<()> {
-        self.tx.put(id, descriptor)
+        let before = self.owner_of(id);
+        self.tx.put(id, descriptor)?;
+        self.follow_owner(id, before)
     }
 }

@@ -26,6 +26,7 @@ impl Ddl<'_> {
                     format!("\"{}\" is not a table", table.name),
                 ));
             }
+            self.rights().require(table.id, access::Privileges::TRUNCATE)?;
             if !wanted.contains(&table.id) {
                 wanted.push(table.id);
             }
@@ -58,6 +59,13 @@ impl Ddl<'_> {
                 seen.insert(child.id);
                 wanted.push(child.id);
             }
+        }
+        let rights = self.rights();
+        for id in &wanted {
+            rights.require(*id, access::Privileges::TRUNCATE)?;
+            let sequences =
+                self.table(*id)?.columns.iter().filter_map(|c| c.owned_sequence).collect::<Vec<_>>();
+            sequences.into_iter().filter(|_| restart_identity).try_for_each(|id| rights.require_owner(id))?;
         }
         for id in wanted {
             let old = self.table(id)?;

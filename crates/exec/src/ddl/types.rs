@@ -203,10 +203,15 @@ impl Ddl<'_> {
         for view in &views {
             depend.push((self.describe(*view), self.catalog().type_of(ty).to_string()));
         }
+        let policies = self.policies_over(ty.id, None);
+        for (table, name) in &policies {
+            depend.push((format!("policy {name} on {}", self.describe(*table)), ty.name.clone()));
+        }
         if !depend.is_empty() && !cascade {
             return Err(still_needed(&what, &depend));
         }
         along.extend(depend.into_iter().map(|(dependent, _)| dependent));
+        policies.iter().try_for_each(|(table, name)| self.remove_policy(*table, name))?;
         named.extend(&views);
         for view in views {
             if self.catalog().get(view).is_some() {

@@ -8,9 +8,10 @@ use datum::{Error, Result};
 use sql::Renaming;
 
 use super::Ddl;
+use super::policies::RenamedPolicies;
 
-/// Views with their new queries, to be written after the name has changed.
-pub(super) struct RenamedViews(Vec<(DescriptorId, String)>);
+/// Views with their new queries, and policies, to be written after the name has changed.
+pub(super) struct RenamedViews(Vec<(DescriptorId, String)>, RenamedPolicies);
 
 impl Ddl<'_> {
     /// The catalog for a view's query, which uses the search path of the time when the view was made.
@@ -62,6 +63,14 @@ impl Ddl<'_> {
         views: Vec<DescriptorId>,
         change: Renaming<'_>,
     ) -> Result<RenamedViews> {
+        Ok(RenamedViews(self.renamed_queries(views, change)?, self.rename_in_policies(change)?))
+    }
+
+    fn renamed_queries(
+        &self,
+        views: Vec<DescriptorId>,
+        change: Renaming<'_>,
+    ) -> Result<Vec<(DescriptorId, String)>> {
         let mut out = Vec::new();
         for id in views {
             let view = self.table(id)?;
@@ -70,7 +79,7 @@ impl Ddl<'_> {
             let text = sql::rename_in_view(query, &catalog, &self.state.session.bind_context(&[]), change);
             out.push((id, text.map_err(|_| cannot_rename(&view))?));
         }
-        Ok(RenamedViews(out))
+        Ok(out)
     }
 
     /// The same for a table, view or type that gets a new name or schema.
@@ -80,7 +89,11 @@ impl Ddl<'_> {
         schema: DescriptorId,
         name: &str,
     ) -> Result<RenamedViews> {
-        let mut out = RenamedViews(Vec::new());
+        let qualified =
+            self.catalog().schema_by_id(schema).map(|s| format!("{}.{}", quote(&s.name), quote(name)));
+        let qualified = qualified.unwrap_or_else(|| quote(name));
+        let mut out =
+            RenamedViews(Vec::new(), self.rename_in_policies(Renaming::Object { id, name: &qualified })?);
         for view in self.views_over(id) {
             let descriptor = self.table(view)?;
             let RelationKind::View { search_path, .. } = &descriptor.kind else { continue };
@@ -92,11 +105,8 @@ impl Ddl<'_> {
                     || snapshot.user_type(s.id, name).is_some()
             };
             let found = catalog.path.iter().find(holds).is_some_and(|first| first.id == schema);
-            let shown = match self.catalog().schema_by_id(schema) {
-                Some(schema) if !found => format!("{}.{}", quote(&schema.name), quote(name)),
-                _ => quote(name),
-            };
-            out.0.extend(self.rename_in_views(vec![view], Renaming::Object { id, name: &shown })?.0);
+            let shown = if found { quote(name) } else { qualified.clone() };
+            out.0.extend(self.renamed_queries(vec![view], Renaming::Object { id, name: &shown })?);
         }
         Ok(out)
     }
@@ -115,7 +125,7 @@ impl Ddl<'_> {
                 return Err(cannot_rename(&view));
             }
         }
-        Ok(())
+        self.put_policies(views.1)
     }
 
     /// The queries of views that name a schema, with its new name. Call it before the name changes.

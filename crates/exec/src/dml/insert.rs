@@ -159,7 +159,8 @@ fn arbiter_keys(
     Ok(keys)
 }
 
-/// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one.
+/// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
+/// row that it has replaced, or by NULLs.
 async fn upsert(
     writer: &RowWriter,
     row: &[Datum],
@@ -187,7 +188,7 @@ async fn upsert(
         touched.insert(writer.layout.row_key(row)?);
         writer.insert(&[row], cx).await?;
         super::foreign_keys::inserted(&table, &[row], cx).await?;
-        return Ok(Some(row.to_vec()));
+        return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
     };
     let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
     let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
@@ -236,5 +237,6 @@ async fn upsert(
     let old = &both[..width];
     writer.update(&[(old, &new)], cx).await?;
     super::foreign_keys::updated(&table, &[(old, &new)], cx).await?;
+    new.extend_from_slice(old);
     Ok(Some(new))
 }

@@ -1,5 +1,6 @@
-//! Errors for violated constraints, with PostgreSQL's wording.
+//! Errors for violated constraints, with PostgreSQL's wording. They show only values that the user may read.
 
+use catalog::access::Rights;
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings};
@@ -15,47 +16,55 @@ fn schema_name(table: &TableDescriptor, cx: &Cx<'_>) -> String {
     catalog.schema_by_id(table.schema).map(|s| s.name.clone()).unwrap_or_default()
 }
 
-fn failing_row(table: &TableDescriptor, row: &[Datum], settings: &FormatSettings) -> String {
-    let values: Vec<String> = table
-        .columns
-        .iter()
-        .zip(row)
-        .filter(|(column, _)| !column.hidden)
-        .map(|(column, datum)| {
-            let text = show(datum, column.ty.ty, settings);
-            match text.char_indices().nth(VALUE_CHARS_MAX) {
-                Some((at, _)) => format!("{}...", &text[..at]),
-                None => text,
-            }
-        })
-        .collect();
-    format!("Failing row contains ({}).", values.join(", "))
+fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx: &Cx<'_>) -> Error {
+    let all: Vec<_> = table.columns.iter().zip(row).filter(|(column, _)| !column.hidden).collect();
+    let (mut names, mut values) = (Vec::new(), Vec::new());
+    for (column, datum) in
+        all.iter().filter(|(column, _)| cx.session().rights.may_see(table.id, &[column.id]))
+    {
+        let text = show(datum, column.ty.ty, cx.eval().settings());
+        names.push(column.name.as_str());
+        values.push(match text.char_indices().nth(VALUE_CHARS_MAX) {
+            Some((at, _)) => format!("{}...", &text[..at]),
+            None => text,
+        });
+    }
+    match names.len() {
+        shown if shown == all.len() => error.detail(format!("Failing row contains ({}).", values.join(", "))),
+        0 => error,
+        _ => error.detail(format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", "))),
+    }
+}
+
+/// Whether the user may read the keys of an index. An expression may use any column.
+pub(crate) fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &Rights) -> bool {
+    let mut columns = catalog::layout::key_columns(index);
+    if columns.len() < index.keys.len() {
+        columns = table.columns.iter().map(|column| column.id).collect();
+    }
+    rights.may_see(table.id, &columns)
 }
 
 /// The error 23502.
 pub(crate) fn not_null(table: &TableDescriptor, ordinal: usize, row: &[Datum], cx: &Cx<'_>) -> Error {
     let column = &table.columns[ordinal].name;
-    Error::new(
+    let error = Error::new(
         sqlstate::NOT_NULL_VIOLATION,
         format!(
             "null value in column \"{column}\" of relation \"{}\" violates not-null constraint",
             table.name
         ),
-    )
-    .detail(failing_row(table, row, cx.eval().settings()))
-    .table(schema_name(table, cx), &table.name)
-    .column(column)
+    );
+    with_failing_row(error, table, row, cx).table(schema_name(table, cx), &table.name).column(column)
 }
 
 /// The error 23514.
 pub(crate) fn check(table: &TableDescriptor, constraint: &str, row: &[Datum], cx: &Cx<'_>) -> Error {
-    Error::new(
+    let error = Error::new(
         sqlstate::CHECK_VIOLATION,
         format!("new row for relation \"{}\" violates check constraint \"{constraint}\"", table.name),
-    )
-    .detail(failing_row(table, row, cx.eval().settings()))
-    .table(schema_name(table, cx), &table.name)
-    .constraint(constraint)
+    );
+    with_failing_row(error, table, row, cx).table(schema_name(table, cx), &table.name).constraint(constraint)
 }
 
 /// The text `(a, b)=(1, 2)` for a row's key in an index. `exprs` are the values of the index's expressions.
@@ -88,27 +97,30 @@ pub(crate) fn unique(
     cx: &Cx<'_>,
 ) -> Error {
     let key = index_key(table, index, row, exprs, cx.eval().settings());
-    Error::new(
+    let error = Error::new(
         sqlstate::UNIQUE_VIOLATION,
         format!("duplicate key value violates unique constraint \"{}\"", index.name),
     )
-    .detail(format!("Key {key} already exists."))
     .table(schema_name(table, cx), &table.name)
-    .constraint(&index.name)
+    .constraint(&index.name);
+    match may_see_index(table, index, &cx.session().rights) {
+        true => error.detail(format!("Key {key} already exists.")),
+        false => error,
+    }
 }
 
-/// The text `(a, b)=(1, 2)` for some columns.
-pub(crate) fn columns_key(
-    table: &TableDescriptor,
-    columns: &[ColumnId],
-    values: &[Datum],
-    settings: &FormatSettings,
-) -> String {
+/// The text `Key (a, b)=(1, 2)` for some columns, or only `Key`.
+fn columns_key(table: &TableDescriptor, columns: &[ColumnId], values: &[Datum], cx: &Cx<'_>) -> String {
+    if !cx.session().rights.may_see(table.id, columns) {
+        return "Key".to_owned();
+    }
+    let eval = cx.eval();
+    let settings = eval.settings();
     let columns: Vec<_> =
         columns.iter().filter_map(|id| table.columns.iter().find(|c| c.id == *id)).collect();
     let names: Vec<&str> = columns.iter().map(|c| c.name.as_str()).collect();
     let values: Vec<String> = columns.iter().zip(values).map(|(c, v)| show(v, c.ty.ty, settings)).collect();
-    format!("({})=({})", names.join(", "), values.join(", "))
+    format!("Key ({})=({})", names.join(", "), values.join(", "))
 }
 
 /// The error 23503 for a row whose foreign key has no target.
@@ -120,7 +132,7 @@ pub(crate) fn foreign_key_missing(
     target: &TableDescriptor,
     cx: &Cx<'_>,
 ) -> Error {
-    let key = columns_key(table, columns, values, cx.eval().settings());
+    let key = columns_key(table, columns, values, cx);
     Error::new(
         sqlstate::FOREIGN_KEY_VIOLATION,
         format!(
@@ -128,7 +140,7 @@ pub(crate) fn foreign_key_missing(
             table.name
         ),
     )
-    .detail(format!("Key {key} is not present in table \"{}\".", target.name))
+    .detail(format!("{key} is not present in table \"{}\".", target.name))
     .table(schema_name(table, cx), &table.name)
     .constraint(constraint)
 }
@@ -156,7 +168,7 @@ pub(crate) fn foreign_key_referenced(
     constraint: &str,
     cx: &Cx<'_>,
 ) -> Error {
-    let key = columns_key(target, columns, values, cx.eval().settings());
+    let key = columns_key(target, columns, values, cx);
     Error::new(
         sqlstate::FOREIGN_KEY_VIOLATION,
         format!(
@@ -164,7 +176,7 @@ pub(crate) fn foreign_key_referenced(
             target.name, table.name
         ),
     )
-    .detail(format!("Key {key} is still referenced from table \"{}\".", table.name))
+    .detail(format!("{key} is still referenced from table \"{}\".", table.name))
     .table(schema_name(table, cx), &table.name)
     .constraint(constraint)
 }

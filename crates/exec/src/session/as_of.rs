@@ -167,6 +167,7 @@ impl Session {
 
     /// Replaces the session's transaction by one at this timestamp.
     async fn begin_past(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
+        self.follow_privileges().await;
         let first = match moment {
             Moment::At(at) => at,
             Moment::Since(at_least) => {

@@ -221,6 +221,7 @@ impl Session {
             };
             if let Err(error) = again {
                 self.restore_portals();
+                self.audit_transaction(Some(&error), true);
                 self.leave_block(false);
                 return Err(error);
             }
@@ -297,6 +298,7 @@ impl Session {
     }
 
     fn leave_block(&mut self, committed: bool) {
+        self.audit_transaction(None, committed);
         self.block = Block::None;
         self.first_attempt = None;
         self.read_only = false;

@@ -146,7 +146,9 @@ impl Session {
             savepoints = tx.savepoints.len();
         }
         let bound = Bound {
-            versions: BoundVersions { version: 0, local: 0, settings: 0 },
+            versions: BoundVersions { version: 0, local: 0, present: 0, settings: 0 },
+            denied: None,
+            objects: Default::default(),
             statement: None,
             params: Vec::new(),
             fields: Some(Arc::new(fields_of(&query.root))),

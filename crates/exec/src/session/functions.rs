@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use catalog::access::Privileges;
 use catalog::names::{quote, regclass, regclass_name, split_identifiers};
 use catalog::{CatalogView, DescriptorId, FIRST_USER_ID, system};
 use datum::error::sqlstate;
@@ -52,8 +53,8 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
-        let name = self.shared.set(name, Some(value), local)?;
-        Ok(self.setting(&name).unwrap_or_default())
+        self.set(name, Some(value), local)?;
+        Ok(self.setting(name).unwrap_or_default())
     }
 
     fn call(&self, name: &str, args: &[Datum]) -> Result<Datum> {
@@ -67,10 +68,10 @@ impl datum::expr::Session for StatementSession {
 
 /// Calls the function of this name.
 fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum> {
-    let shared = &session.shared;
+    let (shared, rights) = (&session.shared, &session.rights);
     Ok(match (name, args) {
         ("current_user" | "user" | "current_role", _) => Datum::text(&session.user),
-        ("session_user", _) => Datum::text(&shared.session_user),
+        ("session_user", _) => Datum::text(shared.session_user()),
         ("current_database" | "current_catalog", _) => Datum::text(&shared.database_name),
         ("current_schema", _) => match session.catalog.current_schema() {
             Some(schema) => Datum::text(&schema.name),
@@ -89,7 +90,11 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
                 .map(|s| Datum::text(&s.name));
             Datum::array(Type::Name, shown.collect())
         }
-        ("nextval", [id]) => Datum::Int8(session.nextval(oid(id))?),
+        ("nextval", [id]) => {
+            rights.require(oid(id), Privileges::USAGE | Privileges::UPDATE)?;
+            Datum::Int8(session.nextval(oid(id))?)
+        }
+        (sql::IDENTITY_NEXTVAL, [id]) => Datum::Int8(session.nextval(oid(id))?),
         ("setval", [id, value]) => {
             Datum::Int8(session.setval(oid(id), value.as_i64().unwrap_or_default(), true)?)
         }
@@ -100,6 +105,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         )?),
         ("currval", [id]) => {
             let id = oid(id);
+            rights.require(id, Privileges::USAGE | Privileges::SELECT)?;
             let value = shared.currval.lock().get(&id).copied();
             Datum::Int8(value.ok_or_else(|| {
                 let name = session.catalog.snapshot.sequence_by_id(id).map(|s| s.name.clone());
@@ -114,6 +120,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         }
         ("lastval", _) => {
             let last = *shared.lastval.lock();
+            last.map_or(Ok(()), |id| rights.require(id, Privileges::USAGE | Privileges::SELECT))?;
             let value = last.and_then(|id| shared.currval.lock().get(&id).copied());
             Datum::Int8(value.ok_or_else(|| {
                 Error::new(
@@ -123,11 +130,13 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
             })?)
         }
         ("pg_get_sequence_data", [id]) => {
+            rights.require(oid(id), Privileges::SELECT)?;
             let state = session.sequence_state(oid(id))?;
             let fields = vec![Datum::Int8(state.last), Datum::Bool(state.called)];
             Datum::record(fields, vec![Type::Int8, Type::Bool])
         }
         ("pg_sequence_last_value", [id]) if session.catalog.snapshot.sequence_by_id(oid(id)).is_some() => {
+            rights.require(oid(id), Privileges::USAGE | Privileges::SELECT)?;
             let state = session.sequence_state(oid(id))?;
             if state.called { Datum::Int8(state.last) } else { Datum::Null }
         }
@@ -167,13 +176,13 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
             session.notify(text(args, 0), text(args, 1));
             Datum::Null
         }
-        ("to_regclass", [name]) => match regclass(&session.catalog, name.as_str().unwrap_or_default()) {
+        ("to_regclass", [name]) => match relation(session, name.as_str().unwrap_or_default())? {
             Some(id) => Datum::Oid(id.0),
             None => Datum::Null,
         },
         ("regclassin" | "regclass_in", [name]) => {
             let name = name.as_str().unwrap_or_default();
-            match regclass(&session.catalog, name) {
+            match relation(session, name)? {
                 Some(id) => Datum::Oid(id.0),
                 None => {
                     return Err(Error::new(
@@ -204,6 +213,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         ("regnamespaceout" | "regnamespace_out", [id]) => {
             Datum::text(match session.catalog.snapshot.schema_by_id(oid(id)) {
                 Some(schema) => schema.name.clone(),
+                None if oid(id).0 == 0 => "-".to_owned(),
                 None => oid(id).0.to_string(),
             })
         }
@@ -211,9 +221,21 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
     })
 }
 
+/// The relation with this name. A name with a schema needs USAGE on the schema.
+fn relation(session: &StatementSession, name: &str) -> Result<Option<DescriptorId>> {
+    let found = regclass(&session.catalog, name);
+    if name.contains('.')
+        && let Some(schema) = found.and_then(|id| session.rights.object(id)?.schema)
+        && Some(schema) != session.catalog.temporary
+    {
+        session.rights.require(schema, Privileges::USAGE)?;
+    }
+    Ok(found)
+}
+
 fn serial_sequence(session: &StatementSession, table: &Datum, column: &Datum) -> Result<Datum> {
     let (name, column) = (table.as_str().unwrap_or_default(), column.as_str().unwrap_or_default());
-    let found = regclass(&session.catalog, name).and_then(|id| session.catalog.table_by_id(id));
+    let found = relation(session, name)?.and_then(|id| session.catalog.table_by_id(id));
     let table = found.ok_or_else(|| {
         Error::new(sqlstate::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
     })?;

@@ -13,15 +13,18 @@
 //! Outside of BEGIN … COMMIT, a simple query string is one implicit transaction, and so are all messages up to a Sync.
 
 mod as_of;
+mod audit;
 mod control;
 mod cursor;
 mod functions;
+pub(crate) mod identity;
 mod kept_rows;
 mod limits;
 mod output;
 mod plan;
 mod portal;
 mod portal_rows;
+mod privileges;
 mod ranges;
 pub(crate) mod replay;
 mod run;
@@ -40,18 +43,19 @@ use base::map::HashMap;
 use base::memory::Account;
 use base::{Timestamp, TxnId};
 use bytes::Bytes;
+use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
 use datum::error::sqlstate;
 use datum::{Datum, Error, EvalContext, Expr, Result, Type};
 use sql::{Parsed, StatementKind};
-use txn::{FirstAttempt, TxnOptions};
+use txn::FirstAttempt;
 
 use crate::advisory::SessionLocks;
 use crate::api::{Completion, Field, Format, Sink, Startup, TxnStatus};
 use crate::cancel::CancelHandle;
 use crate::copy::from::CopyIn;
+use crate::login::Login;
 use crate::node::Node;
-use crate::settings::Settings;
 
 use as_of::SuspendedTx;
 pub(crate) use output::Output;
@@ -97,66 +101,38 @@ pub struct Session {
     /// The remaining statements of a simple query.
     queue: VecDeque<Parsed>,
     /// The catalog as the session saw it last, and the versions that it belongs to.
-    catalog: Option<(BoundVersions, SessionCatalog)>,
+    catalog: Option<(BoundVersions, SessionCatalog, Arc<Rights>)>,
+    /// What the audit log still needs about the transaction.
+    trail: audit::Trail,
     /// The reported settings that the client knows, and the settings' generation at that time.
     reported: (u64, Vec<(&'static str, String)>),
 }
 
 impl Session {
-    /// Opens a session. 28000 for an unknown role or one that may not log in, 3D000 for an unknown database.
+    /// Opens a session for a client that has authenticated. 28000 for an unknown role or one that may not log in, 3D000
+    /// for an unknown database, 42501 without the privilege CONNECT, 53300 beyond the role's CONNECTION LIMIT.
     pub async fn open(node: Arc<Node>, startup: Startup, backend_pid: i32, secret: i32) -> Result<Session> {
-        let catalog = match transaction::begin(&node.catalog, TxnOptions::default()).await {
-            // Without a quorum the past can still be read. Logins are checked against the last known catalog.
-            Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
-                Some(node.catalog.latest()).filter(|known| known.version > 0).ok_or(error)?
-            }
-            found => found?.1,
-        };
-        let role = catalog.role(&startup.user).ok_or_else(|| {
-            Error::new(sqlstate::INVALID_AUTHORIZATION, format!("role \"{}\" does not exist", startup.user))
-        })?;
-        if !role.login {
-            return Err(Error::new(
-                sqlstate::INVALID_AUTHORIZATION,
-                format!("role \"{}\" is not permitted to log in", startup.user),
-            ));
-        }
-        let name = if startup.database.is_empty() { &startup.user } else { &startup.database };
-        let database = catalog.database(name).ok_or_else(|| {
-            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
-        })?;
-        if database.id == catalog::system::TEMPLATE0 {
-            return Err(Error::new(
-                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                format!("database \"{name}\" is not currently accepting connections"),
-            ));
-        }
-        let mut settings = Settings::default();
-        settings.force("session_authorization", &startup.user);
-        settings.force("is_superuser", if role.superuser { "on" } else { "off" });
-        for defaults in catalog.default_settings(database.id, role.id) {
-            for (name, value) in &defaults.values {
-                settings.set_default(name, value)?;
-            }
-        }
-        for (name, value) in &startup.settings {
-            settings.set_default(name, value)?;
-        }
+        let opened = Session::admit(node.clone(), &startup, backend_pid, secret).await;
+        node.note_login(&startup, opened.as_ref().map(|_| backend_pid));
+        opened
+    }
+
+    async fn admit(node: Arc<Node>, startup: &Startup, backend_pid: i32, secret: i32) -> Result<Session> {
+        let Login { database, settings, connection_limit } = node.login(startup).await?;
         let reported = (settings.generation, settings.reported());
         let shared = Arc::new(SessionShared::new(
             backend_pid,
             secret,
-            startup.user.clone(),
             database.id,
             database.name.clone(),
-            startup.peer,
+            startup,
             node.now(),
             settings,
             SessionLocks::new(node.advisory.clone(), backend_pid),
         ));
         node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);
-        Ok(Session {
+        let session = Session {
             node,
             shared,
             memory,
@@ -176,8 +152,15 @@ impl Session {
             autocommit: false,
             queue: VecDeque::new(),
             catalog: None,
+            trail: audit::Trail::default(),
             reported,
-        })
+        };
+        // The session is listed before it counts, so two logins at once cannot both take the last place.
+        if let Some(limit) = connection_limit {
+            let node = session.node.clone();
+            node.check_connections(&startup.user, limit).await?;
+        }
+        Ok(session)
     }
 
     /// The settings that the client gets at start-up, as ParameterStatus messages.
@@ -295,7 +278,10 @@ impl Session {
         let prepared = Arc::new(Prepared::new(parsed.pop(), hints, sql.to_owned()));
         if let Some(parsed) = &prepared.parsed {
             self.check_allowed(parsed.kind())?;
-            self.describe_prepared(&prepared).await?;
+            if let Err(error) = self.describe_prepared(&prepared).await {
+                self.audit_unprepared(&prepared, &error);
+                return Err(error);
+            }
         }
         self.statements.insert(name.to_owned(), prepared);
         Ok(())
@@ -572,9 +558,11 @@ impl Session {
         self.copy = None;
         self.queue.clear();
         self.shared.cancel.end();
+        let error = Error::new(sqlstate::QUERY_CANCELED, format!("COPY from stdin failed: {message}"));
+        self.audit_copy(Some(&error));
         self.fail();
         self.note_idle();
-        Error::new(sqlstate::QUERY_CANCELED, format!("COPY from stdin failed: {message}"))
+        error
     }
 
     /// Resolves when notifications (LISTEN) are waiting. For the gateway's idle loop.
@@ -686,6 +674,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        self.audit_transaction(None, false);
         self.node.channels.unlisten_all(self.shared.pid);
         self.node.leave(&self.shared);
     }

@@ -13,10 +13,11 @@ use sql::plan::Plan;
 use sql::statement::ExplainFormat;
 use sql::{Statement, StatementKind};
 
-use super::Session;
 use super::portal::{Bound, BoundVersions, Portal, Prepared};
 use super::transaction::Block;
+use super::{Session, privileges};
 use crate::api::Field;
+use crate::audit::Objects;
 
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
@@ -89,9 +90,16 @@ impl Session {
         let hints: Vec<Option<Type>> =
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
-        let statement = sql::bind(parsed, &session.catalog, &context)?;
+        let (mut statement, uses) = sql::bind_with_uses(parsed, &session.catalog, &context)?;
         self.node.counters.plans.inc();
-        self.describe(statement, parsed.kind(), versions).await
+        let denied = privileges::check(&statement, &uses, &session.rights).err();
+        let objects = Objects::of(&statement, &uses, &session);
+        if let Statement::Query(query) = &mut statement
+            && query.writes
+        {
+            query.depends_on.extend(privileges::role_reads(&session.rights));
+        }
+        Ok(Bound { denied, objects, ..self.describe(statement, parsed.kind(), versions).await? })
     }
 
     /// The parameter types that are known before the statement is bound. Parameters in AS OF SYSTEM TIME are not part
@@ -104,10 +112,13 @@ impl Session {
     pub(super) fn versions(&self) -> BoundVersions {
         let settings = self.shared.change_settings(|settings| settings.generation);
         match &self.tx {
-            Some(tx) => BoundVersions { version: tx.catalog.version, local: tx.catalog.local, settings },
+            Some(tx) => {
+                let present = if tx.in_past { self.node.catalog.latest().version } else { 0 };
+                BoundVersions { version: tx.catalog.version, local: tx.catalog.local, present, settings }
+            }
             None => {
                 let latest = self.node.catalog.latest();
-                BoundVersions { version: latest.version, local: latest.local, settings }
+                BoundVersions { version: latest.version, local: latest.local, present: 0, settings }
             }
         }
     }
@@ -175,13 +186,11 @@ impl Session {
             _ => (None, Vec::new()),
         };
         let fields = fields.map(Arc::new);
-        let bound = match statement {
-            Statement::Query(query) => {
-                Bound { versions, statement: None, query: Some(Arc::new(*query)), params, fields }
-            }
-            statement => Bound { versions, statement: Some(statement), query: None, params, fields },
+        let (statement, query) = match statement {
+            Statement::Query(query) => (None, Some(Arc::new(*query))),
+            statement => (Some(statement), None),
         };
-        Ok(bound)
+        Ok(Bound { versions, statement, query, params, fields, denied: None, objects: Objects::default() })
     }
 
     /// EXECUTE: replaces the portal's statement by the prepared one.

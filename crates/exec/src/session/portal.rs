@@ -12,6 +12,7 @@ use txn::StatementMark;
 use super::portal_rows::PortalRows;
 use super::transaction::Tx;
 use crate::api::{Field, Format};
+use crate::audit::Objects;
 
 /// A prepared statement.
 pub(super) struct Prepared {
@@ -100,6 +101,8 @@ impl Prepared {
 pub(super) struct BoundVersions {
     pub version: u64,
     pub local: u64,
+    /// In a transaction that reads the past: the version of the catalog that decides about privileges.
+    pub present: u64,
     pub settings: u64,
 }
 
@@ -113,9 +116,18 @@ pub(super) struct Bound {
     pub params: Vec<Type>,
     /// The columns, unless it returns no rows.
     pub fields: Option<Arc<Vec<Field>>>,
+    /// The privilege that is missing. As in PostgreSQL, a statement can be prepared without it.
+    pub denied: Option<Error>,
+    /// What it uses, for the audit log.
+    pub objects: Objects,
 }
 
 impl Bound {
+    /// Returns 42501 if the statement may not run.
+    pub fn check_privileges(&self) -> Result<()> {
+        self.denied.clone().map_or(Ok(()), Err)
+    }
+
     /// The number of columns.
     pub fn width(&self) -> usize {
         self.fields.as_ref().map_or(0, |fields| fields.len())

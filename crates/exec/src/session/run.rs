@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use base::Timestamp;
 use catalog::SessionCatalog;
+use catalog::access::Rights;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use proto::FOLLOWER_READ_LAG;
@@ -73,6 +74,7 @@ impl Session {
         self.recorded = Arc::default();
         let had_failed = self.block == Block::Failed;
         self.autocommit = run.commit && matches!(self.block, Block::None | Block::Implicit);
+        let audited = self.audit_begin(portal);
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let result = self.execute_with_retries(portal, run, &mut recorder).await;
         let result = result.map_err(|error| self.explained(error));
@@ -90,6 +92,7 @@ impl Session {
             self.leave_replay();
             self.fail_block();
         }
+        self.audit_end(audited, portal, &result);
         // A statement that a failed transaction rejects changes nothing.
         if !had_failed || result.is_ok() {
             self.note_run(portal, run, &result, recorder);
@@ -270,6 +273,7 @@ impl Session {
             ));
         }
         self.check_writable(kind, &bound)?;
+        bound.check_privileges()?;
         let Some(query) = bound.query.clone() else {
             let completion = Box::pin(self.utility(portal, kind, &bound, run, output)).await?;
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
@@ -370,6 +374,9 @@ impl Session {
                 (None, Some(shown)) => ReadsAt::Shown(shown),
                 (None, None) => ReadsAt::Now,
             };
+            if self.read_at.is_some() {
+                self.follow_privileges().await;
+            }
             let mut tx = Tx::begin(&self.node.catalog, &self.memory, first, moment).await?;
             self.shared.set_txn(tx.txn.id());
             tx.txn.follow(self.last.take());
@@ -392,44 +399,63 @@ impl Session {
         }
     }
 
+    /// Before a transaction that reads the past: it has the privileges of the present.
+    pub(super) async fn follow_privileges(&mut self) {
+        if self.shared.change_settings(|settings| settings.fast().enforce_privileges) {
+            self.node.follow_catalog().await;
+        }
+    }
+
     /// The catalog as the session sees it now.
     pub(super) fn session_catalog(&mut self) -> SessionCatalog {
+        self.catalog_and_rights().0
+    }
+
+    fn catalog_and_rights(&mut self) -> (SessionCatalog, Arc<Rights>) {
         let versions = self.versions();
         // The `local` numbers are unique only within one transaction, so a catalog with local changes is not cached.
-        if let Some((cached, catalog)) = &self.catalog
+        if let Some((cached, catalog, rights)) = &self.catalog
             && *cached == versions
             && versions.local == 0
         {
-            return catalog.clone();
+            return (catalog.clone(), rights.clone());
         }
-        let snapshot = match &self.tx {
-            Some(tx) => tx.catalog.clone(),
-            None => self.node.catalog.latest(),
+        let (present, snapshot) = match &self.tx {
+            Some(tx) if tx.in_past => (self.node.catalog.latest(), tx.catalog.clone()),
+            Some(tx) => (tx.catalog.clone(), tx.catalog.clone()),
+            None => {
+                let latest = self.node.catalog.latest();
+                (latest.clone(), latest)
+            }
         };
-        let path = self.shared.change_settings(|settings| settings.fast().search_path.clone());
-        let user = self.shared.current_user();
-        let temporary = self.shared.temporary();
-        let catalog = SessionCatalog::new(snapshot, self.shared.database, &user, &path, temporary);
-        self.catalog = Some((versions, catalog.clone()));
-        catalog
+        let (fast, identity) = self.shared.change_settings(|s| (s.fast().clone(), s.identity().clone()));
+        let (user, database) = (identity.current(), self.shared.database);
+        let enforced = self.node.config.secure || fast.enforce_privileges;
+        let rights =
+            Arc::new(Rights::new((present, snapshot.clone()), database, (user.id, &user.name), enforced));
+        let name = &rights.user.role.name;
+        let catalog =
+            SessionCatalog::new(snapshot, database, name, &fast.search_path, self.shared.temporary());
+        let catalog = catalog.with_rights(rights.clone());
+        self.catalog = Some((versions, catalog.clone(), rights.clone()));
+        (catalog, rights)
     }
 
     /// The session as the expressions of a statement see it.
     pub(super) fn statement_session(&mut self) -> Arc<StatementSession> {
-        let catalog = self.session_catalog();
+        let (catalog, rights) = self.catalog_and_rights();
         // In a transaction AS OF SYSTEM TIME, now() is the time that it reads.
         let past = self.tx.as_ref().filter(|tx| tx.in_past).map(|tx| to_postgres(tx.txn.read_ts().wall));
         let began = past.unwrap_or(self.began);
         let begun = past.unwrap_or_else(|| self.recorded.begun(|| self.node.now()));
         let format = self.shared.change_settings(|settings| settings.format_at(began));
-        let user = self.shared.current_user();
         let none = Arc::default();
         let deferred = self.tx.as_ref().map_or(&none, |tx| &tx.deferred);
         let mut session = StatementSession::new(
             &self.node,
             &self.shared,
             catalog,
-            user,
+            rights,
             deferred,
             format,
             began,

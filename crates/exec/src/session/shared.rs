@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 use proto::Notification;
 
 use crate::advisory::SessionLocks;
-use crate::api::Severity;
+use crate::api::{Severity, Startup};
 use crate::cancel::CancelHandle;
 use crate::notify::{Channel, Mailbox};
-use crate::settings::Settings;
+use crate::settings::{Identity, Settings};
 
 /// What a session is doing, for pg_stat_activity.
 #[derive(Clone, Debug, Default)]
@@ -44,14 +44,16 @@ pub struct SessionShared {
     pub pid: i32,
     /// Secret of cancel requests.
     pub secret: i32,
-    /// The role that logged in.
-    pub session_user: String,
+    /// Its roles at the login.
+    pub login: Arc<Identity>,
     /// Its database.
     pub database: DescriptorId,
     /// The database's name.
     pub database_name: String,
     /// Peer address.
     pub peer: String,
+    /// How the connection is encrypted.
+    pub tls: Option<security::Encrypted>,
     /// When the session began.
     pub started: i64,
     /// Cancels its statements, or ends it.
@@ -77,10 +79,9 @@ impl SessionShared {
     pub(crate) fn new(
         pid: i32,
         secret: i32,
-        session_user: String,
         database: DescriptorId,
         database_name: String,
-        peer: String,
+        startup: &Startup,
         started: i64,
         settings: Settings,
         advisory: SessionLocks,
@@ -88,10 +89,11 @@ impl SessionShared {
         SessionShared {
             pid,
             secret,
-            session_user,
+            login: settings.identity().clone(),
             database,
             database_name,
-            peer,
+            peer: startup.peer.clone(),
+            tls: startup.tls.clone(),
             started,
             cancel: CancelHandle::new(),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
@@ -172,6 +174,14 @@ impl SessionShared {
         Ok(name)
     }
 
+    /// Applies a change that cannot fail, for the transaction only if `local`.
+    pub(crate) fn apply(&self, local: bool, change: impl Fn(&mut Settings)) {
+        change(&mut self.settings.lock());
+        if !local && let Some(frame) = &mut *self.frame.lock() {
+            change(&mut frame.at_commit);
+        }
+    }
+
     pub(crate) fn begin_frame(&self) {
         let settings = self.settings();
         let mut frame = self.frame.lock();
@@ -221,11 +231,13 @@ impl SessionShared {
         self.notices.lock().push((severity, notice));
     }
 
-    /// The role whose privileges apply: that of SET ROLE, else the one that logged in.
-    pub fn current_user(&self) -> String {
-        match &self.settings.lock().fast().role {
-            Some(role) => role.clone(),
-            None => self.session_user.clone(),
-        }
+    /// The session's roles.
+    pub fn identity(&self) -> Arc<Identity> {
+        self.settings.lock().identity().clone()
+    }
+
+    /// SQL's session_user.
+    pub fn session_user(&self) -> String {
+        self.identity().session.name.clone()
     }
 }

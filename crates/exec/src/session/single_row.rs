@@ -75,6 +75,7 @@ impl Session {
         if !may_push(&query) {
             return Ok(None);
         }
+        bound.check_privileges()?;
         let mut state = self.statement_state(portal.params.clone())?;
         let Some(tx) = &mut self.tx else { return Ok(None) };
         let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node: &self.node };
@@ -286,6 +287,11 @@ async fn insert(
         PlanKind::Values(rows) if rows.len() == 1 => rows,
         _ => return Ok(None),
     };
+    // Row security may look at the row that an upsert has replaced. The leaseholder has only the new one.
+    let reads_old = |expr: &Expr| expr.columns().iter().any(|at| *at as usize >= table.columns.len());
+    if on_conflict.is_some() && returning.iter().any(reads_old) {
+        return Ok(None);
+    }
     let Some(returning) = all_immutable(returning, cx)? else { return Ok(None) };
     let mut row_check = Vec::new();
     let on_row = match on_conflict {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
+use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type};
@@ -59,6 +60,7 @@ pub(crate) struct StatementSession {
     pub node: Arc<Node>,
     pub shared: Arc<SessionShared>,
     pub catalog: SessionCatalog,
+    pub rights: Arc<Rights>,
     pub user: String,
     pub pid: i32,
     pub cancel: CancelHandle,
@@ -88,7 +90,7 @@ impl StatementSession {
         node: &Arc<Node>,
         shared: &Arc<SessionShared>,
         catalog: SessionCatalog,
-        user: String,
+        rights: Arc<Rights>,
         deferred: &Arc<Mutex<Deferred>>,
         format: Arc<FormatSettings>,
         transaction_ts: i64,
@@ -101,7 +103,8 @@ impl StatementSession {
             node: node.clone(),
             shared: shared.clone(),
             catalog,
-            user,
+            user: rights.user.role.name.clone(),
+            rights,
             pid: shared.pid,
             cancel: shared.cancel.clone(),
             deferred: deferred.clone(),
@@ -193,6 +196,7 @@ impl StatementSession {
         Err(Error::new(sqlstate::READ_ONLY_SQL_TRANSACTION, message))
     }
 
+    /// The caller checks the privileges: an identity column needs none.
     pub fn nextval(&self, id: DescriptorId) -> Result<i64> {
         self.check_writable("nextval()", id)?;
         if self.catalog.snapshot.sequence_by_id(id).is_none() {
@@ -212,6 +216,7 @@ impl StatementSession {
     }
 
     pub fn setval(&self, id: DescriptorId, value: i64, called: bool) -> Result<i64> {
+        self.rights.require(id, Privileges::UPDATE)?;
         self.check_writable("setval()", id)?;
         let Some(sequence) = self.catalog.snapshot.sequence_by_id(id) else {
             return Err(crate::sequence::undefined(id));

@@ -98,7 +98,7 @@ pub(crate) struct SavepointFrame {
 const BEGIN_MAX: u32 = 10;
 
 /// Begins a transaction, and loads the catalog as of its snapshot.
-pub(super) async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, Arc<Snapshot>)> {
+pub(crate) async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, Arc<Snapshot>)> {
     let mut tries = 1;
     loop {
         let txn = stored.coordinator().wait_begin(options.clone()).await;

@@ -48,18 +48,15 @@ impl Session {
         }
         match statement {
             Statement::Set { name, value, local } => {
-                self.set(name, value.as_deref(), *local)?;
+                self.set(name, value.as_deref(), *local).await?;
                 done("SET")
             }
             Statement::Reset(None) => {
-                self.shared.change_settings(|settings| settings.reset_all());
-                if let Some(frame) = &mut *self.shared.frame.lock() {
-                    frame.at_commit.reset_all();
-                }
+                self.statement_session().reset_all();
                 done("RESET")
             }
             Statement::Reset(Some(name)) => {
-                self.shared.set(name, None, false)?;
+                self.statement_session().set(name, None, false)?;
                 done("RESET")
             }
             Statement::Show(name) => {
@@ -213,6 +210,8 @@ impl Session {
                     done(format!("COPY {count}"))
                 }
                 CopyWhat::From { .. } => {
+                    let roles = super::privileges::role_reads(&self.statement_session().rights);
+                    self.parts()?.0.add_table_reads(&roles);
                     self.copy_from(copy.clone(), run.describe, output).await?;
                     Ok(Completion::CopyIn)
                 }
@@ -258,7 +257,7 @@ impl Session {
     }
 
     /// SET.
-    fn set(&mut self, name: &str, value: Option<&[String]>, local: bool) -> Result<()> {
+    async fn set(&mut self, name: &str, value: Option<&[String]>, local: bool) -> Result<()> {
         if local && self.block != Block::Explicit {
             self.shared.notice(
                 Severity::Warning,
@@ -275,27 +274,15 @@ impl Session {
                 values.join(", ")
             }
         });
-        match name {
-            "role" | "session_authorization" => {
-                if let Some(role) = text.as_deref().filter(|role| *role != "none")
-                    && self.session_catalog().snapshot.role(role).is_none()
-                {
-                    return Err(Error::new(
-                        sqlstate::INVALID_PARAMETER_VALUE,
-                        format!("role \"{role}\" does not exist"),
-                    ));
-                }
-            }
-            "transaction_read_only" => {
-                let on = text.as_deref().and_then(crate::settings::parse_bool).unwrap_or(false);
-                self.read_only = on;
-                self.shared.set(name, text.as_deref(), true)?;
-                return Ok(());
-            }
-            _ => {}
+        if name == "transaction_read_only" {
+            self.read_only = text.as_deref().and_then(crate::settings::parse_bool).unwrap_or(false);
+            return self.shared.set(name, text.as_deref(), true).map(|_| ());
         }
-        self.shared.set(name, text.as_deref(), local)?;
-        Ok(())
+        if self.tx.is_none() && super::identity::depends_on_catalog(name) {
+            // SET begins no transaction, so the node's catalog may be old.
+            self.node.present_catalog().await?;
+        }
+        self.statement_session().set(name, text.as_deref(), local)
     }
 
     fn show(&self, name: &str) -> Result<String> {
@@ -357,10 +344,8 @@ impl Session {
                 self.statements.clear();
                 self.node.channels.unlisten_all(self.shared.pid);
                 self.shared.advisory.unlock_all();
-                self.shared.change_settings(|settings| settings.reset_all());
-                if let Some(frame) = &mut *self.shared.frame.lock() {
-                    frame.at_commit.reset_all();
-                }
+                self.statement_session().set("session_authorization", None, false)?;
+                self.statement_session().reset_all();
                 self.shared.currval.lock().clear();
                 *self.shared.lastval.lock() = None;
                 self.discard_temporary().await?;
@@ -405,6 +390,7 @@ impl Session {
                 }
                 params = values;
                 let bound = Box::pin(self.bind_prepared(&target)).await?;
+                bound.check_privileges()?;
                 bound.query.clone().ok_or_else(|| Error::unsupported("EXPLAIN of this statement"))?
             }
             _ => return Err(Error::unsupported("EXPLAIN of this statement")),

@@ -29,7 +29,8 @@ impl StatementSession {
             }
             Wanted::Advisory(call) => self.do_advisory(call).await,
             Wanted::Signal(pid, signal) => {
-                self.recorded.note_signalled(pid, signal, self.node.signal(pid, signal).await);
+                let found = self.may_signal(pid, signal).await? && self.node.signal(pid, signal).await;
+                self.recorded.note_signalled(pid, signal, found);
                 Ok(())
             }
             Wanted::Look(id) => {

@@ -1,7 +1,6 @@
-//! Virtual tables for databases, roles, schemas, settings and sessions.
+//! Virtual tables for databases, roles, schemas and settings.
 
 use catalog::system_tables::pg_catalog::*;
-use catalog::system_tables::statistics::PG_STAT_ACTIVITY;
 use catalog::{Descriptor, DescriptorId, RoleDescriptor, system};
 use datum::{Batch, Datum, Result, Type};
 
@@ -23,7 +22,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_SETTINGS, settings),
     virtual_table(&PG_DB_ROLE_SETTING, db_role_setting),
     virtual_table(&PG_SHDESCRIPTION, shdescription),
-    virtual_table(&PG_STAT_ACTIVITY, activity),
     virtual_table(&PG_TIMEZONE_NAMES, timezone_names),
     virtual_table(&PG_TIMEZONE_ABBREVS, timezone_abbrevs),
 ];
@@ -32,7 +30,8 @@ pub static TABLES: &[VirtualTable] = &[
 const UTF8: i32 = 6;
 /// pg_default, the tablespace of all relations.
 pub const DEFAULT_TABLESPACE: u32 = 1663;
-const GLOBAL_TABLESPACE: u32 = 1664;
+/// The OIDs and names in pg_tablespace.
+pub const TABLESPACES: [(u32, &str); 2] = [(DEFAULT_TABLESPACE, "pg_default"), (1664, "pg_global")];
 const DATABASE_CLASS: u32 = 1262;
 const ROLE_CLASS: u32 = 1260;
 
@@ -58,6 +57,7 @@ fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("dattablespace", Datum::Oid(DEFAULT_TABLESPACE)),
             ("datcollate", text(setting(ctx, "lc_collate"))),
             ("datctype", text(setting(ctx, "lc_ctype"))),
+            ("datacl", super::acl::of_object(&ctx.catalog.snapshot, d.id)),
         ]);
     }
     Ok(rows.done())
@@ -119,34 +119,26 @@ fn roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// Whether the session's role may see the verifiers of passwords.
-fn sees_passwords(ctx: &VirtualContext<'_>) -> bool {
-    ctx.catalog.snapshot.role(ctx.user).is_some_and(|role| role.superuser)
-}
-
+/// It shows the verifiers of passwords, as does pg_shadow. PUBLIC has no privileges on these two.
 fn authid(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AUTHID);
-    if !sees_passwords(ctx) {
-        return Err(denied("pg_authid"));
-    }
     for role in ctx.catalog.snapshot.roles() {
         rows.push(role_columns(ctx, role, optional(role.password.as_deref())));
     }
     Ok(rows.done())
 }
 
-fn denied(table: &str) -> datum::Error {
-    datum::Error::new(
-        datum::error::sqlstate::INSUFFICIENT_PRIVILEGE,
-        format!("permission denied for table {table}"),
-    )
-}
-
 fn auth_members(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AUTH_MEMBERS);
     for role in ctx.catalog.snapshot.roles() {
         for group in &role.member_of {
-            rows.push([("roleid", oid(*group)), ("member", oid(role.id)), ("grantor", oid(system::ROOT))]);
+            rows.push([
+                ("roleid", oid(*group)),
+                ("member", oid(role.id)),
+                // The grantor is not stored.
+                ("grantor", oid(system::ROOT)),
+                ("admin_option", Datum::Bool(role.admin_of.contains(group))),
+            ]);
         }
     }
     Ok(rows.done())
@@ -180,9 +172,6 @@ fn user(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn shadow(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_SHADOW);
-    if !sees_passwords(ctx) {
-        return Err(denied("pg_shadow"));
-    }
     for role in ctx.catalog.snapshot.roles().filter(|role| role.login) {
         rows.push(user_columns(ctx, role, optional(role.password.as_deref())));
     }
@@ -210,7 +199,7 @@ fn namespace(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oid", oid(schema.id)),
             ("nspname", text(&schema.name)),
             ("nspowner", ctx.role(&schema.owner)),
-            ("nspacl", super::acl::schema(&schema.name, &schema.owner)),
+            ("nspacl", super::acl::of_schema(&ctx.catalog.snapshot, schema.id)),
         ]);
     }
     Ok(rows.done())
@@ -218,7 +207,7 @@ fn namespace(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn tablespace(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TABLESPACE);
-    for (id, name) in [(DEFAULT_TABLESPACE, "pg_default"), (GLOBAL_TABLESPACE, "pg_global")] {
+    for (id, name) in TABLESPACES {
         rows.push([("oid", Datum::Oid(id)), ("spcname", text(name)), ("spcowner", oid(system::ROOT))]);
     }
     Ok(rows.done())
@@ -334,53 +323,6 @@ fn shdescription(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&PG_STAT_ACTIVITY);
-    let superuser = sees_passwords(ctx);
-    for session in ctx.sessions {
-        let shown = superuser || session.user == ctx.user;
-        let moment = |micros: i64| if shown { Datum::TimestampTz(micros) } else { Datum::Null };
-        let query = if shown { session.query.as_str() } else { "<insufficient privilege>" };
-        let (address, port) = split_peer(&session.peer);
-        let wait = session.wait.as_ref();
-        rows.push([
-            ("datid", Datum::Oid(session.database)),
-            ("datname", text(&session.database_name)),
-            ("pid", Datum::Int4(session.pid)),
-            ("leader_pid", Datum::Null),
-            ("usesysid", ctx.role(&session.user)),
-            ("usename", text(&session.user)),
-            ("application_name", optional(session.application_name.as_deref())),
-            ("client_addr", optional(address)),
-            ("client_hostname", Datum::Null),
-            ("client_port", Datum::Int4(port)),
-            ("backend_start", moment(session.started)),
-            ("xact_start", session.xact_start.map_or(Datum::Null, moment)),
-            ("query_start", if session.query.is_empty() { Datum::Null } else { moment(session.query_start) }),
-            ("state_change", moment(session.state_change)),
-            ("wait_event_type", optional(wait.map(|(kind, _)| kind.as_str()))),
-            ("wait_event", optional(wait.map(|(_, event)| event.as_str()))),
-            ("state", if shown { text(&session.state) } else { Datum::Null }),
-            ("backend_xid", Datum::Null),
-            ("backend_xmin", Datum::Null),
-            ("query_id", Datum::Null),
-            ("query", text(query)),
-            ("backend_type", text("client backend")),
-        ]);
-    }
-    Ok(rows.done())
-}
-
-/// The address and port of a peer. A local peer has no address, and port -1.
-fn split_peer(peer: &str) -> (Option<&str>, i32) {
-    match peer.rsplit_once(':') {
-        Some((address, port)) => {
-            (Some(address.trim_start_matches('[').trim_end_matches(']')), port.parse().unwrap_or(-1))
-        }
-        None => (None, -1),
-    }
-}
-
 /// The time zones at a given time, for pg_timezone_names: name, abbreviation, offset from UTC, daylight saving time.
 pub fn zones(now: i64) -> Vec<[Datum; 4]> {
     let zones = datum::TimeZone::names().into_iter().filter_map(|name| {
@@ -415,14 +357,4 @@ fn timezone_abbrevs(_: &VirtualContext<'_>) -> Result<Batch> {
         rows.push([("abbrev", name), ("utc_offset", offset), ("is_dst", dst)]);
     }
     Ok(rows.done())
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn peers_are_split() {
-        assert_eq!(super::split_peer("127.0.0.1:5000"), (Some("127.0.0.1"), 5000));
-        assert_eq!(super::split_peer("[::1]:5000"), (Some("::1"), 5000));
-        assert_eq!(super::split_peer("local"), (None, -1));
-    }
 }

@@ -24,6 +24,7 @@ const ATTRDEF: u32 = 2604;
 const CONSTRAINT: u32 = 2606;
 const NAMESPACE: u32 = 2615;
 const REWRITE: u32 = 2618;
+const POLICY: u32 = 3256;
 
 /// The referenced object can be dropped only with CASCADE.
 const NORMAL: &str = "n";
@@ -34,6 +35,8 @@ const INTERNAL: &str = "i";
 
 struct Edges<'a> {
     ctx: &'a VirtualContext<'a>,
+    /// The catalog for stored expressions. It has no rights, so the rows are the same for all roles.
+    catalog: SessionCatalog,
     rows: Rows,
 }
 
@@ -80,7 +83,7 @@ impl Edges<'_> {
         }
         for check in &table.checks {
             let from = Object(CONSTRAINT, check.oid, 0);
-            let bound = over_table(&check.expr, table, self.ctx.catalog).ok();
+            let bound = over_table(&check.expr, table, &self.catalog).ok();
             let columns = bound.iter().flat_map(|expr| columns_of(expr, table));
             self.columns(from, table.id, columns, AUTO);
             self.expression(from, table, bound.as_ref());
@@ -99,11 +102,11 @@ impl Edges<'_> {
         let own = Object(CLASS, table.id, column.id);
         if let Generated::Stored { expr } = &column.generated {
             self.push(from, own, INTERNAL);
-            let bound = over_table(expr, table, self.ctx.catalog).ok();
+            let bound = over_table(expr, table, &self.catalog).ok();
             self.expression(from, table, bound.as_ref());
         } else if let Some(default) = &column.default {
             self.push(from, own, AUTO);
-            let bound = default_value(default, column.ty, self.ctx.catalog).ok();
+            let bound = default_value(default, column.ty, &self.catalog).ok();
             self.expression(from, table, bound.as_ref());
         }
     }
@@ -198,7 +201,8 @@ fn columns_of(expr: &Expr, table: &TableDescriptor) -> BTreeSet<u32> {
 }
 
 fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut edges = Edges { ctx, rows: Rows::new(&PG_DEPEND) };
+    let catalog = SessionCatalog { rights: None, ..ctx.catalog.clone() };
+    let mut edges = Edges { ctx, catalog, rows: Rows::new(&PG_DEPEND) };
     let (snapshot, database) = (&ctx.catalog.snapshot, ctx.catalog.database);
     for ty in snapshot.types(database) {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
@@ -209,6 +213,9 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
     }
     for table in snapshot.tables(database) {
         edges.table(table);
+    }
+    for (table, policy) in super::policies::all(ctx) {
+        edges.push(Object(POLICY, policy.id, 0), Object(CLASS, table.id, 0), AUTO);
     }
     Ok(edges.rows.done())
 }

@@ -52,6 +52,7 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             ("typcategory", text("E")),
             ("typarray", oid(ty.array_id)),
             ("typstorage", text("p")),
+            ("typacl", super::acl::of_object(&ctx.catalog.snapshot, ty.id)),
         ];
         let io = functions(["enum_in", "enum_out", "enum_recv", "enum_send"]);
         rows.push(common.clone().into_iter().chain(own).chain(io));

@@ -1,14 +1,16 @@
-//! Functions on the catalog: `pg_get_indexdef`, `format_type`, `pg_table_is_visible`, privileges, sizes …
+//! Functions on the catalog: `pg_get_indexdef`, `format_type`, `pg_table_is_visible`, sizes …
 //!
 //! A session calls [`call`] for all functions that it does not implement itself. Unknown OIDs return NULL, as in
 //! PostgreSQL, because a client may read the catalog while another one changes it.
 
+use catalog::access::Privileges;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::deparse::{self, quote_identifier};
 
 use super::definitions::{Reader, relation_name};
+use super::privileges::Inquiry;
 use super::procs::{PROCS, Proc, proc_by_oid};
 use super::rows::{shown_columns, shown_indexes};
 use super::types::PSEUDO_TYPES;
@@ -22,7 +24,8 @@ const ATTRDEF_CLASS: u32 = 2604;
 const CONSTRAINT_CLASS: u32 = 2606;
 const REWRITE_CLASS: u32 = 2618;
 
-fn oid(datum: &Datum) -> DescriptorId {
+/// An argument as an OID; 0 if it is none.
+pub fn oid(datum: &Datum) -> DescriptorId {
     DescriptorId(datum.as_i64().and_then(|i| u32::try_from(i).ok()).unwrap_or(0))
 }
 
@@ -37,8 +40,9 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
     if let Some(object) = name.strip_suffix("_is_visible") {
         return Ok(is_visible(catalog, object, args));
     }
-    if name.starts_with("has_") && name.ends_with("_privilege") || name == "pg_has_role" {
-        return privilege(session, name, args);
+    let inquiry = Inquiry { catalog, rights: &session.rights };
+    if let Some(what) = name.strip_prefix("has_").and_then(|rest| rest.strip_suffix("_privilege")) {
+        return inquiry.has_privilege(what, args);
     }
     if name.starts_with("pg_stat_get_") {
         return Ok(counter(snapshot, name, args));
@@ -198,6 +202,9 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             };
             match found {
                 Some(database) => {
+                    if !session.rights.user.has_role(system::READ_ALL_STATS) {
+                        session.rights.require(database.id, Privileges::CONNECT)?;
+                    }
                     let tables = snapshot.tables(database.id);
                     Datum::Int8(tables.map(|t| table_bytes(snapshot, t)).sum())
                 }
@@ -207,6 +214,12 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
         ("acldefault", [kind, owner]) => {
             super::acl::default(snapshot, kind.as_str().unwrap_or_default(), oid(owner))?
         }
+        ("aclexplode", [acl]) => {
+            let rows = super::acl::explode(snapshot, acl.as_array().map_or(&[][..], |array| &array.items))?;
+            rows_of(&[Type::Oid, Type::Oid, Type::Text, Type::Bool], rows.into_iter())
+        }
+        ("pg_has_role", _) => inquiry.has_role(args)?,
+        ("row_security_active", [table]) => inquiry.row_security_active(table)?,
         ("pg_tablespace_size", _) => Datum::Int8(0),
         ("pg_tablespace_location", _) => Datum::text(""),
         ("pg_relation_filenode", [id]) => match snapshot.table_by_id(oid(id)) {
@@ -261,7 +274,7 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             let schema = snapshot.schema_by_id(oid(id)).filter(|schema| schema.temporary.is_some());
             Datum::Bool(schema.is_some_and(|schema| Some(schema.id) != session.catalog.temporary))
         }
-        ("pg_is_wal_replay_paused" | "pg_jit_available" | "row_security_active", _) => Datum::Bool(false),
+        ("pg_is_wal_replay_paused" | "pg_jit_available", _) => Datum::Bool(false),
         ("pg_reload_conf", _) => Datum::Bool(true),
         ("pg_my_temp_schema", _) => Datum::Oid(session.catalog.temporary.map_or(0, |schema| schema.0)),
         ("pg_trigger_depth" | "age_xid" | "mxid_age", _) => Datum::Int4(0),
@@ -277,7 +290,7 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             port.map_or(Datum::Null, Datum::Int4)
         }
         ("pg_stat_reset" | "pg_stat_clear_snapshot", _) => Datum::Null,
-        ("pg_partition_ancestors" | "pg_partition_tree" | "ts_token_type" | "aclexplode", _) => {
+        ("pg_partition_ancestors" | "pg_partition_tree" | "ts_token_type", _) => {
             Datum::array(Type::Record, Vec::new())
         }
         ("pg_options_to_table", [options]) => {
@@ -367,11 +380,13 @@ fn version() -> String {
     )
 }
 
-fn missing(code: &'static str, what: &str, name: &Datum) -> Error {
+/// The error for a name that does not exist.
+pub fn missing(code: &'static str, what: &str, name: &Datum) -> Error {
     Error::new(code, format!("{what} \"{}\" does not exist", name.as_str().unwrap_or_default()))
 }
 
-fn missing_relation(name: &str) -> Error {
+/// The same for a relation.
+pub fn missing_relation(name: &str) -> Error {
     Error::new(sqlstate::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
 }
 
@@ -424,7 +439,8 @@ fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
     }
 }
 
-fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
+/// The name of a type, built-in or user-defined.
+pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
     system_type_name(id).or_else(|| super::enums::type_name(catalog, id))
 }
 
@@ -474,7 +490,7 @@ fn named_type(name: &Datum) -> Option<Type> {
 }
 
 /// The OID of a type by name, including pseudo-types and user-defined types.
-fn type_oid(catalog: &SessionCatalog, name: &Datum) -> Option<u32> {
+pub fn type_oid(catalog: &SessionCatalog, name: &Datum) -> Option<u32> {
     system_type_oid(name).or_else(|| super::enums::type_oid(catalog, name.as_str()?))
 }
 
@@ -493,7 +509,7 @@ fn plain_name(name: &Datum) -> &str {
 }
 
 /// Finds a function by `name(type, …)`.
-fn procedure(text: &str) -> Option<u32> {
+pub fn procedure(text: &str) -> Option<u32> {
     let (name, args) = text.trim().strip_suffix(')')?.split_once('(')?;
     let name = plain_name(&Datum::text(name)).to_lowercase();
     // Functions that only types refer to are not overloaded.
@@ -788,155 +804,4 @@ fn counter(snapshot: &Snapshot, name: &str, args: &[Datum]) -> Datum {
         return Datum::Int8(found.rows as i64);
     }
     Datum::Int8(0)
-}
-
-/// Privilege functions. There is no GRANT on objects yet, so every role has all privileges. These functions only check
-/// that the role, the object and the privilege exist: unknown OIDs return NULL, unknown names are errors.
-fn privilege(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum> {
-    let snapshot = &session.catalog.snapshot;
-    // (role, object, [column,] privilege) or without the role.
-    let parts = if name == "has_column_privilege" { 3 } else { 2 };
-    let (role, rest) = match args {
-        [role, rest @ ..] if args.len() > parts => (Some(role), rest),
-        all => (None, all),
-    };
-    let role_of = |role: &Datum| match role {
-        Datum::Text(name) if name == "public" => Ok(None),
-        Datum::Text(name) => match snapshot.role(name) {
-            Some(found) => Ok(Some(found.clone())),
-            None => Err(missing(sqlstate::UNDEFINED_OBJECT, "role", role)),
-        },
-        id => Ok(snapshot.role_by_id(oid(id)).cloned()),
-    };
-    let who = match role {
-        Some(role) => role_of(role)?,
-        None => snapshot.role(&session.user).cloned(),
-    };
-    let [object, others @ ..] = rest else { return Ok(Datum::Null) };
-    if name == "pg_has_role" {
-        let wanted = role_of(object)?;
-        return Ok(match (who, wanted) {
-            (Some(who), Some(wanted)) => Datum::Bool(
-                who.superuser || who.id == wanted.id || is_member(snapshot, &who.member_of, wanted.id),
-            ),
-            _ => Datum::Bool(false),
-        });
-    }
-    let asked = others.last().and_then(Datum::as_str).unwrap_or_default();
-    check_privilege(name, asked)?;
-    let named = |found: bool, what: &str| {
-        if found { Ok(true) } else { Err(missing(sqlstate::UNDEFINED_OBJECT, what, object)) }
-    };
-    let exists = match (name, object) {
-        (
-            "has_table_privilege"
-            | "has_any_column_privilege"
-            | "has_column_privilege"
-            | "has_sequence_privilege",
-            o,
-        ) => {
-            let id = match o {
-                Datum::Text(name) => match catalog::names::regclass(&session.catalog, name) {
-                    Some(id) => id,
-                    None => return Err(missing_relation(name)),
-                },
-                id => oid(id),
-            };
-            let table = snapshot.table_by_id(id);
-            if let (Some(table), "has_column_privilege", [Datum::Text(column), ..]) = (table, name, others)
-                && !shown_columns(table).any(|c| c.name == **column)
-            {
-                return Err(Error::new(
-                    sqlstate::UNDEFINED_COLUMN,
-                    format!("column \"{column}\" of relation \"{}\" does not exist", table.name),
-                ));
-            }
-            table.is_some() || snapshot.sequence_by_id(id).is_some() || snapshot.index_by_oid(id).is_some()
-        }
-        ("has_schema_privilege", Datum::Text(name)) => {
-            if snapshot.schema(session.catalog.database, name).is_none() {
-                return Err(missing(sqlstate::INVALID_SCHEMA_NAME, "schema", object));
-            }
-            true
-        }
-        ("has_schema_privilege", id) => snapshot.schema_by_id(oid(id)).is_some(),
-        ("has_database_privilege", Datum::Text(name)) => {
-            if snapshot.database(name).is_none() {
-                return Err(missing(sqlstate::INVALID_CATALOG_NAME, "database", object));
-            }
-            true
-        }
-        ("has_database_privilege", id) => snapshot.database_by_id(oid(id)).is_some(),
-        ("has_type_privilege", Datum::Text(_)) => {
-            named(type_oid(&session.catalog, object).is_some(), "type")?
-        }
-        ("has_type_privilege", id) => type_name(&session.catalog, oid(id).0).is_some(),
-        ("has_language_privilege", Datum::Text(name)) => {
-            named(matches!(&**name, "internal" | "c" | "sql"), "language")?
-        }
-        ("has_tablespace_privilege", Datum::Text(name)) => {
-            named(matches!(&**name, "pg_default" | "pg_global"), "tablespace")?
-        }
-        ("has_foreign_data_wrapper_privilege", Datum::Text(_)) => named(false, "foreign-data wrapper")?,
-        ("has_server_privilege", Datum::Text(_)) => named(false, "server")?,
-        ("has_function_privilege", Datum::Text(name)) => {
-            let plain = name.split('(').next().unwrap_or_default().trim();
-            let plain = plain.strip_prefix("pg_catalog.").unwrap_or(plain);
-            if !PROCS.iter().any(|p| p.name == plain) {
-                return Err(missing(sqlstate::UNDEFINED_FUNCTION, "function", object));
-            }
-            true
-        }
-        ("has_function_privilege", id) => proc_by_oid(oid(id).0).is_some(),
-        _ => true,
-    };
-    Ok(if exists { Datum::Bool(true) } else { Datum::Null })
-}
-
-fn is_member(snapshot: &Snapshot, groups: &[DescriptorId], wanted: DescriptorId) -> bool {
-    let mut pending = groups.to_vec();
-    let mut seen = Vec::new();
-    while let Some(group) = pending.pop() {
-        if group == wanted {
-            return true;
-        }
-        if !seen.contains(&group) {
-            seen.push(group);
-            if let Some(role) = snapshot.role_by_id(group) {
-                pending.extend(&role.member_of);
-            }
-        }
-    }
-    false
-}
-
-/// Returns 22023 for a privilege that does not exist for this kind of object.
-fn check_privilege(function: &str, asked: &str) -> Result<()> {
-    let known: &[&str] = match function {
-        "has_table_privilege" => {
-            &["SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER", "RULE"]
-        }
-        "has_column_privilege" | "has_any_column_privilege" => &["SELECT", "INSERT", "UPDATE", "REFERENCES"],
-        "has_sequence_privilege" => &["USAGE", "SELECT", "UPDATE"],
-        "has_schema_privilege" => &["CREATE", "USAGE"],
-        "has_database_privilege" => &["CREATE", "CONNECT", "TEMPORARY", "TEMP"],
-        "has_function_privilege" => &["EXECUTE"],
-        "has_type_privilege"
-        | "has_language_privilege"
-        | "has_foreign_data_wrapper_privilege"
-        | "has_server_privilege" => &["USAGE"],
-        "has_tablespace_privilege" => &["CREATE"],
-        _ => return Ok(()),
-    };
-    for one in asked.split(',') {
-        let upper = one.trim().to_uppercase();
-        let plain = upper.strip_suffix("WITH GRANT OPTION").unwrap_or(&upper).trim_end();
-        if !known.contains(&plain) {
-            return Err(Error::new(
-                sqlstate::INVALID_PARAMETER_VALUE,
-                format!("unrecognized privilege type: \"{}\"", one.trim()),
-            ));
-        }
-    }
-    Ok(())
 }

@@ -1,6 +1,8 @@
 //! information_schema: the views of the SQL standard, as PostgreSQL implements them. Precisions are as in PostgreSQL:
-//! in bits for integers, in digits for numeric.
+//! in bits for integers, in digits for numeric. Most views list only the objects that the current user owns or has
+//! privileges on.
 
+use catalog::access::Object;
 use catalog::system_tables::information_schema::*;
 use catalog::*;
 use datum::{Batch, ColumnType, Datum, Result, Type};
@@ -25,11 +27,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_SEQUENCES, sequences),
     virtual_table(&IS_ROUTINES, routines),
     virtual_table(&IS_CHARACTER_SETS, character_sets),
-    virtual_table(&IS_ENABLED_ROLES, enabled_roles),
-    virtual_table(&IS_APPLICABLE_ROLES, applicable_roles),
-    virtual_table(&IS_TABLE_PRIVILEGES, |ctx| table_privileges(ctx, &IS_TABLE_PRIVILEGES)),
-    virtual_table(&IS_ROLE_TABLE_GRANTS, |ctx| table_privileges(ctx, &IS_ROLE_TABLE_GRANTS)),
-    virtual_table(&IS_COLUMN_PRIVILEGES, column_privileges),
     virtual_table(&IS_ELEMENT_TYPES, element_types),
     virtual_table(&IS_INFORMATION_SCHEMA_CATALOG_NAME, catalog_name),
     virtual_table(&IS_COLLATIONS, collations),
@@ -39,9 +36,11 @@ pub static TABLES: &[VirtualTable] = &[
 
 /// The schema of all built-in objects.
 const CATALOG: &str = "pg_catalog";
+/// The names of the collations.
+pub const COLLATIONS: [&str; 3] = ["default", "C", "POSIX"];
 
 /// The names of a relation's database, its schema, and the relation, in columns with these names (`table_catalog` …).
-fn names<'a>(
+pub fn names<'a>(
     ctx: &VirtualContext<'_>,
     prefix: [&'a str; 3],
     schema: DescriptorId,
@@ -51,12 +50,14 @@ fn names<'a>(
     [(a, ctx.database_name()), (b, ctx.schema_name(schema)), (c, text(name))]
 }
 
-const TABLE: [&str; 3] = ["table_catalog", "table_schema", "table_name"];
+/// The columns that name a table.
+pub const TABLE: [&str; 3] = ["table_catalog", "table_schema", "table_name"];
 const CONSTRAINT: [&str; 3] = ["constraint_catalog", "constraint_schema", "constraint_name"];
 
 fn schemata(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_SCHEMATA);
-    for schema in ctx.schemas() {
+    let viewer = ctx.viewer()?;
+    for schema in ctx.schemas().filter(|schema| viewer.sees(schema.id)) {
         rows.push([
             ("catalog_name", ctx.database_name()),
             ("schema_name", text(&schema.name)),
@@ -68,7 +69,8 @@ fn schemata(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TABLES);
-    for table in ctx.tables() {
+    let viewer = ctx.viewer()?;
+    for table in ctx.tables().filter(|table| viewer.sees(table.id)) {
         let stored = table.kind == RelationKind::Table;
         let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
         row.extend([
@@ -175,9 +177,10 @@ fn shown(ctx: &VirtualContext<'_>, expr: Option<&str>) -> Result<Datum> {
 
 fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_COLUMNS);
+    let viewer = ctx.viewer()?;
     for table in ctx.tables() {
         let stored = table.kind == RelationKind::Table;
-        for c in shown_columns(table) {
+        for c in shown_columns(table).filter(|c| viewer.sees_column(table.id, c.id)) {
             let m = measures(c.ty);
             let sequence = match &c.generated {
                 Generated::Identity { sequence, .. } => ctx.catalog.snapshot.sequence_by_id(*sequence),
@@ -236,11 +239,15 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn views(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_VIEWS);
+    let viewer = ctx.viewer()?;
     let reader = ctx.reader();
-    for table in ctx.tables() {
+    for table in ctx.tables().filter(|table| viewer.sees(table.id)) {
         let Some(definition) = reader.view(table, false) else { continue };
         let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
-        row.extend([("view_definition", text(definition)), ("check_option", text("NONE"))]);
+        row.extend([
+            ("view_definition", optional(viewer.owns(table.id).then_some(definition))),
+            ("check_option", text("NONE")),
+        ]);
         row.extend(
             [
                 "is_updatable",
@@ -280,7 +287,8 @@ fn key_columns(index: &IndexDescriptor) -> Vec<ColumnId> {
 
 fn table_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TABLE_CONSTRAINTS);
-    for table in ctx.tables() {
+    let viewer = ctx.viewer()?;
+    for table in ctx.tables().filter(|table| viewer.sees_constraints(table.id)) {
         let mut push = |name: &str, kind: &str, deferrable: bool, deferred: bool| {
             let mut row = names(ctx, CONSTRAINT, table.schema, name).to_vec();
             row.extend(names(ctx, TABLE, table.schema, &table.name));
@@ -323,9 +331,10 @@ fn referenced_index<'t>(
 
 fn key_column_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_KEY_COLUMN_USAGE);
+    let viewer = ctx.viewer()?;
     for table in ctx.tables() {
         let mut push = |name: &str, columns: &[ColumnId], positions: Option<Vec<usize>>| {
-            for (i, id) in columns.iter().enumerate() {
+            for (i, id) in columns.iter().enumerate().filter(|(_, id)| viewer.sees_column(table.id, **id)) {
                 let column = table.columns.iter().find(|c| c.id == *id);
                 let mut row = names(ctx, CONSTRAINT, table.schema, name).to_vec();
                 row.extend(names(ctx, TABLE, table.schema, &table.name));
@@ -359,8 +368,12 @@ fn key_column_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 /// The columns that a constraint uses. For a foreign key, these are the columns of the target table.
 fn constraint_column_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_CONSTRAINT_COLUMN_USAGE);
+    let viewer = ctx.viewer()?;
     for table in ctx.tables() {
         let mut push = |of: &TableDescriptor, ids: &[ColumnId], constraint: &str| {
+            if !viewer.owns(of.id) {
+                return;
+            }
             for column in ids.iter().filter_map(|id| of.columns.iter().find(|c| c.id == *id)) {
                 let mut row = names(ctx, TABLE, of.schema, &of.name).to_vec();
                 row.extend(names(ctx, CONSTRAINT, table.schema, constraint));
@@ -385,8 +398,12 @@ fn constraint_column_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn constraint_table_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_CONSTRAINT_TABLE_USAGE);
+    let viewer = ctx.viewer()?;
     for table in ctx.tables() {
         let mut push = |of: &TableDescriptor, constraint: &str| {
+            if !viewer.owns(of.id) {
+                return;
+            }
             let mut row = names(ctx, TABLE, of.schema, &of.name).to_vec();
             row.extend(names(ctx, CONSTRAINT, table.schema, constraint));
             rows.push(row);
@@ -405,6 +422,7 @@ fn constraint_table_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn referential_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_REFERENTIAL_CONSTRAINTS);
+    let viewer = ctx.viewer()?;
     let rule = |action| {
         text(match action {
             ReferentialAction::NoAction => "NO ACTION",
@@ -414,7 +432,7 @@ fn referential_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ReferentialAction::SetDefault => "SET DEFAULT",
         })
     };
-    for table in ctx.tables() {
+    for table in ctx.tables().filter(|table| viewer.sees_constraints(table.id)) {
         for key in &table.foreign_keys {
             let target = ctx.catalog.snapshot.table_by_id(key.target);
             let index = target.and_then(|t| referenced_index(t, key)).filter(|i| i.constraint || i.primary);
@@ -440,7 +458,8 @@ fn referential_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn check_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_CHECK_CONSTRAINTS);
-    for table in ctx.tables() {
+    let viewer = ctx.viewer()?;
+    for table in ctx.tables().filter(|table| viewer.owns(table.id)) {
         for check in &table.checks {
             let mut row = names(ctx, CONSTRAINT, table.schema, &check.name).to_vec();
             row.push(("check_clause", text(format!("({})", check.expr))));
@@ -457,7 +476,8 @@ fn check_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_SEQUENCES);
-    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database) {
+    let viewer = ctx.viewer()?;
+    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database).filter(|s| viewer.sees(s.id)) {
         // The sequences of identity columns are not listed.
         let identity = s.owned_by.is_some_and(|(table, column)| {
             ctx.catalog.snapshot.table_by_id(table).is_some_and(|t| {
@@ -488,13 +508,15 @@ fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_ROUTINES);
+    let viewer = ctx.viewer()?;
     let nothing = IS_ROUTINES
         .columns
         .iter()
         .filter(|(_, ty)| ty.ty == Type::Int4)
         .map(|(name, _)| (*name, Datum::Null));
     let nothing: Vec<(&str, Datum)> = nothing.collect();
-    for p in PROCS.iter().filter(|p| p.kind == 'f') {
+    for p in PROCS.iter().filter(|p| p.kind == 'f' && viewer.sees_function(&Object::function(p.oid, p.name)))
+    {
         let ty = Type::from_oid(p.result);
         let mut row = nothing.clone();
         row.extend([
@@ -511,7 +533,7 @@ fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("type_udt_name", optional(ty.map(Type::pg_name))),
             ("dtd_identifier", text("0")),
             ("routine_body", text("EXTERNAL")),
-            ("routine_definition", text(p.name)),
+            ("routine_definition", optional(viewer.rights.user.has_role(system::ROOT).then_some(p.name))),
             ("external_language", text("INTERNAL")),
             ("parameter_style", text("GENERAL")),
             ("is_deterministic", yes(p.volatility == datum::function::Volatility::Immutable)),
@@ -540,95 +562,10 @@ fn character_sets(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// The session's role and the roles that it is a member of; all roles for a superuser.
-fn own_roles(ctx: &VirtualContext<'_>) -> Vec<String> {
-    let snapshot = &ctx.catalog.snapshot;
-    let Some(me) = snapshot.role(ctx.user) else { return Vec::new() };
-    if me.superuser {
-        return snapshot.roles().map(|r| r.name.clone()).collect();
-    }
-    let mut found = vec![me.clone()];
-    let mut at = 0;
-    while let Some(role) = found.get(at).cloned() {
-        for group in role.member_of.iter().filter_map(|id| snapshot.role_by_id(*id)) {
-            if !found.iter().any(|r| r.id == group.id) {
-                found.push(group.clone());
-            }
-        }
-        at += 1;
-    }
-    found.iter().map(|r| r.name.clone()).collect()
-}
-
-fn enabled_roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&IS_ENABLED_ROLES);
-    for role in own_roles(ctx) {
-        rows.push([("role_name", text(role))]);
-    }
-    Ok(rows.done())
-}
-
-fn applicable_roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&IS_APPLICABLE_ROLES);
-    let snapshot = &ctx.catalog.snapshot;
-    for name in own_roles(ctx) {
-        let Some(role) = snapshot.role(&name) else { continue };
-        for group in role.member_of.iter().filter_map(|id| snapshot.role_by_id(*id)) {
-            rows.push([
-                ("grantee", text(&name)),
-                ("role_name", text(&group.name)),
-                ("is_grantable", yes(false)),
-            ]);
-        }
-    }
-    Ok(rows.done())
-}
-
-const TABLE_PRIVILEGES: [&str; 7] =
-    ["INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER"];
-
-/// The privileges of owners; there is no GRANT on tables yet.
-fn table_privileges(ctx: &VirtualContext<'_>, columns: &super::SystemTable) -> Result<Batch> {
-    let mut rows = Rows::new(columns);
-    for table in ctx.tables() {
-        for privilege in TABLE_PRIVILEGES {
-            let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
-            row.extend([
-                ("grantor", text(&table.owner)),
-                ("grantee", text(&table.owner)),
-                ("privilege_type", text(privilege)),
-                ("is_grantable", yes(true)),
-                ("with_hierarchy", yes(privilege == "SELECT")),
-            ]);
-            rows.push(row);
-        }
-    }
-    Ok(rows.done())
-}
-
-fn column_privileges(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&IS_COLUMN_PRIVILEGES);
-    for table in ctx.tables() {
-        for column in shown_columns(table) {
-            for privilege in ["SELECT", "INSERT", "UPDATE", "REFERENCES"] {
-                let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
-                row.extend([
-                    ("grantor", text(&table.owner)),
-                    ("grantee", text(&table.owner)),
-                    ("column_name", text(&column.name)),
-                    ("privilege_type", text(privilege)),
-                    ("is_grantable", yes(true)),
-                ]);
-                rows.push(row);
-            }
-        }
-    }
-    Ok(rows.done())
-}
-
 /// The element types of array columns.
 fn element_types(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_ELEMENT_TYPES);
+    let viewer = ctx.viewer()?;
     let nothing: Vec<(&str, Datum)> = IS_ELEMENT_TYPES
         .columns
         .iter()
@@ -636,7 +573,7 @@ fn element_types(ctx: &VirtualContext<'_>) -> Result<Batch> {
         .map(|(name, _)| (*name, Datum::Null))
         .collect();
     for table in ctx.tables() {
-        for column in shown_columns(table) {
+        for column in shown_columns(table).filter(|c| viewer.sees_column(table.id, c.id)) {
             let Type::Array(element) = column.ty.ty else { continue };
             let mut row = nothing.clone();
             row.extend(names(
@@ -668,7 +605,7 @@ fn catalog_name(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn collations(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_COLLATIONS);
-    for name in ["default", "C", "POSIX"] {
+    for name in COLLATIONS {
         rows.push([
             ("collation_catalog", ctx.database_name()),
             ("collation_schema", text(CATALOG)),
@@ -681,8 +618,13 @@ fn collations(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn column_udt_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_COLUMN_UDT_USAGE);
+    let viewer = ctx.viewer()?;
+    let owns_type = |ty: Type| match ty.enum_type() {
+        Some(found) => viewer.owns(DescriptorId(found.definition().oid)),
+        None => viewer.rights.user.has_role(system::ROOT),
+    };
     for table in ctx.tables() {
-        for column in shown_columns(table) {
+        for column in shown_columns(table).filter(|c| owns_type(c.ty.ty)) {
             let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
             row.extend([
                 ("udt_catalog", ctx.database_name()),
@@ -698,6 +640,7 @@ fn column_udt_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn view_table_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_VIEW_TABLE_USAGE);
+    let viewer = ctx.viewer()?;
     for view in ctx.tables() {
         let RelationKind::View { query, search_path } = &view.kind else { continue };
         for (schema, name) in sql::deparse::tables_of(query) {
@@ -709,7 +652,7 @@ fn view_table_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 let schema = ctx.catalog.snapshot.schema(ctx.catalog.database, schema)?;
                 ctx.catalog.snapshot.table(schema.id, &name)
             });
-            if let Some(table) = found {
+            if let Some(table) = found.filter(|table| viewer.owns(table.id)) {
                 let mut row =
                     names(ctx, ["view_catalog", "view_schema", "view_name"], view.schema, &view.name)
                         .to_vec();

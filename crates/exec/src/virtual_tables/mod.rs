@@ -4,20 +4,26 @@
 //! lists them all.
 
 mod acl;
+mod activity;
 mod cluster;
 mod cursors;
+mod default_acls;
 mod definitions;
 mod depend;
 mod empty;
 mod enums;
 mod functions;
+mod grants;
 mod information_schema;
 mod locks;
+mod policies;
+mod privileges;
 mod procs;
 mod relations;
 mod rows;
 mod statistics;
 mod types;
+mod viewer;
 mod views;
 
 use std::sync::LazyLock;
@@ -81,13 +87,17 @@ pub(crate) fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
 
 /// The lists of virtual tables, one per file.
 pub static TABLES: &[&[VirtualTable]] = &[
+    activity::TABLES,
     cluster::TABLES,
     cursors::TABLES,
+    default_acls::TABLES,
     depend::TABLES,
     empty::TABLES,
     enums::TABLES,
+    grants::TABLES,
     information_schema::TABLES,
     locks::TABLES,
+    policies::TABLES,
     procs::TABLES,
     relations::TABLES,
     statistics::TABLES,
@@ -97,6 +107,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
 
 pub(crate) use cursors::PG_CURSORS_ID;
 pub(crate) use functions::{call, named_object};
+pub(crate) use procs::{function_name, functions_named};
 
 #[cfg(test)]
 mod tests;

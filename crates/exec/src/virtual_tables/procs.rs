@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use base::map::HashMap;
+use catalog::access::Object;
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
 use datum::aggregate::AGGREGATES;
@@ -198,6 +199,20 @@ pub fn proc_by_oid(oid: u32) -> Option<&'static Proc> {
     PROCS.get(at)
 }
 
+/// The OID, name and parameter types of each built-in function of this name.
+pub(crate) fn functions_named(name: &str) -> Vec<(u32, &'static str, Vec<u32>)> {
+    PROCS
+        .iter()
+        .filter(|proc| proc.name == name)
+        .map(|proc| (proc.oid, proc.name, proc.args.clone()))
+        .collect()
+}
+
+/// The name of the built-in function with this OID.
+pub(crate) fn function_name(oid: u32) -> Option<&'static str> {
+    proc_by_oid(oid).map(|proc| proc.name)
+}
+
 fn oids(items: impl IntoIterator<Item = u32>) -> Vec<Datum> {
     items.into_iter().map(Datum::Oid).collect()
 }
@@ -209,7 +224,7 @@ fn oid_vector(items: &[u32]) -> Datum {
     Datum::Array(std::sync::Arc::new(array))
 }
 
-fn pg_proc(_: &VirtualContext<'_>) -> Result<Batch> {
+fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_PROC);
     for p in PROCS.iter() {
         let variadic = match (p.variadic, p.args.last()) {
@@ -242,6 +257,7 @@ fn pg_proc(_: &VirtualContext<'_>) -> Result<Batch> {
             ("prorettype", Datum::Oid(p.result)),
             ("proargtypes", oid_vector(&p.args)),
             ("prosrc", text(p.name)),
+            ("proacl", super::acl::of_object(&ctx.catalog.snapshot, Object::function(p.oid, p.name).id)),
         ];
         if !p.columns.is_empty() {
             let types = p.args.iter().copied().chain(p.columns.iter().map(|(_, ret)| result(*ret)));

@@ -60,6 +60,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Relation::Sequence(_) => Vec::new(),
         };
         let options: Vec<Datum> = options.iter().map(|(k, v)| text(format!("{k}={v}"))).collect();
+        let access = ctx.catalog.snapshot.access(id);
         rows.push([
             ("oid", oid(id)),
             ("relname", text(name)),
@@ -80,6 +81,9 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 "relhastriggers",
                 Datum::Bool(table.is_some_and(|t| !t.foreign_keys.is_empty() || !t.referenced_by.is_empty())),
             ),
+            ("relrowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
+            ("relforcerowsecurity", Datum::Bool(access.is_some_and(|access| access.force_row_security))),
+            ("relacl", super::acl::of_object(&ctx.catalog.snapshot, id)),
             ("relispopulated", Datum::Bool(true)),
             ("relreplident", text(if kind == "r" { "d" } else { "n" })),
             ("reloptions", if options.is_empty() { Datum::Null } else { Datum::array(Type::Text, options) }),
@@ -114,6 +118,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("attgenerated", text(generated)),
                 ("attislocal", Datum::Bool(true)),
                 ("attcollation", Datum::Oid(facts.collation)),
+                ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
             ]);
         };
     let wanted = |id| ctx.first_column.is_none_or(|only| only == id);

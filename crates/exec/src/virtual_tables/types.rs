@@ -266,9 +266,12 @@ fn collation(_: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
+/// The OIDs and names in pg_language.
+pub const LANGUAGES: [(u32, &str); 3] = [(12, "internal"), (13, "c"), (14, "sql")];
+
 fn language(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_LANGUAGE);
-    for (oid, name) in [(12, "internal"), (13, "c"), (14, "sql")] {
+    for (oid, name) in LANGUAGES {
         rows.push([("oid", Datum::Oid(oid)), ("lanname", text(name)), ("lanowner", ROOT)]);
     }
     Ok(rows.done())

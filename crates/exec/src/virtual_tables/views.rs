@@ -24,6 +24,7 @@ pub fn is_table(table: &TableDescriptor) -> bool {
 fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TABLES);
     for table in ctx.tables().filter(|t| is_table(t)) {
+        let access = ctx.catalog.snapshot.access(table.id);
         rows.push([
             ("schemaname", ctx.schema_name(table.schema)),
             ("tablename", text(&table.name)),
@@ -31,6 +32,7 @@ fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("tablespace", Datum::Null),
             ("hasindexes", Datum::Bool(shown_indexes(table).next().is_some())),
             ("hastriggers", Datum::Bool(!table.foreign_keys.is_empty() || !table.referenced_by.is_empty())),
+            ("rowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
         ]);
     }
     Ok(rows.done())
@@ -89,12 +91,14 @@ fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// The statistics of ANALYZE: distinct values, and the fraction of NULLs.
+/// The statistics of ANALYZE: distinct values, and the fraction of NULLs. Only for columns that the current user may
+/// read in all rows.
 fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STATS);
+    let rights = ctx.viewer()?.rights;
     for table in ctx.tables() {
         let Some(found) = ctx.catalog.snapshot.statistics(table.id) else { continue };
-        for column in shown_columns(table) {
+        for column in shown_columns(table).filter(|column| rights.may_see(table.id, &[column.id])) {
             let Some((_, distinct, nulls)) = found.columns.iter().find(|(id, ..)| *id == column.id) else {
                 continue;
             };

@@ -161,6 +161,14 @@ impl World {
         self.open(&self.node, database).await
     }
 
+    /// A client of a role that the gateway has authenticated.
+    pub async fn login(&self, user: &str) -> Result<Client, Error> {
+        let startup = Startup { user: user.into(), database: "holdfast".into(), ..Startup::default() };
+        let pid = self.pids.fetch_add(1, Ordering::Relaxed);
+        let session = Session::open(self.node.clone(), startup, pid, pid * 7).await?;
+        Ok(Client { session, sink: Shown::default() })
+    }
+
     async fn open(&self, node: &Arc<Node>, database: &str) -> Client {
         let startup = Startup { user: "root".into(), database: database.into(), ..Startup::default() };
         let pid = self.pids.fetch_add(1, Ordering::Relaxed);

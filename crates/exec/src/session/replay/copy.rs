@@ -45,6 +45,7 @@ impl Session {
         let open = self.block != Block::None;
         let completion = result.clone().map(copied);
         let said = self.digest_of(&completion);
+        self.audit_copy(completion.as_ref().err());
         match &completion {
             Ok(_) => self.copy_ended(),
             Err(_) => self.copy_failed(),

@@ -1,0 +1,145 @@
+//! [`Objects`]: what a statement uses, creates or changes.
+
+use catalog::access::Privileges;
+use catalog::names::quote;
+use catalog::{AUDIT_LOG, DescriptorId, Snapshot};
+use sql::statement::{CommentObject, DropObject, GrantObjects, NewName, ZoneOf};
+use sql::{Statement, Uses};
+
+use super::{Class, Classes};
+use crate::session::StatementSession;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct Objects {
+    /// The tables that a query uses. Their names are looked up only for a record.
+    used: Vec<DescriptorId>,
+    /// The objects of DDL. They may exist only before it, or only after it.
+    named: Vec<String>,
+    /// The statement writes or locks rows.
+    pub writes: bool,
+    /// The classes that the option `audit_log` of its tables adds.
+    pub audited: Classes,
+    /// It reads a table whose reads are audited.
+    pub has_audited_read: bool,
+}
+
+fn name_of(catalog: &Snapshot, id: DescriptorId) -> Option<String> {
+    let object = catalog.object(id)?;
+    Some(match object.schema.and_then(|schema| catalog.schema_by_id(schema)) {
+        Some(schema) => format!("{}.{}", quote(&schema.name), quote(object.name)),
+        None => quote(object.name),
+    })
+}
+
+impl Objects {
+    pub fn of(statement: &Statement, uses: &Uses, session: &StatementSession) -> Objects {
+        let catalog = &session.catalog.snapshot;
+        // A read of the past is audited by the options of the present.
+        let latest = session.node.catalog.latest();
+        let classes = |id| {
+            let lists = [catalog, &latest]
+                .map(|catalog| catalog.table_by_id(id).and_then(|table| table.option(AUDIT_LOG)));
+            lists
+                .into_iter()
+                .flatten()
+                .filter_map(Classes::parse)
+                .fold(Classes::default(), |all, more| all | more)
+        };
+        let mut objects = Objects::default();
+        for table in &uses.tables {
+            let needed = table.on_columns.iter().fold(table.whole, |all, (more, _)| all | *more);
+            let writes = needed.has_any(Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE);
+            let classes = classes(table.table);
+            objects.writes |= writes;
+            objects.has_audited_read |= needed.has(Privileges::SELECT) && classes.has(Class::Read);
+            objects.audited = objects.audited | if writes { classes } else { classes.without(Class::Write) };
+            objects.used.push(table.table);
+        }
+        let (changed, names) = targets(statement);
+        objects.audited = changed.iter().fold(objects.audited, |all, id| all | classes(*id));
+        objects.named =
+            names.into_iter().chain(changed.into_iter().filter_map(|id| name_of(catalog, id))).collect();
+        objects
+    }
+
+    /// The names, each one once.
+    pub fn names(&self, catalog: &Snapshot) -> Vec<String> {
+        let mut names = self.named.clone();
+        names.extend(self.used.iter().filter_map(|id| name_of(catalog, *id)));
+        names.sort();
+        names.dedup();
+        names
+    }
+}
+
+/// The objects that DDL is about: those that have ids, and those that have only names.
+fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
+    use Statement as S;
+    let one = |id| (vec![id], Vec::new());
+    let plain = |name: &str| (Vec::new(), vec![quote(name)]);
+    let new =
+        |name: &NewName| (Vec::new(), vec![format!("{}.{}", quote(&name.schema_name), quote(&name.name))]);
+    match statement {
+        S::CreateTable(create) => new(&create.name),
+        S::CreateTableAs(create) => new(&create.name),
+        S::CreateView(create) => new(&create.name),
+        S::CreateSequence { name, .. } | S::CreateType { name, .. } => new(name),
+        S::AlterTable(alter) => one(alter.table.id),
+        S::CreateIndex(create) => one(create.table.id),
+        S::RenameIndex { table, .. } => one(table.id),
+        S::AlterSequence { sequence, .. } | S::AlterSequenceName { sequence, .. } => one(sequence.id),
+        S::AlterType { ty, .. } => one(ty.id),
+        S::Policy(policy) => one(policy.table),
+        S::SplitAt { of, .. } | S::Unsplit { of, .. } => one(of.table.id),
+        S::ConfigureZone { of: ZoneOf::Object(id), .. } => one(*id),
+        S::Truncate { tables, .. } => (tables.iter().map(|table| table.id).collect(), Vec::new()),
+        S::CreateSchema { name, .. }
+        | S::AlterSchema { name, .. }
+        | S::CreateDatabase { name, .. }
+        | S::AlterDatabase { name, .. }
+        | S::ConfigureZone { of: ZoneOf::Database(name), .. }
+        | S::CreateRole { name, .. }
+        | S::AlterRole { name, .. }
+        | S::RenameRole { name, .. }
+        | S::AlterRoleSet { name: Some(name), .. } => plain(name),
+        S::Owned { roles, .. } => (Vec::new(), roles.iter().map(|role| quote(role)).collect()),
+        S::Grant(grant) => match &grant.objects {
+            GrantObjects::Named(_, ids)
+            | GrantObjects::All(_, ids)
+            | GrantObjects::Defaults { schemas: ids, .. } => (ids.clone(), Vec::new()),
+            GrantObjects::Roles => {
+                (Vec::new(), grant.change.privileges.iter().map(|(role, _)| quote(role)).collect())
+            }
+            GrantObjects::Functions(all) => (Vec::new(), all.iter().map(|(name, _)| quote(name)).collect()),
+            GrantObjects::Others(_) => Default::default(),
+        },
+        S::Comment { object, .. } => match object {
+            CommentObject::Table(table, _)
+            | CommentObject::Index(table, _)
+            | CommentObject::Constraint(table, _) => one(table.id),
+            CommentObject::Sequence(sequence) => one(sequence.id),
+            CommentObject::Type(ty) => one(ty.id),
+            CommentObject::Schema(name) | CommentObject::Database(name) | CommentObject::Role(name) => {
+                plain(name)
+            }
+        },
+        S::Drop(drop) => {
+            let (mut ids, mut names) = (Vec::new(), Vec::new());
+            for object in &drop.objects {
+                match object {
+                    DropObject::Table(table) | DropObject::View(table) | DropObject::Index(table, _) => {
+                        ids.push(table.id)
+                    }
+                    DropObject::Sequence(sequence) => ids.push(sequence.id),
+                    DropObject::Type(ty) => ids.push(ty.id),
+                    DropObject::Schema(name) | DropObject::Database(name) | DropObject::Role(name) => {
+                        names.push(quote(name))
+                    }
+                }
+            }
+            (ids, names)
+        }
+        _ => Default::default(),
+    }
+}

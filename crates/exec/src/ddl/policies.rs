@@ -1,0 +1,167 @@
+//! CREATE, ALTER and DROP POLICY. Conditions are stored as text, which is rewritten when a name in it changes.
+
+use base::version::Version;
+use catalog::access::{PUBLIC, Policy, Privileges};
+use catalog::*;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::{PolicyAction, PolicyChange};
+use sql::{PolicyText, Renaming};
+
+use super::Ddl;
+
+/// The policies of tables with their new conditions, to be written after a name has changed.
+#[derive(Default)]
+pub(super) struct RenamedPolicies(Vec<(DescriptorId, Vec<Policy>)>);
+
+fn conditions(policy: &Policy) -> impl Iterator<Item = &String> {
+    policy.using.iter().chain(&policy.check)
+}
+
+fn cannot_rename(policy: &Policy) -> Error {
+    Error::unsupported(format!("renaming an object that policy \"{}\" refers to in this way", policy.name))
+        .hint("Drop the policy, rename, and create it again.")
+}
+
+impl Ddl<'_> {
+    /// CREATE POLICY, ALTER POLICY, DROP POLICY.
+    pub(super) async fn policy(&mut self, change: &PolicyChange) -> Result<()> {
+        self.node.require_version(Version::SECURITY, "row-level security")?;
+        let (table, mut access, name) = (self.table(change.table)?, self.access(change.table), &change.name);
+        let error = |code, name: &str, what| {
+            Error::new(code, format!("policy \"{name}\" for table \"{}\" {what}", table.name))
+        };
+        let old = access.policies.iter().position(|policy| policy.name == *name);
+        let mut policy = match (&change.action, old) {
+            (PolicyAction::Create { permissive, command }, _) => Policy {
+                id: self.next_id().await?,
+                name: name.clone(),
+                permissive: *permissive,
+                command: *command,
+                roles: vec![PUBLIC],
+                using: None,
+                check: None,
+            },
+            (PolicyAction::Drop { if_exists: true }, None) => {
+                let message =
+                    format!("policy \"{name}\" for relation \"{}\" does not exist, skipping", table.name);
+                self.notice(sqlstate::SUCCESSFUL_COMPLETION, message);
+                return Ok(());
+            }
+            (_, None) => return Err(error(sqlstate::UNDEFINED_OBJECT, name, "does not exist")),
+            (PolicyAction::Drop { .. }, Some(_)) => return self.remove_policy(table.id, name),
+            (_, Some(at)) => access.policies.remove(at),
+        };
+        if let PolicyAction::Rename(name) = &change.action {
+            policy.name = name.clone();
+        }
+        if !change.roles.is_empty() {
+            policy.roles = change.roles.iter().map(|name| self.grantee(name)).collect::<Result<_>>()?;
+            if policy.roles.contains(&PUBLIC) {
+                policy.roles = vec![PUBLIC];
+            }
+        }
+        policy.using = change.using.clone().or(policy.using);
+        policy.check = change.check.clone().or(policy.check);
+        match policy.command {
+            Some(Privileges::SELECT | Privileges::DELETE) if policy.check.is_some() => {
+                return Err(Error::new(
+                    sqlstate::SYNTAX_ERROR,
+                    "WITH CHECK cannot be applied to SELECT or DELETE",
+                ));
+            }
+            Some(Privileges::INSERT) if policy.using.is_some() => {
+                return Err(Error::new(
+                    sqlstate::SYNTAX_ERROR,
+                    "only WITH CHECK expression allowed for INSERT",
+                ));
+            }
+            _ => {}
+        }
+        match access.policies.binary_search_by(|other| other.name.cmp(&policy.name)) {
+            Ok(_) => return Err(error(sqlstate::DUPLICATE_OBJECT, &policy.name, "already exists")),
+            Err(at) => access.policies.insert(at, policy),
+        }
+        self.put_access(table.id, access)
+    }
+
+    pub(super) fn remove_policy(&mut self, table: DescriptorId, name: &str) -> Result<()> {
+        let mut access = self.access(table);
+        access.policies.retain(|policy| policy.name != name);
+        self.put_access(table, access)
+    }
+
+    /// The tables of the session's database that have policies.
+    fn tables_with_policies(&self) -> impl Iterator<Item = (&TableDescriptor, &[Policy])> {
+        self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty()).filter_map(
+            |(id, access)| {
+                let table =
+                    self.catalog().table_by_id(id).filter(|table| table.database == self.database())?;
+                Some((&**table, access.policies.as_slice()))
+            },
+        )
+    }
+
+    /// Binds a condition in the catalog as it is now, without privileges.
+    fn bind_condition<'t>(&self, text: &'t str, table: &TableDescriptor) -> Result<PolicyText<'t>> {
+        let session = &self.state.session;
+        let catalog =
+            SessionCatalog { snapshot: self.tx.catalog.clone(), rights: None, ..session.catalog.clone() };
+        PolicyText::new(text, table, &catalog, &session.bind_context(&[]))
+    }
+
+    /// The tables and names of the policies that name an object, or one of its columns. The oldest comes first.
+    pub(super) fn policies_over(
+        &self,
+        id: DescriptorId,
+        column: Option<ColumnId>,
+    ) -> Vec<(DescriptorId, String)> {
+        let mut found = Vec::new();
+        for (table, policies) in self.tables_with_policies() {
+            let names = |text: &String| {
+                self.bind_condition(text, table).is_ok_and(|bound| match column {
+                    Some(column) => bound.names.columns().contains(&(id, column)),
+                    None => bound.names.objects().contains(&id),
+                })
+            };
+            found.extend(
+                policies
+                    .iter()
+                    .filter(|policy| conditions(policy).any(names))
+                    .map(|policy| (table.id, policy)),
+            );
+        }
+        found.sort_by_key(|(_, policy)| policy.id);
+        found.into_iter().map(|(table, policy)| (table, policy.name.clone())).collect()
+    }
+
+    /// The policies with the new name of an object. Call it before the name changes.
+    pub(super) fn rename_in_policies(&self, change: Renaming<'_>) -> Result<RenamedPolicies> {
+        let mut out = Vec::new();
+        for (table, old) in self.tables_with_policies() {
+            let mut policies = old.to_vec();
+            for (policy, old) in policies.iter_mut().zip(old) {
+                for text in policy.using.iter_mut().chain(&mut policy.check) {
+                    let renamed = self.bind_condition(text, table).and_then(|bound| bound.renamed(change));
+                    *text = renamed.map_err(|_| cannot_rename(old))?;
+                }
+            }
+            out.push((table.id, policies));
+        }
+        Ok(RenamedPolicies(out))
+    }
+
+    /// Writes the new conditions, after the name has changed. Returns 0A000 if one of them cannot be bound any more.
+    pub(super) fn put_policies(&mut self, renamed: RenamedPolicies) -> Result<()> {
+        for (id, policies) in renamed.0 {
+            let table = self.table(id)?;
+            let is_broken =
+                |policy: &&Policy| conditions(policy).any(|text| self.bind_condition(text, &table).is_err());
+            if let Some(policy) = policies.iter().find(is_broken) {
+                return Err(cannot_rename(policy));
+            }
+            self.put_access(id, access::Access { policies, ..self.access(id) })?;
+        }
+        Ok(())
+    }
+}

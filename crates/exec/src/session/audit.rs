@@ -1,0 +1,173 @@
+//! Decides which statements of a session are audited, and writes their records in the order of the events.
+
+use std::sync::Arc;
+
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::CopyWhat;
+use sql::{Statement, StatementKind};
+
+use super::Session;
+use super::portal::{Bound, Portal, Prepared};
+use super::transaction::Block;
+use crate::api::Completion;
+use crate::audit::{Class, Classes, Event, Record};
+use crate::settings::Identity;
+
+/// What the audit log still needs about the current transaction.
+#[derive(Default)]
+pub(super) struct Trail {
+    /// The class of an audited change in it. Then its end gets a record too.
+    change: Option<Class>,
+    /// A statement runs. If it ends the transaction, that record waits for the statement's own.
+    in_statement: bool,
+    /// That record: whether it is about a commit, and the SQLSTATE if the commit has failed.
+    end: Option<(bool, Option<&'static str>)>,
+    /// A COPY FROM whose data has not ended.
+    copy: Option<(Begun, Arc<Prepared>)>,
+}
+
+/// The settings at the start of a statement. They decide, so a statement that changes them is audited too.
+pub(super) struct Begun {
+    classes: Classes,
+    identity: Arc<Identity>,
+    /// The portal starts, and is not asked for more rows.
+    is_first: bool,
+}
+
+/// The class of a statement. `bound` is missing if a name in it is wrong.
+fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
+    use StatementKind as K;
+    let writes = bound.is_some_and(|bound| bound.objects.writes);
+    let is_identity = |name: &str| matches!(name, "role" | "session_authorization" | "audit_log");
+    Some(match (kind, bound.and_then(|bound| bound.statement.as_ref())) {
+        (K::Insert | K::Update | K::Delete | K::Merge | K::Ddl("TRUNCATE TABLE"), _) => Class::Write,
+        (K::Copy, Some(Statement::Copy(copy))) if matches!(copy.what, CopyWhat::From { .. }) => Class::Write,
+        (K::Select | K::Explain | K::Declare | K::Copy | K::Execute, _) if writes => Class::Write,
+        (K::Select | K::Explain | K::Declare | K::Copy | K::Execute, _) => Class::Read,
+        (K::Ddl(tag), _)
+            if ["ROLE", "GRANT", "REVOKE", "PRIVILEGES", "POLICY", "OWNED"]
+                .iter()
+                .any(|word| tag.contains(word)) =>
+        {
+            Class::Role
+        }
+        (K::Ddl(_), _) | (_, Some(Statement::SplitAt { .. } | Statement::Unsplit { .. })) => Class::Ddl,
+        (_, Some(Statement::Set { name, .. } | Statement::Reset(Some(name)))) if is_identity(name) => {
+            Class::Role
+        }
+        _ => return None,
+    })
+}
+
+impl Session {
+    fn begun(&self, is_first: bool) -> Begun {
+        self.shared.change_settings(|s| Begun {
+            classes: s.fast().audit,
+            identity: s.identity().clone(),
+            is_first,
+        })
+    }
+
+    /// Before a portal runs.
+    pub(super) fn audit_begin(&mut self, portal: &Portal) -> Begun {
+        self.trail.in_statement = true;
+        // A cursor is audited when it is declared.
+        self.begun(!portal.has_begun() && !portal.declared)
+    }
+
+    /// After a portal has run.
+    pub(super) fn audit_end(&mut self, begun: Begun, portal: &Portal, result: &Result<Completion>) {
+        self.trail.in_statement = false;
+        let (change, end) = (self.trail.change, self.trail.end.take());
+        match result {
+            Ok(Completion::CopyIn) => self.trail.copy = Some((begun, portal.prepared.clone())),
+            Ok(_) if !begun.is_first => {}
+            _ => self.audit_statement(&begun, &portal.prepared, result.as_ref().err()),
+        }
+        if let (Some(class), Some((commit, failure))) = (change, end) {
+            // An implicit commit with an unknown outcome looks like a rollback to the session.
+            let unknown = result
+                .as_ref()
+                .err()
+                .map(Error::code)
+                .filter(|code| *code == sqlstate::STATEMENT_COMPLETION_UNKNOWN);
+            self.write_end(class, commit || unknown.is_some(), failure.or(unknown));
+        }
+    }
+
+    /// A statement could not be prepared.
+    pub(super) fn audit_unprepared(&mut self, prepared: &Prepared, error: &Error) {
+        self.audit_statement(&self.begun(true), prepared, Some(error));
+    }
+
+    /// The data of a COPY FROM has ended.
+    pub(super) fn audit_copy(&mut self, error: Option<&Error>) {
+        if let Some((begun, prepared)) = self.trail.copy.take() {
+            self.audit_statement(&begun, &prepared, error);
+        }
+    }
+
+    /// The transaction ends. `failure`: the error of its commit.
+    pub(super) fn audit_transaction(&mut self, failure: Option<&Error>, commit: bool) {
+        if self.trail.copy.is_some() {
+            self.audit_copy(Some(&Error::new(sqlstate::QUERY_CANCELED, "the data has not ended")));
+        }
+        let Some(class) = self.trail.change else { return };
+        match self.trail.in_statement {
+            true => self.trail.end = self.trail.end.or(Some((commit, failure.map(Error::code)))),
+            false => self.write_end(class, commit, failure.map(Error::code)),
+        }
+    }
+
+    fn audit_statement(&mut self, begun: &Begun, prepared: &Prepared, error: Option<&Error>) {
+        let (Some(parsed), bound) = (&prepared.parsed, prepared.last_bound()) else { return };
+        let objects = bound.as_ref().map(|bound| &bound.objects);
+        let classes = begun.classes | objects.map(|objects| objects.audited).unwrap_or_default();
+        if classes == Classes::default() {
+            return;
+        }
+        let Some(class) = class_of(parsed.kind(), bound.as_deref()) else { return };
+        // A statement that writes one table may read another.
+        if !classes.has(class) && !objects.is_some_and(|objects| objects.has_audited_read) {
+            return;
+        }
+        let names = objects.map(|objects| objects.names(&self.node.catalog.latest())).unwrap_or_default();
+        let command = parsed.kind().command_tag().trim_end_matches(" 0");
+        let event = Event {
+            class,
+            command,
+            statement: Some(parsed.text()),
+            objects: names,
+            failure: error.map(Error::code),
+        };
+        self.write_record(&begun.identity, event);
+        if class != Class::Read && error.is_none() && self.block != Block::None {
+            self.trail.change = Some(class);
+        }
+    }
+
+    fn write_end(&mut self, class: Class, commit: bool, failure: Option<&'static str>) {
+        self.trail.change = None;
+        let command = if commit { "COMMIT" } else { "ROLLBACK" };
+        self.write_record(
+            &self.shared.identity(),
+            Event { class, command, statement: None, objects: Vec::new(), failure },
+        );
+    }
+
+    fn write_record(&self, identity: &Identity, event: Event<'_>) {
+        let shared = &self.shared;
+        let application =
+            shared.change_settings(|settings| settings.get("application_name")).unwrap_or_default();
+        self.node.audit(&Record {
+            session: Some(shared.pid),
+            user: &shared.login.session.name,
+            role: &identity.current().name,
+            database: &shared.database_name,
+            peer: &shared.peer,
+            application: &application,
+            event,
+        });
+    }
+}

@@ -1,0 +1,72 @@
+//! pg_policy and pg_policies: the policies of row-level security.
+
+use catalog::TableDescriptor;
+use catalog::access::{Policy, Privileges};
+use catalog::system_tables::pg_catalog::{PG_POLICIES, PG_POLICY};
+use datum::{Batch, Datum, Result, Type};
+use sql::deparse;
+
+use super::rows::{Rows, oid, optional, text};
+use super::{VirtualContext, VirtualTable, virtual_table};
+
+/// The tables of this file.
+pub static TABLES: &[VirtualTable] =
+    &[virtual_table(&PG_POLICY, policy), virtual_table(&PG_POLICIES, policies)];
+
+/// The policies of the session's database, with their tables.
+pub fn all<'a>(
+    ctx: &VirtualContext<'a>,
+) -> impl Iterator<Item = (&'a TableDescriptor, &'a Policy)> + use<'a> {
+    let snapshot = &ctx.catalog.snapshot;
+    snapshot.tables(ctx.catalog.database).flat_map(move |table| {
+        let policies = snapshot.access(table.id).into_iter().flat_map(|access| &access.policies);
+        policies.map(move |policy| (&**table, policy))
+    })
+}
+
+/// The letter and the name of a policy's command.
+fn command(policy: &Policy) -> (char, &'static str) {
+    let one = policy.command.into_iter().flat_map(Privileges::each).next();
+    one.map_or(('*', "ALL"), |(_, letter, name)| (letter, name))
+}
+
+fn policy(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_POLICY);
+    for (table, policy) in all(ctx) {
+        rows.push([
+            ("oid", oid(policy.id)),
+            ("polname", text(&policy.name)),
+            ("polrelid", oid(table.id)),
+            ("polcmd", text(command(policy).0.to_string())),
+            ("polpermissive", Datum::Bool(policy.permissive)),
+            ("polroles", Datum::array(Type::Oid, policy.roles.iter().copied().map(oid).collect())),
+            ("polqual", optional(policy.using.as_deref())),
+            ("polwithcheck", optional(policy.check.as_deref())),
+        ]);
+    }
+    Ok(rows.done())
+}
+
+fn policies(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_POLICIES);
+    let reader = ctx.reader();
+    let shown =
+        |stored: Option<&str>| optional(stored.map(|stored| deparse::reprint(stored, reader.style(false))));
+    for (table, policy) in all(ctx) {
+        let name = |id| ctx.catalog.snapshot.role_by_id(id).map_or("public", |role| role.name.as_str());
+        let mut roles: Vec<&str> = policy.roles.iter().copied().map(name).collect();
+        roles.sort_unstable();
+        roles.dedup();
+        rows.push([
+            ("schemaname", ctx.schema_name(table.schema)),
+            ("tablename", text(&table.name)),
+            ("policyname", text(&policy.name)),
+            ("permissive", text(if policy.permissive { "PERMISSIVE" } else { "RESTRICTIVE" })),
+            ("roles", Datum::array(Type::Name, roles.into_iter().map(text).collect())),
+            ("cmd", text(command(policy).1)),
+            ("qual", shown(policy.using.as_deref())),
+            ("with_check", shown(policy.check.as_deref())),
+        ]);
+    }
+    Ok(rows.done())
+}

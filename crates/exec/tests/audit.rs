@@ -1,0 +1,100 @@
+//! The audit log: which statements have records, and what these contain.
+
+mod support;
+
+use serde_json::Value;
+use support::World;
+use tokio::sync::mpsc;
+
+struct Log(mpsc::Receiver<String>);
+
+impl Log {
+    /// The new records.
+    fn records(&mut self) -> Vec<Value> {
+        std::iter::from_fn(|| self.0.try_recv().ok())
+            .map(|line| serde_json::from_str(&line).unwrap())
+            .collect()
+    }
+
+    /// Class, command, objects and SQLSTATE of the new records.
+    fn short(&mut self) -> Vec<String> {
+        let short = |r: &Value| format!("{} {} {} {}", r["class"], r["command"], r["objects"], r["sqlstate"]);
+        self.records().iter().map(|record| short(record).replace('"', "")).collect()
+    }
+}
+
+async fn audited(setup: &str) -> (World, Log) {
+    let (sender, records) = mpsc::channel(100);
+    let world = World::with(|config| (config.secure, config.audit_file) = (true, Some(sender))).await;
+    let mut root = world.client().await;
+    root.rows("CREATE USER ann; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY)")
+        .await;
+    root.rows(setup).await;
+    let mut log = Log(records);
+    log.records();
+    (world, log)
+}
+
+#[tokio::test]
+async fn a_role_has_records_of_its_classes_and_of_the_ends_of_its_transactions() {
+    let (world, mut log) =
+        audited("GRANT ALL ON t TO ann; ALTER ROLE ann SET audit_log = 'login, write'").await;
+    world.client().await.rows("INSERT INTO t VALUES (9)").await;
+    let mut ann = world.login("ann").await.unwrap();
+    for sql in
+        ["SELECT * FROM t", "INSERT INTO t VALUES (1)", "DELETE FROM u", "BEGIN", "DELETE FROM t", "ROLLBACK"]
+    {
+        ann.run(sql).await;
+    }
+    ann.copy("COPY t FROM STDIN", b"1\n").await;
+    ann.run("INSERT INTO t VALUES (2); INSERT INTO t VALUES (3)").await;
+    assert_eq!(
+        log.short(),
+        [
+            "login LOGIN [] null",
+            "write INSERT [public.t] null",
+            "write DELETE [public.u] 42501",
+            "write DELETE [public.t] null",
+            "write ROLLBACK [] null",
+            "write COPY [public.t] 23505",
+            "write INSERT [public.t] null",
+            "write INSERT [public.t] null",
+            "write COMMIT [] null",
+        ]
+    );
+    for sql in ["SET audit_log = none", "RESET audit_log", "ALTER ROLE ann RESET audit_log"] {
+        assert_eq!(ann.code(sql).await, "42501", "{sql}");
+    }
+    ann.rows("ALTER ROLE ann RESET ALL").await;
+    world.login("ann").await.unwrap();
+    assert_eq!(log.short(), ["login LOGIN [] null"]);
+}
+
+#[tokio::test]
+async fn a_table_has_records_also_through_a_view() {
+    let setup = "ALTER TABLE t OWNER TO ann; ALTER TABLE t SET (audit_log = 'read');
+        CREATE VIEW v AS SELECT * FROM t; GRANT ALL ON u, v TO ann";
+    let (world, mut log) = audited(setup).await;
+    let mut ann = world.login("ann").await.unwrap();
+    for sql in ["TABLE u", "INSERT INTO t VALUES (1)", "TABLE v", "INSERT INTO u TABLE t"] {
+        ann.rows(sql).await;
+    }
+    assert_eq!(
+        log.short(),
+        ["read SELECT [public.t,public.v] null", "write INSERT [public.t,public.u] null"]
+    );
+    assert_eq!(ann.code("ALTER TABLE t RESET (audit_log)").await, "42501");
+}
+
+#[tokio::test]
+async fn a_record_names_both_roles_and_no_password() {
+    let (world, mut log) = audited("ALTER ROLE ALL SET audit_log = role").await;
+    let mut root = world.client().await;
+    root.rows("SET ROLE ann").await;
+    root.rows("ALTER ROLE ann PASSWORD 'open sesame'").await;
+    let records = log.records();
+    let [_, record] = records.as_slice() else { panic!("{records:?}") };
+    assert_eq!([&record["user"], &record["role"], &record["outcome"]], ["root", "ann", "ok"]);
+    assert!(record["statement"].as_str().unwrap().starts_with("ALTER ROLE ann PASSWORD"));
+    assert!(!record.to_string().contains("sesame"), "{record}");
+}

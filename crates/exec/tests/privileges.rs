@@ -1,0 +1,115 @@
+//! Privileges where PostgreSQL has no answer to compare with: several sessions, the past, ranges, insecure nodes.
+
+mod support;
+
+use std::time::Duration;
+
+use support::{Client, World};
+
+/// A secure node with the table `t`, its superuser, and a session of the role `ann`.
+async fn secure(setup: &str) -> (World, Client, Client) {
+    let world = World::with(|config| config.secure = true).await;
+    let mut root = world.client().await;
+    root.rows("CREATE USER ann; CREATE TABLE t (id int PRIMARY KEY, n int CHECK (n > 0))").await;
+    root.rows("INSERT INTO t VALUES (1, 1), (2, 2)").await;
+    root.rows(setup).await;
+    let ann = world.login("ann").await.unwrap();
+    (world, root, ann)
+}
+
+#[tokio::test]
+async fn a_write_cannot_commit_after_its_privilege_is_gone() {
+    for revoke in ["REVOKE staff FROM ann", "REVOKE ALL ON t FROM staff"] {
+        let (_world, mut root, mut ann) = secure("CREATE ROLE staff ROLE ann; GRANT ALL ON t TO staff").await;
+        ann.rows("BEGIN; UPDATE t SET n = 7 WHERE id = 1").await;
+        root.rows(revoke).await;
+        // This read keeps the commit from being ordered before the REVOKE.
+        assert_eq!(root.one("SELECT n FROM t WHERE id = 1").await, "1");
+        assert_ne!(ann.code("COMMIT").await, "00000", "{revoke}");
+        assert_eq!(root.one("SELECT n FROM t WHERE id = 1").await, "1");
+    }
+}
+
+#[tokio::test]
+async fn a_read_of_the_past_has_the_privileges_of_the_present() {
+    let (world, mut root, mut ann) = secure("GRANT SELECT ON t TO ann").await;
+    let past = "SELECT count(*) FROM t AS OF SYSTEM TIME '-5s'";
+    world.advance(Duration::from_secs(10));
+    assert_eq!(ann.one(past).await, "2");
+    root.rows("ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (id = 1)").await;
+    assert_eq!(ann.one(past).await, "1");
+    root.rows("REVOKE SELECT ON t FROM ann").await;
+    assert_eq!(ann.code(past).await, "42501");
+}
+
+#[tokio::test]
+async fn a_new_role_with_an_old_name_gives_an_open_session_nothing() {
+    let (_world, mut root, mut ann) = secure("SELECT 1").await;
+    root.rows("DROP ROLE ann; CREATE ROLE ann SUPERUSER").await;
+    assert_eq!(ann.code("SELECT * FROM t").await, "42501");
+    assert_eq!(ann.code("SET ROLE ann").await, "42501");
+    assert_eq!(ann.code("SET SESSION AUTHORIZATION ann").await, "42501");
+}
+
+#[tokio::test]
+async fn the_checks_cannot_be_switched_off_on_a_secure_node() {
+    let (_world, _root, mut ann) = secure("SELECT 1").await;
+    assert_eq!(ann.code("SET enforce_privileges = off").await, "55P02");
+    assert_eq!(ann.code("SELECT set_config('Session_Authorization', 'root', false)").await, "42501");
+    assert_eq!(ann.code("RESET ALL; UPDATE t SET n = 3 WHERE id = 1").await, "42501");
+}
+
+#[tokio::test]
+async fn ranges_and_other_sessions_are_for_operators() {
+    let (world, mut root, mut ann) = secure("ALTER TABLE t OWNER TO ann; CREATE USER bob").await;
+    let mut bob = world.login("bob").await.unwrap();
+    let cancel = |pid: &str| format!("SELECT pg_cancel_backend({pid})");
+    let (of_root, of_bob) =
+        (root.one("SELECT pg_backend_pid()").await, bob.one("SELECT pg_backend_pid()").await);
+    let seen = format!("SELECT query FROM pg_stat_activity WHERE pid = {of_bob}");
+    let for_operators = ["SHOW RANGES", "SHOW ZONE CONFIGURATION FOR TABLE t", &cancel(&of_bob)];
+    for sql in for_operators {
+        assert_eq!(ann.code(sql).await, "42501", "{sql}");
+    }
+    assert_eq!(ann.one(&seen).await, "<insufficient privilege>");
+    root.rows("GRANT pg_monitor, pg_signal_backend TO ann").await;
+    for sql in for_operators {
+        assert_eq!(ann.code(sql).await, "00000", "{sql}");
+    }
+    assert_eq!(ann.one(&seen).await, "SELECT pg_backend_pid()");
+    let zone = "ALTER TABLE t CONFIGURE ZONE USING num_replicas = 1";
+    for sql in ["ALTER TABLE t SPLIT AT VALUES (2)", zone, &cancel(&of_root)] {
+        assert_eq!(ann.code(sql).await, "42501", "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn an_error_shows_only_columns_that_the_role_may_read() {
+    let (_world, _root, mut ann) = secure("GRANT SELECT (id), UPDATE (n) ON t TO ann").await;
+    let said = ann.run("UPDATE t SET n = 0 WHERE id = 2").await;
+    assert!(said.contains("Failing row contains (id) = (2)."), "{said}");
+}
+
+#[tokio::test]
+async fn a_login_needs_connect_and_a_free_place() {
+    let (world, mut root, ann) = secure("ALTER ROLE ann CONNECTION LIMIT 1").await;
+    let refusal = async || world.login("ann").await.err().map(|error| error.code());
+    assert_eq!(refusal().await, Some("53300"));
+    drop(ann);
+    assert_eq!(refusal().await, None);
+    root.rows("REVOKE CONNECT ON DATABASE holdfast FROM PUBLIC").await;
+    assert_eq!(refusal().await, Some("42501"));
+}
+
+#[tokio::test]
+async fn an_insecure_node_checks_privileges_only_on_request() {
+    let world = World::new().await;
+    let mut root = world.client().await;
+    root.rows("CREATE USER ann; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
+    root.rows("ALTER TABLE t ENABLE ROW LEVEL SECURITY; GRANT EXECUTE ON FUNCTION nothing() TO ann").await;
+    let mut ann = world.login("ann").await.unwrap();
+    assert_eq!(ann.one("SELECT count(*) FROM t").await, "1");
+    ann.rows("CREATE ROLE bob; GRANT SELECT ON t TO bob; DROP ROLE bob").await;
+    ann.rows("SET enforce_privileges = on").await;
+    assert_eq!(ann.code("SELECT count(*) FROM t").await, "42501");
+}
