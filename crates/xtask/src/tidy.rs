@@ -144,7 +144,8 @@ fn judge(name: &str, layer: u32, other: &str, other_layer: Option<u32>, dev: boo
         broken.push(format!("`{name}` depends on `{other}`, which links RocksDB"));
     }
     for (third_party, homes) in HOMES {
-        if other == *third_party && !homes.contains(&name) && !dev {
+        // `workspace-hack` has no code. It only chooses features.
+        if other == *third_party && !homes.contains(&name) && !dev && name != "workspace-hack" {
             broken.push(format!("`{other}` is at home in {homes:?}, not in `{name}`"));
         }
     }
