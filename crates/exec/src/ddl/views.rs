@@ -98,9 +98,10 @@ impl Ddl<'_> {
             let descriptor = self.table(view)?;
             let RelationKind::View { search_path, .. } = &descriptor.kind else { continue };
             let catalog = self.view_catalog(&descriptor, search_path);
+            // Any other schema may get an object of this name later.
             let holds = |s: &&Arc<SchemaDescriptor>| {
                 let snapshot = &catalog.snapshot;
-                s.id == schema
+                s.id != system::PG_CATALOG
                     || snapshot.relation(s.id, name).is_some()
                     || snapshot.user_type(s.id, name).is_some()
             };

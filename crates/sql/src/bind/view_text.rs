@@ -85,13 +85,7 @@ pub(crate) struct Mentions {
 type Edit = (Range<usize>, String);
 
 impl Mentions {
-    /// The part of a text with every `*` written out.
-    pub(crate) fn expanded(&self, text: &str, part: Range<usize>) -> Result<String> {
-        let edits = self.star_edits(text)?;
-        Ok(splice(text, part, edits))
-    }
-
-    /// The same, with the name that `name` gives for each table and type.
+    /// The part of a text with every `*` written out, and with the name that `name` gives for a table or type.
     pub(crate) fn qualified(
         &self,
         text: &str,
@@ -115,6 +109,12 @@ impl Mentions {
         let mut out = Vec::with_capacity(self.stars.len());
         for (pos, columns) in &self.stars {
             let first = tokens.partition_point(|token| token.pos < *pos);
+            if let Some(table) =
+                tokens.get(first).filter(|token| source(text, token).eq_ignore_ascii_case("table"))
+            {
+                out.push((*pos as usize..table.end as usize, format!("SELECT {columns} FROM")));
+                continue;
+            }
             let star = tokens[first..].iter().find(|token| source(text, token) == "*");
             let star = star.ok_or_else(|| Error::internal("no * at the recorded position"))?;
             out.push((*pos as usize..star.end as usize, columns.clone()));

@@ -1,11 +1,14 @@
 //! CREATE VIEW: its columns, and the text that the catalog keeps.
 
-use catalog::{AUDIT_LOG, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag};
+use catalog::{
+    AUDIT_LOG, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag, system,
+};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
 
 use crate::bind::Binder;
 use crate::bind::errors::duplicate_column;
+use crate::deparse::qualified;
 use crate::parse::ast;
 use crate::statement::{CreateView, Statement};
 
@@ -56,12 +59,19 @@ impl Binder<'_> {
             with_start(before)
         });
         let end = (create.query.end as usize).min(self.source.len());
-        let text = mentions.expanded(&self.source, start.min(end)..end)?.trim().to_owned();
         // The search path of a permanent view has no temporary schema: a temporary table of the same name must not
         // replace a table that the view reads.
         let path = self.search_path();
         let kept = path.iter().filter(|s| temporary || s.temporary.is_none());
-        let search_path = kept.map(|s| s.name.clone()).collect();
+        let search_path = kept.clone().map(|s| s.name.clone()).collect();
+        // An object that is created later in an earlier schema of the path must not replace one either.
+        let first = kept.map(|s| s.id).find(|id| *id != system::PG_CATALOG);
+        let with_schema = |id| {
+            let object = self.catalog.rights()?.object(id).filter(|object| object.database.is_some())?;
+            let schema = self.catalog.schema_by_id(object.schema.filter(|id| Some(*id) != first)?)?;
+            Some(qualified(&schema.name, object.name))
+        };
+        let text = mentions.qualified(&self.source, start.min(end)..end, &with_schema)?.trim().to_owned();
         let depends_on = self.depends.iter().map(|d| d.0).collect();
         Ok(Statement::CreateView(Box::new(CreateView {
             name,
