@@ -83,6 +83,9 @@ async fn a_table_has_records_also_through_a_view() {
         log.short(),
         ["read SELECT [public.t,public.v] null", "write INSERT [public.t,public.u] null"]
     );
+    ann.rows("PREPARE p AS TABLE t; EXPLAIN ANALYZE EXECUTE p").await;
+    ann.rows("ALTER TABLE t ADD CHECK (id > 0)").await;
+    assert_eq!(log.short(), ["read EXPLAIN [public.t] null", "ddl ALTER TABLE [public.t] null"]);
     assert_eq!(ann.code("ALTER TABLE t RESET (audit_log)").await, "42501");
 }
 
@@ -90,7 +93,7 @@ async fn a_table_has_records_also_through_a_view() {
 async fn a_record_names_both_roles_and_no_password() {
     let (world, mut log) = audited("ALTER ROLE ALL SET audit_log = role").await;
     let mut root = world.client().await;
-    root.rows("SET ROLE ann").await;
+    root.rows("SELECT set_config('role', 'ann', false)").await;
     root.rows("ALTER ROLE ann PASSWORD 'open sesame'").await;
     let records = log.records();
     let [_, record] = records.as_slice() else { panic!("{records:?}") };

@@ -44,6 +44,10 @@ impl Classes {
         self.0 & 1 << class as u8 != 0
     }
 
+    pub fn with(self, class: Class) -> Classes {
+        Classes(self.0 | 1 << class as u8)
+    }
+
     pub fn without(self, class: Class) -> Classes {
         Classes(self.0 & !(1 << class as u8))
     }

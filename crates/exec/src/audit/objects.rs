@@ -57,7 +57,11 @@ impl Objects {
             objects.used.push(table.table);
         }
         let (changed, names) = targets(statement);
-        objects.audited = changed.iter().fold(objects.audited, |all, id| all | classes(*id));
+        for classes in changed.iter().map(|id| classes(*id)).filter(|classes| *classes != Classes::default())
+        {
+            // ALTER TABLE can read and rewrite all rows.
+            objects.audited = objects.audited | classes.with(Class::Ddl);
+        }
         objects.named =
             names.into_iter().chain(changed.into_iter().filter_map(|id| name_of(catalog, id))).collect();
         objects

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use sql::statement::CopyWhat;
+use sql::statement::{CopyWhat, Discard};
 use sql::{Statement, StatementKind};
 
 use super::Session;
@@ -23,6 +23,8 @@ pub(super) struct Trail {
     in_statement: bool,
     /// That record: whether it is about a commit, and the SQLSTATE if the commit has failed.
     end: Option<(bool, Option<&'static str>)>,
+    /// The prepared statement that an EXPLAIN EXECUTE names.
+    pub explained: Option<Arc<Bound>>,
     /// A COPY FROM whose data has not ended.
     copy: Option<(Begun, Arc<Prepared>)>,
 }
@@ -56,6 +58,7 @@ fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
         (_, Some(Statement::Set { name, .. } | Statement::Reset(Some(name)))) if is_identity(name) => {
             Class::Role
         }
+        (_, Some(Statement::Reset(None) | Statement::Discard(Discard::All))) => Class::Role,
         _ => return None,
     })
 }
@@ -121,13 +124,21 @@ impl Session {
     }
 
     fn audit_statement(&mut self, begun: &Begun, prepared: &Prepared, error: Option<&Error>) {
-        let (Some(parsed), bound) = (&prepared.parsed, prepared.last_bound()) else { return };
+        let bound = self.trail.explained.take().or_else(|| prepared.last_bound());
+        let Some(parsed) = &prepared.parsed else { return };
         let objects = bound.as_ref().map(|bound| &bound.objects);
         let classes = begun.classes | objects.map(|objects| objects.audited).unwrap_or_default();
         if classes == Classes::default() {
             return;
         }
-        let Some(class) = class_of(parsed.kind(), bound.as_deref()) else { return };
+        let Some(mut class) = class_of(parsed.kind(), bound.as_deref()) else { return };
+        let now = self.begun(true);
+        if !classes.has(class)
+            && (now.classes != begun.classes || now.identity.current().id != begun.identity.current().id)
+        {
+            // It has called set_config.
+            class = Class::Role;
+        }
         // A statement that writes one table may read another.
         if !classes.has(class) && !objects.is_some_and(|objects| objects.has_audited_read) {
             return;

@@ -390,6 +390,7 @@ impl Session {
                 }
                 params = values;
                 let bound = Box::pin(self.bind_prepared(&target)).await?;
+                self.trail.explained = Some(bound.clone());
                 bound.check_privileges()?;
                 bound.query.clone().ok_or_else(|| Error::unsupported("EXPLAIN of this statement"))?
             }
