@@ -43,6 +43,43 @@ async fn a_read_of_the_past_has_the_privileges_of_the_present() {
 }
 
 #[tokio::test]
+async fn a_read_of_the_past_shows_nothing_that_a_later_change_has_hidden() {
+    for (change, relation, code) in [
+        ("CREATE OR REPLACE VIEW v AS SELECT 0 AS n; GRANT SELECT ON v TO ann", "v", "42501"),
+        ("ALTER VIEW v SET (security_invoker = on); GRANT SELECT ON v TO ann", "v", "42501"),
+        ("ALTER TABLE t DROP n CASCADE; GRANT SELECT ON t TO ann", "t", "42501"),
+        ("REVOKE SELECT ON members FROM ann; DROP TABLE members CASCADE", "members", "42501"),
+        (
+            "GRANT SELECT ON t TO ann; ALTER TABLE t ENABLE ROW LEVEL SECURITY; DELETE FROM members",
+            "t",
+            "0A000",
+        ),
+    ] {
+        let setup = "CREATE VIEW v AS SELECT n FROM t; CREATE TABLE members AS SELECT 'ann' AS who;
+            GRANT SELECT ON members TO ann; CREATE POLICY p ON t USING (current_user IN (TABLE members))";
+        let (world, mut root, mut ann) = secure(setup).await;
+        world.advance(Duration::from_secs(10));
+        root.rows(change).await;
+        assert_eq!(
+            ann.code(&format!("SELECT * FROM {relation} AS OF SYSTEM TIME '-5s'")).await,
+            code,
+            "{change}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_new_table_cannot_replace_one_that_a_view_reads() {
+    let setup = "CREATE SCHEMA app; GRANT ALL ON SCHEMA app TO ann; SET search_path = app, public;
+        CREATE TABLE public.one AS SELECT 1 AS id; CREATE TABLE public.old AS TABLE one;
+        CREATE VIEW v AS SELECT n FROM t WHERE id IN (TABLE one UNION TABLE old); GRANT SELECT ON v TO ann;
+        ALTER TABLE old RENAME TO new";
+    let (_world, _root, mut ann) = secure(setup).await;
+    ann.rows("CREATE TABLE app.one AS SELECT 2 AS id; CREATE TABLE app.new AS SELECT 2 AS id").await;
+    assert_eq!(ann.one("SELECT sum(n) FROM app.v").await, "1");
+}
+
+#[tokio::test]
 async fn a_new_role_with_an_old_name_gives_an_open_session_nothing() {
     let (_world, mut root, mut ann) = secure("SELECT 1").await;
     root.rows("DROP ROLE ann; CREATE ROLE ann SUPERUSER").await;

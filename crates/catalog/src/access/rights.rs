@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datum::Result;
 
 use super::{Access, Object, ObjectKind, PUBLIC, Policy, Privileges};
-use crate::{ColumnId, DescriptorId, RoleDescriptor, Snapshot, system};
+use crate::{ColumnId, DescriptorId, RoleDescriptor, SECURITY_BARRIER, SECURITY_INVOKER, Snapshot, system};
 
 impl Snapshot {
     /// A role, and all roles that it is a member of. `inherited`: only those whose privileges it has without SET ROLE.
@@ -52,6 +52,8 @@ pub struct Rights {
     pub user: Authority,
     /// Whether privileges are checked.
     pub enforced: bool,
+    /// The statement reads AS OF SYSTEM TIME.
+    pub in_past: bool,
     database: DescriptorId,
     /// The catalog that decides. A statement that reads the past has the privileges of the present.
     present: Arc<Snapshot>,
@@ -68,7 +70,7 @@ impl Rights {
         enforced: bool,
     ) -> Rights {
         let user = authority(&present, database, user, enforced);
-        Rights { user, enforced, database, present, read }
+        Rights { user, enforced, in_past: false, database, present, read }
     }
 
     /// The same rights in a catalog that the session's own transaction has changed.
@@ -107,6 +109,23 @@ impl Rights {
     fn deciding(&self, id: DescriptorId) -> &Snapshot {
         let was_dropped = self.present.get(id).is_none() && self.read.get(id).is_some();
         if was_dropped { &self.read } else { &self.present }
+    }
+
+    /// For a read of the past: whether a relation has been dropped since, has lost one of these columns, or is a view
+    /// with another definition now.
+    pub fn was_different<'c>(
+        &self,
+        id: DescriptorId,
+        mut columns: impl Iterator<Item = &'c ColumnId>,
+    ) -> bool {
+        let Some(then) = self.read.table_by_id(id).filter(|_| self.in_past) else { return false };
+        self.present.table_by_id(id).is_none_or(|now| {
+            let is_same = |option| now.is_on(option) == then.is_on(option);
+            now.kind != then.kind
+                || !is_same(SECURITY_INVOKER)
+                || !is_same(SECURITY_BARRIER)
+                || columns.any(|column| now.column_ordinal(*column).is_none())
+        })
     }
 
     /// What has been set for an object.

@@ -100,6 +100,17 @@ impl Rules<'_> {
             }
             S::CreateDatabase { options, .. } => {
                 self.create_databases("create")?;
+                for (_, name) in options.iter().filter(|(option, name)| {
+                    option == "template" && !matches!(&**name, "template0" | "template1")
+                }) {
+                    if self
+                        .catalog
+                        .database(name)
+                        .is_some_and(|database| rights.require_owner(database.id).is_err())
+                    {
+                        return Err(denied(format!("permission denied to copy database \"{name}\"")));
+                    }
+                }
                 options
                     .iter()
                     .filter(|(name, _)| name == "owner")
@@ -268,6 +279,10 @@ impl Rules<'_> {
             DropObject::Role(_) => None,
         };
         let Some(found) = id.and_then(|id| self.rights.object(id)) else { return Ok(()) };
+        if self.catalog.schema_by_id(found.id).is_some_and(|schema| schema.temporary.is_some()) {
+            // Another session of the role may be using it.
+            return Err(found.not_owned());
+        }
         // The owner of a schema may drop what is in it.
         if found.schema.is_some_and(|schema| self.rights.require_owner(schema).is_ok()) {
             return Ok(());

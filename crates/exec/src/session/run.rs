@@ -431,8 +431,9 @@ impl Session {
         let (fast, identity) = self.shared.change_settings(|s| (s.fast().clone(), s.identity().clone()));
         let (user, database) = (identity.current(), self.shared.database);
         let enforced = self.node.config.secure || fast.enforce_privileges;
-        let rights =
-            Arc::new(Rights::new((present, snapshot.clone()), database, (user.id, &user.name), enforced));
+        let mut rights = Rights::new((present, snapshot.clone()), database, (user.id, &user.name), enforced);
+        rights.in_past = self.tx.as_ref().is_some_and(|tx| tx.in_past);
+        let rights = Arc::new(rights);
         let name = &rights.user.role.name;
         let catalog =
             SessionCatalog::new(snapshot, database, name, &fast.search_path, self.shared.temporary());

@@ -226,6 +226,12 @@ impl Binder<'_> {
             let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
+        if has_subquery && self.catalog.rights().is_some_and(|rights| rights.in_past) {
+            // The subquery would read the past too, when the role may have had other rights.
+            let what =
+                format!("a read of the past of table \"{}\", whose policy has a subquery,", table.name);
+            return Err(Error::unsupported(what));
+        }
         let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.view_owner));
         (self.path, self.view_owner) = (Some(self.policy_path()), policies.role);
         self.in_policies.push(table.id);

@@ -9,6 +9,7 @@ use datum::{Expr, Result, Type};
 
 use super::Binder;
 use crate::logical::{ColId, Rel};
+use crate::plan::WindowFunctionKind;
 use crate::stack::with_stack;
 
 /// nextval for an identity column. It needs no privilege on the sequence, so the session knows it by another name.
@@ -72,7 +73,13 @@ impl TableUse {
         let Some(table) = rights.object(self.table).filter(|_| !who.unrestricted) else { return Ok(()) };
         let has = |(needed, columns): &(_, Vec<_>)| rights.has_on_columns(who, &table, *needed, columns);
         let is_allowed = rights.privileges(who, &table).0.has(self.whole) && self.on_columns.iter().all(has);
-        if is_allowed { Ok(()) } else { Err(table.denied()) }
+        let columns = self.on_columns.iter().flat_map(|(_, columns)| columns);
+        // A privilege of today says nothing about what the relation showed earlier.
+        if is_allowed && (who.has_role(table.owner) || !rights.was_different(self.table, columns)) {
+            Ok(())
+        } else {
+            Err(table.denied())
+        }
     }
 }
 
@@ -150,6 +157,10 @@ fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
         Rel::Aggregate { aggs, .. } => {
             out.extend(aggs.iter().map(|(_, call)| (call.function.oid, call.function.name)))
         }
+        Rel::Window { calls, .. } => out.extend(calls.iter().filter_map(|(_, call)| match &call.function {
+            WindowFunctionKind::Aggregate(call) => Some((call.function.oid, call.function.name)),
+            WindowFunctionKind::Window(_) => None,
+        })),
         _ => {}
     }
     with_stack(|| rel.inputs().into_iter().for_each(|input| functions_of(input, out)));
