@@ -179,7 +179,14 @@ impl Records {
             [2, b'a', b'l', ..] => ("advisory lock", Stored::AdvisoryLock),
             _ => return,
         };
-        self.note(name, value, recode(kind, value).map_err(|e| e.to_string()));
+        let again = recode(kind, value).map_err(|e| e.to_string());
+        match value {
+            // The first release stored the password of a role, here `x`, in clear text. It is dropped on purpose.
+            [1, 5, .., 1, 1, b'x', 0, 0] if kind == Stored::Descriptor => {
+                self.note(name, &[&value[..value.len() - 5], &[0, 0, 0]].concat(), again);
+            }
+            _ => self.note(name, value, again),
+        }
     }
 }
 
