@@ -3,10 +3,10 @@
 import gzip
 import os
 import pathlib
+import signal
 import subprocess
 import time
 
-import psycopg
 import pytest
 from conftest import psql
 
@@ -111,18 +111,18 @@ def committed_rows(database):
 def test_an_import_that_is_killed_continues(database, large):
     query(database, "CREATE TABLE large (id int PRIMARY KEY, text text)")
     before = 0
-    for blocked in [3000, 4999]:
-        with psycopg.connect(database) as blocker:
-            # The import waits at this row, so it cannot end before it is killed.
-            blocker.execute("INSERT INTO large VALUES (%s)", [blocked])
-            importing = subprocess.Popen(command(database, large))
-            while (rows := committed_rows(database)) == before:
-                assert importing.poll() is None
-                time.sleep(0.01)
-            before = rows
-            importing.kill()
-            importing.wait()
-            blocker.rollback()
+    for _ in range(2):
+        importing = subprocess.Popen(command(database, large))
+        # The import stands still while its progress is read, so a slow psql cannot miss a transaction.
+        importing.send_signal(signal.SIGSTOP)
+        while (rows := committed_rows(database)) == before:
+            assert importing.poll() is None
+            importing.send_signal(signal.SIGCONT)
+            time.sleep(0.01)
+            importing.send_signal(signal.SIGSTOP)
+        before = rows
+        importing.kill()
+        importing.wait()
     assert 0 < before < 4000
     load(database, large)
     assert query(database, "SELECT count(*), count(DISTINCT id), min(length(text)) FROM large") == "4000|4000|2800\n"
