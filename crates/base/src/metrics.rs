@@ -48,6 +48,21 @@ impl Gauge {
     }
 }
 
+/// A gauge with a fraction, such as a number of seconds.
+#[derive(Clone, Default, Debug)]
+pub struct FloatGauge(Arc<AtomicU64>);
+
+impl FloatGauge {
+    /// Sets the value.
+    pub fn set(&self, to: f64) {
+        self.0.store(to.to_bits(), Ordering::Relaxed);
+    }
+    /// The value.
+    pub fn get(&self) -> f64 {
+        f64::from_bits(self.0.load(Ordering::Relaxed))
+    }
+}
+
 const BUCKETS: usize = 24;
 
 #[derive(Default, Debug)]
@@ -83,6 +98,7 @@ impl Histogram {
 enum Metric {
     Counter(Counter),
     Gauge(Gauge),
+    FloatGauge(FloatGauge),
     Histogram(Histogram),
 }
 
@@ -109,6 +125,14 @@ impl Registry {
         match self.series(name, labels, help, || Metric::Gauge(Gauge::default())) {
             Metric::Gauge(g) => g,
             _ => Gauge::default(),
+        }
+    }
+
+    /// The gauge for fractions with this name and these labels. The first call creates it.
+    pub fn float_gauge(&self, name: &'static str, labels: &[(&str, &str)], help: &'static str) -> FloatGauge {
+        match self.series(name, labels, help, || Metric::FloatGauge(FloatGauge::default())) {
+            Metric::FloatGauge(g) => g,
+            _ => FloatGauge::default(),
         }
     }
 
@@ -144,7 +168,7 @@ impl Registry {
         for (name, family) in self.0.lock().iter() {
             let kind = match family.series.values().next() {
                 Some(Metric::Counter(_)) => "counter",
-                Some(Metric::Gauge(_)) => "gauge",
+                Some(Metric::Gauge(_) | Metric::FloatGauge(_)) => "gauge",
                 _ => "histogram",
             };
             let _ = writeln!(out, "# HELP {name} {}\n# TYPE {name} {kind}", family.help);
@@ -153,6 +177,7 @@ impl Registry {
                 match metric {
                     Metric::Counter(c) => drop(writeln!(out, "{name}{braced} {}", c.get())),
                     Metric::Gauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
+                    Metric::FloatGauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
                     Metric::Histogram(h) => render_histogram(&mut out, name, labels, h),
                 }
             }
@@ -187,7 +212,9 @@ mod tests {
         registry.counter("txn_total", &[("path", "1pc")], "Commits.").inc();
         registry.gauge("sessions", &[], "Open sessions.").set(-2);
         registry.histogram("commit_seconds", &[], "Commit latency.").observe(Duration::from_micros(3));
+        registry.float_gauge("offset_seconds", &[], "An offset.").set(-0.25);
         let text = registry.render();
+        assert!(text.contains("# TYPE offset_seconds gauge\noffset_seconds -0.25\n"), "{text}");
         assert!(text.contains("# TYPE txn_total counter\ntxn_total{path=\"1pc\"} 4\n"), "{text}");
         assert!(text.contains("sessions -2\n"), "{text}");
         assert!(text.contains("commit_seconds_bucket{le=\"0.000002\"} 0\n"), "{text}");
