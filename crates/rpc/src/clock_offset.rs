@@ -22,6 +22,8 @@ struct State {
     /// For each node: the time of its sample by this clock, and how far its clock was ahead, in nanoseconds.
     ahead: BTreeMap<NodeId, (u64, i64)>,
     signs: u32,
+    /// How far the median of all clocks was ahead at the last sample.
+    median: i64,
 }
 
 /// The offsets of the other nodes' clocks.
@@ -46,7 +48,7 @@ impl ClockOffset {
         known: usize,
     ) -> Option<Duration> {
         let took = answered.saturating_sub(asked);
-        let bound = u64::try_from(self.max_offset.as_nanos()).unwrap_or(u64::MAX) / 10 * 4;
+        let bound = self.bound();
         if answered < asked || took > bound / 2 {
             // The answer took too long for a useful sample.
             return None;
@@ -57,13 +59,32 @@ impl ClockOffset {
         let fresh = |at: u64| u128::from(at.abs_diff(here)) <= FRESH.as_nanos();
         state.ahead.retain(|_, (at, _)| fresh(*at));
         if state.ahead.len() < known / 2 || state.ahead.len() < 2 {
+            // Too few clocks to say which one is wrong. The only other clock is still worth reporting.
+            state.median = there as i64 - here as i64;
             return None;
         }
         let mut all: Vec<i64> = state.ahead.values().map(|(_, ahead)| *ahead).chain([0]).collect();
         all.sort_unstable();
-        let off = all[all.len() / 2].unsigned_abs();
+        state.median = all[all.len() / 2];
+        let off = state.median.unsigned_abs();
         state.signs = if off > bound { state.signs + 1 } else { 0 };
         (state.signs >= SIGNS).then(|| Duration::from_nanos(off))
+    }
+
+    /// How far this clock was ahead of the median of all clocks at the last sample, in nanoseconds.
+    pub fn ahead(&self) -> i64 {
+        self.state.lock().median.saturating_neg()
+    }
+
+    /// Whether the last sample has shown that this clock is out of bounds.
+    pub fn is_wrong(&self) -> bool {
+        let state = self.state.lock();
+        state.signs > 0 && state.median.unsigned_abs() > self.bound()
+    }
+
+    /// The greatest allowed distance from the median, in nanoseconds.
+    fn bound(&self) -> u64 {
+        u64::try_from(self.max_offset.as_nanos()).unwrap_or(u64::MAX) / 10 * 4
     }
 }
 
@@ -93,6 +114,17 @@ mod tests {
         // One of the other clocks is wrong.
         assert_eq!(samples(&ClockOffset::new(max_offset), [110, 10]), None);
         assert_eq!(samples(&ClockOffset::new(max_offset), [90, 95]), None);
+    }
+
+    #[test]
+    fn the_first_wrong_sample_is_reported_and_the_next_right_one_ends_that() {
+        let clock_offset = ClockOffset::new(Duration::from_millis(250));
+        for (ahead, is_wrong) in [(10, false), (150, true), (20, false)] {
+            for node in 2..4 {
+                assert_eq!(clock_offset.sample(NodeId(node), 0, (1 + ahead) * MS, 2 * MS, 3), None);
+            }
+            assert_eq!((clock_offset.ahead(), clock_offset.is_wrong()), (-((ahead * MS) as i64), is_wrong));
+        }
     }
 
     #[test]

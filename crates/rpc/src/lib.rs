@@ -20,6 +20,7 @@ mod network;
 mod node_directory;
 mod observed_clocks;
 mod packet;
+mod routes;
 mod server_conn;
 mod versions;
 
@@ -28,6 +29,7 @@ pub use last_clocks::LastClock;
 pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};
 pub use node_directory::NodeEntry;
+pub use routes::Route;
 pub use versions::Versions;
 
 #[cfg(test)]

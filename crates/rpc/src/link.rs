@@ -22,10 +22,18 @@ use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
 use crate::packet::{self, Kind, Outbox, malformed};
+use crate::routes::Callers;
 use crate::versions::Versions;
 
 /// When a node has been unreachable for longer, its clock no longer counts.
 const SILENT_FOR_LONG: Duration = Duration::from_secs(60);
+
+/// How long the advertised name of a node is tried alone, before its route is tried too.
+const NAME_FIRST: Duration = Duration::from_millis(50);
+
+/// A connection that was just opened. With it come the greatest reading of the other node's clock, to be raised, and the
+/// greatest reading of this node's clock in earlier runs that the other node remembers.
+type Opened = (Stream, Conn, Arc<AtomicU64>, u64);
 
 /// The link to one node. See the module.
 pub(crate) struct Link {
@@ -41,6 +49,8 @@ pub(crate) struct Conn {
     pub version: Version,
     /// The versions of the other node.
     pub there: Mutex<Versions>,
+    /// The nodes that have a connection to the other node.
+    pub callers: Mutex<Vec<NodeId>>,
     outbox: Outbox,
     next: AtomicU64,
     waiting: Mutex<Waiting>,
@@ -75,8 +85,8 @@ impl Drop for Call<'_> {
 
 impl Conn {
     fn new(version: Version, there: Versions) -> Conn {
-        let (outbox, next, waiting) = Default::default();
-        Conn { version, there: Mutex::new(there), outbox, next, waiting }
+        let (callers, outbox, next, waiting) = Default::default();
+        Conn { version, there: Mutex::new(there), callers, outbox, next, waiting }
     }
 
     /// Sends a message and waits for the answer; `None` if the connection breaks first. `here` is the greatest time
@@ -184,13 +194,45 @@ impl Link {
         }
     }
 
-    /// Opens a connection. Also returns the greatest reading of the other node's clock, to be raised, and the greatest
-    /// reading of this node's clock in earlier runs that the other node remembers.
-    async fn connect(&self, shared: &Arc<Shared>) -> io::Result<(Stream, Conn, Arc<AtomicU64>, u64)> {
+    /// Opens a connection at the advertised address, or at the route of the node.
+    async fn connect(&self, shared: &Arc<Shared>) -> io::Result<Opened> {
         let entry =
             shared.directory.get(self.node).ok_or_else(|| malformed("the node's address is unknown"))?;
+        let mut routes = shared.routes.watch();
+        let route = routes.borrow_and_update().get(&self.node).copied();
+        let by_name = self.connect_at(shared, &entry.addr);
+        let by_route = async {
+            let route = route.filter(|route| route.process >= entry.process)?;
+            tokio::time::sleep(NAME_FIRST).await;
+            self.connect_at(shared, &route.addr.to_string()).await.ok()
+        };
+        let by_either = async {
+            tokio::pin!(by_name, by_route);
+            tokio::select! {
+                biased;
+                opened = &mut by_name => match opened {
+                    Ok(opened) => Ok(opened),
+                    Err(why) => by_route.await.ok_or(why),
+                },
+                opened = &mut by_route => match opened {
+                    Some(opened) => Ok(opened),
+                    None => by_name.await,
+                },
+            }
+        };
+        tokio::select! {
+            biased;
+            opened = by_either => opened,
+            // An old address may not answer at all. Do not wait for its timeout.
+            _ = routes.wait_for(|routes| routes.get(&self.node).copied() != route) => {
+                Err(io::Error::other("the node has a new IP address"))
+            }
+        }
+    }
+
+    async fn connect_at(&self, shared: &Arc<Shared>, addr: &str) -> io::Result<Opened> {
         let connecting = async {
-            let mut stream = shared.env.net().connect(&entry.addr).await?;
+            let mut stream = shared.env.net().connect(addr).await?;
             let asked = shared.clock.physical();
             stream.write_all(&PREFACE).await?;
             stream.write_all(&shared.greeting().to_packet(0)).await?;
@@ -205,7 +247,7 @@ impl Link {
             let (NodeEntry { node, process, .. }, version) =
                 shared.check_greeting(greeting).map_err(io::Error::other)?;
             if node != self.node {
-                return Err(io::Error::other(format!("node {} answers at {}", node.0, entry.addr)));
+                return Err(io::Error::other(format!("node {} answers at {}", node.0, addr)));
             }
             Ok((
                 stream,
@@ -260,6 +302,13 @@ impl Link {
                     Kind::Versions => {
                         *conn.there.lock() = decode(&frame.body).map_err(io::Error::other)?;
                         shared.links.send_replace(());
+                    }
+                    Kind::Callers => {
+                        let callers: Callers = decode(&frame.body).map_err(io::Error::other)?;
+                        *conn.callers.lock() = callers.keys().copied().collect();
+                        shared
+                            .routes
+                            .learn(callers.into_iter().filter_map(|(node, route)| Some((node, route?))));
                     }
                     _ => return Err(malformed("a frame of unexpected kind")),
                 }

@@ -62,8 +62,8 @@ pub async fn serve(
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((stream, _)) => {
-                connections.spawn(dispatch(stream, admin_conns.clone(), network.clone()));
+            Ok((stream, peer)) => {
+                connections.spawn(dispatch(stream, peer, admin_conns.clone(), network.clone()));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection on the rpc port");
@@ -79,6 +79,7 @@ pub async fn serve(
 /// Reads the first bytes of a connection. They say whether it is from another node or an admin call.
 async fn dispatch(
     mut stream: Stream,
+    peer: String,
     admin_conns: mpsc::UnboundedSender<std::io::Result<Peeked>>,
     network: watch::Receiver<Option<Network>>,
 ) {
@@ -89,7 +90,7 @@ async fn dispatch(
     if start == PREFACE {
         let network = network.borrow().clone();
         if let Some(network) = network {
-            network.accept(stream).await;
+            network.accept(stream, &peer).await;
         }
     } else {
         let peeked = Peeked { start: Bytes::copy_from_slice(&start), rest: stream };

@@ -33,6 +33,7 @@ use crate::last_clocks::{LastClock, LastClocks};
 use crate::link::{Conn, Link};
 use crate::node_directory::{NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
+use crate::routes::{Route, Routes};
 use crate::versions::Versions;
 
 /// The first bytes of a connection between nodes. Connections that begin differently are admin calls. The last bytes
@@ -138,6 +139,7 @@ pub(crate) struct Shared {
     pub refused: Mutex<BTreeMap<NodeId, ProcessId>>,
     pub history: Arc<dyn DiskHistory>,
     pub directory: NodeDirectory,
+    pub routes: Routes,
     pub clock_offset: ClockOffset,
     pub service: Arc<dyn Service>,
     pub timing: Timing,
@@ -301,6 +303,7 @@ impl Network {
         let known = parts.known.into_iter().chain([parts.me.clone()]);
         let shared = Arc::new(Shared {
             directory: NodeDirectory::new(known),
+            routes: Routes::default(),
             clock_offset: ClockOffset::new(parts.clock.max_offset()),
             env: parts.env,
             clock: parts.clock,
@@ -446,6 +449,45 @@ impl Network {
         node == self.0.shared.me.node || self.conn(node).is_some()
     }
 
+    /// Whether there are connections in both directions between this node and that one.
+    pub fn is_mutual(&self, node: NodeId) -> bool {
+        let shared = &self.0.shared;
+        node == shared.me.node || (self.is_live(node) && shared.routes.callers().borrow().contains_key(&node))
+    }
+
+    /// The other nodes that run, as far as this node knows: it has a connection to them, or they have one to such a node.
+    pub fn running(&self) -> BTreeSet<NodeId> {
+        let mut running = BTreeSet::new();
+        for (node, link) in self.0.links.lock().iter() {
+            if let Some(conn) = link.conn() {
+                running.insert(*node);
+                running.extend(conn.callers.lock().iter());
+            }
+        }
+        running.remove(&self.me().node);
+        running
+    }
+
+    /// Where the nodes that advertise a host name were last seen, and the changes.
+    pub fn routes(&self) -> watch::Receiver<BTreeMap<NodeId, Route>> {
+        self.0.shared.routes.watch()
+    }
+
+    /// Adds the [`Network::routes`] of the previous run.
+    pub fn learn_routes(&self, routes: BTreeMap<NodeId, Route>) {
+        self.0.shared.routes.learn(routes);
+    }
+
+    /// How far the clock of this node is ahead of the median of all clocks, in nanoseconds.
+    pub fn clock_ahead(&self) -> i64 {
+        self.0.shared.clock_offset.ahead()
+    }
+
+    /// Whether [`Network::clock_ahead`] is out of bounds. If that lasts, it becomes a [`Network::fault`].
+    pub fn is_clock_wrong(&self) -> bool {
+        self.0.shared.clock_offset.is_wrong() || self.0.shared.fault.borrow().is_some()
+    }
+
     /// How long there has been no connection to that node; `None` if there is one.
     pub fn silent_for(&self, node: NodeId) -> Option<Duration> {
         if self.is_live(node) {
@@ -488,13 +530,13 @@ impl Network {
     }
 
     /// Serves an incoming connection whose preface has been read.
-    pub(crate) async fn accept(&self, stream: Stream) {
-        if let Err(error) = self.serve_conn(stream).await {
+    pub(crate) async fn accept(&self, stream: Stream, peer: &str) {
+        if let Err(error) = self.serve_conn(stream, peer).await {
             tracing::debug!(%error, "a connection from another node has ended");
         }
     }
 
-    async fn serve_conn(&self, mut stream: Stream) -> io::Result<()> {
+    async fn serve_conn(&self, mut stream: Stream, peer: &str) -> io::Result<()> {
         let shared = &self.0.shared;
         let greeting = tokio::time::timeout(shared.timing.silent_max, packet::read(&mut stream));
         let (_, frames) = greeting.await??;
@@ -510,6 +552,7 @@ impl Network {
                 return Err(io::Error::other(why));
             }
         };
+        shared.routes.observe(&from, peer);
         let (latest, remembered) = shared.last_clocks.connected(from.node, from.process);
         // Before the greeting, so that no later change is missed.
         let versions = shared.versions.subscribe();
@@ -525,7 +568,8 @@ impl Network {
         // The versions of a node do not change any more once its newest one is active.
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
-        let serving = crate::server_conn::run(shared.clone(), from.node, versions, latest, stream);
+        let _incoming = shared.routes.accept(from.node);
+        let serving = crate::server_conn::run(shared.clone(), from.node, version, versions, latest, stream);
         shared.while_supported(version, serving).await
     }
 

@@ -47,12 +47,14 @@ pub(crate) enum Kind {
     NodeDirectory = 8,
     /// The versions of the sender have changed. Not for nodes of the first release.
     Versions = 9,
+    /// The nodes that have a connection to the sender. Not for nodes of the first release.
+    Callers = 10,
 }
 
 impl Kind {
     fn of(number: u8) -> io::Result<Kind> {
         use Kind::*;
-        let all = [Hello, Refusal, Call, Answer, Cancel, Ping, Pong, NodeDirectory, Versions];
+        let all = [Hello, Refusal, Call, Answer, Cancel, Ping, Pong, NodeDirectory, Versions, Callers];
         all.into_iter().find(|kind| *kind as u8 == number).ok_or_else(|| malformed("a frame of unknown kind"))
     }
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
+use base::version::Version;
 use parking_lot::Mutex;
 use proto::wire::message::{decode, encode};
 use tokio::io::{BufReader, ReadHalf};
@@ -45,6 +46,7 @@ impl Drop for PanicGuard {
 pub(crate) async fn run(
     shared: Arc<Shared>,
     from: NodeId,
+    version: Version,
     versions: Option<watch::Receiver<Versions>>,
     latest: Arc<AtomicU64>,
     stream: Stream,
@@ -59,7 +61,8 @@ pub(crate) async fn run(
         }
         Ok(())
     };
-    let telling = async { tokio::join!(telling, tell_versions(versions, &outbox)).0 };
+    let callers = tell_callers(&shared, version, &outbox);
+    let telling = async { tokio::join!(telling, tell_versions(versions, &outbox), callers).0 };
     tokio::select! {
         ended = receive(&shared, from, &latest, input, &outbox) => ended,
         ended = send(&shared, &outbox, output) => ended,
@@ -74,6 +77,20 @@ async fn tell_versions(versions: Option<watch::Receiver<Versions>>, outbox: &Out
     while versions.changed().await.is_ok() {
         let now = *versions.borrow_and_update();
         outbox.push(Kind::Versions, 0, &encode(&now));
+    }
+}
+
+/// Sends the nodes that have a connection to this one, and each change.
+async fn tell_callers(shared: &Shared, version: Version, outbox: &Outbox) {
+    if version == Version::INITIAL {
+        return;
+    }
+    let mut callers = shared.routes.callers();
+    callers.mark_changed();
+    // `Shared` owns the sender, so this never fails.
+    while callers.changed().await.is_ok() {
+        let now = encode(&*callers.borrow_and_update());
+        outbox.push(Kind::Callers, 0, &now);
     }
 }
 

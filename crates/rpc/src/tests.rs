@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::env::Env;
+use base::env::{Env, Listener, Net, Stream};
 use base::version::Version;
 use base::{NodeId, ProcessId};
 use bytes::Bytes;
@@ -86,6 +86,23 @@ impl DiskHistory for Disk {
     }
 }
 
+/// TCP, where each name leads to an address at which nothing answers.
+struct StaleDns;
+
+impl Net for StaleDns {
+    fn listen<'a>(&'a self, at: &'a str) -> BoxFuture<'a, std::io::Result<Box<dyn Listener>>> {
+        base::env::os::Tcp.listen(at)
+    }
+
+    fn connect<'a>(&'a self, to: &'a str) -> BoxFuture<'a, std::io::Result<Stream>> {
+        if to.starts_with("127.0.0.1:") {
+            base::env::os::Tcp.connect(to)
+        } else {
+            Box::pin(std::future::pending())
+        }
+    }
+}
+
 impl Node {
     async fn start(node: u64, cluster: u128, wall: &Arc<AtomicU64>, known: Vec<NodeEntry>) -> Node {
         Node::restart(node, (0, 1), cluster, wall, known).await
@@ -118,9 +135,28 @@ impl Node {
         known: Vec<NodeEntry>,
         versions: Versions,
     ) -> Node {
-        let env = base::env::os::env();
+        Node::start_in(base::env::os::env(), "127.0.0.1", clock, (node, runs), cluster, known, versions).await
+    }
+
+    /// A node that advertises a host name, which DNS does not resolve to its present address.
+    async fn with_stale_name(node: u64, known: Vec<NodeEntry>) -> Node {
+        let clock = Clock::in_memory(Arc::new(|| 1_000_000_000_000), MAX_OFFSET);
+        let env = base::env::os::env().with_net(Arc::new(StaleDns));
+        Node::start_in(env, "pod.invalid", clock, (node, (0, 1)), 7, known, Versions::at(Version::NEWEST))
+            .await
+    }
+
+    async fn start_in(
+        env: Env,
+        host: &str,
+        clock: Clock,
+        (node, runs): (u64, (u64, u64)),
+        cluster: u128,
+        known: Vec<NodeEntry>,
+        versions: Versions,
+    ) -> Node {
         let listener = env.net().listen("127.0.0.1:0").await.expect("a port");
-        let addr = listener.addr().expect("an address");
+        let addr = listener.addr().expect("an address").replace("127.0.0.1", host);
         let (stop, echo) = (CancellationToken::new(), Arc::new(Echo::default()));
         let network = Network::start(Parts {
             env: env.clone(),
@@ -189,6 +225,29 @@ async fn nodes_find_each_other_and_update_their_clocks() {
     assert!(first.network.silent_for(NodeId(2)).is_some() && first.network.silent_for(NodeId(3)).is_none());
     first.stop().await;
     third.stop().await;
+}
+
+#[tokio::test]
+async fn nodes_are_found_where_their_connections_come_from_while_dns_is_stale() {
+    let first = Node::with_stale_name(1, Vec::new()).await;
+    let by_ip =
+        NodeEntry { addr: first.addr.replace("pod.invalid", "127.0.0.1"), ..first.network.me().clone() };
+    let second = Node::with_stale_name(2, vec![by_ip.clone()]).await;
+    assert_eq!(first.call(2, b"x").await, "n1: x");
+    // The second and the third node have never seen each other: the first one tells them the routes.
+    let third = Node::with_stale_name(3, vec![by_ip]).await;
+    assert_eq!(third.call(2, b"y").await, "n3: y");
+    assert_eq!(second.call(3, b"z").await, "n2: z");
+    assert!(third.network.is_mutual(NodeId(2)));
+    assert_eq!(third.network.running(), [NodeId(1), NodeId(2)].into());
+    // A node that knows only names begins with the routes that it has stored.
+    let fourth = Node::with_stale_name(4, first.network.nodes()).await;
+    assert!(fourth.network.running().is_empty());
+    fourth.network.learn_routes(first.network.routes().borrow().clone());
+    assert_eq!(fourth.call(2, b"w").await, "n4: w");
+    for node in [first, second, third, fourth] {
+        node.stop().await;
+    }
 }
 
 #[tokio::test]
