@@ -16,7 +16,7 @@ use crate::expr::{EvalContext, Expr};
 use crate::function::{ArgType, ReturnType};
 use crate::functions::arithmetic::{add8, overflow};
 use crate::functions::json_build::{key_text, push_json, to_jsonb_value};
-use crate::functions::{VALUE_BYTES_MAX, get, invalid, out_of_range, too_large};
+use crate::functions::{get, invalid, out_of_range, too_large, value_bytes_max};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
 use crate::types::Type;
@@ -447,7 +447,7 @@ impl Accumulator {
                 }
                 *any = true;
                 text.push_str(get::txt(first)?);
-                if text.len() > VALUE_BYTES_MAX {
+                if text.len() > value_bytes_max() {
                     return Err(too_large());
                 }
             }
@@ -460,7 +460,7 @@ impl Accumulator {
                 }
                 *any = true;
                 bytes.extend_from_slice(get::bin(first)?);
-                if bytes.len() > VALUE_BYTES_MAX {
+                if bytes.len() > value_bytes_max() {
                     return Err(too_large());
                 }
             }
@@ -474,7 +474,7 @@ impl Accumulator {
                     text.push_str("\n ");
                 }
                 push_json(first, ty(0), text, ctx)?;
-                if text.len() > VALUE_BYTES_MAX {
+                if text.len() > value_bytes_max() {
                     return Err(too_large());
                 }
             }
@@ -489,7 +489,7 @@ impl Accumulator {
                 crate::functions::json::push_string(&key_text(key, ty(0), ctx)?, text);
                 text.push_str(" : ");
                 push_json(value, ty(1), text, ctx)?;
-                if text.len() > VALUE_BYTES_MAX {
+                if text.len() > value_bytes_max() {
                     return Err(too_large());
                 }
             }

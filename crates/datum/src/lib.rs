@@ -27,6 +27,7 @@ pub mod settings;
 pub mod text;
 pub mod types;
 pub mod value;
+pub mod value_limit;
 pub mod window;
 pub mod wire;
 

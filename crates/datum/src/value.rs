@@ -386,7 +386,7 @@ impl Datum {
         if deep {
             return Err(Error::new(sqlstate::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
-        if self.memory_size() > crate::functions::VALUE_BYTES_MAX {
+        if self.memory_size() > crate::functions::value_bytes_max() {
             return Err(crate::functions::too_large());
         }
         Ok(self)

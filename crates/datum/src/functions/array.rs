@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
-use crate::functions::{VALUE_BYTES_MAX, gather, get, invalid, scalars, to_text, too_large};
+use crate::functions::{gather, get, invalid, scalars, to_text, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::{Array, Datum};
 
@@ -154,11 +154,20 @@ pub(crate) fn array_cat(args: &[Datum], _: &[Type], _: &EvalContext<'_>) -> Resu
     if right.items.is_empty() {
         return Ok(a.clone());
     }
+    check_items(left.items.len() + right.items.len())?;
     let items: Vec<Datum> = left.items.iter().chain(&right.items).cloned().collect();
-    if items.len() > ITEMS_MAX {
-        return Err(too_many());
-    }
     Ok(Datum::Array(Arc::new(Array { element: left.element, lower: left.lower, items })))
+}
+
+/// Fails if an array of this length would be larger than a value may be.
+fn check_items(items: usize) -> Result<()> {
+    if items.saturating_mul(size_of::<Datum>()) > value_bytes_max() {
+        return Err(Error::new(
+            too_large().code(),
+            format!("array size exceeds the maximum allowed ({})", value_bytes_max() / size_of::<Datum>()),
+        ));
+    }
+    Ok(())
 }
 
 fn too_many() -> Error {
@@ -207,6 +216,7 @@ pub(crate) fn array_fill(args: &[Datum], types: &[Type], _: &EvalContext<'_>) ->
             format!("array lower bound is too large: {lower}"),
         ));
     }
+    check_items(size as usize)?;
     let items = vec![item.clone(); size as usize];
     Ok(Datum::Array(Arc::new(Array { element, lower, items })))
 }
@@ -259,7 +269,7 @@ pub(crate) fn array_to_string(args: &[Datum], types: &[Type], ctx: &EvalContext<
         }
         first = false;
         out.push_str(&shown);
-        if out.len() > VALUE_BYTES_MAX {
+        if out.len() > value_bytes_max() {
             return Err(too_large());
         }
     }

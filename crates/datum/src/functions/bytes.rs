@@ -4,7 +4,7 @@ use sha2::Digest;
 
 use crate::error::{Error, Result, sqlstate};
 use crate::functions::encoding::hex;
-use crate::functions::{VALUE_BYTES_MAX, invalid, scalars, too_large};
+use crate::functions::{invalid, scalars, too_large, value_bytes_max};
 
 scalars! {
     byteaoctetlen(s: bin) => s.len() as i32;
@@ -32,7 +32,7 @@ scalars! {
 }
 
 fn concat(a: &[u8], b: &[u8]) -> Result<Vec<u8>> {
-    if a.len() + b.len() > VALUE_BYTES_MAX {
+    if a.len() + b.len() > value_bytes_max() {
         return Err(too_large());
     }
     Ok([a, b].concat())

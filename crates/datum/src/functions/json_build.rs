@@ -6,7 +6,7 @@ use smol_str::SmolStr;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::{EvalContext, with_stack};
 use crate::functions::json::push_string;
-use crate::functions::{VALUE_BYTES_MAX, get, invalid, scalars, to_text, too_large, type_of};
+use crate::functions::{get, invalid, scalars, to_text, too_large, type_of, value_bytes_max};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
 use crate::settings::{DateOrder, DateStyle, FormatSettings};
@@ -79,7 +79,7 @@ pub(crate) fn push_json(value: &Datum, ty: Type, out: &mut String, ctx: &EvalCon
         Datum::Array(_) | Datum::Record(_) => push_parts(value, ",", out, ctx)?,
         other => push_string(&to_text(other, ty, ctx)?, out),
     }
-    if out.len() > VALUE_BYTES_MAX { Err(too_large()) } else { Ok(()) }
+    if out.len() > value_bytes_max() { Err(too_large()) } else { Ok(()) }
 }
 
 /// Appends an array or a row as JSON text, with this separator between elements or fields.
@@ -160,7 +160,7 @@ pub(crate) fn to_jsonb_value(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> 
 /// The same for a part of a larger document. `bytes` counts those of the whole document.
 fn member(value: &Datum, ty: Type, bytes: &mut usize, ctx: &EvalContext<'_>) -> Result<Jsonb> {
     *bytes += value.memory_size();
-    if *bytes > VALUE_BYTES_MAX {
+    if *bytes > value_bytes_max() {
         return Err(too_large());
     }
     to_jsonb_value(value, ty, ctx)

@@ -39,6 +39,7 @@ use crate::expr::EvalContext;
 use crate::numeric::Numeric;
 use crate::types::{ColumnType, Type};
 use crate::value::Datum;
+pub(crate) use crate::value_limit::{too_large, value_bytes_max};
 
 /// Defines scalar functions: see the module.
 macro_rules! scalars {
@@ -220,19 +221,10 @@ pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
 }
 
-/// 54000: results beyond what a value may hold (1 GiB, as in PostgreSQL).
-#[cold]
-pub(crate) fn too_large() -> Error {
-    Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "requested length too large")
-}
-
-/// Bytes that one value may have.
-pub(crate) const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
-
 /// The parts that a text is split into. Each needs more memory than its text. Together they may use as much as one
 /// value.
 pub(crate) fn gather<T>(items: impl Iterator<Item = T>) -> Result<Vec<T>> {
-    gather_up_to(VALUE_BYTES_MAX / size_of::<T>(), items)
+    gather_up_to(value_bytes_max() / size_of::<T>(), items)
 }
 
 fn gather_up_to<T>(max: usize, items: impl Iterator<Item = T>) -> Result<Vec<T>> {

@@ -12,7 +12,7 @@ use regex::{Regex, RegexBuilder};
 
 use crate::error::{Error, Result, sqlstate};
 use crate::functions::text::count;
-use crate::functions::{VALUE_BYTES_MAX, gather, invalid, pattern, scalars, too_large};
+use crate::functions::{gather, invalid, pattern, scalars, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::Datum;
 
@@ -585,7 +585,7 @@ fn replace(s: &str, regex: &Regex, with: &str, from: usize, n: usize) -> Result<
         out.push_str(&s[copied..whole.start()]);
         append_replacement(with, &captures, &mut out);
         copied = whole.end();
-        if out.len() > VALUE_BYTES_MAX {
+        if out.len() > value_bytes_max() {
             return Err(too_large());
         }
         if n != 0 {

@@ -5,7 +5,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
-use crate::functions::{VALUE_BYTES_MAX, get, invalid, out_of_range, scalars, to_text, too_large};
+use crate::functions::{get, invalid, out_of_range, scalars, to_text, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::Datum;
 
@@ -219,7 +219,7 @@ pub(crate) fn count(s: &str) -> i32 {
 }
 
 fn concat2(a: &str, b: &str) -> Result<SmolStr> {
-    if a.len() + b.len() > VALUE_BYTES_MAX {
+    if a.len() + b.len() > value_bytes_max() {
         return Err(too_large());
     }
     let mut out = String::with_capacity(a.len() + b.len());
@@ -318,7 +318,7 @@ fn right(s: &str, n: i32) -> &str {
 
 fn pad(s: &str, len: i32, fill: &str, at_left: bool) -> Result<SmolStr> {
     let len = len.max(0) as usize;
-    if len.saturating_mul(fill.chars().map(char::len_utf8).max().unwrap_or(1)) > VALUE_BYTES_MAX {
+    if len.saturating_mul(fill.chars().map(char::len_utf8).max().unwrap_or(1)) > value_bytes_max() {
         return Err(too_large());
     }
     let have = count(s) as usize;
@@ -339,7 +339,7 @@ fn pad(s: &str, len: i32, fill: &str, at_left: bool) -> Result<SmolStr> {
 
 fn repeat_text(s: &str, n: i32) -> Result<String> {
     let n = n.max(0) as usize;
-    if s.len().checked_mul(n).is_none_or(|bytes| bytes > VALUE_BYTES_MAX) {
+    if s.len().checked_mul(n).is_none_or(|bytes| bytes > value_bytes_max()) {
         return Err(too_large());
     }
     Ok(s.repeat(n))
@@ -349,7 +349,7 @@ fn replace(s: &str, from: &str, to: &str) -> Result<SmolStr> {
     if from.is_empty() || s.is_empty() {
         return Ok(SmolStr::new(s));
     }
-    if to.len() > from.len() && s.matches(from).count().saturating_mul(to.len()) > VALUE_BYTES_MAX {
+    if to.len() > from.len() && s.matches(from).count().saturating_mul(to.len()) > value_bytes_max() {
         return Err(too_large());
     }
     Ok(SmolStr::from(s.replace(from, to)))
@@ -460,7 +460,7 @@ fn normalize(s: &str, form: &str) -> Result<String> {
 fn gather_text(chars: impl Iterator<Item = char>) -> Result<String> {
     let mut out = String::new();
     for c in chars {
-        if out.len() >= VALUE_BYTES_MAX {
+        if out.len() >= value_bytes_max() {
             return Err(too_large());
         }
         out.push(c);
@@ -619,7 +619,7 @@ fn join(args: &[Datum], types: &[Type], separator: &str, ctx: &EvalContext<'_>) 
             Datum::Text(s) => out.push_str(s),
             other => out.push_str(&to_text(other, *ty, ctx)?),
         }
-        if out.len() > VALUE_BYTES_MAX {
+        if out.len() > value_bytes_max() {
             return Err(too_large());
         }
     }
@@ -744,7 +744,7 @@ pub(crate) fn format_any(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) 
             (_, value) => quote_string(&to_text(value, types[which], ctx)?),
         };
         let missing = (width as usize).saturating_sub(count(&text) as usize);
-        if out.len() + text.len() + missing > VALUE_BYTES_MAX {
+        if out.len() + text.len() + missing > value_bytes_max() {
             return Err(too_large());
         }
         if !align_left {

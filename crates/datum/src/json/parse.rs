@@ -5,13 +5,14 @@ use smol_str::SmolStr;
 
 use super::{DEPTH_MAX, Jsonb};
 use crate::error::{Error, Result, sqlstate};
-use crate::functions::VALUE_BYTES_MAX;
+use crate::functions::{too_large, value_bytes_max};
 use crate::numeric::Numeric;
 
 /// Most members of a document. A member needs more memory than its text, so the limit follows from the largest size of
 /// a value.
-const ITEMS_MAX: usize = VALUE_BYTES_MAX / size_of::<Jsonb>();
-const PAIRS_MAX: usize = VALUE_BYTES_MAX / size_of::<(SmolStr, Jsonb)>();
+fn members_max<Member>() -> usize {
+    value_bytes_max() / size_of::<Member>()
+}
 
 /// json's input function.
 pub fn validate(text: &str) -> Result<()> {
@@ -119,8 +120,8 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
                 self.advance()?;
                 let value = self.value(depth + 1)?;
                 if BUILD {
-                    if fields.len() >= PAIRS_MAX {
-                        return Err(too_many("object pairs", PAIRS_MAX));
+                    if fields.len() >= members_max::<(SmolStr, Jsonb)>() {
+                        return Err(too_many("object pairs", fields.len()));
                     }
                     fields.push((key, value));
                 }
@@ -143,8 +144,8 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
             loop {
                 let value = self.value(depth + 1)?;
                 if BUILD {
-                    if items.len() >= ITEMS_MAX {
-                        return Err(too_many("array elements", ITEMS_MAX));
+                    if items.len() >= members_max::<Jsonb>() {
+                        return Err(too_many("array elements", items.len()));
                     }
                     items.push(value);
                 }
@@ -420,7 +421,7 @@ impl<'a, const BUILD: bool> Parser<'a, BUILD> {
 #[cold]
 fn too_many(what: &str, max: usize) -> Error {
     let message = format!("number of jsonb {what} exceeds the maximum allowed ({max})");
-    Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message)
+    Error::new(too_large().code(), message)
 }
 
 /// The characters that PostgreSQL takes as part of a word.
