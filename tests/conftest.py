@@ -31,8 +31,8 @@ class Node:
     With `certs` it is secure. `options` replace those for a cluster of one node, and `flags` are added.
     """
 
-    def __init__(self, directory, *options, certs=None, flags=(), sql_host="127.0.0.1"):
-        self.host = sql_host
+    def __init__(self, directory, *options, certs=None, flags=(), sql_host="127.0.0.1", http_addr="127.0.0.1:0"):
+        self.host, self.http_addr, self.http_flag = sql_host, http_addr, http_addr
         self.certs, self.flags = certs, [*(certs.flags if certs else ["--insecure"]), *flags]
         self.directory = pathlib.Path(directory)
         self.options = options
@@ -49,7 +49,7 @@ class Node:
         assert binary, "HOLDFAST_BIN names no binary: run `cargo xtask test`"
         options = self.options or ["--bootstrap-expect", "1", "--rpc-addr", "127.0.0.1:0"]
         command = [binary, "start", "--data-dir", str(self.directory), *self.flags,
-                   "--sql-addr", f"{self.host}:0", "--http-addr", "127.0.0.1:0", *options]
+                   "--sql-addr", f"{self.host}:0", "--http-addr", self.http_flag, *options]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
 

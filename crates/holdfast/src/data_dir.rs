@@ -151,16 +151,20 @@ impl DataDir {
     ///
     /// # Errors
     /// If it cannot be emptied.
-    pub fn temporary(&self) -> Result<PathBuf> {
-        let path = self.path.join("tmp");
+    pub fn empty_temporary(&self) -> Result<()> {
+        let path = self.temporary();
         match std::fs::remove_dir_all(&path) {
             Err(e) if e.kind() != ErrorKind::NotFound => {
                 bail!("cannot empty {}: {}", path.display(), cause(&e))
             }
             _ => {}
         }
-        std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(path)
+        std::fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))
+    }
+
+    /// The directory for temporary files.
+    pub fn temporary(&self) -> PathBuf {
+        self.path.join("tmp")
     }
 
     /// Checks the free disk space before a first start.

@@ -1,10 +1,12 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
 
 mod cert;
+mod cgroup;
 mod cluster_version;
 mod data_dir;
 mod debug;
 mod demo;
+mod memory;
 mod node;
 mod options;
 mod repair;

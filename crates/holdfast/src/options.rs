@@ -132,18 +132,25 @@ pub struct StartOptions {
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
-    /// Greatest size of a statement in bytes [default: 67108864].
+    /// Greatest size of a statement in bytes [default: 67108864; less in a container below 4 GiB].
     #[arg(long, env = "HOLDFAST_MAX_STATEMENT_BYTES", value_name = "BYTES")]
     pub max_statement_bytes: Option<usize>,
-    /// Memory for the queries and write buffers of all sessions together, in bytes [default: 2147483648].
+    /// Memory of the whole process in bytes, from which the other sizes follow [default: the limit of its cgroup].
+    #[arg(long, env = "HOLDFAST_PROCESS_BYTES", value_name = "BYTES")]
+    pub process_bytes: Option<u64>,
+    /// Memory for the queries and write buffers of all sessions together, in bytes [default: a fifth of the
+    /// container's limit; without a limit 2147483648].
     #[arg(long, env = "HOLDFAST_MEMORY_BYTES", value_name = "BYTES")]
     pub memory_bytes: Option<u64>,
-    /// Memory for the block cache, in bytes [default: 536870912].
+    /// Memory for the block cache, in bytes [default: an eighth of the container's limit; without a limit 536870912].
     #[arg(long, env = "HOLDFAST_CACHE_BYTES", value_name = "BYTES")]
     pub cache_bytes: Option<u64>,
     /// How long old versions of rows are kept [default: 4h].
     #[arg(long, env = "HOLDFAST_GC_TTL", value_name = "DURATION")]
     pub gc_ttl: Option<String>,
+    /// How long the node goes on accepting connections after SIGTERM, while /readyz says that it is not ready [default: 0s].
+    #[arg(long, env = "HOLDFAST_DRAIN_WAIT", value_name = "DURATION")]
+    pub drain_wait: Option<String>,
     /// How long open transactions may take to finish after SIGTERM, before their sessions are ended [default: 20s].
     #[arg(long, env = "HOLDFAST_DRAIN_TIMEOUT", value_name = "DURATION")]
     pub drain_timeout: Option<String>,
@@ -216,9 +223,11 @@ impl StartOptions {
             audit_file: self.audit_file.or(file.audit_file),
             max_connections: self.max_connections.or(file.max_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
+            process_bytes: self.process_bytes.or(file.process_bytes),
             memory_bytes: self.memory_bytes.or(file.memory_bytes),
             cache_bytes: self.cache_bytes.or(file.cache_bytes),
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
+            drain_wait: self.drain_wait.or(file.drain_wait),
             drain_timeout: self.drain_timeout.or(file.drain_timeout),
             dead_after: self.dead_after.or(file.dead_after),
             range_max_bytes: self.range_max_bytes.or(file.range_max_bytes),

@@ -11,17 +11,21 @@ use base::env::Env;
 use base::version::Version;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
-use server::{Config, Node};
+use server::{Config, Listening, Node};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
 use crate::data_dir::{DataDir, Identity};
+use crate::memory::Shares;
 use crate::options::{StartOptions, WrongOption, duration};
 use crate::repair::{self, Restart, Supervision};
 
 const SQL_ADDR: &str = "127.0.0.1:5433";
 const RPC_ADDR: &str = "127.0.0.1:7433";
 const HTTP_ADDR: &str = "127.0.0.1:8433";
+
+/// A pod that has not started after this time gets a hint.
+const HINT_AFTER: Duration = Duration::from_secs(20);
 
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
@@ -30,10 +34,12 @@ pub fn run(options: StartOptions) -> Result<()> {
     log_to_stderr(options.log_json);
     raise_file_limit();
     report_file_size_limit();
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    // The standard library counts the CPU limit of the cgroup. Long computations on a few threads must not keep this
+    // node from answering the other nodes.
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).max(4);
+    chosen.memory.apply(threads);
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        // Long computations on a few threads must not keep this node from answering the other nodes.
-        .worker_threads(cores.max(4))
+        .worker_threads(threads)
         .thread_name("holdfast")
         .enable_all()
         .build()?;
@@ -56,10 +62,9 @@ struct Chosen {
     join: Vec<String>,
     max_offset: Duration,
     connections_max: usize,
-    statement_bytes_max: usize,
-    memory_bytes: u64,
-    cache_bytes: u64,
+    memory: Shares,
     gc_ttl: Duration,
+    drain_wait: Duration,
     drain_timeout: Duration,
     hold_version: Option<Version>,
     dead_after: Duration,
@@ -118,10 +123,9 @@ impl Chosen {
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
             connections_max: options.max_connections.unwrap_or(10_000),
-            statement_bytes_max: options.max_statement_bytes.unwrap_or(64 << 20).min(1 << 30),
-            memory_bytes: options.memory_bytes.unwrap_or(2 << 30),
-            cache_bytes: options.cache_bytes.unwrap_or(512 << 20),
+            memory: Shares::of(options, crate::cgroup::memory_limit()),
             gc_ttl: gc_ttl.unwrap_or(Duration::from_secs(4 * 3600)),
+            drain_wait: duration("drain-wait", options.drain_wait.as_deref().unwrap_or("0s"))?,
             // Kubernetes kills a process 30 s after SIGTERM, and the rest of the stop takes some seconds.
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
             hold_version,
@@ -145,15 +149,14 @@ async fn serve(chosen: Chosen) -> Result<()> {
     let mut hangup = chosen.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
     let mut dir = DataDir::open(&chosen.data_dir)?;
-    let options = storage_rocks::Options {
-        cache_bytes: usize::try_from(chosen.cache_bytes).unwrap_or(usize::MAX),
-        create: !dir.was_used(),
-        ..storage_rocks::Options::default()
-    };
+    let options = storage_rocks::Options { create: !dir.was_used(), ..chosen.memory.engine_options() };
     if dir.is_empty() {
         check_first_use(&chosen)?;
         dir.check_free_space(options.free_bytes_min)?;
     }
+    // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
+    let listening = Listening::open(env.clone(), config(&chosen, &dir).await?).await;
+    let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::cluster::identity::load(&rocks.log)
         .with_context(|| format!("data directory {}", chosen.data_dir.display()))?;
@@ -167,36 +170,8 @@ async fn serve(chosen: Chosen) -> Result<()> {
     // Older versions stored the identity only in IDENTITY, and had clusters of one node only.
     let known =
         dir.identity().map(|Identity { cluster, node }| server::Identity { cluster, node, founders: 1 });
-    let config = Config {
-        sql_addr: resolve("--sql-addr", &chosen.sql_addr).await?,
-        rpc_addr: resolve("--rpc-addr", &chosen.rpc_addr).await?,
-        http_addr: resolve("--http-addr", &chosen.http_addr).await?,
-        advertise_addr: chosen.advertise_addr,
-        security: chosen.security,
-        audit_file: chosen.audit_file,
-        join: chosen.join,
-        bootstrap_expect: chosen.bootstrap_expect,
-        identity: known,
-        hold_version: chosen.hold_version,
-        dead_after: chosen.dead_after,
-        locality: chosen.locality,
-        range_limits: chosen.range_limits,
-        rebalance_rate: chosen.rebalance_rate,
-        check_interval: chosen.check_interval,
-        max_offset: chosen.max_offset,
-        connections_max: chosen.connections_max,
-        statement_bytes_max: chosen.statement_bytes_max,
-        memory_bytes: chosen.memory_bytes,
-        temp_dir: dir.temporary()?,
-        gc_ttl: chosen.gc_ttl,
-        gc_interval: (chosen.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
-        // Enough to commit a bulk load of a hundred gigabytes.
-        commit_deadline_max: Duration::from_secs(600),
-        // Coordinators resolve their intents within milliseconds. A transaction that meets an older one recovers it.
-        recover_after: Duration::from_secs(5),
-        log_bytes_max: 16 << 20,
-        drain_timeout: chosen.drain_timeout,
-    };
+    listening.set_identity(known);
+    dir.empty_temporary()?;
     let dir = Arc::new(Mutex::new(dir));
     let identify = {
         let dir = dir.clone();
@@ -207,7 +182,8 @@ async fn serve(chosen: Chosen) -> Result<()> {
         })
     };
     let node = tokio::select! {
-        node = Node::start(env.clone(), config, rocks.engines(), identify) => node.map_err(|e| supervision.failed(anyhow!("{e}")))?,
+        node = listening.start(rocks.engines(), identify) => node.map_err(|e| supervision.failed(anyhow!("{e}")))?,
+        never = hint_at_pod_management() => never,
         // The start may wait for other nodes without limit, so it must be possible to stop it.
         _ = terminate.recv() => return Ok(()),
         _ = interrupt.recv() => return Ok(()),
@@ -276,6 +252,53 @@ async fn serve(chosen: Chosen) -> Result<()> {
     drained.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
     drop(rocks);
     Ok(())
+}
+
+async fn config(chosen: &Chosen, dir: &DataDir) -> Result<Config> {
+    Ok(Config {
+        sql_addr: resolve("--sql-addr", &chosen.sql_addr).await?,
+        rpc_addr: resolve("--rpc-addr", &chosen.rpc_addr).await?,
+        http_addr: resolve("--http-addr", &chosen.http_addr).await?,
+        advertise_addr: chosen.advertise_addr.clone(),
+        security: chosen.security.clone(),
+        audit_file: chosen.audit_file.clone(),
+        join: chosen.join.clone(),
+        bootstrap_expect: chosen.bootstrap_expect,
+        identity: None,
+        hold_version: chosen.hold_version,
+        dead_after: chosen.dead_after,
+        locality: chosen.locality.clone(),
+        range_limits: chosen.range_limits,
+        rebalance_rate: chosen.rebalance_rate,
+        check_interval: chosen.check_interval,
+        max_offset: chosen.max_offset,
+        connections_max: chosen.connections_max,
+        statement_bytes_max: chosen.memory.statement_bytes,
+        memory_bytes: chosen.memory.query_bytes,
+        process_bytes: chosen.memory.process_bytes,
+        temp_dir: dir.temporary(),
+        gc_ttl: chosen.gc_ttl,
+        gc_interval: (chosen.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
+        // Enough to commit a bulk load of a hundred gigabytes.
+        commit_deadline_max: Duration::from_secs(600),
+        // Coordinators resolve their intents within milliseconds. A transaction that meets an older one recovers it.
+        recover_after: Duration::from_secs(5),
+        log_bytes_max: 16 << 20,
+        drain_wait: chosen.drain_wait,
+        drain_timeout: chosen.drain_timeout,
+    })
+}
+
+/// Tells the operator of a pod that waits for other nodes about the most likely cause. Never returns.
+async fn hint_at_pod_management<T>() -> T {
+    if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
+        tokio::time::sleep(HINT_AFTER).await;
+        tracing::warn!(
+            "this pod is not ready until it has reached other nodes: its StatefulSet needs podManagementPolicy: \
+             Parallel, because OrderedReady never starts the other pods"
+        );
+    }
+    std::future::pending().await
 }
 
 /// Writes the minimum version to `IDENTITY`. The engine has it already, so a failure does no harm.

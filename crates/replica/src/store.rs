@@ -565,6 +565,11 @@ impl Store {
         }
     }
 
+    /// The descriptor of a range, as its replica here has applied it; `None` if there is none, or it cannot be read.
+    pub fn descriptor(&self, range: RangeId) -> Option<RangeDescriptor> {
+        self.0.get(range)?.known_descriptor().ok()?
+    }
+
     /// The index of the last entry of a range that is applied here.
     pub fn applied(&self, range: RangeId) -> Option<u64> {
         self.0.get(range)?.applied_index()

@@ -50,6 +50,8 @@ pub struct Config {
     pub statement_bytes_max: usize,
     /// Memory for all sessions together, in bytes.
     pub memory_bytes: u64,
+    /// Memory for the whole process, in bytes, if its container has a limit.
+    pub process_bytes: Option<u64>,
     /// Directory for sorts and write buffers that do not fit in memory. Emptied at start.
     pub temp_dir: PathBuf,
     /// How long old versions are kept.
@@ -64,6 +66,8 @@ pub struct Config {
     /// A range's log is truncated when it has this many bytes. A follower that lacks truncated entries needs a
     /// snapshot.
     pub log_bytes_max: u64,
+    /// How long a drain goes on accepting sessions after the node has reported that it is not ready.
+    pub drain_wait: Duration,
     /// How long a drain waits for open transactions. The whole stop takes up to eight seconds more.
     pub drain_timeout: Duration,
 }

@@ -1,31 +1,83 @@
-//! The HTTP port: `/healthz` (is alive), `/readyz` (can serve clients), `/metrics` (Prometheus), `/` (a list of these).
+//! The HTTP port: `/healthz` (is alive), `/startupz` (has started), `/readyz` (can serve clients), `/metrics`
+//! (Prometheus). They answer from the first moment. All other paths belong to the pages of the running node.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
-use axum::response::{Html, IntoResponse};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use base::env::{Listener, Stream};
 use base::metrics::Registry;
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
+use tower_service::Service as _;
 
 /// The state of the node that the endpoints report.
 pub struct Health {
-    /// Whether the node serves SQL and is not draining.
-    pub ready: AtomicBool,
-    /// False while a replica of this node is in quarantine: it has lost acknowledged log and waits to be rebuilt.
-    pub whole: Box<dyn Fn() -> bool + Send + Sync>,
-    /// False once an engine has failed.
-    pub alive: Box<dyn Fn() -> bool + Send + Sync>,
-    /// Updates the gauges. Called before metrics are rendered.
-    pub refresh: Box<dyn Fn() + Send + Sync>,
     /// The node's metrics.
     pub metrics: Registry,
-    /// One line that identifies the node.
-    pub title: String,
+    /// What the start is doing.
+    stage: Mutex<String>,
+    running: OnceLock<Running>,
+    draining: CancellationToken,
+    gauges: Mutex<Vec<Box<dyn Fn() + Send>>>,
+}
+
+/// The checks of a node that serves SQL.
+pub struct Running {
+    /// False once an engine has failed.
+    pub alive: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Says why clients should go to another node.
+    pub ready: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
+    /// Answers all other paths.
+    pub pages: Router,
+}
+
+const STORAGE_FAILED: &str = "the storage engine has failed; see the log";
+
+impl Health {
+    /// The health of a node that is at this stage of its start.
+    pub fn new(stage: &str) -> Health {
+        let (metrics, running, draining, gauges) = Default::default();
+        Health { metrics, stage: Mutex::new(stage.to_owned()), running, draining, gauges }
+    }
+
+    /// Says what the start is doing now.
+    pub fn set_stage(&self, stage: impl Into<String>) {
+        *self.stage.lock() = stage.into();
+    }
+
+    /// The node serves SQL.
+    pub fn set_running(&self, running: Running) {
+        self.running.get_or_init(|| running);
+    }
+
+    /// The node has begun to stop.
+    pub fn set_draining(&self) {
+        self.draining.cancel();
+    }
+
+    /// Adds a function that updates gauges. It is called before metrics are rendered.
+    pub fn add_gauges(&self, update: impl Fn() + Send + 'static) {
+        self.gauges.lock().push(Box::new(update));
+    }
+
+    fn started(&self) -> Result<&Running, String> {
+        self.running.get().ok_or_else(|| format!("starting: {}", self.stage.lock()))
+    }
+
+    fn alive(&self) -> Result<(), String> {
+        let has_failed = self.running.get().is_some_and(|running| !(running.alive)());
+        if has_failed { Err(STORAGE_FAILED.to_owned()) } else { Ok(()) }
+    }
+
+    fn ready(&self) -> Result<(), String> {
+        let running = self.started()?;
+        self.alive()?;
+        if self.draining.is_cancelled() { Err("the node is draining".to_owned()) } else { (running.ready)() }
+    }
 }
 
 /// Adapts a port to axum.
@@ -59,9 +111,10 @@ const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
 pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, stop: CancellationToken) {
     let app = Router::new()
         .route("/healthz", get(healthz))
+        .route("/startupz", get(startupz))
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
-        .route("/", get(index))
+        .fallback(page)
         .with_state(health);
     let served =
         axum::serve(Port(listener), app).with_graceful_shutdown(async move { stop.cancelled().await });
@@ -70,36 +123,36 @@ pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, stop: Cance
     }
 }
 
-async fn healthz(State(health): State<Arc<Health>>) -> impl IntoResponse {
-    if (health.alive)() {
-        (StatusCode::OK, "ok\n")
-    } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "the storage engine has failed; see the log\n")
+/// 200 with `fine`, or 503 with the reason.
+fn report(fine: &str, check: Result<(), String>) -> Response {
+    match check {
+        Ok(()) => format!("{fine}\n").into_response(),
+        Err(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
     }
 }
 
-async fn readyz(State(health): State<Arc<Health>>) -> impl IntoResponse {
-    if !health.ready.load(Ordering::Acquire) || !(health.alive)() {
-        (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
-    } else if !(health.whole)() {
-        (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "not ready: replicas that have lost acknowledged log are being rebuilt\n",
-        )
-    } else {
-        (StatusCode::OK, "ready\n")
-    }
+async fn healthz(State(health): State<Arc<Health>>) -> Response {
+    report("ok", health.alive())
+}
+
+async fn startupz(State(health): State<Arc<Health>>) -> Response {
+    report("started", health.started().map(drop))
+}
+
+async fn readyz(State(health): State<Arc<Health>>) -> Response {
+    report("ready", health.ready().map_err(|why| format!("not ready: {why}")))
 }
 
 async fn metrics(State(health): State<Arc<Health>>) -> impl IntoResponse {
-    (health.refresh)();
+    let ready = health.metrics.gauge("node_ready", &[], "1 while /readyz says that the node is ready.");
+    ready.set(health.ready().is_ok().into());
+    health.gauges.lock().iter().for_each(|update| update());
     ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], health.metrics.render())
 }
 
-async fn index(State(health): State<Arc<Health>>) -> impl IntoResponse {
-    Html(format!(
-        "<!doctype html><title>Holdfast</title><h1>Holdfast</h1><p>{}</p>\
-         <ul><li><a href=/healthz>health</a><li><a href=/readyz>readiness</a><li><a href=/metrics>metrics</a></ul>",
-        health.title
-    ))
+async fn page(State(health): State<Arc<Health>>, request: Request) -> Response {
+    match health.started() {
+        Ok(running) => running.pages.clone().call(request).await.into_response(),
+        Err(why) => report("", Err(why)),
+    }
 }

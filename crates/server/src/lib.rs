@@ -1,8 +1,8 @@
 //! One node: starts the SQL layer and the KV layer, connects them, and stops them.
 //!
 //! ```text
-//!   Node::start: rpc port, clock ► cluster ► store (replicas) ► router ► txn::Coordinator ► exec::Node ► SQL port
-//!   Node::drain: no new sessions ► transactions end ► leaderships move ► store closes ► clock bound and engines synced
+//!   Node::start: ports, clock ► cluster ► store (replicas) ► router ► txn::Coordinator ► exec::Node ► SQL port
+//!   Node::drain: not ready ► no new sessions ► transactions end ► leaderships move ► store closes ► engines synced
 //! ```
 //!
 //! How data is read and written is decided in the other crates.
@@ -14,6 +14,7 @@ mod config;
 mod gc;
 mod http;
 mod listen;
+mod memory_guard;
 mod node;
 pub mod placement;
 mod ranges;
@@ -23,4 +24,4 @@ pub mod repair;
 
 pub use cluster::Identity;
 pub use config::Config;
-pub use node::{Identify, Node, StartError};
+pub use node::{Identify, Listening, Node, StartError};

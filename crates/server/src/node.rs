@@ -1,14 +1,15 @@
 //! [`Node`]: starts a node from its configuration and engines, and stops it.
 
 mod health;
+mod readiness;
 mod start;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
 use base::env::Env;
+use futures::FutureExt as _;
 use gateway::Gateway;
 use hybrid_clock::Clock;
 use proto::RangeDescriptor;
@@ -25,6 +26,8 @@ use crate::config::Config;
 use crate::placement::overview::Overview;
 use crate::repair::Repair;
 use crate::{http, listen};
+
+pub use start::Listening;
 
 /// Interval between two checks whether the engines can still be written.
 const CHECK_ENGINES_EVERY: Duration = Duration::from_secs(1);
@@ -137,20 +140,7 @@ impl Node {
         engines: Engines,
         identify: Identify,
     ) -> Result<Node, StartError> {
-        let env = match &config.security {
-            Some(security) => {
-                let net = security::net::Mutual::of_node(env.net().clone(), security.clone());
-                env.with_net(Arc::new(net))
-            }
-            None => env,
-        };
-        let watched = engines.clone();
-        tokio::select! {
-            biased;
-            // Without this check, a start that waits for other nodes would not notice that its own disk has failed.
-            why = poisoned(&watched) => Err(storage::Error::Poisoned(why).into()),
-            started = Box::pin(start::start(env, config, engines, identify)) => started,
-        }
+        Listening::open(env, config).await?.start(engines, identify).await
     }
 
     /// This node's id.
@@ -206,14 +196,20 @@ impl Node {
         failure(&self.engines, &self.store, &self.network).await
     }
 
-    /// Stops the node cleanly. It accepts no new sessions and lets open transactions finish, up to `drain_timeout` or
-    /// until `hurry`. Then it ends all sessions with 57P01 and makes everything durable. After `drain_timeout`, clients
+    /// Stops the node cleanly. It reports that it is not ready, and waits for `drain_wait`. Then it
+    /// accepts no new sessions and lets open transactions finish, up to `drain_timeout`. `hurry` ends both waits.
+    /// Then it ends all sessions with 57P01 and makes everything durable. After `drain_timeout`, clients
     /// and other nodes can delay it by a few seconds only.
     ///
     /// # Errors
     /// If the last writes cannot be made durable.
     pub async fn drain(self, hurry: impl Future<Output = ()>) -> Result<(), StartError> {
-        self.health.ready.store(false, Ordering::Release);
+        self.health.set_draining();
+        let hurry = hurry.shared();
+        if !self.config.drain_wait.is_zero() {
+            // Load balancers need a moment to notice. Until then they send new clients here.
+            let _ = tokio::time::timeout(self.config.drain_wait, hurry.clone()).await;
+        }
         self.stop_accepting.cancel();
         self.gateway.drain();
         end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry).await;

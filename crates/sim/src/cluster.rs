@@ -390,6 +390,8 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         recover_after: Duration::from_secs(2),
         // Enough for a few hundred commits.
         log_bytes_max: 100 << 10,
+        drain_wait: Duration::ZERO,
+        process_bytes: None,
         drain_timeout: Duration::from_secs(10),
     }
 }

@@ -362,6 +362,8 @@ pub enum NodeState {
     DiskHistory = 7,
     /// A plan for ranges that have lost their quorum, until it is carried out.
     Recovery = 9,
+    /// The IP addresses at which the other nodes were last seen.
+    Routes = 10,
 }
 
 /// Raft state of a range besides its log entries, in [`Space::Log`](crate::Space::Log). The numbers are on disk and

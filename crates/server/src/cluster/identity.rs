@@ -4,18 +4,19 @@
 //! The stored types are separate from [`Identity`] and [`NodeEntry`], because those are also sent between nodes, and
 //! messages may change.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::env::Env;
 use base::version::Version;
 use base::{NodeId, ProcessId};
-use rpc::{LastClock, Network, NodeEntry, Versions};
+use rpc::{LastClock, Network, NodeEntry, Route, Versions};
 use serde::{Deserialize, Serialize};
 use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Error, Space, WriteBatch};
 use tokio_util::sync::CancellationToken;
 
-/// The format of [`StoredIdentity`], [`StoredNode`] and [`StoredClock`]: this byte, then the fields in order as postcard
+/// The format of [`StoredIdentity`], [`StoredNode`], [`StoredRoute`] and [`StoredClock`]: this byte, then the fields in order as postcard
 /// writes them. A change needs a new number and a decoder for the old one.
 const FORMAT: u8 = 1;
 
@@ -42,6 +43,13 @@ struct StoredNode {
     node: u64,
     addr: String,
     process: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredRoute {
+    node: u64,
+    process: u64,
+    addr: String,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -168,6 +176,35 @@ pub async fn keep_nodes(env: Env, log: Arc<dyn Engine>, network: Network, stop: 
             () = stop.cancelled() => return,
             // `network` owns the sender, so this never fails.
             _ = changes.changed() => {}
+        }
+    }
+}
+
+/// Reads the routes that [`keep_routes`] has stored.
+///
+/// # Errors
+/// If they cannot be read.
+pub fn load_routes(log: &dyn Engine) -> Result<BTreeMap<NodeId, Route>, Error> {
+    let stored: Vec<StoredRoute> = read(log, NodeState::Routes)?.unwrap_or_default();
+    let route = |StoredRoute { node, process, addr }| {
+        Some((NodeId(node), Route { process: ProcessId(process), addr: addr.parse().ok()? }))
+    };
+    Ok(stored.into_iter().filter_map(route).collect())
+}
+
+/// Stores the routes to the listed nodes whenever they change, until `stop`. The next run then reaches the nodes that
+/// have restarted just before it, while DNS still has their old addresses.
+pub async fn keep_routes(env: Env, log: Arc<dyn Engine>, network: Network, stop: CancellationToken) {
+    let mut changes = network.routes();
+    while let Some(Ok(())) = stop.run_until_cancelled(changes.changed()).await {
+        let routes = changes.borrow_and_update().clone();
+        let stored = |NodeEntry { node, .. }| {
+            let route = routes.get(&node)?;
+            Some(StoredRoute { node: node.0, process: route.process.0, addr: route.addr.to_string() })
+        };
+        let stored: Vec<StoredRoute> = network.nodes().into_iter().filter_map(stored).collect();
+        if let Err(error) = write(&env, &log, NodeState::Routes, &stored, false).await {
+            tracing::warn!(%error, "cannot store the IP addresses of the other nodes");
         }
     }
 }

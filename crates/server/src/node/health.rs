@@ -1,33 +1,61 @@
-//! What the HTTP port reports about a node.
+//! The gauges that are computed when the HTTP port is asked for metrics.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use base::memory::Account;
-use base::metrics::Registry;
+use base::metrics::{Gauge, Registry};
 use gateway::Gateway;
 use proto::RangeMode;
+use rpc::Network;
 use storage::Engines;
 
-use crate::cluster::Identity;
 use crate::cluster::range_status::RangeStatuses;
-use crate::http;
 
-/// The health and the metrics of a node.
-pub fn health(
-    identity: &Identity,
+/// Updates the gauges of the connections to the other nodes.
+pub fn cluster_gauges(
+    network: &Network,
+    max_offset: Duration,
+    metrics: &Registry,
+) -> impl Fn() + Send + use<> {
+    let help = "Listed nodes, by whether this node has a connection to them.";
+    let [live, silent] = ["live", "silent"].map(|state| metrics.gauge("nodes", &[("state", state)], help));
+    let help = "How far the clock of this node is ahead of the median of all clocks.";
+    let offset = metrics.float_gauge("clock_offset_seconds", &[], help);
+    let help = "The value of --max-offset. A node stops at an offset of 40 % of it.";
+    metrics.float_gauge("clock_offset_max_seconds", &[], help).set(max_offset.as_secs_f64());
+    let network = network.clone();
+    move || {
+        let nodes = network.nodes();
+        let connected = nodes.iter().filter(|entry| network.is_live(entry.node)).count();
+        live.set(connected as i64);
+        silent.set((nodes.len() - connected) as i64);
+        offset.set(network.clock_ahead() as f64 / 1e9);
+    }
+}
+
+/// What the memory guard has taken from statements.
+pub fn withheld(metrics: &Registry) -> Gauge {
+    let help =
+        "The part of --memory-bytes that statements cannot have, because the process is near its limit.";
+    metrics.gauge("memory_withheld_bytes", &[], help)
+}
+
+/// Updates the gauges of a node that serves SQL.
+pub fn node_gauges(
     ranges: &RangeStatuses,
     engines: &Engines,
     gateway: &Arc<Gateway>,
     memory: &Account,
     metrics: &Registry,
-) -> http::Health {
+) -> impl Fn() + Send + use<> {
     let modes = RangeMode::ALL.map(|mode| {
         let help =
             "Ranges that this node leads, or of which it has a replica while they have no leader, by mode.";
         metrics.gauge("ranges", &[("mode", mode.name())], help)
     });
-    let (failure, replicas, ranges) = (ranges.store.failure(), ranges.store.clone(), ranges.clone());
+    let (ranges, withheld) = (ranges.clone(), withheld(metrics));
+    metrics.gauge("memory_limit_bytes", &[], "The value of --memory-bytes.").set(memory.bytes_max() as i64);
     let (data, log) = (engines.data.clone(), engines.log.clone());
     let (gateway, memory) = (Arc::downgrade(gateway), memory.clone());
     let sessions = metrics.gauge("sql_connections", &[], "Open SQL connections.");
@@ -40,9 +68,9 @@ pub fn health(
         let syncs = gauge(name, "storage_syncs", "Syncs since the start.");
         (engine, disk, cache, syncs)
     });
-    let refresh = move || {
+    move || {
         sessions.set(gateway.upgrade().map_or(0, |g| g.registry().len() as i64));
-        used.set(memory.used() as i64);
+        used.set((memory.used() as i64 - withheld.get()).max(0));
         modes.iter().zip(ranges.modes()).for_each(|(gauge, count)| gauge.set(count as i64));
         for (engine, disk, cache, syncs) in &engines {
             let stats = engine.stats();
@@ -50,13 +78,5 @@ pub fn health(
             cache.set(stats.block_cache_bytes as i64);
             syncs.set(stats.syncs as i64);
         }
-    };
-    http::Health {
-        ready: AtomicBool::new(false),
-        whole: Box::new(move || replicas.quarantined().is_empty()),
-        alive: Box::new(move || failure.borrow().is_none()),
-        refresh: Box::new(refresh),
-        metrics: metrics.clone(),
-        title: format!("Node {} of cluster {:032x}.", identity.node, identity.cluster),
     }
 }

@@ -1,14 +1,14 @@
-//! The start of a [`Node`], in four stages. Each one returns what the next ones need.
+//! The start of a [`Node`], in five stages. Each one returns what the next ones need.
 //!
 //! ```text
+//!   open           the ports; health checks and metrics are answered from here on
 //!   join_cluster   the clock, the identity of this node, and the connections to the other nodes
 //!   open_ranges    the replicas of this node; waits until their ranges are served
 //!   start_sql      transactions, sessions and system tables
-//!   serve          background tasks, the HTTP port and the SQL port
+//!   serve          background tasks and the SQL port
 //! ```
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::env::Env;
@@ -28,8 +28,9 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::health::health;
-use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure};
+use super::health;
+use super::readiness::Readiness;
+use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure, poisoned};
 use crate::cluster::call_service::Handlers;
 use crate::cluster::disk_history::DiskHistory;
 use crate::cluster::gateways::OtherGateways;
@@ -52,7 +53,7 @@ use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
-use crate::{audit_file, clock, gc, http, listen, reload};
+use crate::{audit_file, clock, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
 /// nodes may start much later.
@@ -67,44 +68,89 @@ const UNAVAILABLE_MAX: Duration = Duration::from_millis(500);
 /// The duration of a gateway's read lease on the catalog. DDL waits for so long if the gateway has stopped.
 const READ_LEASE: Duration = Duration::from_millis(500);
 
-/// Starts a node. See [`Node::start`].
-pub async fn start(
+/// A node whose ports are open, and that answers health checks. Its engines may take long to open.
+pub struct Listening {
     env: Env,
     config: Config,
-    engines: Engines,
-    identify: Identify,
-) -> Result<Node, StartError> {
-    // Ports first: a port in use is the most common mistake, and is reported before anything is written.
-    let sql_port = listen::open(&env, "SQL", &config.sql_addr).await?;
-    let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.with_tls(TlsPort::Rpc, &config);
-    let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.with_tls(TlsPort::Http, &config);
-    if let Some(path) = &config.audit_file {
-        audit_file::append(path, "")
-            .map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
-    }
-    let rpc_addr = rpc_port.addr.clone();
+    health: Arc<http::Health>,
+    sql_port: Port,
+    rpc_port: Port,
+    http_addr: String,
+    http: JoinHandle<()>,
+    running: StopOnDrop,
+}
 
-    let mut start = Start {
-        env,
-        config,
-        engines,
-        metrics: Registry::default(),
-        join_service: Arc::default(),
-        tasks: Vec::new(),
-        running: StopOnDrop::default(),
-        reload: Arc::default(),
-    };
-    if let Some(security) = start.config.security.clone() {
-        // First, because the start may wait for nodes that only new certificates can reach.
-        let Start { env, metrics, reload, .. } = &start;
-        let reloading = reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
-        start.spawn("certificates", reloading);
+impl Listening {
+    /// Opens the ports. A port in use is the most common mistake, and is so reported before anything is written.
+    ///
+    /// # Errors
+    /// If a port or the audit file cannot be opened.
+    pub async fn open(env: Env, config: Config) -> Result<Listening, StartError> {
+        let env = match &config.security {
+            Some(security) => {
+                let net = security::net::Mutual::of_node(env.net().clone(), security.clone());
+                env.with_net(Arc::new(net))
+            }
+            None => env,
+        };
+        let sql_port = listen::open(&env, "SQL", &config.sql_addr).await?;
+        let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.with_tls(TlsPort::Rpc, &config);
+        let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.with_tls(TlsPort::Http, &config);
+        if let Some(path) = &config.audit_file {
+            audit_file::append(path, "")
+                .map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
+        }
+        let (health, running) =
+            (Arc::new(http::Health::new("opening the data directory")), StopOnDrop::default());
+        let http = env.spawn("http", http::serve(http_port.listener, health.clone(), running.stop.clone()));
+        Ok(Listening { env, config, health, sql_port, rpc_port, http_addr: http_port.addr, http, running })
     }
-    let member = start.join_cluster(rpc_port, identify).await?;
-    let ranges = start.open_ranges(&member).await?;
-    let sql = start.start_sql(&member, &ranges).await?;
-    start.upgrade(&member).await;
-    Ok(start.serve(sql_port, rpc_addr, http_port, member, ranges, sql))
+
+    /// Sets [`Config::identity`], which is known only when the engines are open.
+    pub fn set_identity(&mut self, identity: Option<Identity>) {
+        self.config.identity = identity;
+    }
+
+    /// See [`Node::start`].
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start(self, engines: Engines, identify: Identify) -> Result<Node, StartError> {
+        let watched = engines.clone();
+        tokio::select! {
+            biased;
+            // Without this check, a start that waits for other nodes would not notice that its own disk has failed.
+            why = poisoned(&watched) => Err(storage::Error::Poisoned(why).into()),
+            started = Box::pin(self.run_stages(engines, identify)) => started,
+        }
+    }
+
+    async fn run_stages(self, engines: Engines, identify: Identify) -> Result<Node, StartError> {
+        let Listening { env, config, health, sql_port, rpc_port, http_addr, http, running } = self;
+        let rpc_addr = rpc_port.addr.clone();
+        let mut start = Start {
+            env,
+            config,
+            engines,
+            metrics: health.metrics.clone(),
+            health,
+            join_service: Arc::default(),
+            tasks: vec![http],
+            running,
+            reload: Arc::default(),
+        };
+        if let Some(security) = start.config.security.clone() {
+            // First, because the start may wait for nodes that only new certificates can reach.
+            let Start { env, metrics, reload, .. } = &start;
+            let reloading = reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
+            start.spawn("certificates", reloading);
+        }
+        let member = start.join_cluster(rpc_port, identify).await?;
+        let ranges = start.open_ranges(&member).await?;
+        let sql = start.start_sql(&member, &ranges).await?;
+        start.upgrade(&member).await;
+        Ok(start.serve(sql_port, rpc_addr, http_addr, member, ranges, sql))
+    }
 }
 
 /// What all stages use.
@@ -113,6 +159,7 @@ struct Start {
     config: Config,
     engines: Engines,
     metrics: Registry,
+    health: Arc<http::Health>,
     join_service: Arc<JoinService>,
     tasks: Vec<JoinHandle<()>>,
     running: StopOnDrop,
@@ -175,11 +222,18 @@ impl Start {
                 let seconds = wait.as_secs_f64();
                 tracing::info!("waiting {seconds:.1} s until the clock has passed its stored bound");
             }
+            self.health.set_stage("waiting until the clock has passed its stored bound");
             tokio::time::sleep(wait).await;
         }
         self.spawn("clock-bound", clock::keep_bound(env.clone(), clock.clone(), self.stop()));
 
         let addr = self.config.advertise_addr.clone().unwrap_or(rpc_port.addr);
+        self.health.set_stage(match self.config.bootstrap_expect {
+            Some(nodes) => {
+                format!("waiting for a cluster to join, or for {nodes} new nodes that can reach each other")
+            }
+            None => "waiting for a cluster to join".to_owned(),
+        });
         let (identity, known) = membership::load_or_join(
             &env,
             &self.config,
@@ -189,8 +243,9 @@ impl Start {
             identify,
         )
         .await?;
+        self.health.set_stage("opening the replicas");
         let processes = history.start_run().await?;
-        let last_clocks = identity::load_clocks(&*log)?;
+        let (last_clocks, routes) = (identity::load_clocks(&*log)?, identity::load_routes(&*log)?);
         let network = Network::start(rpc::Parts {
             env: env.child(),
             clock: clock.clone(),
@@ -203,6 +258,9 @@ impl Start {
             service: self.running.calls.clone(),
             timing: rpc::Timing::default(),
         });
+        network.learn_routes(routes);
+        self.health.add_gauges(health::cluster_gauges(&network, self.config.max_offset, &self.metrics));
+        self.spawn("routes", identity::keep_routes(env.clone(), log.clone(), network.clone(), self.stop()));
         self.join_service.set_member(identity, network.clone());
         open.send_replace(Some(network.clone()));
         self.spawn(
@@ -283,6 +341,7 @@ impl Start {
             let electing = store.clone();
             self.spawn("first-election", async move { electing.stand(FIRST_RANGE).await });
         }
+        self.health.set_stage("waiting for a quorum of the other nodes");
         self.wait_for_ranges(&store, peers.network()).await?;
         Ok(LocalRanges { status, waits, txns, gateways, overview, repair, retention })
     }
@@ -332,6 +391,15 @@ impl Start {
         });
         let config = &self.config;
         let memory = Account::root("node", config.memory_bytes);
+        if let Some(process_bytes) = config.process_bytes {
+            let help = "The memory limit of the container.";
+            self.metrics.gauge("process_memory_limit_bytes", &[], help).set(process_bytes as i64);
+            let guarding = memory_guard::run(memory.clone(), process_bytes, health::withheld(&self.metrics));
+            let stop = self.stop();
+            self.tasks.push(self.env.spawn("memory-guard", async move {
+                stop.run_until_cancelled(guarding).await;
+            }));
+        }
         let (commits, disk) = (txn::Settings::default(), self.engines.log.clone());
         let coordinator = txn::Coordinator::new(txn::Parts {
             sender: Arc::new(router.clone()),
@@ -406,12 +474,12 @@ impl Start {
         self.spawn("upgrade", upgrade.run(self.stop()));
     }
 
-    /// Starts the background tasks, and opens the HTTP port and the SQL port for clients.
+    /// Starts the background tasks, and opens the SQL port for clients.
     fn serve(
         mut self,
         sql_port: Port,
         rpc_addr: String,
-        http_port: Port,
+        http_addr: String,
         member: Member,
         ranges: LocalRanges,
         sql: Sql,
@@ -427,13 +495,9 @@ impl Start {
             secret: identity.cluster,
         };
         let gateway = Arc::new(Gateway::new(node.clone(), limits, self.env.rng().child()));
-        let mut health = health(&identity, &status, &self.engines, &gateway, &memory, &self.metrics);
-        if self.config.security.is_some() {
-            // The id of the cluster is the gateway's secret.
-            health.title = format!("Node {}.", identity.node);
-        }
-        let health = Arc::new(health);
-        self.spawn("http", http::serve(http_port.listener, health.clone(), stop.clone()));
+        self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
+        let title = format!("Holdfast, node {}\n", identity.node.0);
+        let pages = axum::Router::new().route("/", axum::routing::get(async move || title));
 
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
@@ -484,11 +548,16 @@ impl Start {
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
         self.spawn("sql-listener", accepting);
-        health.ready.store(true, Ordering::Release);
+        let (readiness, failure) = (Readiness::new(network.clone(), store.clone()), store.failure());
+        self.health.set_running(http::Running {
+            alive: Box::new(move || failure.borrow().is_none()),
+            ready: Box::new(move || readiness.check()),
+            pages,
+        });
 
-        let (sql_addr, http_addr) = (sql_port.addr, http_port.addr);
+        let sql_addr = sql_port.addr;
         tracing::info!(%sql_addr, %rpc_addr, %http_addr, node = %identity.node, "serving");
-        let Start { env, config, engines, join_service, tasks, running, reload, .. } = self;
+        let Start { env, config, engines, health, join_service, tasks, running, reload, .. } = self;
         Node {
             sql_addr,
             rpc_addr,

@@ -91,6 +91,8 @@ pub async fn start(
         commit_deadline_max: Duration::from_secs(600),
         recover_after: Duration::from_secs(5),
         log_bytes_max: 16 << 20,
+        drain_wait: Duration::ZERO,
+        process_bytes: None,
         drain_timeout: Duration::from_secs(10),
     };
     adjust(&mut config);

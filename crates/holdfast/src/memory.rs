@@ -1,0 +1,87 @@
+//! [`Shares`]: how a node divides the memory of its container.
+
+use crate::options::StartOptions;
+
+/// The sizes that follow from the memory limit, unless a flag sets them. All are in bytes.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Shares {
+    /// The limit of the whole process.
+    pub process_bytes: Option<u64>,
+    /// For the queries and write buffers of all sessions.
+    pub query_bytes: u64,
+    /// The greatest message of a client. Its syntax tree and plan are many times larger.
+    pub statement_bytes: usize,
+    cache_bytes: u64,
+}
+
+impl Shares {
+    /// The sizes for these options in a cgroup with this limit.
+    pub fn of(options: &StartOptions, cgroup_bytes: Option<u64>) -> Shares {
+        let limit = options.process_bytes.or(cgroup_bytes);
+        let share = |parts: u64, unlimited: u64| limit.map_or(unlimited, |bytes| bytes / parts);
+        let statement_bytes = share(64, u64::MAX).clamp(1 << 20, 64 << 20) as usize;
+        Shares {
+            process_bytes: limit,
+            query_bytes: options.memory_bytes.unwrap_or(share(5, 2 << 30)),
+            statement_bytes: options.max_statement_bytes.unwrap_or(statement_bytes).min(1 << 30),
+            cache_bytes: options.cache_bytes.unwrap_or(share(8, 512 << 20)),
+        }
+    }
+
+    /// The options of RocksDB. It has up to six memtables of the data's size.
+    pub fn engine_options(&self) -> storage_rocks::Options {
+        let default = storage_rocks::Options::default();
+        let memtable = size(self.process_bytes.unwrap_or(u64::MAX) / 64).max(2 << 20);
+        storage_rocks::Options {
+            cache_bytes: size(self.cache_bytes),
+            data_memtable_bytes: default.data_memtable_bytes.min(memtable),
+            log_memtable_bytes: default.log_memtable_bytes.min(memtable / 2),
+            ..default
+        }
+    }
+
+    /// Limits the size of a value in this process, and logs the sizes.
+    pub fn apply(&self, threads: usize) {
+        let Shares { process_bytes: Some(process_bytes), query_bytes, cache_bytes, .. } = *self else {
+            return;
+        };
+        datum::value_limit::lower(size(process_bytes / 16));
+        tracing::info!(
+            process_bytes,
+            query_bytes,
+            cache_bytes,
+            threads,
+            "the memory of this process is limited"
+        );
+        if query_bytes.saturating_add(cache_bytes) > process_bytes / 2 {
+            tracing::warn!(
+                "--memory-bytes and --cache-bytes are more than half of the limit; it is safer to omit them"
+            );
+        }
+    }
+}
+
+fn size(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_follow_the_limit_unless_a_flag_sets_them() {
+        let sizes = |options: &StartOptions, limit| {
+            let shares = Shares::of(options, limit);
+            let engine = shares.engine_options();
+            [size(shares.query_bytes), engine.cache_bytes, engine.data_memtable_bytes, shares.statement_bytes]
+                .map(|bytes| bytes >> 20)
+        };
+        let none = StartOptions::default();
+        assert_eq!(sizes(&none, None), [2048, 512, 32, 64]);
+        assert_eq!(sizes(&none, Some(512 << 20)), [102, 64, 8, 8]);
+        assert_eq!(sizes(&none, Some(40 << 30)), [8192, 5120, 32, 64]);
+        let flags = StartOptions { memory_bytes: Some(7 << 20), process_bytes: Some(1 << 30), ..none };
+        assert_eq!(sizes(&flags, Some(512 << 20)), [7, 128, 16, 16]);
+    }
+}

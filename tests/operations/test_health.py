@@ -1,0 +1,97 @@
+"""What the HTTP port tells Kubernetes while a node starts, lacks a quorum, and stops."""
+
+import signal
+import urllib.error
+import urllib.request
+
+import psycopg
+import pytest
+
+from chaos.cluster import RPC_PORTS, own_host
+from conftest import Founder, eventually
+
+
+def probe(addr, path):
+    """The status and the body; (0, "") if the port is closed."""
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{addr}{path}", timeout=30) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+    except OSError:
+        return 0, ""
+
+
+def free_addr():
+    return f"{own_host()}:{next(RPC_PORTS)}"
+
+
+def founders(start, count, *flags):
+    """Yields each node of a new cluster when it has been started."""
+    addrs = [free_addr() for _ in range(count)]
+    for addr in addrs:
+        yield start("--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", str(count), kind=Founder,
+                    flags=flags, http_addr=free_addr())
+
+
+def is_ready(node):
+    return probe(node.http_addr, "/readyz") == (200, "ready\n")
+
+
+def test_a_node_that_waits_for_others_is_alive_and_says_why_it_is_not_ready(start):
+    cluster = founders(start, 3)
+    first = next(cluster)
+    why = "starting: waiting for a cluster to join, or for 3 new nodes that can reach each other\n"
+    eventually(lambda: probe(first.http_addr, "/startupz") == (503, why))
+    assert probe(first.http_addr, "/healthz") == (200, "ok\n")
+    assert probe(first.http_addr, "/readyz") == (503, f"not ready: {why}")
+    assert probe(first.http_addr, "/") == (503, why)
+    assert "node_ready 0\n" in first.get("/metrics")
+
+    for node in [first, *cluster]:
+        node.await_ready()
+        assert probe(node.http_addr, "/startupz") == (200, "started\n")
+        eventually(lambda node=node: is_ready(node))
+    assert "node_ready 1\n" in first.get("/metrics")
+
+
+def test_a_node_is_ready_only_with_a_quorum(start):
+    nodes = list(founders(start, 3))
+    for node in nodes:
+        node.await_ready()
+    survivor, second, third = nodes
+    eventually(lambda: all(map(is_ready, nodes)))
+    third.kill()
+    eventually(lambda: 'nodes{state="silent"} 1\n' in survivor.get("/metrics"))
+    assert is_ready(survivor)
+
+    second.kill()
+    eventually(lambda: not is_ready(survivor))
+    status, why = probe(survivor.http_addr, "/readyz")
+    assert status == 503 and why.startswith("not ready: no quorum: node ") and why.count("node ") == 2, why
+    assert probe(survivor.http_addr, "/healthz") == (200, "ok\n")
+
+    # A node that returns does not wait for the one that stays away.
+    second.launch()
+    second.await_ready()
+    eventually(lambda: is_ready(survivor) and is_ready(second))
+
+
+def test_a_draining_node_is_not_ready_and_accepts_clients_until_the_wait_ends(start):
+    node = start(flags=["--drain-wait", "1h"])
+    with psycopg.connect(node.url(), autocommit=True) as idle:
+        node.process.send_signal(signal.SIGTERM)
+        eventually(lambda: probe(node.http_addr, "/readyz") == (503, "not ready: the node is draining\n"))
+        assert probe(node.http_addr, "/healthz") == (200, "ok\n")
+        with psycopg.connect(node.url(), autocommit=True) as late:
+            late.execute("CREATE TABLE t AS SELECT 1 AS a")
+        assert idle.execute("TABLE t").fetchall() == [(1,)]
+
+        # The second signal ends the wait.
+        assert node.stop() == 0
+        with pytest.raises(psycopg.errors.AdminShutdown):
+            idle.execute("SELECT 1")
+
+
+def test_the_drain_wait_ends_by_itself(start):
+    assert start(flags=["--drain-wait", "200ms"]).stop() == 0

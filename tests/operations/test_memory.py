@@ -1,0 +1,35 @@
+"""A node stays below the memory limit of its container. `--process-bytes` stands in for the cgroup."""
+
+import pathlib
+
+import psycopg
+import pytest
+
+LIMIT = 256 << 20
+
+TOO_LARGE = [
+    "SELECT length(repeat('x', 900000000))",
+    "SELECT length(lpad('x', 200000000))",
+    "SELECT cardinality(array_fill(1, ARRAY[16000000]))",
+    "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, 9000)",
+    "SELECT cardinality(array_agg(repeat('x', 100000) || i)) FROM generate_series(1, 9000) i",
+    "SELECT cardinality(string_to_array(repeat('x,', 8000000), ','))",
+    "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
+    "SELECT count(*) FROM (SELECT repeat('x', 10000) || i FROM generate_series(1, 90000) i GROUP BY 1) g",
+]
+
+
+def peak_bytes(node):
+    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+    return int(status.split("VmHWM:")[1].split()[0]) << 10
+
+
+def test_statements_that_need_more_than_the_container_has_fail_with_53200(start):
+    node = start(flags=["--process-bytes", str(LIMIT)])
+    assert f"memory_limit_bytes {LIMIT // 5}\n" in node.get("/metrics")
+    with psycopg.connect(node.url(), autocommit=True) as connection:
+        for statement in TOO_LARGE:
+            with pytest.raises(psycopg.errors.OutOfMemory):
+                connection.execute(statement)
+            assert peak_bytes(node) < LIMIT, statement
+        assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
