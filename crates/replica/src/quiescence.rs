@@ -16,7 +16,7 @@ use crate::election_timer::QUIESCENT_MAX;
 const IDLE: u32 = 5;
 /// A quiescent range sends heartbeats at one of this many beats …
 const QUIESCENT_BEATS: usize = 3;
-/// … or less often, if more ranges than this would send at one beat.
+/// … or less often, if more replicas of a node than this would send or receive at one beat.
 const SENDERS_MAX: usize = 15;
 
 /// See the module.
@@ -89,11 +89,13 @@ pub(crate) struct HeartbeatRotation {
 
 impl HeartbeatRotation {
     /// Those of the sorted ranges `quiescent` that send heartbeats at this beat. There is about one beat a second.
-    pub(crate) fn next(&mut self, quiescent: &[RangeId]) -> Vec<RangeId> {
+    /// The node has `replicas` in all. The leaders of its other replicas send to it too, so it takes only its share.
+    pub(crate) fn next(&mut self, quiescent: &[RangeId], replicas: usize) -> Vec<RangeId> {
         let all = quiescent.len();
         // Each range sends twice within the followers' timeout, because a beat may be late.
         let least = all.div_ceil(QUIESCENT_MAX.as_secs() as usize / 2);
-        let count = all.div_ceil(QUIESCENT_BEATS).min(SENDERS_MAX.max(least));
+        let share = (SENDERS_MAX * all).div_ceil(replicas.max(all).max(1));
+        let count = all.div_ceil(QUIESCENT_BEATS).min(share.max(least));
         let first = quiescent.partition_point(|range| Some(*range) <= self.last);
         let chosen: Vec<RangeId> = quiescent.iter().cycle().skip(first).take(count).copied().collect();
         self.last = chosen.last().copied().or(self.last);
@@ -135,16 +137,18 @@ mod tests {
     fn quiescent_ranges_send_heartbeats_in_rotation() {
         let ranges = |n: u64| (1..=n).map(RangeId).collect::<Vec<_>>();
         let mut rotation = HeartbeatRotation::default();
-        assert_eq!(rotation.next(&[]), []);
+        assert_eq!(rotation.next(&[], 0), []);
         let few = ranges(7);
         let heard: Vec<_> =
-            (0..3).map(|_| rotation.next(&few).iter().map(|r| r.0).collect::<Vec<_>>()).collect();
+            (0..3).map(|_| rotation.next(&few, 21).iter().map(|r| r.0).collect::<Vec<_>>()).collect();
         assert_eq!(heard, [[1, 2, 3], [4, 5, 6], [7, 1, 2]]);
+        // Three nodes that lead a third each send as much as one node that leads all.
+        assert_eq!(rotation.next(&ranges(600), 1800).len() * 3, rotation.next(&ranges(1800), 1800).len());
         for all in [1, 2, 151, 2000, 50_000] {
             let (ranges, mut rotation) = (ranges(all), HeartbeatRotation::default());
             let mut silent = ranges.len();
             for _ in 0..QUIESCENT_MAX.as_secs() / 2 {
-                let heard = rotation.next(&ranges).len();
+                let heard = rotation.next(&ranges, ranges.len()).len();
                 assert!(heard <= SENDERS_MAX || all > 2000, "{heard} of {all} at once");
                 silent = silent.saturating_sub(heard);
             }

@@ -326,6 +326,7 @@ impl Replica {
         self.lease.begin(term, self.group.voters());
         // A leader that is the only voter needs neither heartbeats nor elections: an idle range costs nothing.
         self.group.tick(!self.group.is_sole_voter() && !self.quiescence.is_quiescent());
+        self.shared.active.lock().insert(self.range);
     }
 
     /// Takes the entries of a leader.
@@ -502,6 +503,7 @@ impl Replica {
         let was_quiescent = self.quiescence.touch();
         if was_quiescent {
             self.group.tick(true);
+            self.shared.active.lock().insert(self.range);
         }
         was_quiescent
     }
@@ -509,6 +511,11 @@ impl Replica {
     /// Whether this leaseholder has had no requests for some seconds.
     pub(crate) fn is_quiescent(&self) -> bool {
         self.quiescence.is_quiescent()
+    }
+
+    /// Whether this replica leads, or begins to, and is not quiescent.
+    pub(crate) fn is_active(&self) -> bool {
+        self.group.wants_ticks() || (!self.is_quiescent() && self.is_leading())
     }
 
     /// The attempt to merge for which the range is frozen, if this replica leads.

@@ -22,7 +22,7 @@ use base::map::HashMap;
 use base::metrics::Registry;
 use base::{NodeId, RangeId, Span, Timestamp};
 use hybrid_clock::{Clock, ClockId};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use proto::wire::Durable;
 use proto::{KvError, RangeDescriptor, RangeMode, RangeStatus, Request, Response};
 use storage::keys::{self, RangeState};
@@ -134,6 +134,9 @@ pub(crate) struct Shared {
     /// Notified when a range that is led here may have new intents or records.
     pub(crate) laid: watch::Sender<()>,
     pub(crate) candidates: Candidates,
+    /// The ranges whose replica here is active, and some that were until the last beat. Frequent tasks look only at
+    /// these: a pass over thousands of idle replicas misses the CPU's cache for each one.
+    pub(crate) active: Mutex<BTreeSet<RangeId>>,
     pub(crate) snapshot_rate: Arc<SnapshotRate>,
     failure: watch::Sender<Option<String>>,
 }
@@ -159,9 +162,9 @@ struct Inner {
     disk_admission: DiskAdmission,
     replicas: RwLock<HashMap<RangeId, Arc<Replica>>>,
     /// Periodic work for all replicas.
-    tasks: parking_lot::Mutex<Vec<JoinHandle<()>>>,
+    tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Opens new ranges after splits.
-    opener: parking_lot::Mutex<Option<JoinHandle<()>>>,
+    opener: Mutex<Option<JoinHandle<()>>>,
     /// Replicas in quarantine.
     quarantined: RwLock<Quarantined>,
     locks: RangeLocks,
@@ -238,14 +241,8 @@ pub async fn join(env: &Env, engines: &Engines) -> Result<(), OpenError> {
 pub enum Among {
     /// All of them.
     All,
-    /// Those that have had requests in the last seconds.
+    /// Those that are led here and have had requests in the last seconds.
     Active,
-}
-
-impl Among {
-    fn has(self, replica: &Replica) -> bool {
-        self == Among::All || !replica.is_quiescent()
-    }
 }
 
 impl Store {
@@ -274,6 +271,7 @@ impl Store {
             check_snapshots: Arc::default(),
             bugs: parts.bugs,
             laid: watch::Sender::new(()),
+            active: Mutex::default(),
             candidates: Candidates::default(),
             failure: watch::Sender::new(None),
         });
@@ -360,7 +358,7 @@ impl Store {
             loop {
                 tokio::time::sleep(often).await;
                 let Some(inner) = inner.upgrade() else { return };
-                for replica in inner.all_that(|replica| replica.is_ticking()) {
+                for replica in inner.among(Among::Active, Replica::is_ticking) {
                     replica.tell_followers().await;
                     replica.watch_quorum();
                 }
@@ -640,7 +638,7 @@ impl Store {
     /// # Errors
     /// If the engine cannot be read.
     pub fn led_ranges_among(&self, among: Among) -> Result<Vec<RangeDescriptor>, KvError> {
-        let led = self.0.all_that(|replica| among.has(replica) && replica.is_leading()).into_iter();
+        let led = self.0.among(among, Replica::is_leading).into_iter();
         // A merge may have absorbed one since then.
         let known = led.filter_map(|replica| replica.known_descriptor().transpose());
         let mut ranges = known.collect::<Result<Vec<_>, KvError>>()?;
@@ -816,9 +814,12 @@ impl Inner {
 
     /// The work of leaders about once a second: closes timestamps and tells the followers.
     async fn beat(&self, rotation: &mut HeartbeatRotation) {
-        let mut due: Vec<_> = self.all().into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
+        let (replicas, led) = (self.replicas.read().len(), self.all_that(Replica::is_leading));
+        self.update_active(&led);
+        let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
         let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());
-        let sending: BTreeSet<RangeId> = rotation.next(&quiescent.collect::<Vec<_>>()).into_iter().collect();
+        let sending: BTreeSet<RangeId> =
+            rotation.next(&quiescent.collect::<Vec<_>>(), replicas).into_iter().collect();
         // Skip the other quiescent ranges: there may be thousands.
         due.retain(|(due, r)| *due != Beat::Quiescent || sending.contains(&r.range()));
         let beats = futures::future::join_all(due.iter().map(|(due, replica)| replica.beat(*due))).await;
@@ -830,6 +831,35 @@ impl Inner {
         }
         for (node, closed) in told {
             self.shared.transport.tell_closed(node, closed);
+        }
+    }
+
+    /// Makes [`Shared::active`] exact. A replica that becomes active adds itself afterwards, so it is never lost.
+    fn update_active(&self, led: &[Arc<Replica>]) {
+        let found: Vec<RangeId> = led.iter().filter(|r| r.is_active()).map(|r| r.range()).collect();
+        let listed = self.listed_active();
+        let mut active = self.shared.active.lock();
+        for (range, replica) in listed {
+            if !replica.is_some_and(|replica| replica.is_active()) {
+                active.remove(&range);
+            }
+        }
+        active.extend(found);
+    }
+
+    fn listed_active(&self) -> Vec<(RangeId, Option<Arc<Replica>>)> {
+        let listed: Vec<RangeId> = self.shared.active.lock().iter().copied().collect();
+        listed.into_iter().map(|range| (range, self.get(range))).collect()
+    }
+
+    /// As [`Inner::all_that`], for some of the replicas.
+    fn among(&self, among: Among, matches: impl Fn(&Replica) -> bool) -> Vec<Arc<Replica>> {
+        match among {
+            Among::All => self.all_that(matches),
+            Among::Active => {
+                let listed = self.listed_active().into_iter().filter_map(|(_, replica)| replica);
+                listed.filter(|replica| replica.is_active() && matches(replica)).collect()
+            }
         }
     }
 

@@ -474,9 +474,14 @@ impl Group {
         self.heartbeats_allowed.store(on, Ordering::Release);
     }
 
+    /// What [`Group::tick`] has set last.
+    pub(crate) fn wants_ticks(&self) -> bool {
+        self.ticks.load(Ordering::Acquire)
+    }
+
     /// Whether regular heartbeats are due.
     pub(crate) fn is_ticking(&self) -> bool {
-        self.ticks.load(Ordering::Acquire) && self.heartbeats_allowed.load(Ordering::Acquire)
+        self.wants_ticks() && self.heartbeats_allowed.load(Ordering::Acquire)
     }
 
     /// Whether the replica was opened with a vote but without a log, like a replica that was removed and added again.

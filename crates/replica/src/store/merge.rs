@@ -86,7 +86,7 @@ impl Store {
 
     /// The same for some of the ranges.
     pub fn frozen_among(&self, among: Among) -> Vec<Merge> {
-        let frozen = self.0.all_that(|replica| among.has(replica) && replica.frozen().is_some());
+        let frozen = self.0.among(among, |replica| replica.frozen().is_some());
         frozen.iter().filter_map(|replica| replica.frozen()).collect()
     }
 
