@@ -10,6 +10,7 @@ mod memory;
 mod node;
 mod options;
 mod repair;
+mod sql;
 mod start;
 
 use std::process::ExitCode;
@@ -37,6 +38,10 @@ fn main() -> ExitCode {
     let done = match cli.command {
         Command::Start(options) => start::run(*options),
         Command::Demo(options) => demo::run(&options),
+        Command::Sql(options) => match sql::run(&options) {
+            Ok(status) => return status,
+            Err(error) => Err(error),
+        },
         Command::Import(options) => import::run(&options),
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),

@@ -32,6 +32,8 @@ pub enum Command {
     Start(Box<StartOptions>),
     /// Start a test cluster on this machine. Ctrl-C stops it.
     Demo(DemoOptions),
+    /// Run SQL statements: interactively, or from -e, -f or standard input.
+    Sql(Box<crate::sql::SqlOptions>),
     /// Load a dump of MySQL, SQLite, SQL Server or PostgreSQL, a SQLite database file, or a CSV file.
     Import(Box<import::Options>),
     /// List the nodes of a cluster, stop a node, or remove nodes from the cluster.

@@ -35,3 +35,4 @@ mod url;
 
 pub use options::{Format, Options};
 pub use run::run;
+pub use url::Url;

@@ -498,7 +498,7 @@ struct Refusal {
 /// # Errors
 /// If no server answers there, or it refuses the connection.
 pub async fn connect(url: &str) -> Result<Client> {
-    let (config, tls) = crate::url::parse(url)?;
+    let (config, tls) = crate::Url::parse(url)?.finish()?;
     let connecting = config.connect(tls);
     let (client, connection) =
         connecting.await.map_err(|error| anyhow!("cannot connect: {}", describe(&error.into())))?;

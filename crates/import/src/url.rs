@@ -1,10 +1,10 @@
-//! The option `--url`. Its settings for TLS mean the same as for psql; the driver reads all others.
+//! The option `--url` of `holdfast import` and `holdfast sql`. Its settings for TLS mean the same as for psql; the driver reads all others.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use security::client::Verify;
-use security::files::read;
+use security::files::{CA_CERTIFICATE, pair, read};
 use tokio_postgres::Config;
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -12,38 +12,77 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 /// Settings that the driver lacks. Each has a variable too, such as PGSSLMODE.
 const NAMES: [&str; 4] = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
 
-/// The settings of the driver, and its TLS.
-pub fn parse(url: &str) -> Result<(Config, MakeRustlsConnect)> {
-    let (rest, mut values) = split(url);
-    for (name, value) in NAMES.iter().zip(&mut values) {
-        *value = value.take().or_else(|| std::env::var(format!("PG{}", name.to_uppercase())).ok());
-    }
-    let [mode, authority, certificate, key] = values;
-    let mut config: Config = rest.parse().context("--url is not a connection string")?;
-    if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
-        config.password(password);
-    }
-    let if_known = if authority.is_some() { Verify::Authority } else { Verify::Nothing };
-    let (mode, verify) = match mode.as_deref().unwrap_or("prefer") {
-        "disable" => (SslMode::Disable, Verify::Nothing),
-        "allow" | "prefer" => (SslMode::Prefer, if_known),
-        "require" => (SslMode::Require, if_known),
-        "verify-ca" | "verify-full" if authority.is_none() => {
-            bail!("--url: this sslmode needs sslrootcert=FILE")
+/// A connection string, completed by the variables of libpq.
+pub struct Url {
+    /// The settings of the driver.
+    pub config: Config,
+    /// The values of [`NAMES`].
+    tls: [Option<String>; 4],
+    /// What is checked if the authority is known, and `sslmode` asks for nothing.
+    verify: Verify,
+}
+
+impl Url {
+    /// Reads a URL, or a text such as `host=a user=b`.
+    ///
+    /// # Errors
+    /// If it is neither.
+    pub fn parse(url: &str) -> Result<Url> {
+        let (rest, mut tls) = split(url);
+        for (name, value) in NAMES.iter().zip(&mut tls) {
+            *value = value.take().or_else(|| std::env::var(format!("PG{}", name.to_uppercase())).ok());
         }
-        "verify-ca" => (SslMode::Require, Verify::Authority),
-        "verify-full" => (SslMode::Require, Verify::Host),
-        other => bail!("--url: `{other}` is not an sslmode"),
-    };
-    config.ssl_mode(mode);
-    let file = |path: Option<String>| path.map(|path| read(Path::new(&path))).transpose();
-    let (authority, certificate, key) = (file(authority)?, file(certificate)?, file(key)?);
-    if certificate.is_some() != key.is_some() {
-        bail!("--url: sslcert and sslkey belong together");
+        let mut config: Config = rest.parse().context("--url is not a connection string")?;
+        if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
+            config.password(password);
+        }
+        Ok(Url { config, tls, verify: Verify::Authority })
     }
-    let identity = certificate.as_deref().zip(key.as_deref());
-    let tls = security::client::config(verify, &authority.unwrap_or_default(), identity)?;
-    Ok((config, MakeRustlsConnect::new(tls)))
+
+    /// Takes the settings for TLS that are missing from a certificate directory: the authority, and the certificate
+    /// of the user if it is there. The server must then be a node, under any host name.
+    pub fn use_certs_dir(&mut self, dir: &Path) {
+        let text = |path: PathBuf| path.to_string_lossy().into_owned();
+        let [mode, authority, certificate, key] = &mut self.tls;
+        mode.get_or_insert_with(|| "require".to_owned());
+        authority.get_or_insert_with(|| text(dir.join(CA_CERTIFICATE)));
+        self.verify = Verify::Node;
+        // A Kubernetes Secret calls its files tls.crt and tls.key.
+        let names = [format!("client.{}", self.config.get_user().unwrap_or_default()), "tls".to_owned()];
+        let found = names.iter().map(|name| pair(dir, name)).find(|paths| paths.0.exists());
+        if let (Some(paths), None, None) = (found, &certificate, &key) {
+            (*certificate, *key) = (Some(text(paths.0)), Some(text(paths.1)));
+        }
+    }
+
+    /// The settings of the driver, and its TLS.
+    ///
+    /// # Errors
+    /// If the settings contradict each other, or a file cannot be used.
+    pub fn finish(self) -> Result<(Config, MakeRustlsConnect)> {
+        let Url { mut config, tls: [mode, authority, certificate, key], verify } = self;
+        let if_known = if authority.is_some() { verify } else { Verify::Nothing };
+        let (mode, verify) = match mode.as_deref().unwrap_or("prefer") {
+            "disable" => (SslMode::Disable, Verify::Nothing),
+            "allow" | "prefer" => (SslMode::Prefer, if_known),
+            "require" => (SslMode::Require, if_known),
+            "verify-ca" | "verify-full" if authority.is_none() => {
+                bail!("--url: this sslmode needs sslrootcert=FILE")
+            }
+            "verify-ca" => (SslMode::Require, Verify::Authority),
+            "verify-full" => (SslMode::Require, Verify::Host),
+            other => bail!("--url: `{other}` is not an sslmode"),
+        };
+        config.ssl_mode(mode);
+        let file = |path: Option<String>| path.map(|path| read(Path::new(&path))).transpose();
+        let (authority, certificate, key) = (file(authority)?, file(certificate)?, file(key)?);
+        if certificate.is_some() != key.is_some() {
+            bail!("--url: sslcert and sslkey belong together");
+        }
+        let identity = certificate.as_deref().zip(key.as_deref());
+        let tls = security::client::config(verify, &authority.unwrap_or_default(), identity)?;
+        Ok((config, MakeRustlsConnect::new(tls)))
+    }
 }
 
 /// Takes the settings of [`NAMES`] out of a URL, or out of a text such as `host=a sslmode=require`.

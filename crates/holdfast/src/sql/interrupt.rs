@@ -1,0 +1,60 @@
+//! [`Interrupt`]: Ctrl-C cancels the statement that runs. If none runs, or at the second time, it ends the process.
+//!
+//! At the prompt, the line editor gets the key, and there is no signal.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_postgres::CancelToken;
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use super::{INTERRUPTED, output};
+
+/// See the module.
+pub struct Interrupt(Arc<Mutex<State>>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Idle,
+    Running,
+    Cancelled,
+}
+
+impl Interrupt {
+    /// Handles SIGINT from now on. Needs a runtime.
+    pub fn listen(token: CancelToken, tls: MakeRustlsConnect) -> std::io::Result<Interrupt> {
+        let state = Arc::new(Mutex::new(State::Idle));
+        let (mut signals, shared) = (signal(SignalKind::interrupt())?, state.clone());
+        tokio::spawn(async move {
+            while signals.recv().await.is_some() {
+                if std::mem::replace(&mut *shared.lock(), State::Cancelled) != State::Running {
+                    std::process::exit(INTERRUPTED.into());
+                }
+                // A task of its own, so that a second Ctrl-C works while the server does not answer.
+                let (token, tls) = (token.clone(), tls.clone());
+                tokio::spawn(async move {
+                    if let Err(error) = token.cancel_query(tls).await {
+                        output::complain(&format!("WARNING: cannot cancel the statement: {error}"));
+                    }
+                });
+            }
+        });
+        Ok(Interrupt(state))
+    }
+
+    /// A statement begins.
+    pub fn begin(&self) {
+        *self.0.lock() = State::Running;
+    }
+
+    /// Whether Ctrl-C was pressed since [`Interrupt::begin`].
+    pub fn is_cancelled(&self) -> bool {
+        *self.0.lock() == State::Cancelled
+    }
+
+    /// The statement has ended, or waits for input. Returns whether Ctrl-C was pressed.
+    pub fn end(&self) -> bool {
+        std::mem::replace(&mut *self.0.lock(), State::Idle) == State::Cancelled
+    }
+}

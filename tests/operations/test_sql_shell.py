@@ -1,0 +1,316 @@
+"""`holdfast sql` against a real node: scripts, pipes, logins, and a terminal."""
+
+import csv
+import fcntl
+import io
+import os
+import pty
+import select
+import shutil
+import signal
+import socket
+import stat
+import struct
+import subprocess
+import termios
+
+import pytest
+from conftest import eventually, psql
+
+# A terminal would change its title, clear its screen, and show the rest backwards.
+CONTROLS = r"E'a\x1b]0;x\x07\u009b2J\u202eb'"
+ESCAPED = r"a\x1B]0;x\x07\u009B2J\u202Eb"
+
+
+def command(*arguments):
+    return [os.environ["HOLDFAST_BIN"], "sql", *map(str, arguments)]
+
+
+def environment(**more):
+    return {"PATH": os.environ["PATH"], "TERM": "xterm", **{name: str(value) for name, value in more.items()}}
+
+
+def sql(*arguments, stdin=b"", **env):
+    """The exit status, standard output and standard error. The process has no terminal."""
+    done = subprocess.run(command(*arguments), input=stdin, capture_output=True, env=environment(**env), timeout=60, start_new_session=True)
+    return done.returncode, done.stdout.decode(), done.stderr.decode()
+
+
+def sleeps(url, marker):
+    return psql(url, "-c", f"SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%{marker}%'") != "0\n"
+
+
+class Terminal:
+    """The shell on a pseudo-terminal."""
+
+    def __init__(self, *arguments, **env):
+        self.master, self.slave = pty.openpty()
+        fcntl.ioctl(self.slave, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 200, 0, 0))
+        self.process = subprocess.Popen(["setsid", "--ctty", *command(*arguments)], stdin=self.slave, stdout=self.slave, stderr=self.slave, env=environment(**env))
+        self.unread = b""
+
+    def expect(self, text):
+        """Waits for a text. Returns what came before it."""
+        while text.encode() not in self.unread:
+            assert select.select([self.master], [], [], 30)[0], f"no {text!r} in {self.unread!r}"
+            self.unread += os.read(self.master, 1 << 16)
+        before, _, self.unread = self.unread.partition(text.encode())
+        return before.decode()
+
+    def type(self, keys):
+        os.write(self.master, keys.encode())
+
+    def enter(self, keys, prompt="=> "):
+        """Types at a prompt, and returns the output up to the next one. The editor turns bracketed paste off and on between them."""
+        self.type(keys)
+        self.expect("\x1b[?2004l")
+        output = self.expect("\x1b[?2004h")
+        self.expect(prompt)
+        return output
+
+
+@pytest.fixture
+def terminal():
+    opened = []
+
+    def terminal(*arguments, **env):
+        opened.append(Terminal(*arguments, **env))
+        return opened[-1]
+
+    yield terminal
+    for one in opened:
+        one.process.kill()
+        one.process.wait()
+        os.close(one.master)
+        os.close(one.slave)
+
+
+def test_a_table(database):
+    done = sql("--url", database, "-e", "CREATE TABLE t (id int PRIMARY KEY, name text, note text)",
+               "-e", r"INSERT INTO t VALUES (1, '東京', NULL), (200, 'Bonn am Rhein', E'a\nb'); SELECT * FROM t ORDER BY id",
+               "-e", "-- a comment\nDELETE FROM t WHERE false")
+    assert done == (0, """CREATE
+INSERT 2
+  id | name          | note
+-----+---------------+------
+   1 | 東京          | NULL
+ 200 | Bonn am Rhein | a\\nb
+(2 rows)
+DELETE 0
+""", "")
+
+
+def test_csv_is_what_copy_writes(database):
+    query = rf"""SELECT 1 AS "a,b", NULL AS n, '' AS e, 'x"y' AS q, E'l\r\nm' AS l, {CONTROLS} AS c"""
+    status, out, _ = sql("--url", database, "--format", "csv", "-e", "SET TIME ZONE UTC", "-e", query)
+    assert (status, out) == sql("--url", database, "-e", f"COPY ({query}) TO STDOUT (FORMAT csv, HEADER)")[:2]
+    assert list(csv.reader(io.StringIO(out, newline="")))[1] == ["1", "", "", 'x"y', "l\r\nm", "a\x1b]0;x\x07\x9b2J\u202eb"]
+
+
+def test_the_default_is_the_local_node(node):
+    done = sql("--format", "csv", "-e", "SELECT current_user AS u, current_database() AS d", HOLDFAST_SQL_ADDR=f"0.0.0.0:{node.port}")
+    assert done == (0, "u,d\nroot,holdfast\n", "")
+
+
+def test_a_script_from_windows(database, tmp_path):
+    script = "\ufeffCREATE TABLE t (a text); /* ; */\r\nINSERT INTO t\r\nVALUES ('a;b'), ($x$;'$x$); -- '\r\nCOPY t FROM stdin;\r\nc;\r\n\\.\r\nSELECT a FROM t ORDER BY a"
+    (tmp_path / "a.sql").write_bytes(script.encode())
+    assert sql("--url", database, "--format", "csv", "-f", tmp_path / "a.sql") == (0, "a\n;'\na;b\nc;\n", "")
+
+
+def test_a_script_stops_at_the_first_error(database):
+    script = b"DROP TABLE IF EXISTS t;\nCREATE TABLE t (a int PRIMARY KEY);\n\nINSERT INTO t VALUES (1), (1);\nINSERT INTO t VALUES (2);"
+    status, out, err = sql("--url", database, stdin=script)
+    assert (status, out) == (1, "DROP\nCREATE\n")
+    assert err.startswith('''NOTICE: table "t" does not exist, skipping
+<stdin>:4: ERROR: duplicate key value violates unique constraint "t_pkey"
+SQLSTATE: 23505
+DETAIL: Key (a)=(1) already exists.
+''')
+    assert psql(database, "-c", "SELECT count(*) FROM t") == "0\n"
+    assert sql("--url", database, stdin=b"SELECT 1,\n\n2 2;")[2].startswith("<stdin>:3: ERROR: syntax error")
+    assert "\nHINT: " in sql("--url", database, "-e", "SELECT nothing(1)")[2]
+
+
+def test_a_missing_commit_is_an_error(database):
+    status, _, err = sql("--url", database, "-e", "CREATE TABLE t (a int)", "-e", "BEGIN", "-e", "INSERT INTO t VALUES (1)")
+    assert status == 1 and "rolled back" in err
+    assert sql("--url", database, "-e", "BEGIN; INSERT INTO t VALUES (2)", "-e", "COMMIT")[0] == 0
+    assert psql(database, "-c", "SELECT a FROM t") == "2\n"
+
+
+def test_bad_input_gets_one_line(database, tmp_path):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        addr = f"127.0.0.1:{closed.getsockname()[1]}"
+        for expected, text, done in [
+            (1, f"cannot connect to {addr}", sql("--url", f"postgres://u:secret@{addr}/d")),
+            (2, "--url", sql("--url", "nonsense")),
+            (2, "HOLDFAST_SQL_ADDR", sql(HOLDFAST_SQL_ADDR="nonsense")),
+            (1, "3D000", sql("--url", database, "-d", "nowhere")),
+            (1, "cannot read", sql("--url", database, "-f", "-", "-f", tmp_path / "missing", stdin=b"SELECT 1;")),
+            (1, "cannot read", sql("--url", database, "-f", tmp_path)),
+            (1, "ca.crt", sql("--url", database, "--certs-dir", tmp_path)),
+            (1, "line 1 of <stdin> is not text in UTF-8", sql("--url", database, stdin="SELECT 1;".encode("utf-16"))),
+        ]:
+            status, out, err = done
+            assert (status, out, err.count("\n")) == (expected, "", 1) and text in err and "secret" not in err, done
+    for script in (b"SELECT 'a", b"/* SELECT 1;", b"\\x\n"):
+        assert sql("--url", database, stdin=script)[:2] == (1, "")
+
+
+@pytest.mark.parametrize("options", ["FORMAT csv", "FORMAT binary"])
+def test_copy_through_a_pipe(database, options):
+    psql(database, "-c", "CREATE TABLE t (a int, b text)")
+    copying = command("--url", database, "-e", f"COPY (SELECT i, md5(i::text) FROM generate_series(1, 3000) i) TO STDOUT ({options})")
+    data = subprocess.run(copying, capture_output=True, check=True).stdout
+    assert sql("--url", database, "-e", f"COPY t FROM STDIN ({options})", stdin=data) == (0, "COPY 3000\n", "")
+    status, _, err = sql("--url", database, "-e", f"COPY t FROM STDIN ({options})", stdin=data[:-5] + b",x,y\n")
+    assert status == 1 and "SQLSTATE: 22P04" in err
+    assert psql(database, "-c", "SELECT count(*) FROM t WHERE b = md5(a::text)") == "3000\n"
+
+
+def test_a_commit_that_fails_after_the_rows_is_an_error(database):
+    psql(database, "-c", "CREATE TABLE p (a int PRIMARY KEY); CREATE TABLE c (a int REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
+    status, _, err = sql("--url", database, "-e", "INSERT INTO c VALUES (1) RETURNING a")
+    assert status == 1 and "23503" in err
+    status, _, err = sql("--url", database, "-e", "COPY (INSERT INTO c VALUES (1) RETURNING a) TO STDOUT")
+    assert status == 1 and "--format csv" in err
+
+
+@pytest.mark.parametrize("format", ["table", "csv"])
+def test_rows_stream_until_the_pipe_is_closed(database, format):
+    endless = command("--url", database, "--format", format, "-e", "SELECT * FROM generate_series(1, 100000000000)")
+    with subprocess.Popen(endless, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        assert [process.stdout.readline() for _ in range(5000)][-1].strip().isdigit()
+        process.stdout.close()
+        assert (process.wait(30), process.stderr.read()) == (141, b"")
+
+
+def test_a_full_disk_is_an_error(database):
+    with open("/dev/full", "w") as full:
+        done = subprocess.run(command("--url", database, "-e", "SELECT 1"), stdout=full, stderr=subprocess.PIPE, text=True)
+    assert done.returncode == 1 and "cannot write the result" in done.stderr
+
+
+def test_sigint_cancels_and_ends_a_script(database):
+    with subprocess.Popen(command("--url", database, "-e", "SELECT pg_sleep(601)", "-e", "SELECT 1"), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+        eventually(lambda: sleeps(database, 601))
+        process.send_signal(signal.SIGINT)
+        out, err = process.communicate(timeout=30)
+    assert (process.returncode, out) == (130, "") and "57014" in err
+    with subprocess.Popen(command("--url", database), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+        process.stdin.write(b"BEGIN;\n")
+        assert process.stdout.readline() == b"BEGIN\n"
+        process.send_signal(signal.SIGINT)
+        assert process.wait(30) == 130
+
+
+def test_backslash_commands(database):
+    psql(database, "-c", '''CREATE TABLE "it's" (id int PRIMARY KEY, name varchar(9) DEFAULT 'x'); CREATE INDEX by_name ON "it's" (name); CREATE VIEW v AS SELECT 1''')
+
+    def show(line):
+        status, out, err = sql("--url", database, "--format", "csv", "-e", line)
+        assert status == 0, err
+        return out.splitlines()
+
+    assert "holdfast,root" in show(r"\l")
+    assert show(r"\dt")[1:] == ["public,it's,table,root"]
+    assert show(r"\d")[1:] == ["public,it's,table,root", "public,v,view,root"]
+    assert show('\\d "it\'s"') == [
+        "column,type,nullable,default", 'id,integer,not null,""', "name,character varying(9),\"\",'x'::character varying",
+        "index or constraint,definition", 'by_name,"CREATE INDEX by_name ON public.""it\'s"" USING btree (name)"', "it's_pkey,PRIMARY KEY (id)"]
+    assert show("\\q\nSELECT 1") == []
+    assert any(line.startswith(r"\dt") for line in show(r"\?"))
+    assert "42P01" in sql("--url", database, "-e", r"\d missing")[2]
+
+
+def test_logins_at_a_secure_node(secure_node, certs, terminal, tmp_path):
+    pod = {"HOLDFAST_SQL_ADDR": f"0.0.0.0:{secure_node.port}", "HOLDFAST_CERTS_DIR": secure_node.certs.folder}
+    who = ["--format", "csv", "-e", "SELECT current_user AS u"]
+    assert sql(*who, **pod) == (0, "u\nroot\n", "")
+    assert sql(*who, "--user", "ann", PGPASSWORD="pencil", **pod) == (0, "u\nann\n", "")
+    assert "28P01" in sql(*who, "--user", "ann", PGPASSWORD="pen", **pod)[2]
+    assert "set PGPASSWORD" in sql(*who, "--user", "ann", **pod)[2]
+    assert sql(*who, "--url", secure_node.url())[:2] == (0, "u\nroot\n")
+    assert "UnknownIssuer" in sql(*who, *certs.flags, **pod)[2]
+    # A Secret of cert-manager.
+    shutil.copy(secure_node.certs.authority, tmp_path)
+    for end in ("crt", "key"):
+        shutil.copy(secure_node.certs.folder / f"client.root.{end}", tmp_path / f"tls.{end}")
+    assert sql(*who, "--certs-dir", tmp_path, **pod)[:2] == (0, "u\nroot\n")
+
+    shell = terminal(*who, "-U", "ann", **pod)
+    shell.expect("Password for ann: ")
+    shell.type("pencil\n")
+    assert "pencil" not in shell.expect("u\r\nann")
+    shell = terminal(*who, "-U", "ann", **pod)
+    shell.expect("Password for ann: ")
+    shell.type("pen\x03")
+    assert shell.process.wait(30) == 130 and termios.tcgetattr(shell.slave)[3] & termios.ECHO
+
+
+def test_a_certificate_directory_never_falls_back_to_plain_text(node, certs):
+    status, _, err = sql("--url", node.url(), *certs.flags, "-e", "SELECT 1")
+    assert status == 1 and "TLS" in err
+
+
+def test_an_interactive_session(database, terminal, tmp_path):
+    history = tmp_path / ".holdfast_history"
+    history.touch(0o644)
+    shell = terminal("--url", database, HOME=tmp_path)
+    shell.expect("=> ")
+    shell.enter("SELECT 6 *\r", "-> ")
+    assert " 42\r\n" in shell.enter("7;\r")
+    shell.enter("CREATE ROLE shell_user PassWord\r", "-> ")
+    shell.enter("'hunter2';\r")
+
+    shell.enter("SELECT 'dropped\r", "-> ")
+    shell.enter("\x03")
+    shell.enter("BEGIN;\r", "=*> ")
+    shell.type("SELECT pg_sleep(602);\r")
+    eventually(lambda: sleeps(database, 602))
+    assert "57014" in shell.enter("\x03", "=!> ")
+    assert "ROLLBACK" in shell.enter("COMMIT;\r")
+
+    assert "CREATE" not in shell.enter("\x1b[200~SELECT 1 / 0;\nCREATE TABLE t (a text);\x1b[201~\r")
+    shell.enter("CREATE TABLE t (a text);\r")
+    for end, result in [("\x03", ""), ("\\.\r", "COPY 1")]:
+        shell.enter("COPY t FROM STDIN;\r", ">> ")
+        shell.enter("a row\r", ">> ")
+        assert result in shell.enter(end)
+    assert psql(database, "-c", "SELECT a FROM t") == "a row\n"
+    shell.type("\x04")
+    assert shell.process.wait(30) == 0
+
+    assert stat.S_IMODE(history.stat().st_mode) == 0o600
+    assert "SELECT 6 *" in history.read_text() and "hunter2" not in history.read_text()
+    shell = terminal("--url", database, HOME=tmp_path)
+    shell.expect("=> ")
+    assert " 42\r\n" in shell.enter("\x12SELECT 6\r")
+
+
+@pytest.mark.parametrize("env", [{}, {"HOME": "/proc/self"}, {"HOME": "/no/such/home"}, {"HOLDFAST_HISTORY": ""}])
+def test_the_history_needs_no_file(database, terminal, env):
+    shell = terminal("--url", database, **env)
+    shell.expect("=> ")
+    assert "WARNING" not in shell.enter("SELECT 6 * 7;\r")
+    assert " 42\r\n" in shell.enter("\x1b[A\r")
+    shell.type("\\q\r")
+    assert shell.process.wait(30) == 0
+
+
+@pytest.mark.parametrize("arguments", [
+    ["-e", f"SELECT {CONTROLS}"], ["--format", "csv", "-e", f"SELECT {CONTROLS}"],
+    ["-e", f"COPY (SELECT {CONTROLS}) TO STDOUT"], ["-e", f"SELECT {CONTROLS}::int"]])
+def test_control_characters_do_not_reach_a_terminal(node, terminal, arguments):
+    assert "\x1b" not in terminal("--url", node.url(), *arguments).expect(ESCAPED)
+
+
+def test_the_shell_ends_with_its_connection(fresh_node, terminal):
+    shell = terminal("--url", fresh_node.url())
+    shell.expect("=> ")
+    assert fresh_node.stop() == 0
+    shell.type("SELECT 1;\r")
+    shell.expect("57P01")
+    assert shell.process.wait(30) == 1
