@@ -183,7 +183,7 @@ class Run:
     def is_held(self, node: Node, why: str) -> None:
         status = node.command(self.new, "status")
         assert f"cluster version {OLD_VERSION}\n" in status and why in status, status
-        assert f"cluster_version {OLD_VERSION}\n" in node.metrics()
+        assert f"holdfast_cluster_version {OLD_VERSION}\n" in node.metrics()
         assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
         node.query("SHOW RANGE LOG")
         node.query("SHOW HOT RANGES")
@@ -218,7 +218,7 @@ class Run:
         shutil.copytree(third.data, self.backup)
         third.start(self.new)
         third.wait_until_ready()
-        wait("the new version", lambda: all(f"cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members))
+        wait("the new version", lambda: all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members))
         first.query(NEW_FEATURE)
         self.serves("the cluster has the new version")
 

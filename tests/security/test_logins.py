@@ -107,7 +107,7 @@ def test_a_verifier_that_libpq_has_made(secure_node):
 def test_failed_logins_are_counted_and_delayed(secure_node):
     def counts():
         metrics = secure_node.metrics()
-        return [metrics.get(f'sql_logins_total{{outcome="{outcome}"}}', 0) for outcome in ("accepted", "refused")]
+        return [metrics.get(f'holdfast_sql_logins_total{{outcome="{outcome}"}}', 0) for outcome in ("accepted", "refused")]
 
     psql(secure_node.url(), "-c", "CREATE ROLE target LOGIN PASSWORD 'a'")
     accepted, refused = counts()
@@ -177,7 +177,7 @@ def test_rules(start, certs, tmp_path):
         rules.with_suffix(".new").rename(rules)
         node.hang_up()
 
-    unusable = 'security_files_unusable{files="rules"}'
+    unusable = 'holdfast_security_files_unusable{files="rules"}'
     node.logs("line 2: the method `ldap` is not supported", lambda: replace("host all bob all trust\nhost all all all ldap"))
     eventually(lambda: node.metrics()[unusable] == 1)
     assert login(node, "ann", password="a") == "ann" and "no pg_hba.conf entry" in login(node, "bob")

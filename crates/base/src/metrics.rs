@@ -1,6 +1,12 @@
 //! Metrics and their registry, which renders them in Prometheus' text format.
 //!
 //! Declare a metric next to the code that it measures and register it once. An update is one atomic add.
+//!
+//! Register a name without a prefix: it is rendered as `holdfast_NAME`. Follow Prometheus' conventions (seconds and
+//! bytes, `_total` for counters), and add a row to `docs/monitoring.md`.
+
+mod process;
+mod released;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,6 +28,10 @@ impl Counter {
     /// Adds `by`.
     pub fn add(&self, by: u64) {
         self.0.fetch_add(by, Ordering::Relaxed);
+    }
+    /// Raises the value to a total that is counted elsewhere.
+    pub fn raise_to(&self, total: u64) {
+        self.0.fetch_max(total, Ordering::Relaxed);
     }
     /// The value.
     pub fn get(&self) -> u64 {
@@ -162,7 +172,7 @@ impl Registry {
         family.series.entry(key).or_insert_with(make).clone()
     }
 
-    /// All metrics in Prometheus' text format.
+    /// All metrics, and the standard metrics of the process, in Prometheus' text format.
     pub fn render(&self) -> String {
         let mut out = String::new();
         for (name, family) in self.0.lock().iter() {
@@ -171,18 +181,29 @@ impl Registry {
                 Some(Metric::Gauge(_) | Metric::FloatGauge(_)) => "gauge",
                 _ => "histogram",
             };
-            let _ = writeln!(out, "# HELP {name} {}\n# TYPE {name} {kind}", family.help);
-            for (labels, metric) in &family.series {
-                let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
-                match metric {
-                    Metric::Counter(c) => drop(writeln!(out, "{name}{braced} {}", c.get())),
-                    Metric::Gauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
-                    Metric::FloatGauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
-                    Metric::Histogram(h) => render_histogram(&mut out, name, labels, h),
-                }
+            let full_name = format!("holdfast_{name}");
+            family.render(&mut out, &full_name, kind, family.help);
+            if let Some((old_name, kind)) = released::name_and_kind(name, kind) {
+                family.render(&mut out, old_name, kind, &format!("The old name of {full_name}."));
             }
         }
+        process::render(&mut out);
         out
+    }
+}
+
+impl Family {
+    fn render(&self, out: &mut String, name: &str, kind: &str, help: &str) {
+        let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} {kind}");
+        for (labels, metric) in &self.series {
+            let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
+            match metric {
+                Metric::Counter(c) => drop(writeln!(out, "{name}{braced} {}", c.get())),
+                Metric::Gauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
+                Metric::FloatGauge(g) => drop(writeln!(out, "{name}{braced} {}", g.get())),
+                Metric::Histogram(h) => render_histogram(out, name, labels, h),
+            }
+        }
     }
 }
 
@@ -194,7 +215,8 @@ fn render_histogram(out: &mut String, name: &str, labels: &str, h: &Histogram) {
         let le = (1u64 << i) as f64 / 1e6;
         let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"{le}\"}} {seen}");
     }
-    let count = h.count();
+    // An observation in progress may be in its bucket, and not yet in the count.
+    let count = h.count().max(seen);
     let _ = writeln!(out, "{name}_bucket{{{labels}{sep}le=\"+Inf\"}} {count}");
     let braced = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
     let sum = h.0.sum_nanos.load(Ordering::Relaxed) as f64 / 1e9;
@@ -214,11 +236,36 @@ mod tests {
         registry.histogram("commit_seconds", &[], "Commit latency.").observe(Duration::from_micros(3));
         registry.float_gauge("offset_seconds", &[], "An offset.").set(-0.25);
         let text = registry.render();
-        assert!(text.contains("# TYPE offset_seconds gauge\noffset_seconds -0.25\n"), "{text}");
-        assert!(text.contains("# TYPE txn_total counter\ntxn_total{path=\"1pc\"} 4\n"), "{text}");
+        assert!(
+            text.contains("# TYPE holdfast_offset_seconds gauge\nholdfast_offset_seconds -0.25\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("# TYPE holdfast_txn_total counter\nholdfast_txn_total{path=\"1pc\"} 4\n"),
+            "{text}"
+        );
         assert!(text.contains("sessions -2\n"), "{text}");
         assert!(text.contains("commit_seconds_bucket{le=\"0.000002\"} 0\n"), "{text}");
         assert!(text.contains("commit_seconds_bucket{le=\"0.000004\"} 1\n"), "{text}");
         assert!(text.contains("commit_seconds_count 1\n"), "{text}");
+    }
+
+    #[test]
+    fn only_metrics_of_the_first_release_have_a_second_name() {
+        let registry = Registry::default();
+        registry.counter("sql_errors_total", &[], "Errors.").inc();
+        registry.counter("storage_syncs_total", &[("engine", "log")], "Syncs.").raise_to(7);
+        registry.counter("sql_logins_total", &[], "Logins.").inc();
+        let text = registry.render();
+        let series: Vec<&str> =
+            text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("process_")).collect();
+        let expected = [
+            "holdfast_sql_errors_total 1",
+            "sql_errors_total 1",
+            "holdfast_sql_logins_total 1",
+            "holdfast_storage_syncs_total{engine=\"log\"} 7",
+            "storage_syncs{engine=\"log\"} 7",
+        ];
+        assert_eq!(series, expected);
     }
 }

@@ -92,6 +92,11 @@ impl Gateway {
         &self.registry
     }
 
+    /// The greatest number of connections.
+    pub fn connections_max(&self) -> usize {
+        self.config.connections_max
+    }
+
     fn draining(&self) -> bool {
         self.drain.is_cancelled()
     }

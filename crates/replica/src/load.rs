@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 use proto::{RangeLoad, Request};
 use tokio::time::Instant;
 
+use crate::metrics::Metrics;
+
 /// One of this many requests is sampled.
 const SAMPLED: u64 = 16;
 /// The newest samples are kept: those of a few seconds in a busy range.
@@ -91,7 +93,7 @@ impl LoadRecorder {
     }
 
     /// Records a request from this node. Background work does not count.
-    pub fn record(&self, request: &Request, gateway: NodeId) {
+    pub fn record(&self, request: &Request, gateway: NodeId, metrics: &Metrics) {
         let is_write = match request {
             Request::Get(_) | Request::Scan(_) => false,
             Request::Commit(_) | Request::Update(_) | Request::Prepare(_) => true,
@@ -100,6 +102,9 @@ impl LoadRecorder {
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
         if is_write {
             self.writes.fetch_add(1, Ordering::Relaxed);
+            metrics.writes.inc();
+        } else {
+            metrics.reads.inc();
         }
         if number.is_multiple_of(SAMPLED)
             && let Some((first, last)) = extent(request)

@@ -18,13 +18,40 @@ pub(crate) struct Metrics {
     pub(crate) truncations: Counter,
     pub(crate) forced_flushes: Counter,
     pub(crate) closed_reads: Counter,
+    pub(crate) log_sync_seconds: Histogram,
+    pub(crate) reads: Counter,
+    pub(crate) writes: Counter,
+    pub(crate) snapshots_installed: Counter,
+    pub(crate) snapshot_sent_bytes: Counter,
 }
 
 impl Metrics {
     /// Registers the metrics.
     pub(crate) fn register(registry: &Registry) -> Metrics {
         let counter = |name, help| registry.counter(name, &[], help);
+        let requests = |kind| {
+            registry.counter(
+                "range_requests_total",
+                &[("kind", kind)],
+                "Requests to ranges that this node leads.",
+            )
+        };
         Metrics {
+            reads: requests("read"),
+            writes: requests("write"),
+            log_sync_seconds: registry.histogram(
+                "raft_log_sync_duration_seconds",
+                &[],
+                "Time to write a batch of the log and to sync it.",
+            ),
+            snapshots_installed: counter(
+                "raft_snapshots_installed_total",
+                "Snapshots that replicas of this node installed.",
+            ),
+            snapshot_sent_bytes: counter(
+                "raft_snapshot_sent_bytes_total",
+                "Bytes of snapshots sent to other nodes.",
+            ),
             log_syncs: counter("raft_log_sync_total", "Synced batches of the node's log writer."),
             log_batch_bytes: counter("raft_log_bytes_total", "Bytes written in synced batches of the log."),
             entries_proposed: counter("raft_entry_total", "Entries proposed; each carries several commands."),

@@ -494,7 +494,7 @@ impl Replica {
                 return Err(self.unavailable(&why));
             }
         }
-        self.load.record(&request, gateway);
+        self.load.record(&request, gateway, &self.shared.metrics);
         self.while_quorum(is_read, incarnation.evaluator.execute(request)).await
     }
 

@@ -255,6 +255,9 @@ impl Store {
         parts.config.check().map_err(OpenError::Config)?;
         let Engines { data, log } = parts.engines;
         let engines = Engines { data: Arc::new(HeadCache::new(data, parts.config.heads)), log };
+        let metrics = Metrics::register(&parts.metrics);
+        let snapshot_rate =
+            SnapshotRate::new(parts.config.snapshot_bytes_per_second, metrics.snapshot_sent_bytes.clone());
         let shared = Arc::new(Shared {
             env: parts.env,
             node: parts.node,
@@ -262,9 +265,9 @@ impl Store {
             engines,
             evaluators: parts.evaluators,
             transport: parts.transport.unwrap_or_else(|| Arc::new(NoTransport)),
-            metrics: Metrics::register(&parts.metrics),
+            metrics,
             log_grown: Arc::new(LogGrown::new(parts.config.log_bytes_max)),
-            snapshot_rate: Arc::new(SnapshotRate::new(parts.config.snapshot_bytes_per_second)),
+            snapshot_rate: Arc::new(snapshot_rate),
             config: parts.config,
             pending_splits: Arc::new(PendingSplits::new()),
             neighbours: Neighbours::default(),

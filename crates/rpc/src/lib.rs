@@ -22,6 +22,7 @@ mod observed_clocks;
 mod packet;
 mod routes;
 mod server_conn;
+mod traffic;
 mod versions;
 
 pub use admin::{Admin, AskError, ask};
@@ -30,6 +31,7 @@ pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};
 pub use node_directory::NodeEntry;
 pub use routes::Route;
+pub use traffic::Traffic;
 pub use versions::Versions;
 
 #[cfg(test)]

@@ -351,6 +351,7 @@ pub(crate) async fn send(shared: &Shared, outbox: &Outbox, mut to: WriteHalf<Str
         let mut packet = outbox.take().await;
         // A node whose disk hangs cannot issue a new timestamp, but must still be able to send.
         packet::seal(&mut packet, shared.clock.now().unwrap_or_else(|_| shared.clock.last()));
+        shared.traffic.sent_bytes.add(packet.len() as u64);
         to.write_all(&packet).await?;
         to.flush().await?;
     }

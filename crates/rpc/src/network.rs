@@ -34,6 +34,7 @@ use crate::link::{Conn, Link};
 use crate::node_directory::{NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
 use crate::routes::{Route, Routes};
+use crate::traffic::Traffic;
 use crate::versions::Versions;
 
 /// The first bytes of a connection between nodes. Connections that begin differently are admin calls. The last bytes
@@ -143,6 +144,7 @@ pub(crate) struct Shared {
     pub clock_offset: ClockOffset,
     pub service: Arc<dyn Service>,
     pub timing: Timing,
+    pub traffic: Traffic,
     /// Why this node must stop.
     pub fault: watch::Sender<Option<String>>,
     /// See [`Network::set_back`].
@@ -270,6 +272,7 @@ impl Shared {
         latest: &AtomicU64,
     ) -> io::Result<(Timestamp, Vec<Frame>)> {
         let (clock, frames) = packet::read(from).await?;
+        self.traffic.received_bytes.add(packet::size(&frames) as u64);
         self.clock.wait_update(clock).await.map_err(io::Error::other)?;
         latest.fetch_max(clock.wall, Ordering::Relaxed);
         Ok((clock, frames))
@@ -315,6 +318,7 @@ impl Network {
             history: parts.history,
             service: parts.service,
             timing: parts.timing,
+            traffic: Traffic::default(),
             fault: watch::Sender::new(None),
             set_back: watch::Sender::new(false),
             quarantined: watch::Sender::new(false),
@@ -336,6 +340,11 @@ impl Network {
         });
         network.0.tasks.lock().push(linking);
         network
+    }
+
+    /// How much this node has sent to other nodes, and received from them.
+    pub fn traffic(&self) -> &Traffic {
+        &self.0.shared.traffic
     }
 
     /// Creates a link to every known node that has none.

@@ -126,6 +126,11 @@ pub(crate) fn greeting(kind: Kind, bodies: &[&[u8]], remembered: u64) -> Vec<u8>
     packet
 }
 
+/// The size of the packet that had these frames.
+pub(crate) fn size(frames: &[Frame]) -> usize {
+    HEAD + CLOCK + frames.iter().map(|frame| FRAME_HEAD + frame.body.len()).sum::<usize>()
+}
+
 /// Reads the next packet: its clock and its frames.
 pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Timestamp, Vec<Frame>)> {
     let length = from.read_u32().await? as usize;

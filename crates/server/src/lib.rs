@@ -15,6 +15,7 @@ mod gc;
 mod http;
 mod listen;
 mod memory_guard;
+mod metrics;
 mod node;
 pub mod placement;
 mod ranges;

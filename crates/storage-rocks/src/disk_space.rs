@@ -70,6 +70,11 @@ impl DiskSpace {
         self.level.load(Ordering::Relaxed) != Level::Ample as u8
     }
 
+    /// The size of the file system and its free space now, in bytes. Zero if unknown.
+    pub fn total_and_free(&self) -> (u64, u64) {
+        (fs2::total_space(&self.path).unwrap_or(0), (self.free)(&self.path).unwrap_or(0))
+    }
+
     /// Call this before a write of `bytes` bytes.
     pub fn check(&self, bytes: usize) -> Result<(), Error> {
         let bytes = self.bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64;

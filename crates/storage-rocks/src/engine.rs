@@ -260,7 +260,12 @@ impl Engine for RocksEngine {
         let cache = self.shared.column_family(self.shared.spaces[0]).ok().and_then(|cf| {
             self.shared.db.property_int_value_cf(cf, rocksdb::properties::BLOCK_CACHE_USAGE).ok().flatten()
         });
+        let (volume_bytes, volume_free_bytes) = self.shared.disk_space.total_and_free();
         EngineStats {
+            volume_bytes,
+            volume_free_bytes,
+            is_stalled: self.int_property("rocksdb.is-write-stopped") > 0
+                || self.int_property("rocksdb.actual-delayed-write-rate") > 0,
             disk_bytes: self.int_property("rocksdb.total-sst-files-size"),
             memtable_bytes: self.int_property("rocksdb.cur-size-all-mem-tables"),
             // All column families share the cache, so each of them reports the usage of all.

@@ -143,6 +143,12 @@ pub struct EngineStats {
     pub writes: u64,
     /// Successful syncs.
     pub syncs: u64,
+    /// Whether writes are delayed or stopped, so that flushes and compactions can catch up.
+    pub is_stalled: bool,
+    /// Size of the file system that has the files.
+    pub volume_bytes: u64,
+    /// Space of that file system that this process can still use.
+    pub volume_free_bytes: u64,
 }
 
 /// The state of an engine at one moment.

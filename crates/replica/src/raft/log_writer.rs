@@ -236,11 +236,15 @@ impl Shared {
     }
 
     fn write(&self, work: &Work) -> Result<(), Error> {
-        if work.sync {
-            self.metrics.log_batch_bytes.add(work.batch.byte_len() as u64);
-            self.metrics.log_syncs.inc();
+        if !work.sync {
+            return self.engine.write_reserved(&work.batch, false);
         }
-        self.engine.write_reserved(&work.batch, work.sync)
+        self.metrics.log_batch_bytes.add(work.batch.byte_len() as u64);
+        self.metrics.log_syncs.inc();
+        let begun = tokio::time::Instant::now();
+        let written = self.engine.write_reserved(&work.batch, true);
+        self.metrics.log_sync_seconds.observe(begun.elapsed());
+        written
     }
 
     fn finish(&self, work: Work, result: Result<(), Error>) {

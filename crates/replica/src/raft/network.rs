@@ -577,7 +577,7 @@ mod tests {
             lease: Arc::new(Lease::new(clock.clone(), hybrid, NodeId(1), within)),
             quiescent: Arc::default(),
             log_retention: LogRetention::default(),
-            snapshot_rate: Arc::new(SnapshotRate::new(0)),
+            snapshot_rate: Arc::new(SnapshotRate::new(0, base::metrics::Counter::default())),
             env: Env::new(clock, 1, Blocking::Inline),
         };
         let peer = peers.new_client(2, &EmptyNode::new()).await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::metrics::Counter;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -10,16 +11,18 @@ pub(crate) struct SnapshotRate {
     bytes_per_second: u64,
     /// When everything that was sent so far has used up its time.
     paid: Mutex<Instant>,
+    sent_bytes: Counter,
 }
 
 impl SnapshotRate {
     /// 0 means no limit.
-    pub(crate) fn new(bytes_per_second: u64) -> SnapshotRate {
-        SnapshotRate { bytes_per_second, paid: Mutex::new(Instant::now()) }
+    pub(crate) fn new(bytes_per_second: u64, sent_bytes: Counter) -> SnapshotRate {
+        SnapshotRate { bytes_per_second, paid: Mutex::new(Instant::now()), sent_bytes }
     }
 
     /// Waits until this many more bytes may be sent.
     pub(super) async fn pay(&self, bytes: usize) {
+        self.sent_bytes.add(bytes as u64);
         if self.bytes_per_second == 0 {
             return;
         }
@@ -40,7 +43,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn all_snapshots_share_the_rate() {
-        let (rate, begun) = (SnapshotRate::new(1_000), Instant::now());
+        let (rate, begun) = (SnapshotRate::new(1_000, Counter::default()), Instant::now());
         let send = || async {
             for _ in 0..5 {
                 rate.pay(500).await;
@@ -49,6 +52,6 @@ mod tests {
         tokio::join!(send(), send());
         // The last of ten pieces waits for the other nine.
         assert_eq!(begun.elapsed().as_secs_f64().round(), 5.0);
-        SnapshotRate::new(0).pay(usize::MAX).await;
+        SnapshotRate::new(0, Counter::default()).pay(usize::MAX).await;
     }
 }

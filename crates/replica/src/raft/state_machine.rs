@@ -456,6 +456,7 @@ impl RaftStateMachine<Types> for StateMachine {
         }
         let lost_keys = installed.map_err(failed)?;
         base::sometimes!("a snapshot was installed");
+        self.metrics.snapshots_installed.inc();
         if lost_keys {
             base::sometimes!("a snapshot skipped a split");
             self.pending_splits.lost();

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::placement::overview::Overview;
+use crate::placement::range_log::Action;
 use plan::{Seen, plan};
 
 /// Interval between two passes. A pass is cheap: it asks no other node.
@@ -157,15 +158,18 @@ async fn pass(
             let list = |nodes: &BTreeSet<NodeId>| {
                 nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(", ")
             };
-            overview.log().add(RangeEvent {
-                at: store.wall_time(),
-                node: store.node(),
-                range: range.id,
-                change: format!("move replicas from nodes {} to nodes {}", list(&before), list(&voters)),
-                key: None,
-                reason: reason(&before, &voters, &broken).to_owned(),
-                error: changed.as_ref().err().map(ToString::to_string),
-            });
+            overview.log().add(
+                Action::Replicate,
+                RangeEvent {
+                    at: store.wall_time(),
+                    node: store.node(),
+                    range: range.id,
+                    change: format!("move replicas from nodes {} to nodes {}", list(&before), list(&voters)),
+                    key: None,
+                    reason: reason(&before, &voters, &broken).to_owned(),
+                    error: changed.as_ref().err().map(ToString::to_string),
+                },
+            );
         }
         match changed {
             Some(Ok(())) => tracing::info!(range = %range.id, ?voters, "changed the voters of a range"),

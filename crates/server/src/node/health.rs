@@ -11,6 +11,7 @@ use rpc::Network;
 use storage::Engines;
 
 use crate::cluster::range_status::RangeStatuses;
+use crate::metrics::Sampler;
 
 /// Updates the gauges of the connections to the other nodes.
 pub fn cluster_gauges(
@@ -56,27 +57,15 @@ pub fn node_gauges(
     });
     let (ranges, withheld) = (ranges.clone(), withheld(metrics));
     metrics.gauge("memory_limit_bytes", &[], "The value of --memory-bytes.").set(memory.bytes_max() as i64);
-    let (data, log) = (engines.data.clone(), engines.log.clone());
+    let sampler = Sampler::new(metrics, &ranges, engines, gateway);
     let (gateway, memory) = (Arc::downgrade(gateway), memory.clone());
     let sessions = metrics.gauge("sql_connections", &[], "Open SQL connections.");
     let used =
         metrics.gauge("memory_reserved_bytes", &[], "Memory reserved by statements and write buffers.");
-    let gauge = |engine, name, help| metrics.gauge(name, &[("engine", engine)], help);
-    let engines = [("data", data), ("log", log)].map(|(name, engine)| {
-        let disk = gauge(name, "storage_disk_bytes", "Bytes of files.");
-        let cache = gauge(name, "storage_block_cache_bytes", "Bytes of cached blocks.");
-        let syncs = gauge(name, "storage_syncs", "Syncs since the start.");
-        (engine, disk, cache, syncs)
-    });
     move || {
         sessions.set(gateway.upgrade().map_or(0, |g| g.registry().len() as i64));
         used.set((memory.used() as i64 - withheld.get()).max(0));
         modes.iter().zip(ranges.modes()).for_each(|(gauge, count)| gauge.set(count as i64));
-        for (engine, disk, cache, syncs) in &engines {
-            let stats = engine.stats();
-            disk.set(stats.disk_bytes as i64);
-            cache.set(stats.block_cache_bytes as i64);
-            syncs.set(stats.syncs as i64);
-        }
+        sampler.sample();
     }
 }

@@ -18,6 +18,7 @@ use super::departures::{self, Departure, Departures};
 use super::mover::Mover;
 use super::overview::{NodeSummary, Summary};
 use super::plan::{Change, Move, View, plan};
+use super::range_log::Action;
 use super::survey::{History, Survey};
 use crate::cluster::calls::Call;
 use crate::ranges::FIRST_RANGE;
@@ -109,15 +110,23 @@ impl Balancer {
                 memory.failed.push((step.clone(), Instant::now()));
             }
         }
-        self.here.overview.log().add(RangeEvent {
-            at: self.here.store.wall_time(),
-            node: self.here.store.node(),
-            range: step.range,
-            change: step.change.to_string(),
-            key: None,
-            reason: step.reason.text().to_owned(),
-            error: done.err(),
-        });
+        let action = match step.change {
+            Change::Replica { .. } => Action::MoveReplica,
+            Change::Leader { .. } => Action::MoveLeader,
+            Change::Merge { .. } => Action::Merge,
+        };
+        self.here.overview.log().add(
+            action,
+            RangeEvent {
+                at: self.here.store.wall_time(),
+                node: self.here.store.node(),
+                range: step.range,
+                change: step.change.to_string(),
+                key: None,
+                reason: step.reason.text().to_owned(),
+                error: done.err(),
+            },
+        );
     }
 
     async fn pass(&self, memory: &mut Memory) -> Result<(), String> {

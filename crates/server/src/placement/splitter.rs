@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Limits;
 use super::overview::Overview;
+use super::range_log::Action;
 use crate::cluster::peers::Peers;
 use crate::ranges::Ranges;
 
@@ -147,15 +148,18 @@ impl Splitter {
     async fn split(&mut self, range: RangeId, at: Key, reason: String) -> Result<(), KvError> {
         tracing::info!(%range, reason, "splitting a range");
         let done = self.ranges.split(at.clone(), true).await;
-        self.overview.log().add(RangeEvent {
-            at: self.store.wall_time(),
-            node: self.store.node(),
-            range,
-            change: "split".to_owned(),
-            key: Some(at),
-            reason,
-            error: done.as_ref().err().map(ToString::to_string),
-        });
+        self.overview.log().add(
+            Action::Split,
+            RangeEvent {
+                at: self.store.wall_time(),
+                node: self.store.node(),
+                range,
+                change: "split".to_owned(),
+                key: Some(at),
+                reason,
+                error: done.as_ref().err().map(ToString::to_string),
+            },
+        );
         done?;
         base::sometimes!("a range was split automatically");
         self.store.reset_load(range);

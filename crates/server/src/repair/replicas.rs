@@ -16,6 +16,7 @@ use super::report::{self, Difference, RangeReport, ReplicaReport, Verdict};
 use super::{Pace, Repair, RepairCall};
 use crate::cluster::calls::Call;
 use crate::cluster::range_status::RangeStatuses;
+use crate::placement::range_log::Action;
 
 /// Timeout of a call to a replica.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -233,17 +234,20 @@ impl Repair {
         let rebuilt = report.replicas.iter().filter(|replica| replica.rebuilt == Some(Ok(())));
         let rebuilt: Vec<String> = rebuilt.map(|replica| replica.node.0.to_string()).collect();
         let mut differences = report.replicas.iter().flat_map(|replica| &replica.differences);
-        overview.log().add(RangeEvent {
-            at: store.wall_time(),
-            node: store.node(),
-            range: report.range,
-            change: match rebuilt.is_empty() {
-                true => "keep replicas that differ".to_owned(),
-                false => format!("rebuild the replica on node {}, which differs", rebuilt.join(" and ")),
+        overview.log().add(
+            Action::Repair,
+            RangeEvent {
+                at: store.wall_time(),
+                node: store.node(),
+                range: report.range,
+                change: match rebuilt.is_empty() {
+                    true => "keep replicas that differ".to_owned(),
+                    false => format!("rebuild the replica on node {}, which differs", rebuilt.join(" and ")),
+                },
+                key: differences.find_map(|difference| difference.key.clone()),
+                reason: evidence,
+                error: report.replicas.iter().find_map(|replica| replica.rebuilt.clone()?.err()),
             },
-            key: differences.find_map(|difference| difference.key.clone()),
-            reason: evidence,
-            error: report.replicas.iter().find_map(|replica| replica.rebuilt.clone()?.err()),
-        });
+        );
     }
 }

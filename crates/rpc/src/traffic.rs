@@ -1,0 +1,12 @@
+//! [`Traffic`]: what the links of a node have carried.
+
+use base::metrics::Counter;
+
+/// Bytes of packets on all links, without greetings and without the overhead of TLS.
+#[derive(Default, Debug)]
+pub struct Traffic {
+    /// To other nodes.
+    pub sent_bytes: Counter,
+    /// From other nodes.
+    pub received_bytes: Counter,
+}
