@@ -1,4 +1,4 @@
-//! Lints and types of the Python and JavaScript sources in `tests`, which have their settings there.
+//! Lints and types of the Python and JavaScript sources. The settings are in `tests`.
 
 use std::process::Command;
 
@@ -22,6 +22,16 @@ fn python() -> Result<()> {
         command
     };
     run_command(module("ruff").args(["check", "--quiet", "--no-cache"]))?;
+    let monitoring = "../deploy/monitoring/generate.py";
+    run_command(module("ruff").args([
+        "check",
+        "--quiet",
+        "--no-cache",
+        "--config",
+        "pyproject.toml",
+        monitoring,
+    ]))?;
+    run_command(module("mypy").arg(monitoring).env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))?;
     run_command(module("mypy").env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Result, bail};
 
 use crate::rocksdb;
-use crate::shell::{has, output, run};
+use crate::shell::{cache_dir, has, output, run};
 
 /// Everything that any command needs.
 pub fn all() -> Result<()> {
@@ -44,6 +44,26 @@ pub fn test_tools() -> Result<()> {
 /// Debian packages for Python and JavaScript.
 pub fn script_tools() -> Result<()> {
     apt(&script_packages())
+}
+
+/// Unpacks Debian's promtool into the cache. To install its package would also start a Prometheus server.
+pub fn promtool() -> Result<()> {
+    let target = cache_dir()?.join("promtool");
+    if has("promtool") || target.is_file() {
+        return Ok(());
+    }
+    if !has("apt-get") {
+        bail!("please install promtool, which comes with Prometheus, then try again");
+    }
+    let work = cache_dir()?.join(format!("promtool-{}", std::process::id()));
+    std::fs::create_dir_all(&work)?;
+    // Since Debian 13 it has a package of its own.
+    let script = "(apt-get download -qq promtool 2>/dev/null || apt-get download -qq prometheus) && dpkg-deb -x ./*.deb .";
+    let unpack = || run(Command::new("sh").current_dir(&work).args(["-c", script]));
+    // The lists of packages may be missing or old. Any installation updates them.
+    unpack().or_else(|_| apt(&["dpkg"]).and_then(|()| unpack()))?;
+    std::fs::rename(work.join("usr/bin/promtool"), target)?;
+    Ok(std::fs::remove_dir_all(work)?)
 }
 
 fn script_packages() -> Vec<&'static str> {

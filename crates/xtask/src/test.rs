@@ -75,6 +75,7 @@ pub fn pytest(args: &[String]) -> Result<()> {
 
 /// Builds the binary, and returns pytest with the environment that the tests need.
 fn pytest_command() -> Result<Command> {
+    setup::promtool()?;
     run(rocksdb::cargo_with_rocksdb()?.args(["build", "--package", "holdfast"]))?;
     let mut command = Command::new(python()?);
     command.current_dir(root().join("tests")).args(["-m", "pytest", "-q"]);
