@@ -51,7 +51,8 @@ def percentiles(histogram: str) -> dict[str, str]:
 STATEMENTS = "holdfast_sql_statement_duration_seconds"
 SYNCS = "holdfast_raft_log_sync_duration_seconds"
 FREE = "holdfast_storage_volume_free_bytes / holdfast_storage_volume_size_bytes"
-UNAVAILABLE = 'max(holdfast_ranges{mode="floor"})'
+# A split or a transfer leaves a range without a leaseholder for a moment. That is no outage.
+UNAVAILABLE = 'max(min_over_time(holdfast_ranges{mode="floor"}[30s]))'
 UNDER_REPLICATED = 'sum(holdfast_ranges{mode=~"degraded|recovery"})'
 
 BY_CLASS = Panel("Statements", "ops", "Finished statements per second, by class.", {"{{class}}": total(STATEMENTS + "_count", "class")})
@@ -67,8 +68,8 @@ SYNC_P99 = Panel("Log sync latency, p99", "s", "Time to write and sync the Raft 
 
 OVERVIEW = [
     Stat("Ready nodes", "short", "Nodes that accept clients.", {"": "sum(holdfast_node_ready) or vector(0)"}, bad=(None, 1)),
-    Stat("Silent nodes", "short", "Members that another node cannot reach.", {"": 'max(holdfast_nodes{state="silent"})'}, bad=(1, None)),
-    Stat("Unavailable ranges", "short", "Ranges without a leaseholder, on the node that sees the most.", {"": UNAVAILABLE}, bad=(1, None)),
+    Stat("Silent nodes", "short", "Members that another node cannot reach. A replaced node counts until --dead-after has passed.", {"": 'max(holdfast_nodes{state="silent"})'}, bad=(1, None)),
+    Stat("Unavailable ranges", "short", "Ranges without a leaseholder or a quorum for 30 s, on the node that sees the most.", {"": UNAVAILABLE}, bad=(1, None)),
     Stat("Under-replicated ranges", "short", "Ranges that serve with a missing or lagging replica.", {"": UNDER_REPLICATED}, bad=(1, None)),
     Stat("Least free disk", "percentunit", "Free space of the fullest volume.", {"": f"min({FREE})"}, bad=(None, 0.15)),
     Stat("Cluster version", "none", "It rises when all nodes run a newer binary.", {"": "min(holdfast_cluster_version)"}),
@@ -98,11 +99,11 @@ SQL = [
     CONNECTIONS,
     Panel("Logins", "ops", "Many accepted logins mean that clients use no connection pool.", {"{{outcome}}": total("holdfast_sql_logins_total", "outcome")}),
     QUERY_MEMORY,
-    Panel("Undecided intents", "short", "Writes of transactions that are not cleaned up yet, at the last pass of recovery.", {NODE: "holdfast_txn_undecided_intents"}),
+    Panel("Slow statements", "ops", "Statements that took at least log_min_duration_statement. The log has their plans.", {NODE: rate("holdfast_sql_slow_statements_total")}),
 ]
 
 RANGES = [
-    Panel("Ranges with a leaseholder", "short", "The number of ranges that serve.", {"ranges": "sum(holdfast_range_leaseholders)"}),
+    Panel("Ranges that serve", "short", "Ranges with a leaseholder and a quorum.", {"ranges": 'sum(holdfast_ranges{mode!="floor"})'}),
     Panel("Ranges with a problem", "short", "All lines are 0 in a healthy cluster.", {"unavailable": UNAVAILABLE, "under-replicated": UNDER_REPLICATED, "replicas in quarantine": "sum(holdfast_range_replicas_quarantined)"}),
     Panel("Replicas", "short", "Replicas on each node.", {NODE: "holdfast_range_replicas"}),
     Panel("Leaseholders", "short", "Ranges that each node leads.", {NODE: "holdfast_range_leaseholders"}),
