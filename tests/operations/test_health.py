@@ -1,5 +1,6 @@
 """What the HTTP port tells Kubernetes while a node starts, lacks a quorum, and stops."""
 
+import select
 import signal
 import urllib.error
 import urllib.request
@@ -95,3 +96,22 @@ def test_a_draining_node_is_not_ready_and_accepts_clients_until_the_wait_ends(st
 
 def test_the_drain_wait_ends_by_itself(start):
     assert start(flags=["--drain-wait", "200ms"]).stop() == 0
+
+
+def test_a_transaction_that_ends_during_a_drain_is_followed_by_57p01(start):
+    """libpq took the error for a notice if it came in one piece with the result of COMMIT."""
+    node = start()
+    connections = [psycopg.connect(node.url()) for _ in range(3)]
+    for connection in connections:
+        connection.execute("SELECT 1")
+    with psycopg.connect(node.url(), autocommit=True) as idle:
+        node.process.send_signal(signal.SIGTERM)
+        select.select([idle], [], [], 60)
+    for connection in connections:
+        connection.pgconn.send_query(b"COMMIT")
+        select.select([connection], [], [], 60)
+        # Another round trip, so that all that the node has sent at once has arrived.
+        probe(node.http_addr, "/healthz")
+        assert connection.pgconn.get_result().command_status == b"COMMIT" and connection.pgconn.get_result() is None
+        with connection, pytest.raises(psycopg.errors.AdminShutdown):
+            connection.execute("SELECT 1")

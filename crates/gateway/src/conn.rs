@@ -28,6 +28,10 @@ use crate::sink::ClientSink;
 /// While a statement runs, at most this many bytes of the next messages are read.
 const READ_AHEAD_BYTES: usize = 64 << 10;
 
+/// In a drain, an idle session gets its 57P01 as the answer to its next message, or after this time. libpq takes an error
+/// that arrives together with the last result for a notice, and the application would only see a closed connection.
+const DRAIN_PAUSE: Duration = Duration::from_millis(250);
+
 /// Opens the session of a client that has authenticated, and serves it to its end.
 pub async fn serve(gateway: &Gateway, client: Authenticated) {
     let Authenticated { stream, buf, startup } = client;
@@ -154,6 +158,8 @@ where
                 biased;
                 error = self.cancel.ended() => return Err(Closing::Fatal(error)),
                 () = self.gateway.drained(), if self.session.status() == TxnStatus::Idle => {
+                    // Whatever the client sends meanwhile is not run.
+                    let _ = tokio::time::timeout(DRAIN_PAUSE, self.reader.read_buf(&mut self.buf)).await;
                     return Err(Closing::Fatal(shutting_down()));
                 }
                 () = self.gateway.terminate.cancelled() => return Err(Closing::Fatal(shutting_down())),
