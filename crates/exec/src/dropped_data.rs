@@ -34,8 +34,12 @@ fn read(bytes: &[u8]) -> datum::Result<(u64, Span)> {
     Ok((at, Span::new(Key::from(start), Key::from(end))))
 }
 
-/// Clears all spans that are due. Returns the time until the next one is due, if there is one.
-pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
+fn nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// All records, and for how many nanoseconds their spans are kept.
+async fn records(node: &Node) -> datum::Result<(Vec<(Key, Bytes)>, u64)> {
     let notes = node
         .coordinator
         .run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
@@ -43,8 +47,6 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
         })
         .await
         .map_err(|error| from_txn(&error))?;
-    let now = node.env.clock().wall();
-    let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
     let commit_max = nanos(node.config.commit_max);
     // A read in a cleared span is refused only if it is older than `read_below`, so all readers of the span must be
     // gone.
@@ -53,6 +55,33 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
         // That refusal holds for the whole range, whose zone may keep old versions for longer.
         ttl = ttl.max(node.newest_catalog().await?.longest_gc_ttl().map_or(0, nanos));
     }
+    Ok((notes, ttl))
+}
+
+/// The spans that are not cleared yet. Times are nanoseconds since 1970.
+pub(crate) struct Waiting {
+    pub count: usize,
+    /// When the first was dropped.
+    pub oldest: u64,
+    /// When it may be cleared.
+    pub due: u64,
+}
+
+/// `None` if all spans are cleared.
+pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Waiting>> {
+    let (notes, ttl) = records(node).await?;
+    let times = notes.iter().map(|(_, value)| Ok(read(value)?.0)).collect::<datum::Result<Vec<u64>>>()?;
+    Ok(times.iter().min().map(|&oldest| Waiting {
+        count: times.len(),
+        oldest,
+        due: oldest.saturating_add(ttl),
+    }))
+}
+
+/// Clears all spans that are due. Returns the time until the next one is due, if there is one.
+pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
+    let (notes, ttl) = records(node).await?;
+    let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
     for (key, value) in notes {
         let (at, span) = read(&value)?;

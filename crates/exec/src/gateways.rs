@@ -1,7 +1,11 @@
 //! [`Gateways`]: access to the sessions of other nodes. The process id of a session tells which node it may be at.
 
 use base::NodeId;
+use datum::Error;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
+
+use crate::jobs::Job;
+use crate::statement_stats::{StatementKey, StatementReport};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
 /// node id; the sign bit is 0.
@@ -19,6 +23,38 @@ pub trait Gateways: Send + Sync {
 
     /// Sends notifications to the listeners of all other nodes, in order, without waiting.
     fn notify(&self, notifications: Vec<Notification>);
+
+    /// The statement statistics of each other node.
+    fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>>;
+
+    /// Resets statement statistics at all other nodes. Returns those that have not answered.
+    fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;
+
+    /// The jobs of the other nodes, and those that the SQL layer of this node does not know.
+    fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>>;
+}
+
+/// What several nodes have answered.
+#[derive(Default)]
+pub struct Gathered<T> {
+    /// The answers.
+    pub found: T,
+    /// The nodes that have not answered in time, or whose binary does not know the question.
+    pub missing: Vec<NodeId>,
+}
+
+impl<T> Gathered<T> {
+    /// The same with other answers.
+    pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Gathered<U> {
+        Gathered { found: change(self.found), missing: self.missing }
+    }
+}
+
+/// A warning for each node that has not answered.
+pub(crate) fn warnings<'a>(missing: &'a [NodeId], effect: &'a str) -> impl Iterator<Item = Error> + 'a {
+    missing.iter().map(move |node| {
+        Error::new(datum::error::sqlstate::WARNING, format!("node {} has not answered: {effect}", node.0))
+    })
 }
 
 /// The process id for a session of this node. The numbers repeat after about a million sessions.

@@ -17,6 +17,7 @@
 mod advisory;
 pub mod api;
 pub mod audit;
+pub mod blocking;
 mod bounds;
 pub mod cancel;
 mod conflict;
@@ -31,11 +32,13 @@ mod garbage;
 mod gateways;
 mod hot_rows;
 pub mod index_check;
+pub mod jobs;
 mod kv;
 mod layout_cache;
 mod login;
 pub mod node;
 pub mod notify;
+mod observer;
 mod operators;
 pub mod planted;
 mod pushdown;
@@ -44,6 +47,7 @@ pub mod sequence;
 pub mod session;
 pub mod settings;
 mod signal;
+pub mod statement_stats;
 mod status;
 mod stored_catalog;
 mod table_key;
@@ -60,10 +64,12 @@ pub use catalog::keys::{
     first_row as first_row_key, next_id as next_id_key, next_node as next_node_key,
     next_range as next_range_key,
 };
-pub use gateways::{Gateways, may_be_at, process_id};
+pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::Credentials;
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};
+pub use observer::{KeyNames, Observer, Roles};
 pub use session::Session;
+pub use time::to_postgres;
 
 #[doc(hidden)]
 pub mod testing;

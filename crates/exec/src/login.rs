@@ -73,16 +73,19 @@ impl Node {
     /// # Errors
     /// If the catalog cannot be read.
     pub async fn credentials(&self, user: &str) -> Result<Credentials> {
-        let catalog = self.present_catalog().await?;
+        Ok(self.credentials_in(&*self.present_catalog().await?, user))
+    }
+
+    pub(crate) fn credentials_in(&self, catalog: &Snapshot, user: &str) -> Credentials {
         let Some(role) = catalog.role(user) else {
-            return Ok(Credentials { password: None, roles: Vec::new() });
+            return Credentials { password: None, roles: Vec::new() };
         };
         let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
         let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
-        Ok(Credentials {
+        Credentials {
             password,
             roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
-        })
+        }
     }
 
     fn has_expired(&self, role: &RoleDescriptor) -> bool {
@@ -95,7 +98,10 @@ impl Node {
 
     /// Checks that a role may open a session in a database.
     pub(crate) async fn login(&self, startup: &Startup) -> Result<Login> {
-        let catalog = self.present_catalog().await?;
+        self.login_in(self.present_catalog().await?, startup)
+    }
+
+    pub(crate) fn login_in(&self, catalog: Arc<Snapshot>, startup: &Startup) -> Result<Login> {
         let refused =
             |why| Error::new(sqlstate::INVALID_AUTHORIZATION, format!("role \"{}\" {why}", startup.user));
         let role = catalog.role(&startup.user).ok_or_else(|| refused("does not exist"))?;
@@ -158,7 +164,7 @@ impl Node {
         self.note_login(startup, Err(error));
     }
 
-    /// Counts and audits a login. `outcome`: the process id of its session.
+    /// Counts and audits a login. `outcome`: the process id of its session, or 0 if it has none.
     pub(crate) fn note_login(&self, startup: &Startup, outcome: std::result::Result<i32, &Error>) {
         let (user, database, peer) = (&startup.user, database_name(startup), &startup.peer);
         match outcome {
@@ -190,7 +196,7 @@ impl Node {
                 failure,
             };
             self.audit(&Record {
-                session: outcome.ok(),
+                session: outcome.ok().filter(|pid| *pid != 0),
                 user,
                 role: user,
                 database,

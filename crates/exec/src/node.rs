@@ -20,6 +20,7 @@ use crate::advisory::{Claims, Manager};
 use crate::cancel::Reason;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
+use crate::jobs::Jobs;
 use crate::layout_cache::LayoutCache;
 use crate::notify::Channels;
 use crate::rmw_prediction::RmwPrediction;
@@ -27,6 +28,7 @@ use crate::sequence::Sequences;
 use crate::session::replay::digest::DigestKey;
 use crate::session::replay::metrics::ReplayCounters;
 use crate::session::shared::SessionShared;
+use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
 use crate::time::to_postgres;
 
@@ -121,6 +123,8 @@ pub struct Node {
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
     pub(crate) counters: Counters,
     pub(crate) replays: ReplayCounters,
+    pub(crate) statement_stats: StatementStats,
+    pub(crate) jobs: Arc<Mutex<Jobs>>,
     pub(crate) hot_rows: HotRows,
     pub(crate) rmw_prediction: RmwPrediction,
     pub(crate) digest_key: DigestKey,
@@ -193,6 +197,8 @@ impl Node {
             channels: Channels::default(),
             counters,
             replays,
+            statement_stats: StatementStats::new(started),
+            jobs: Arc::default(),
             hot_rows: HotRows::default(),
             rmw_prediction: RmwPrediction::default(),
             digest_key,

@@ -12,6 +12,6 @@ pub(crate) fn from_postgres(micros: i64) -> Timestamp {
 }
 
 /// The timestamp for a number of nanoseconds since 1970-01-01 UTC.
-pub(crate) fn to_postgres(wall_nanos: u64) -> i64 {
+pub fn to_postgres(wall_nanos: u64) -> i64 {
     i64::try_from(wall_nanos / 1000).unwrap_or(i64::MAX) - POSTGRES_EPOCH_MICROS
 }

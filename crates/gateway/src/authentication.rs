@@ -37,9 +37,9 @@ pub async fn run(
     let client = Client { encrypted, address, database, user, roles: &credentials.roles };
     let rules = security.rules();
     let checked = match rules.find(&client) {
-        None => Err(refused_by_rules("no pg_hba.conf entry", &client)),
+        None => Err(refused_by_rules("no pg_hba.conf entry", &client).into()),
         Some(rule) if rule.method == Method::Reject => {
-            Err(refused_by_rules("pg_hba.conf rejects connection", &client))
+            Err(refused_by_rules("pg_hba.conf rejects connection", &client).into())
         }
         Some(rule) => {
             let mock = Verifier::mock(&gateway.config.secret.to_be_bytes(), user);
@@ -52,13 +52,13 @@ pub async fn run(
     checked
 }
 
-fn refused_by_rules(what: &str, client: &Client<'_>) -> Ended {
+pub fn refused_by_rules(what: &str, client: &Client<'_>) -> Error {
     let Client { user, database, .. } = client;
     let host = client.address.map(|address| address.to_canonical().to_string()).unwrap_or_default();
     let encryption = if client.encrypted { "SSL encryption" } else { "no encryption" };
     let message =
         format!("{what} for host \"{host}\", user \"{user}\", database \"{database}\", {encryption}");
-    Error::new(sqlstate::INVALID_AUTHORIZATION, message).into()
+    Error::new(sqlstate::INVALID_AUTHORIZATION, message)
 }
 
 async fn check(

@@ -9,6 +9,7 @@ mod error;
 mod frame;
 mod handshake;
 mod out;
+mod password_login;
 mod registry;
 mod sink;
 mod startup;
@@ -20,6 +21,7 @@ use base::env::Stream;
 use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
 
+pub use password_login::Pass;
 pub use registry::Registry;
 
 /// Limits of a gateway, and how its clients log in.
@@ -49,6 +51,8 @@ pub struct Gateway {
     registry: Registry,
     pending: Pending,
     throttle: Throttle,
+    /// Logins of the console hash one password at a time, so that they cannot occupy all processors.
+    hashing: Arc<tokio::sync::Semaphore>,
     drain: CancellationToken,
     terminate: CancellationToken,
 }
@@ -63,6 +67,7 @@ impl Gateway {
             registry,
             pending: Pending::default(),
             throttle: Throttle::default(),
+            hashing: Arc::new(tokio::sync::Semaphore::new(1)),
             drain: CancellationToken::new(),
             terminate: CancellationToken::new(),
         }

@@ -53,6 +53,7 @@ pub use load::Indivisible;
 pub use planted::Bugs;
 #[cfg(any(test, feature = "planted-bugs"))]
 pub use planted::{Bug, plant};
+pub use raft::snapshot_progress::SnapshotProgress;
 pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(feature = "unruly")]
 pub use raft_faults::misbehave;

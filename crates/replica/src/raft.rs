@@ -27,6 +27,7 @@ mod message;
 mod network;
 mod runtime;
 mod snapshot;
+pub(crate) mod snapshot_progress;
 mod snapshot_rate;
 mod state_machine;
 mod types;

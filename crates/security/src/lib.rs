@@ -19,6 +19,7 @@ mod reload;
 pub mod scram;
 mod throttle;
 mod tls;
+pub mod token;
 
 pub use pending::{Pending, Ticket};
 pub use reload::Security;

@@ -20,6 +20,7 @@ pub mod disk_history;
 pub mod first_use;
 pub mod gateways;
 pub mod identity;
+pub mod inspection;
 pub mod join_service;
 pub mod membership;
 pub mod old_copy;

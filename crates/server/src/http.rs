@@ -4,15 +4,19 @@
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
+use axum::extract::connect_info::Connected;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::serve::IncomingStream;
 use base::env::{Listener, Stream};
 use base::metrics::Registry;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
+
+use crate::console::Peer;
 
 /// The state of the node that the endpoints report.
 pub struct Health {
@@ -104,6 +108,12 @@ impl axum::serve::Listener for Port {
     }
 }
 
+impl Connected<IncomingStream<'_, Port>> for Peer {
+    fn connect_info(stream: IncomingStream<'_, Port>) -> Peer {
+        Peer(stream.remote_addr().clone())
+    }
+}
+
 /// Pause after a failed accept, for example when the process is out of file descriptors.
 const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
 
@@ -115,7 +125,8 @@ pub async fn serve(listener: Box<dyn Listener>, health: Arc<Health>, stop: Cance
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
         .fallback(page)
-        .with_state(health);
+        .with_state(health)
+        .into_make_service_with_connect_info::<Peer>();
     let served =
         axum::serve(Port(listener), app).with_graceful_shutdown(async move { stop.cancelled().await });
     if let Err(error) = served.await {

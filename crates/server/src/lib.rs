@@ -11,6 +11,7 @@ mod audit_file;
 mod clock;
 pub mod cluster;
 mod config;
+mod console;
 mod gc;
 mod http;
 mod listen;

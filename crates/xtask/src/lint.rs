@@ -59,5 +59,7 @@ fn javascript() -> Result<()> {
         "include": [sources.join("*.js")],
     });
     std::fs::write(&project, settings.to_string())?;
-    run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project))
+    run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project))?;
+    let console = root().join("crates/server/src/console/tsconfig.json");
+    run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(console))
 }

@@ -29,7 +29,7 @@ pub fn build_tools() -> Result<()> {
     apt(&packages)
 }
 
-/// Debian packages for testing: psql and pg_dump, pgbench, and what the drivers run on.
+/// Debian packages for testing: psql and pg_dump, pgbench, a browser, and what the drivers run on.
 pub fn test_tools() -> Result<()> {
     let mut packages = script_packages();
     if !has("psql") {
@@ -37,6 +37,9 @@ pub fn test_tools() -> Result<()> {
     }
     if !has("pgbench") {
         packages.push("postgresql-contrib");
+    }
+    if !has("chromium") {
+        packages.extend(["chromium", "fonts-dejavu-core"]);
     }
     apt(&packages)
 }

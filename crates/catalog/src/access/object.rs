@@ -12,7 +12,7 @@ use crate::{Descriptor, DescriptorId, RelationKind, Snapshot, system};
 const SECRET_TABLES: [&str; 5] =
     ["pg_authid", "pg_shadow", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_file_settings"];
 /// Functions that PUBLIC may not call.
-const OPERATOR_FUNCTIONS: [&str; 2] = ["pg_reload_conf", "pg_stat_reset"];
+const OPERATOR_FUNCTIONS: [&str; 3] = ["pg_reload_conf", "pg_stat_reset", "pg_stat_statements_reset"];
 
 /// The kinds of objects, as far as their privileges differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,10 @@ use super::table::SystemTable;
 use crate::system_ids::PG_CATALOG;
 
 system_tables! { PG_CATALOG:
+    HOLDFAST_JOBS = holdfast_jobs(12903) {
+        kind Text, description Text, state Text, progress Text, node_id Int8, pid Int4, usename Name,
+        started TimestampTz, ended TimestampTz,
+    }
     PG_STAT_ACTIVITY = pg_stat_activity(12006) {
         datid Oid, datname Name, pid Int4, leader_pid Int4, usesysid Oid, usename Name, application_name Text,
         client_addr Text, client_hostname Text, client_port Int4, backend_start TimestampTz,
@@ -101,6 +105,20 @@ system_tables! { PG_CATALOG:
         pid Int4, ssl Bool, version Text, cipher Text, bits Int4, client_dn Text, client_serial Numeric,
         issuer_dn Text,
     }
+    PG_STAT_STATEMENTS = pg_stat_statements(12901) {
+        userid Oid, dbid Oid, toplevel Bool, queryid Int8, query Text, plans Int8, total_plan_time Float8,
+        min_plan_time Float8, max_plan_time Float8, mean_plan_time Float8, stddev_plan_time Float8,
+        calls Int8, total_exec_time Float8, min_exec_time Float8, max_exec_time Float8,
+        mean_exec_time Float8, stddev_exec_time Float8, rows Int8, shared_blks_hit Int8,
+        shared_blks_read Int8, shared_blks_dirtied Int8, shared_blks_written Int8, local_blks_hit Int8,
+        local_blks_read Int8, local_blks_dirtied Int8, local_blks_written Int8, temp_blks_read Int8,
+        temp_blks_written Int8, blk_read_time Float8, blk_write_time Float8, temp_blk_read_time Float8,
+        temp_blk_write_time Float8, wal_records Int8, wal_fpi Int8, wal_bytes Numeric, jit_functions Int8,
+        jit_generation_time Float8, jit_inlining_count Int8, jit_inlining_time Float8,
+        jit_optimization_count Int8, jit_optimization_time Float8, jit_emission_count Int8,
+        jit_emission_time Float8,
+    }
+    PG_STAT_STATEMENTS_INFO = pg_stat_statements_info(12902) { dealloc Int8, stats_reset TimestampTz }
     PG_STAT_SUBSCRIPTION = pg_stat_subscription(12126) {
         subid Oid, subname Name, pid Int4, relid Oid, received_lsn Text, last_msg_send_time TimestampTz,
         last_msg_receipt_time TimestampTz, latest_end_lsn Text, latest_end_time TimestampTz,

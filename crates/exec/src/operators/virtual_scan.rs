@@ -7,7 +7,9 @@ use datum::function::Comparison;
 use datum::{Datum, Expr};
 
 use super::{Cx, Next, Operator};
-use crate::virtual_tables::{self, VirtualContext};
+use crate::api::Severity;
+use crate::gateways::warnings;
+use crate::virtual_tables::{self, Reported, VirtualContext};
 
 pub(super) struct VirtualScan<'p> {
     table: &'p Arc<TableDescriptor>,
@@ -51,7 +53,11 @@ impl Operator for VirtualScan<'_> {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
             let sessions = if table.needs_sessions() { cx.node.statuses().await } else { Vec::new() };
+            let reported = Reported::gather(table, cx.node).await;
             let session = &cx.state.session;
+            for warning in warnings(&reported.missing, "its rows are missing") {
+                session.shared.notice(Severity::Warning, warning);
+            }
             let portals = session.portals.lock().clone();
             let context = VirtualContext {
                 catalog: &session.catalog,
@@ -59,6 +65,7 @@ impl Operator for VirtualScan<'_> {
                 user: &session.user,
                 pid: session.pid,
                 sessions: &sessions,
+                reported: &reported.found,
                 portals: &portals,
                 first_column: self.condition.and_then(|c| first_column(c, &cx.state.registers)),
                 session: &**session,

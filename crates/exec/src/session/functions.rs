@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use base::version::Version;
 use catalog::access::Privileges;
 use catalog::names::{quote, regclass, regclass_name, split_identifiers};
 use catalog::{CatalogView, DescriptorId, FIRST_USER_ID, system};
@@ -147,6 +148,10 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
             let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
             let pids = Waits::new(&session.node).blockers(pid);
             Datum::array(Type::Int4, pids.into_iter().map(Datum::Int4).collect())
+        }
+        (sql::RESET_STATEMENTS, args) => session.reset_statements(args)?,
+        (sql::MAY_RESET_STATEMENTS, _) => {
+            session.node.require_version(Version::PLACEMENT, sql::RESET_STATEMENTS).map(|()| Datum::Null)?
         }
         ("pg_backend_pid", _) => Datum::Int4(session.pid),
         ("pg_cancel_backend", [pid]) => session.signal(pid, SessionSignal::Cancel)?,

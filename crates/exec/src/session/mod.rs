@@ -15,6 +15,7 @@
 mod as_of;
 mod audit;
 mod control;
+mod counted;
 mod cursor;
 mod functions;
 pub(crate) mod identity;
@@ -60,6 +61,7 @@ use crate::node::Node;
 use as_of::SuspendedTx;
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
+pub(crate) use ranges::pretty as pretty_key;
 use replay::{Log, RecordedValues};
 use run::Run;
 pub(crate) use run::guard;
@@ -92,6 +94,8 @@ pub struct Session {
     portals: HashMap<String, Portal>,
     /// The COPY FROM STDIN under way.
     copy: Option<CopyIn>,
+    /// Its job and its statistics. They outlast a retry of the transaction.
+    copying: Option<Box<counted::Copying>>,
     /// The steps of the transaction, which are replayed after a conflict.
     log: Log,
     /// The non-deterministic values that the current statement got.
@@ -147,6 +151,7 @@ impl Session {
             statements: HashMap::default(),
             portals: HashMap::default(),
             copy: None,
+            copying: None,
             log: Log::default(),
             recorded: Arc::default(),
             autocommit: false,
@@ -194,7 +199,7 @@ impl Session {
     /// After an error the rest of the string is skipped. At the end the caller sends ReadyForQuery with
     /// [`Session::status`].
     pub async fn simple<S: Sink>(&mut self, sql: &str, sink: &mut S) -> Result<Completion> {
-        self.copy = None;
+        (self.copy, self.copying) = (None, None);
         self.portals.remove("");
         self.note_query(sql);
         match sql::parse(sql) {
@@ -513,7 +518,7 @@ impl Session {
 
     /// Sync: ends an implicit transaction. The caller sends an error before ReadyForQuery.
     pub async fn sync<S: Sink>(&mut self, sink: &mut S) -> Result<()> {
-        self.copy = None;
+        (self.copy, self.copying) = (None, None);
         let ended = self.end_implicit().await;
         self.wait_for_unlock().await;
         self.flush_notices(sink);
@@ -555,7 +560,7 @@ impl Session {
 
     /// CopyFail: ends the COPY with the statement's error, 57014.
     pub async fn copy_fail(&mut self, message: &str) -> Error {
-        self.copy = None;
+        (self.copy, self.copying) = (None, None);
         self.queue.clear();
         self.shared.cancel.end();
         let error = Error::new(sqlstate::QUERY_CANCELED, format!("COPY from stdin failed: {message}"));
@@ -583,7 +588,7 @@ impl Session {
 
     /// Ends the session: rolls back its transaction, and removes it from pg_stat_activity.
     pub async fn close(mut self) {
-        self.copy = None;
+        (self.copy, self.copying) = (None, None);
         self.rollback();
         self.wait_for_unlock().await;
     }

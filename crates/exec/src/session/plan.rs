@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use datum::{Datum, Error, Result, Type};
 use sql::plan::Plan;
 use sql::statement::ExplainFormat;
@@ -91,6 +92,14 @@ impl Session {
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
         let (mut statement, uses) = sql::bind_with_uses(parsed, &session.catalog, &context)?;
+        if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
+            && uses.tables.iter().any(|used| crate::virtual_tables::is_reported(used.table))
+        {
+            self.node.require_version(
+                Version::PLACEMENT,
+                "a stored query of pg_stat_statements or holdfast_jobs",
+            )?;
+        }
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &session.rights).err();
         let objects = Objects::of(&statement, &uses, &session);

@@ -1,6 +1,7 @@
 //! Prepared statements and portals.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
@@ -162,6 +163,8 @@ pub(super) struct Portal {
     pub logged: bool,
     /// When it was made, for pg_cursors.
     pub created: i64,
+    /// For how long it has run so far.
+    pub spent: Duration,
     /// It was made by DECLARE.
     pub declared: bool,
     /// DECLARE BINARY.
@@ -206,6 +209,7 @@ impl Portal {
             savepoints: 0,
             logged: false,
             created: 0,
+            spent: Duration::ZERO,
             declared: false,
             binary: false,
             scroll: false,

@@ -193,7 +193,7 @@ impl Session {
 }
 
 /// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
-fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
+pub(crate) fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
     if *key == Key::MIN {
         return "<min>".to_owned();
     }

@@ -75,6 +75,7 @@ impl Session {
         let had_failed = self.block == Block::Failed;
         self.autocommit = run.commit && matches!(self.block, Block::None | Block::Implicit);
         let audited = self.audit_begin(portal);
+        let counting = self.count_begin(portal, before);
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let result = self.execute_with_retries(portal, run, &mut recorder).await;
         let result = result.map_err(|error| self.explained(error));
@@ -82,7 +83,9 @@ impl Session {
             self.shared.cancel.end();
         }
         self.flush_notices(&mut recorder);
-        self.node.counters.seconds.observe(clock.monotonic().saturating_sub(before));
+        let took = clock.monotonic().saturating_sub(before);
+        self.node.counters.seconds.observe(took);
+        self.count_end(counting, portal, (took, run.max_rows), &result);
         if let Err(error) = &result {
             self.leave_past(None);
             self.node.counters.errors.inc();

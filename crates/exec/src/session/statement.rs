@@ -20,6 +20,7 @@ use crate::dml::deferred::Deferred;
 use crate::hot_rows::Guard;
 use crate::node::Node;
 use crate::sequence::SequenceState;
+use crate::statement_stats::StatementKey;
 
 /// A row of pg_cursors.
 #[derive(Clone, Debug)]
@@ -53,6 +54,8 @@ pub(crate) enum Wanted {
     Advisory(Call),
     /// A signal to a session, possibly of another node.
     Signal(i32, SessionSignal),
+    /// pg_stat_statements_reset, at all nodes.
+    ResetStatements(StatementKey),
 }
 
 /// The session as the expressions of one statement see it.
@@ -170,6 +173,17 @@ impl StatementSession {
         let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
         let found = self.recorded.signalled(pid, signal);
         found.map(Datum::Bool).ok_or_else(|| self.want(Wanted::Signal(pid, signal)))
+    }
+
+    /// pg_stat_statements_reset: the row is evaluated again when all nodes have been asked.
+    pub fn reset_statements(&self, args: &[Datum]) -> Result<Datum> {
+        let arg = |at: usize| args.get(at).and_then(Datum::as_i64).unwrap_or(0);
+        let filter =
+            StatementKey { role: arg(0) as u32, database: arg(1) as u32, query_id: arg(2).cast_unsigned() };
+        match self.recorded.has_reset(filter) {
+            true => Ok(Datum::text("")),
+            false => Err(self.want(Wanted::ResetStatements(filter))),
+        }
     }
 
     /// Calls an advisory lock function. The row is evaluated again when the call is done.

@@ -33,6 +33,14 @@ impl StatementSession {
                 self.recorded.note_signalled(pid, signal, found);
                 Ok(())
             }
+            Wanted::ResetStatements(filter) => {
+                let missing = self.node.reset_statements(filter).await;
+                for warning in crate::gateways::warnings(&missing, "its statistics may not be reset") {
+                    self.shared.notice(Severity::Warning, warning);
+                }
+                self.recorded.note_reset(filter);
+                Ok(())
+            }
             Wanted::Look(id) => {
                 let sequence =
                     self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;

@@ -21,6 +21,7 @@ mod privileges;
 mod procs;
 mod relations;
 mod rows;
+mod statements;
 mod statistics;
 mod types;
 mod viewer;
@@ -49,6 +50,8 @@ pub struct VirtualContext<'a> {
     pub pid: i32,
     /// The sessions of all nodes, for tables that need them.
     pub sessions: &'a [SessionStatus],
+    /// The statement statistics or the jobs of all nodes, for tables that need them.
+    pub reported: &'a Reported,
     /// The session's cursors and portals, for pg_cursors.
     pub portals: &'a [OpenPortal],
     /// The value that the query requires in the first column. Rows with another value may be omitted.
@@ -100,6 +103,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     policies::TABLES,
     procs::TABLES,
     relations::TABLES,
+    statements::TABLES,
     statistics::TABLES,
     types::TABLES,
     views::TABLES,
@@ -108,6 +112,8 @@ pub static TABLES: &[&[VirtualTable]] = &[
 pub(crate) use cursors::PG_CURSORS_ID;
 pub(crate) use functions::{call, named_object};
 pub(crate) use procs::{function_name, functions_named};
+pub use statements::Reported;
+pub(crate) use statements::is_reported;
 
 #[cfg(test)]
 mod tests;

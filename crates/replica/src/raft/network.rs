@@ -28,6 +28,7 @@ use proto::{BoxFuture, RangeDescriptor};
 use super::commit_notifier::{CommitNotifier, Then};
 use super::log_retention::LogRetention;
 use super::snapshot::{Pieces, RangeSnapshot};
+use super::snapshot_progress::SnapshotProgress;
 use super::snapshot_rate::SnapshotRate;
 use super::types::{RaftVote, Types};
 use crate::closed_ts::Closed;
@@ -402,6 +403,9 @@ impl Peer {
         let unreadable = |e: storage::Error| Unreachable::new(&e);
         let mut pieces = Pieces::new(self.range, contents).map_err(unreadable)?;
         let (id, mut number) = (self.rng.next_u64(), 0);
+        let progress =
+            SnapshotProgress { range: self.range, to: self.node, began: self.env.clock().wall(), bytes: 0 };
+        let listed = self.snapshot_rate.sending.begin(id, progress);
         let sending = self.log_retention.sends(self.node, pieces.applied.last.map_or(0, |last| last.index));
         loop {
             let cut = move || {
@@ -413,6 +417,7 @@ impl Peer {
             let Some(piece) = piece.map_err(unreadable)? else { break };
             let writes = Bytes::from(piece.into_bytes());
             self.snapshot_rate.pay(writes.len()).await;
+            listed.sent(writes.len());
             match self.call(Request::Piece(Piece { id, number, writes }), REPLY_WAIT_MAX).await? {
                 Response::Piece(true) => number += 1,
                 Response::Piece(false) => {

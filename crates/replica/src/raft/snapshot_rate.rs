@@ -6,18 +6,23 @@ use base::metrics::Counter;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::snapshot_progress::SnapshotsSent;
+
 /// A limit for all snapshots of a node together.
 pub(crate) struct SnapshotRate {
     bytes_per_second: u64,
     /// When everything that was sent so far has used up its time.
     paid: Mutex<Instant>,
     sent_bytes: Counter,
+    /// The snapshots that share the limit now.
+    pub(crate) sending: SnapshotsSent,
 }
 
 impl SnapshotRate {
     /// 0 means no limit.
     pub(crate) fn new(bytes_per_second: u64, sent_bytes: Counter) -> SnapshotRate {
-        SnapshotRate { bytes_per_second, paid: Mutex::new(Instant::now()), sent_bytes }
+        let (paid, sending) = (Mutex::new(Instant::now()), SnapshotsSent::default());
+        SnapshotRate { bytes_per_second, paid, sent_bytes, sending }
     }
 
     /// Waits until this many more bytes may be sent.

@@ -26,6 +26,11 @@ impl Store {
         led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
     }
 
+    /// The snapshots that this node is sending.
+    pub fn snapshots_sent(&self) -> Vec<crate::SnapshotProgress> {
+        self.0.shared.snapshot_rate.sending.all()
+    }
+
     /// Whether this node leads the range.
     pub fn is_leading(&self, range: RangeId) -> bool {
         self.0.get(range).is_some_and(|replica| replica.is_leading())

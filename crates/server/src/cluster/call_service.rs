@@ -12,6 +12,7 @@ use replica::Message;
 
 use super::calls::Call;
 use super::gateways::OtherGateways;
+use super::inspection::Inspected;
 use super::range_status::RangeStatuses;
 use super::txn_status::TxnStatus;
 use crate::placement::mover::Mover;
@@ -125,6 +126,9 @@ impl Handlers {
             Call::ReadyToMerge(merge, frozen) => encode(&store.is_ready_to_merge(&merge, frozen).await),
             Call::Locality => encode(self.mover.overview.locality()),
             Call::Repair(call) => self.repair.answer_call(call).await,
+            Call::Inspect(question) => self.txns.sql.get().map_or_else(Vec::new, |sql| {
+                Inspected { sql: &sql, ranges: &self.ranges, waits: &self.waits }.answer(question)
+            }),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -10,6 +10,7 @@ use replica::Closed;
 use serde::{Deserialize, Serialize};
 
 use super::gateways::Notices;
+use super::inspection::Inspection;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
 use crate::repair::RepairCall;
@@ -80,6 +81,8 @@ pub enum Call {
     Locality,
     /// The type that the call names: checks and repairs replicas.
     Repair(RepairCall),
+    /// The type that the question names: the sessions, statistics and jobs of the node.
+    Inspect(Inspection),
 }
 
 impl Call {
@@ -106,7 +109,8 @@ impl Call {
             | Call::RangeLog
             | Call::ReadyToMerge(..)
             | Call::Locality
-            | Call::Repair(_) => Version::PLACEMENT,
+            | Call::Repair(_)
+            | Call::Inspect(_) => Version::PLACEMENT,
         }
     }
 }

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::{NodeId, ProcessId};
+use exec::Gathered;
+use exec::jobs::Job;
+use exec::statement_stats::{StatementKey, StatementReport};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
@@ -13,7 +16,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::calls::Call;
+use super::inspection::{self, Inspection};
 use super::peers::Peers;
+use super::range_status::RangeStatuses;
 
 /// The number of notifications that are queued for a node that does not answer. Beyond it, the oldest are dropped.
 const WAITING_MAX: usize = 10_000;
@@ -31,13 +36,18 @@ pub struct OtherGateways(Arc<Inner>);
 
 struct Inner {
     peers: Peers,
+    ranges: RangeStatuses,
     notices: NoticeQueues,
 }
 
 impl OtherGateways {
-    /// The sessions of these nodes.
-    pub fn new(peers: Peers) -> OtherGateways {
-        OtherGateways(Arc::new(Inner { peers, notices: NoticeQueues::default() }))
+    /// The sessions of the nodes that have these ranges.
+    pub fn new(ranges: RangeStatuses) -> OtherGateways {
+        OtherGateways(Arc::new(Inner {
+            peers: ranges.peers.clone(),
+            ranges,
+            notices: NoticeQueues::default(),
+        }))
     }
 
     /// Accepts notifications from another node. Returns those that have not been received before.
@@ -67,8 +77,24 @@ impl exec::Gateways for OtherGateways {
         })
     }
 
+    fn statements(&self) -> BoxFuture<'_, Gathered<Vec<StatementReport>>> {
+        Box::pin(async move {
+            let all = self.0.peers.ask_all(&Call::Inspect(Inspection::Statements)).await;
+            all.map(|reports| reports.into_iter().map(|(_, report)| report).collect())
+        })
+    }
+
+    fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>> {
+        let call = Call::Inspect(Inspection::ResetStatements(filter));
+        Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
+    }
+
+    fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>> {
+        Box::pin(inspection::jobs(&self.0.ranges))
+    }
+
     fn notify(&self, notifications: Vec<Notification>) {
-        let Inner { peers, notices } = &*self.0;
+        let Inner { peers, notices, .. } = &*self.0;
         let (me, nodes) = (peers.me().node, peers.network().nodes());
         for node in nodes.into_iter().map(|entry| entry.node).filter(|node| *node != me) {
             if notices.enqueue(node, &notifications) {
@@ -92,7 +118,7 @@ pub struct Notices {
 async fn deliver(gateways: Weak<Inner>, to: NodeId) {
     let mut silent_since = None;
     while let Some(gateways) = gateways.upgrade() {
-        let Inner { peers, notices } = &*gateways;
+        let Inner { peers, notices, .. } = &*gateways;
         let Some((first, notifications)) = notices.next(to) else { return };
         let (me, next) = (peers.me(), first + notifications.len() as u64);
         let call = Call::Notify(Notices { from: me.node, process: me.process, first, notifications });

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base::version::Version;
 use base::{NodeId, ProcessId};
+use exec::Gathered;
 use proto::ClusterView;
 use proto::wire::message::{decode, encode};
 use rpc::{CallError, Network, NodeEntry};
@@ -13,6 +14,8 @@ use super::calls::{Call, Relayed};
 
 /// Timeout of calls that only look something up.
 const LOOK_UP_WITHIN: Duration = Duration::from_millis(500);
+/// Timeout of calls for an operator, whose answers may be long.
+const ASK_ALL_WITHIN: Duration = Duration::from_secs(2);
 
 /// The other nodes. Cheap to clone; all clones share the connections.
 #[derive(Clone)]
@@ -84,6 +87,22 @@ impl Peers {
     /// Calls another node with a short timeout.
     pub async fn look_up<T: DeserializeOwned>(&self, at: NodeId, call: &Call) -> Option<T> {
         tokio::time::timeout(LOOK_UP_WITHIN, self.call_around(at, call)).await.ok()?.ok()
+    }
+
+    /// Calls all other nodes at once, and says which ones have not answered.
+    pub async fn ask_all<T: DeserializeOwned>(&self, call: &Call) -> Gathered<Vec<(NodeId, T)>> {
+        let nodes = self.0.nodes().into_iter().map(|entry| entry.node).filter(|node| *node != self.me().node);
+        let asking = nodes.map(|node| async move {
+            (node, tokio::time::timeout(ASK_ALL_WITHIN, self.call_around::<T>(node, call)).await)
+        });
+        let mut all = Gathered { found: Vec::new(), missing: Vec::new() };
+        for (node, answer) in futures::future::join_all(asking).await {
+            match answer {
+                Ok(Ok(answer)) => all.found.push((node, answer)),
+                _ => all.missing.push(node),
+            }
+        }
+        all
     }
 
     /// Passes on a call from one node to another.

@@ -53,7 +53,7 @@ use crate::placement::{frozen, splitter};
 use crate::ranges::{FIRST_RANGE, Ranges as RangesOfCluster};
 use crate::recovery::{self, Recovery};
 use crate::repair::{self, Repair};
-use crate::{audit_file, clock, gc, http, listen, memory_guard, reload};
+use crate::{audit_file, clock, console, gc, http, listen, memory_guard, reload};
 
 /// While a start waits for its ranges, it logs this often what it waits for. It waits without limit, because the other
 /// nodes may start much later.
@@ -317,7 +317,7 @@ impl Start {
         self.spawn("old-copy", old_copy::watch(store.clone(), network.clone(), history.clone(), self.stop()));
         let overview = Overview::new(self.config.locality.clone(), self.config.dead_after);
         let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
-        let gateways = OtherGateways::new(peers.clone());
+        let gateways = OtherGateways::new(status.clone());
         let repair = Repair::new(repair::Parts {
             env: self.env.child(),
             cluster: identity.cluster,
@@ -496,8 +496,12 @@ impl Start {
         };
         let gateway = Arc::new(Gateway::new(node.clone(), limits, self.env.rng().child()));
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
-        let title = format!("Holdfast, node {}\n", identity.node.0);
-        let pages = axum::Router::new().route("/", axum::routing::get(async move || title));
+        let pages = console::router(console::Parts {
+            sql: node.clone(),
+            gateway: gateway.clone(),
+            ranges: status.clone(),
+            waits: waits.clone(),
+        });
 
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));

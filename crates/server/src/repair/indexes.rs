@@ -1,6 +1,7 @@
 //! Runs and reports the comparison of a table with its indexes ([`exec::index_check`]). Nothing is repaired: only a
 //! person can tell whether the rows or the entries are right.
 
+use exec::jobs::Job;
 use serde::{Deserialize, Serialize};
 
 use super::report::{Verdict, redacted};
@@ -57,6 +58,7 @@ impl Repair {
     pub(super) async fn check_table(&self, id: u32, name: &str, pace: Pace) -> TableReport {
         let failed = |why: String| TableReport { error: Some(why), ..TableReport::default() };
         let Some(sql) = self.sql.get() else { return failed(NO_SQL.to_owned()) };
+        let job = sql.begin_job(Job::new("check", format!("compare table {name} with its indexes")));
         let report = match sql.check_indexes(id, pace.bytes_per_second()).await {
             Ok(check) => {
                 if check.count > 0 {
@@ -95,6 +97,8 @@ impl Repair {
             }
         };
         self.table_checks.count(report.verdict());
+        job.progress(report.verdict().name().to_owned());
+        job.end(report.verdict() == Verdict::Consistent);
         report
     }
 }

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use base::{Key, NodeId, RangeId, Span};
+use exec::jobs::Job;
 use futures::future::join_all;
 use proto::{RangeEvent, RangeStatus};
 use replica::{CheckError, CheckId, CheckMarker, Chunk, Position};
@@ -101,6 +102,8 @@ impl Repair {
             self.range_checks.count(Verdict::Incomplete);
             error.to_string()
         })?;
+        let job = Job::new("check", format!("compare the replicas of range {}", range.0));
+        let job = self.sql.get().map(|sql| sql.begin_job(job));
         let readings = self.read_voters(&marker, pace).await;
         let replica = |Reading { node, chunks }: &Reading| ReplicaReport {
             node: *node,
@@ -111,6 +114,10 @@ impl Repair {
         let (span, replicas) = (marker.descriptor.span.clone(), readings.iter().map(replica).collect());
         let mut report = RangeReport { range, span, index: Ok(marker.index), replicas };
         self.range_checks.count(report.verdict());
+        if let Some(job) = job {
+            job.progress(report.verdict().name().to_owned());
+            job.end(report.verdict() == Verdict::Consistent);
+        }
         match report.verdict() {
             Verdict::Consistent => base::sometimes!("the replicas of a range had equal checksums"),
             Verdict::Incomplete => {}

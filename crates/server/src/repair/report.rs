@@ -22,6 +22,17 @@ pub enum Verdict {
     Inconsistent,
 }
 
+impl Verdict {
+    /// The word for it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Verdict::Consistent => "consistent",
+            Verdict::Incomplete => "incomplete",
+            Verdict::Inconsistent => "inconsistent",
+        }
+    }
+}
+
 /// The check of one range.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RangeReport {

@@ -99,6 +99,9 @@ impl Binder<'_> {
             all = crate::bind::system_time::functions(name);
         }
         if all.is_empty() {
+            all = self.extension_functions(name)?;
+        }
+        if all.is_empty() {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();

@@ -18,6 +18,7 @@ mod dml;
 mod errors;
 mod explain;
 mod expr;
+pub(crate) mod extension;
 mod from;
 mod join;
 pub(crate) mod locking;

@@ -15,6 +15,7 @@ mod ddl;
 mod dml;
 mod explain;
 mod expr;
+mod fingerprint;
 mod from;
 pub mod keywords;
 pub(crate) mod lexer;
@@ -31,7 +32,7 @@ pub(crate) mod system_time;
 mod transaction;
 mod zones;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -53,6 +54,7 @@ pub struct Parsed {
     pub(crate) end: usize,
     kind: StatementKind,
     params: u32,
+    fingerprint: OnceLock<u64>,
 }
 
 impl Parsed {
@@ -64,7 +66,15 @@ impl Parsed {
         params: u32,
     ) -> Parsed {
         let kind = kind_of(&statement);
-        Parsed { statement: Arc::new(statement), source, start, end, kind, params }
+        Parsed {
+            statement: Arc::new(statement),
+            source,
+            start,
+            end,
+            kind,
+            params,
+            fingerprint: OnceLock::new(),
+        }
     }
 
     /// What kind of statement it is.
@@ -75,6 +85,20 @@ impl Parsed {
     /// Its own text, without the semicolon.
     pub fn text(&self) -> &str {
         self.source.get(self.start..self.end).unwrap_or("")
+    }
+
+    /// A number that is the same for statements that differ only in constants, spaces, comments and the case of words.
+    pub fn fingerprint(&self) -> u64 {
+        // The parser sets it, except for the statement inside a PREPARE.
+        *self.fingerprint.get_or_init(|| {
+            fingerprint::fingerprint(self.text(), &lexer::tokens(self.text()).unwrap_or_default())
+        })
+    }
+
+    /// Its text with parameters in place of constants, without comments, and cut to `bytes_max`.
+    pub fn normalized(&self, bytes_max: usize) -> String {
+        let tokens = lexer::tokens(self.text()).unwrap_or_default();
+        fingerprint::normalize(self.text(), &tokens, self.params, bytes_max)
     }
 
     /// Whether it has AS OF SYSTEM TIME, for itself or for the transaction that it begins.
@@ -127,6 +151,7 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
             return Ok(out);
         }
         let start = parser.pos() as usize;
+        let first = parser.i;
         parser.max_param = 0;
         let statement = parser.statement()?;
         if let Some(clause) = parser.system_time.take() {
@@ -136,7 +161,12 @@ fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
         if parser.peek().tok != Tok::End && !parser.is_punct(b';') {
             return Err(parser.error());
         }
-        out.push(Parsed::new(statement, source.clone(), start, end, parser.max_param));
+        let tokens = parser.toks.get(first..parser.i).unwrap_or_default();
+        let fingerprint = fingerprint::fingerprint(text, tokens).into();
+        out.push(Parsed {
+            fingerprint,
+            ..Parsed::new(statement, source.clone(), start, end, parser.max_param)
+        });
     }
 }
 

@@ -38,6 +38,7 @@ impl Session {
             let data = self.log.copied.clone();
             result = self.take_again(&data, last).await;
         }
+        self.count_copied(&result, last);
         if !last && result.is_ok() {
             return result;
         }

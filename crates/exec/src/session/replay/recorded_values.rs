@@ -14,6 +14,7 @@ use proto::SessionSignal;
 
 use crate::advisory::Call;
 use crate::sequence::SequenceState;
+use crate::statement_stats::StatementKey;
 
 /// Above this number, values of one kind are dropped once their row is done: a replay gets new ones.
 const KEPT_MAX: usize = 1 << 16;
@@ -111,6 +112,8 @@ struct Kept {
     slept: Series<Duration>,
     /// pg_cancel_backend, pg_terminate_backend: whether the session existed.
     signalled: Series<(i32, SessionSignal, bool)>,
+    /// pg_stat_statements_reset
+    reset: Series<StatementKey>,
     /// Calls of advisory lock functions in the current row. After the row, the session's locks remember them.
     advised: Series<(Call, bool)>,
 }
@@ -127,6 +130,7 @@ impl Kept {
         visit(&mut self.looked, KEPT_MAX);
         visit(&mut self.slept, usize::MAX);
         visit(&mut self.signalled, usize::MAX);
+        visit(&mut self.reset, usize::MAX);
     }
 }
 
@@ -249,6 +253,16 @@ impl RecordedValues {
     /// Records an advisory lock call that the row waited for.
     pub fn note_advised(&self, call: Call, done: bool) {
         self.kept().advised.note((call, done));
+    }
+
+    /// Whether these statement statistics have been reset.
+    pub fn has_reset(&self, filter: StatementKey) -> bool {
+        self.kept().reset.has(filter)
+    }
+
+    /// Records a reset that the row waited for.
+    pub fn note_reset(&self, filter: StatementKey) {
+        self.kept().reset.note(filter);
     }
 
     /// Whether the session existed, if this signal has been sent.

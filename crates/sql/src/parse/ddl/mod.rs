@@ -239,9 +239,12 @@ impl Parser<'_> {
     }
 
     /// Every PostgreSQL database has PL/pgSQL, and schema dumps of tools create it first. It is accepted, but
-    /// functions cannot be written here.
+    /// functions cannot be written here. pg_stat_statements is built in.
     fn create_extension(&mut self) -> Result<Statement> {
-        let is_there = self.if_not_exists() && self.col_id().is_ok_and(|name| name.text == "plpgsql");
+        let if_not_exists = self.if_not_exists();
+        let is_there = self
+            .col_id()
+            .is_ok_and(|name| name.text == "pg_stat_statements" || (if_not_exists && name.text == "plpgsql"));
         let refused = self.refuse("CREATE EXTENSION")?;
         Ok(if is_there { Statement::Nothing("CREATE EXTENSION") } else { refused })
     }

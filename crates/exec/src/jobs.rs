@@ -1,0 +1,171 @@
+//! [`Jobs`]: the long work of a node, for the view holdfast_jobs and the console.
+//!
+//! This only lists work. A job is not stored, and cannot be paused or resumed.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::NodeId;
+use base::env::Env;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::dropped_data;
+use crate::gateways::Gathered;
+use crate::node::Node;
+use crate::time::to_postgres;
+
+/// How many jobs that have ended a node remembers.
+const ENDED_MAX: usize = 100;
+/// Shorter jobs are not remembered. In microseconds.
+const REMEMBERED_FROM: i64 = 1_000_000;
+/// How long the list of dropped data may take. It needs a quorum.
+const DROPPED_WITHIN: Duration = Duration::from_secs(2);
+const DROPPED_DATA: &str = "dropped data";
+
+/// The state of a job, in the order of a list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum JobState {
+    /// It runs now.
+    #[default]
+    Running,
+    /// It waits for a time or for a node.
+    Waiting,
+    /// Its state cannot be read.
+    Unknown,
+    /// It has succeeded.
+    Done,
+    /// It has failed, or was stopped.
+    Failed,
+}
+
+impl JobState {
+    /// The name in SQL.
+    pub fn name(self) -> &'static str {
+        match self {
+            JobState::Running => "running",
+            JobState::Waiting => "waiting",
+            JobState::Unknown => "unknown",
+            JobState::Done => "done",
+            JobState::Failed => "failed",
+        }
+    }
+}
+
+/// A piece of long work. Times are microseconds since 2000-01-01 UTC.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Job {
+    /// Such as `schema change`.
+    pub kind: String,
+    /// What it works on. It has no values of rows.
+    pub description: String,
+    /// Its state.
+    pub state: JobState,
+    /// How far it is, for people.
+    pub progress: Option<String>,
+    /// The node that does the work; `None` for work of the whole cluster.
+    pub node: Option<NodeId>,
+    /// The process id and the role of its session, if it is a statement.
+    pub session: Option<(i32, String)>,
+    /// When it began, if that is known.
+    pub started: Option<i64>,
+    /// When it ended.
+    pub ended: Option<i64>,
+}
+
+impl Job {
+    /// A running job.
+    pub fn new(kind: &str, description: String) -> Job {
+        Job { kind: kind.to_owned(), description, ..Job::default() }
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct Jobs {
+    next: u64,
+    running: BTreeMap<u64, Job>,
+    ended: VecDeque<Job>,
+}
+
+/// Lists a job as running. If it is dropped before [`RunningJob::end`], the job has failed.
+pub struct RunningJob {
+    jobs: Arc<Mutex<Jobs>>,
+    env: Env,
+    id: u64,
+    succeeded: bool,
+}
+
+impl RunningJob {
+    /// Says how far the job is.
+    pub fn progress(&self, progress: String) {
+        if let Some(job) = self.jobs.lock().running.get_mut(&self.id) {
+            job.progress = Some(progress);
+        }
+    }
+
+    /// The job has ended.
+    pub fn end(mut self, succeeded: bool) {
+        self.succeeded = succeeded;
+    }
+}
+
+impl Drop for RunningJob {
+    fn drop(&mut self) {
+        let now = to_postgres(self.env.clock().wall());
+        let mut jobs = self.jobs.lock();
+        let is_long = |job: &Job| job.started.is_some_and(|started| now - started >= REMEMBERED_FROM);
+        if let Some(job) = jobs.running.remove(&self.id).filter(is_long) {
+            let state = if self.succeeded { JobState::Done } else { JobState::Failed };
+            jobs.ended.truncate(ENDED_MAX - 1);
+            jobs.ended.push_front(Job { state, ended: Some(now), ..job });
+        }
+    }
+}
+
+impl Node {
+    /// Lists a job that begins now at this node.
+    pub fn begin_job(&self, job: Job) -> RunningJob {
+        let job = Job { node: Some(self.coordinator.node()), started: Some(self.now()), ..job };
+        let mut jobs = self.jobs.lock();
+        jobs.next += 1;
+        let id = jobs.next;
+        jobs.running.insert(id, job);
+        RunningJob { jobs: self.jobs.clone(), env: self.env.clone(), id, succeeded: false }
+    }
+
+    /// The jobs that [`Node::begin_job`] has listed.
+    pub fn jobs_here(&self) -> Vec<Job> {
+        let jobs = self.jobs.lock();
+        jobs.running.values().chain(&jobs.ended).cloned().collect()
+    }
+
+    /// The jobs of all nodes that answer: the running ones first, then those that have ended last.
+    pub async fn jobs(&self) -> Gathered<Vec<Job>> {
+        let others = async {
+            match self.gateways.get() {
+                Some(gateways) => gateways.jobs().await,
+                None => Gathered::default(),
+            }
+        };
+        let (mut all, dropped) = tokio::join!(others, self.dropped_data_job());
+        all.found.extend(self.jobs_here().into_iter().chain(dropped));
+        all.found.sort_by_key(|job| (job.ended.map(std::cmp::Reverse), job.state, job.started));
+        all
+    }
+
+    /// One job for all dropped tables and indexes whose rows are still stored.
+    async fn dropped_data_job(&self) -> Option<Job> {
+        let job =
+            Job::new(DROPPED_DATA, "remove the rows of dropped and truncated tables and indexes".to_owned());
+        let Ok(Ok(waiting)) = tokio::time::timeout(DROPPED_WITHIN, dropped_data::waiting(self)).await else {
+            let progress = Some("their list cannot be read now".to_owned());
+            return Some(Job { state: JobState::Unknown, progress, ..job });
+        };
+        let dropped_data::Waiting { count, oldest, due } = waiting?;
+        let minutes = due.saturating_sub(self.env.clock().wall()).div_ceil(60_000_000_000);
+        let progress = Some(format!("{count} left; the first is due in {minutes} min"));
+        Some(Job { state: JobState::Waiting, progress, started: Some(to_postgres(oldest)), ..job })
+    }
+}

@@ -1,0 +1,113 @@
+//! pg_stat_statements, pg_stat_statements_info and holdfast_jobs. Their rows come from all nodes that answer.
+
+use catalog::system_tables::statistics::{HOLDFAST_JOBS, PG_STAT_STATEMENTS, PG_STAT_STATEMENTS_INFO};
+use catalog::{DescriptorId, system};
+use datum::{Batch, Datum, Result, Type};
+
+use super::rows::{Rows, optional, text};
+use super::{VirtualContext, VirtualTable, virtual_table};
+use crate::gateways::Gathered;
+use crate::jobs::Job;
+use crate::node::Node;
+use crate::statement_stats::StatementReport;
+
+/// The tables of this file.
+pub static TABLES: &[VirtualTable] = &[
+    virtual_table(&PG_STAT_STATEMENTS, statements),
+    virtual_table(&PG_STAT_STATEMENTS_INFO, info),
+    virtual_table(&HOLDFAST_JOBS, jobs),
+];
+
+const HIDDEN: &str = "<insufficient privilege>";
+
+/// What the nodes have reported for a table of this file.
+#[derive(Default)]
+pub struct Reported {
+    statements: StatementReport,
+    jobs: Vec<Job>,
+}
+
+impl Reported {
+    /// Asks the nodes, if the table needs that.
+    pub async fn gather(table: &VirtualTable, node: &Node) -> Gathered<Reported> {
+        if table.table.oid == HOLDFAST_JOBS.oid {
+            Box::pin(node.jobs()).await.map(|jobs| Reported { jobs, ..Reported::default() })
+        } else if is_reported(DescriptorId(table.table.oid)) {
+            Box::pin(node.statements()).await.map(|statements| Reported { statements, ..Reported::default() })
+        } else {
+            Gathered::default()
+        }
+    }
+}
+
+/// Whether this is a table of this file. The first release does not have them.
+pub fn is_reported(id: DescriptorId) -> bool {
+    TABLES.iter().any(|table| table.table.oid == id.0)
+}
+
+fn int8(value: u64) -> Datum {
+    Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_STAT_STATEMENTS);
+    let user = &ctx.viewer()?.rights.user;
+    // As in PostgreSQL, what is not measured is 0.
+    let mut zeros = vec![(
+        "wal_bytes",
+        datum::text::from_text("0", Type::Numeric.into(), datum::expr::default_settings())?,
+    )];
+    let times = PG_STAT_STATEMENTS.columns.iter().filter(|(_, ty)| ty.ty == Type::Float8);
+    zeros.extend(times.map(|(name, _)| (*name, Datum::Float8(0.0))));
+    for row in &ctx.reported.statements.rows {
+        let is_shown = user.role.id.0 == row.key.role || user.has_role(system::READ_ALL_STATS);
+        rows.push(zeros.iter().cloned().chain([
+            ("userid", Datum::Oid(row.key.role)),
+            ("dbid", Datum::Oid(row.key.database)),
+            ("toplevel", Datum::Bool(true)),
+            ("queryid", if is_shown { Datum::Int8(row.key.query_id.cast_signed()) } else { Datum::Null }),
+            ("query", text(if is_shown { &row.text } else { HIDDEN })),
+            ("calls", int8(row.calls)),
+            ("total_exec_time", Datum::Float8(row.total_ms)),
+            ("min_exec_time", Datum::Float8(row.min_ms)),
+            ("max_exec_time", Datum::Float8(row.max_ms)),
+            ("mean_exec_time", Datum::Float8(row.mean_ms())),
+            ("stddev_exec_time", Datum::Float8(row.stddev_ms())),
+            ("rows", int8(row.rows)),
+        ]));
+    }
+    Ok(rows.done())
+}
+
+fn info(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_STAT_STATEMENTS_INFO);
+    let report = &ctx.reported.statements;
+    rows.push([("dealloc", int8(report.evictions)), ("stats_reset", Datum::TimestampTz(report.since))]);
+    Ok(rows.done())
+}
+
+/// A role sees the jobs of its own sessions. The others need pg_read_all_stats.
+fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&HOLDFAST_JOBS);
+    let viewer = ctx.viewer()?;
+    for job in &ctx.reported.jobs {
+        let role = job.session.as_ref().map(|(_, role)| role.as_str());
+        if !role
+            .map_or(viewer.rights.user.has_role(system::READ_ALL_STATS), |role| viewer.sees_sessions_of(role))
+        {
+            continue;
+        }
+        rows.push([
+            ("kind", text(&job.kind)),
+            ("description", text(&job.description)),
+            ("state", text(job.state.name())),
+            ("progress", optional(job.progress.as_ref())),
+            ("node_id", job.node.map_or(Datum::Null, |node| int8(node.0))),
+            ("pid", job.session.as_ref().map_or(Datum::Null, |(pid, _)| Datum::Int4(*pid))),
+            ("usename", optional(role)),
+            ("started", job.started.map_or(Datum::Null, Datum::TimestampTz)),
+            ("ended", job.ended.map_or(Datum::Null, Datum::TimestampTz)),
+        ]);
+    }
+    Ok(rows.done())
+}

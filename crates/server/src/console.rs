@@ -1,0 +1,183 @@
+//! The console: web pages that show the cluster (docs/console.md).
+//!
+//! ```text
+//!   request ──► login: the cookie, and the role's privileges now ──► a page asks all nodes ──► layout
+//! ```
+//!
+//! The pages are rendered here, change nothing, and use no SQL session. So they work without a quorum. Each one says
+//! which nodes have not answered. All text goes through [`html::Html`], which escapes it.
+
+#[macro_use]
+mod html;
+mod jobs;
+mod layout;
+mod login;
+mod logins;
+mod nodes;
+mod ranges;
+mod recent;
+mod request;
+mod sessions;
+mod statements;
+mod units;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use exec::statement_stats::StatementReport;
+use exec::{Gathered, Observer};
+use gateway::Gateway;
+use proto::RangeStatus;
+use range::WaitGraph;
+
+use self::html::Html;
+use self::layout::{Frame, Page};
+use self::logins::Logins;
+use self::recent::Recent;
+use self::request::Fields;
+use crate::cluster::inspection::Inspected;
+use crate::cluster::range_status::RangeStatuses;
+
+/// A page that needs longer shows an error. Its calls to other nodes have shorter limits.
+const PAGE_WITHIN: Duration = Duration::from_secs(15);
+
+/// Headers of every answer. A page may use only the console's own style and script.
+const HEADERS: [(HeaderName, &str); 4] = [
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    ),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::REFERRER_POLICY, "same-origin"),
+    (header::CACHE_CONTROL, "no-store"),
+];
+
+/// What the console is made of.
+pub struct Parts {
+    /// The SQL layer of this node.
+    pub sql: Arc<exec::Node>,
+    /// Checks logins.
+    pub gateway: Arc<Gateway>,
+    /// The ranges, and the other nodes.
+    pub ranges: RangeStatuses,
+    /// The waits for row locks in the ranges that this node leads.
+    pub waits: Arc<WaitGraph>,
+}
+
+/// The address of a client. Each request must carry it as `ConnectInfo<Peer>`, because the rules for logins need it.
+#[derive(Clone)]
+pub struct Peer(pub String);
+
+struct Console {
+    parts: Parts,
+    logins: Logins,
+    ranges: Recent<Result<Vec<RangeStatus>, String>>,
+    statements: Recent<Gathered<StatementReport>>,
+}
+
+/// One request for a page.
+struct Visit<'a> {
+    console: &'a Console,
+    observer: &'a Observer,
+    /// The query of its URL.
+    query: Fields,
+}
+
+/// The pages of the console.
+pub fn router(parts: Parts) -> Router {
+    let console = Console {
+        parts,
+        logins: Logins::default(),
+        ranges: Recent::default(),
+        statements: Recent::default(),
+    };
+    let file = |kind: &'static str, text: &'static str| {
+        get(move || async move { ([(header::CONTENT_TYPE, kind)], text) })
+    };
+    let mut router = Router::new()
+        .route("/console.css", file("text/css; charset=utf-8", include_str!("console/console.css")))
+        .route("/console.js", file("text/javascript; charset=utf-8", include_str!("console/console.js")))
+        .route("/icon.svg", file("image/svg+xml", include_str!("console/icon.svg")))
+        .route("/login", get(login::form).post(login::log_in))
+        .route("/logout", post(login::log_out));
+    for page in Page::ALL {
+        router =
+            router.route(page.path(), get(move |console, peer, request| show(page, console, peer, request)));
+    }
+    router
+        .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
+        .layer(axum::middleware::map_response(async |mut response: Response| {
+            response
+                .headers_mut()
+                .extend(HEADERS.map(|(name, value)| (name, HeaderValue::from_static(value))));
+            response
+        }))
+        .with_state(Arc::new(console))
+}
+
+async fn show(
+    page: Page,
+    State(console): State<Arc<Console>>,
+    ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
+    request: Request,
+) -> Response {
+    let (request, _) = request.into_parts();
+    let Some((user, observer)) = login::observer(&console, &request.headers, &peer).await else {
+        return Redirect::to("/login").into_response();
+    };
+    let query = Fields::parse(request.uri.query().unwrap_or_default().as_bytes());
+    let visit = Visit { console: &console, observer: &observer, query };
+    let (status, content) = match page.refusal(&observer) {
+        Some(why) => (StatusCode::FORBIDDEN, layout::warning(why)),
+        None => match tokio::time::timeout(PAGE_WITHIN, visit.content(page)).await {
+            Ok(content) => (StatusCode::OK, content),
+            Err(_) => {
+                let why = format!("This node could not collect the page within {} s.", PAGE_WITHIN.as_secs());
+                (StatusCode::SERVICE_UNAVAILABLE, layout::warning(why))
+            }
+        },
+    };
+    let frame = Frame { page: Some(page), user: user.as_deref(), sql: &console.parts.sql };
+    (status, frame.around(&content)).into_response()
+}
+
+impl Visit<'_> {
+    async fn content(&self, page: Page) -> Html {
+        match page {
+            Page::Nodes => nodes::page(self).await,
+            Page::Ranges => ranges::all(self).await,
+            Page::HotRanges => ranges::hot(self).await,
+            Page::Sessions => sessions::page(self).await,
+            Page::Statements => statements::page(self).await,
+            Page::Jobs => jobs::page(self).await,
+            Page::Placement => ranges::decisions(self).await,
+        }
+    }
+
+    fn parts(&self) -> &Parts {
+        &self.console.parts
+    }
+
+    fn here(&self) -> Inspected<'_> {
+        let Parts { sql, ranges, waits, .. } = self.parts();
+        Inspected { sql, ranges, waits }
+    }
+
+    /// A warning that says what the page lacks, if nodes have not answered.
+    fn missing(&self, nodes: &[base::NodeId], lacks: &str) -> Html {
+        let network = self.parts().ranges.peers.network();
+        let warning = |node: &base::NodeId| {
+            let is_old =
+                network.versions_of(*node).is_some_and(|its| its.newest < base::version::Version::PLACEMENT);
+            let why = if is_old { "runs an older binary" } else { "does not answer" };
+            layout::warning(format!("Node {} {why}. {lacks}", node.0))
+        };
+        nodes.iter().map(warning).collect()
+    }
+}

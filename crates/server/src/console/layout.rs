@@ -1,0 +1,183 @@
+//! The list of pages, and what they have in common.
+
+use axum::response::Html as Document;
+use exec::Observer;
+
+use super::html::{Content as _, Html, Tone};
+use super::request::Fields;
+use super::units;
+
+/// A table shows at most this many rows at once.
+const ROWS_MAX: usize = 100;
+
+/// A page of the console.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Page {
+    Nodes,
+    Ranges,
+    HotRanges,
+    Sessions,
+    Statements,
+    Jobs,
+    Placement,
+}
+
+impl Page {
+    /// In the order of the menu.
+    pub const ALL: [Page; 7] = [
+        Page::Nodes,
+        Page::Ranges,
+        Page::HotRanges,
+        Page::Sessions,
+        Page::Statements,
+        Page::Jobs,
+        Page::Placement,
+    ];
+
+    pub fn path(self) -> &'static str {
+        self.path_and_title().0
+    }
+
+    fn path_and_title(self) -> (&'static str, &'static str) {
+        match self {
+            Page::Nodes => ("/", "Nodes"),
+            Page::Ranges => ("/ranges", "Ranges"),
+            Page::HotRanges => ("/hot-ranges", "Hot ranges"),
+            Page::Sessions => ("/sessions", "Sessions"),
+            Page::Statements => ("/statements", "Statements"),
+            Page::Jobs => ("/jobs", "Jobs"),
+            Page::Placement => ("/placement", "Placement"),
+        }
+    }
+
+    /// Why a role may not see the page, if SQL would refuse it the same data.
+    pub fn refusal(self, observer: &Observer) -> Option<String> {
+        let view = match self {
+            Page::Sessions => "pg_stat_activity",
+            Page::Statements => "pg_stat_statements",
+            Page::Jobs => "holdfast_jobs",
+            _ if observer.sees_cluster() => return None,
+            _ => {
+                return Some(
+                    "This page needs a superuser, or a member of pg_monitor or pg_read_all_stats.".to_owned(),
+                );
+            }
+        };
+        (!observer.may_read(view)).then(|| format!("This page needs the privilege SELECT on {view}."))
+    }
+}
+
+/// What is around the content of a page.
+pub struct Frame<'a> {
+    /// `None` for the login.
+    pub page: Option<Page>,
+    /// The role that has logged in.
+    pub user: Option<&'a str>,
+    pub sql: &'a exec::Node,
+}
+
+impl Frame<'_> {
+    /// The whole document.
+    pub fn around(&self, content: &Html) -> Document<String> {
+        let title = self.page.map_or("Log in", |page| page.path_and_title().1);
+        let head = html!(
+            r#"<!doctype html><html lang="en"><head><meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1"><title>{} · Holdfast</title>
+<link rel="stylesheet" href="/console.css"><link rel="icon" href="/icon.svg">"#,
+            title
+        );
+        let Some(current) = self.page else {
+            let body = html!(r#"<main class="login"><h1>Holdfast</h1>{}</main>"#, content);
+            return Document(html!("{}</head><body>{}</body></html>", head, body).markup());
+        };
+        let link = |page: &Page| {
+            let (path, title) = page.path_and_title();
+            html!(
+                r#"<a href="{}" aria-current="{}">{}</a>"#,
+                path,
+                if *page == current { "page" } else { "false" },
+                title
+            )
+        };
+        let account = match self.user {
+            Some(user) => html!(
+                r#"<form method="post" action="/logout"><span>{}</span><button>Log out</button></form>"#,
+                user
+            ),
+            None => Tone::Warn.badge("insecure"),
+        };
+        let document = html!(
+            r#"{}<script type="module" src="/console.js"></script></head><body>
+<header><strong>Holdfast</strong><nav>{}</nav><div class="account"><button id="pause" hidden>Pause</button>{}</div></header>
+<p id="stale" class="warning" role="alert" hidden></p>
+<main><div class="title"><h1>{}</h1><span>as seen by node {} at <time>{} UTC</time></span></div>{}</main>
+<footer><a href="/healthz">health</a><a href="/readyz">readiness</a><a href="/metrics">metrics</a></footer></body></html>"#,
+            head,
+            Page::ALL.iter().map(link).collect::<Html>(),
+            account,
+            title,
+            self.sql.coordinator.node().0,
+            units::time(self.sql.now()),
+            content
+        );
+        Document(document.markup())
+    }
+}
+
+/// Says that something is missing or wrong.
+pub fn warning(text: impl std::fmt::Display) -> Html {
+    html!(r#"<p class="warning">{}</p>"#, text)
+}
+
+/// Explains a table.
+pub fn note(text: impl std::fmt::Display) -> Html {
+    html!(r#"<p class="note">{}</p>"#, text)
+}
+
+/// A figure at the top of a page.
+pub fn tile(tone: Tone, figure: impl std::fmt::Display, what: &str) -> Html {
+    html!(r#"<div class="tile {}"><b>{}</b><span>{}</span></div>"#, tone.class(), figure, what)
+}
+
+/// Links that set one field of the query. The first choice is the default.
+pub fn choices(query: &Fields, field: &str, all: impl Iterator<Item = (&'static str, String)>) -> Html {
+    let link = |(at, (value, title)): (usize, (&str, String))| {
+        let is_chosen = query.get(field) == value || (at == 0 && query.get(field).is_empty());
+        let href = query.with("page", "").with(field, value);
+        html!(r#"<a href="?{}" aria-current="{}">{}</a>"#, href, is_chosen, title)
+    };
+    html!(r#"<div class="choices">{}</div>"#, all.enumerate().map(link).collect::<Html>())
+}
+
+/// A field for the text `q` of the query. The field `kept` stays as it is.
+pub fn search(query: &Fields, hint: &str, kept: &str) -> Html {
+    html!(
+        r#"<form class="search"><input type="search" name="q" value="{}" placeholder="{}" aria-label="{}">
+<input type="hidden" name="{}" value="{}"><button>Filter</button></form>"#,
+        query.get("q"),
+        hint,
+        hint,
+        kept,
+        query.get(kept)
+    )
+}
+
+/// The rows that the field `page` of the query asks for, and links to the others.
+pub fn paged<'a, T>(query: &Fields, rows: &'a [T]) -> (&'a [T], Html) {
+    let pages = rows.len().div_ceil(ROWS_MAX);
+    if pages <= 1 {
+        return (rows, Html::default());
+    }
+    let page = query.get("page").parse().unwrap_or(1).clamp(1, pages);
+    let (first, end) = ((page - 1) * ROWS_MAX, rows.len().min(page * ROWS_MAX));
+    let link = |to: usize, title: &str| match (1..=pages).contains(&to) {
+        true => html!(r#"<a href="?{}">{}</a>"#, query.with("page", &to.to_string()), title),
+        false => Html::default(),
+    };
+    let [from, to, all] = [first + 1, end, rows.len()].map(|number| units::count(number as u64));
+    let (back, on) = (link(page - 1, "Previous"), link(page + 1, "Next"));
+    (
+        &rows[first..end],
+        html!(r#"<div class="choices pages"><span>{} to {} of {}</span>{}{}</div>"#, from, to, all, back, on),
+    )
+}

@@ -1,0 +1,128 @@
+//! The first page: the health of the cluster, and its nodes.
+
+use std::collections::BTreeMap;
+
+use base::NodeId;
+use proto::RangeMode;
+
+use super::html::Column::{Long, Number, Word};
+use super::html::{Html, Tone, optional, table, text};
+use super::layout::{note, tile};
+use super::{Visit, ranges, units};
+use crate::cluster::calls::Call;
+use crate::cluster::inspection::{Inspection, NodeFacts};
+
+/// The part of one node in all ranges.
+#[derive(Clone, Copy, Default)]
+struct Share {
+    replicas: u64,
+    bytes: u64,
+    leaders: u64,
+    requests: f64,
+}
+
+pub async fn page(visit: &Visit<'_>) -> Html {
+    let status = &visit.parts().ranges;
+    let (network, me) = (status.peers.network(), status.store.node());
+    let call = Call::Inspect(Inspection::Node);
+    let (others, listed) = tokio::join!(status.peers.ask_all::<NodeFacts>(&call), ranges::list(visit));
+    let facts: BTreeMap<NodeId, NodeFacts> =
+        others.found.into_iter().chain([(me, visit.here().facts())]).collect();
+    let all = listed.as_deref().unwrap_or_default();
+    let mut shares: BTreeMap<NodeId, Share> = BTreeMap::new();
+    for range in all {
+        for replica in &range.descriptor.replicas {
+            let share = shares.entry(replica.node).or_default();
+            share.replicas += 1;
+            share.bytes += range.bytes;
+            if range.leaseholder == Some(replica.node) {
+                share.leaders += 1;
+                share.requests += ranges::requests(range);
+            }
+        }
+    }
+
+    let (nodes, summary) = (network.nodes(), status.overview.summary());
+    let is_live = |node| node == me || network.is_live(node) || facts.contains_key(&node);
+    let live = nodes.iter().filter(|entry| is_live(entry.node)).count();
+    let in_mode = |modes: &[RangeMode]| all.iter().filter(|range| modes.contains(&range.mode)).count() as u64;
+    let (lacking, unavailable) = (
+        in_mode(&[RangeMode::Recovery, RangeMode::Degraded, RangeMode::Floor]),
+        in_mode(&[RangeMode::Floor]),
+    );
+    let unless_zero = |count: u64, tone| if count == 0 { Tone::Good } else { tone };
+    let mut tiles = vec![tile(
+        unless_zero((nodes.len() - live) as u64, Tone::Bad),
+        format!("{live} of {}", nodes.len()),
+        "nodes live",
+    )];
+    if listed.is_ok() {
+        tiles.extend([
+            tile(Tone::Plain, units::count(all.len() as u64), "ranges"),
+            tile(unless_zero(lacking, Tone::Warn), units::count(lacking), "ranges not at target"),
+            tile(unless_zero(unavailable, Tone::Bad), units::count(unavailable), "ranges unavailable"),
+            tile(Tone::Plain, units::rate(all.iter().map(ranges::requests).sum()), "requests per second"),
+            tile(
+                Tone::Plain,
+                units::bytes(all.iter().map(|range| range.bytes).sum()),
+                "data, without copies",
+            ),
+        ]);
+    }
+
+    let rows = nodes.iter().map(|entry| {
+        let (node, facts, known) = (entry.node, facts.get(&entry.node), summary.node(entry.node));
+        let share = listed.is_ok().then(|| shares.get(&node).copied().unwrap_or_default());
+        let state = match network.silent_for(node) {
+            Some(silent) if !is_live(node) => {
+                Tone::Bad.badge(format!("silent for {}", units::millis(silent.as_secs_f64() * 1e3)))
+            }
+            _ if !is_live(node) => Tone::Bad.badge("silent"),
+            _ if known.is_some_and(|known| known.leaving) => Tone::Warn.badge("leaving"),
+            _ if facts.is_some_and(|facts| facts.quarantined > 0) => Tone::Warn.badge("rebuilding"),
+            _ => Tone::Good.badge("live"),
+        };
+        let locality =
+            facts.map(|facts| facts.locality.clone()).or(known.map(|known| known.locality.to_string()));
+        let versions = if node == me { Some(network.versions()) } else { network.versions_of(node) };
+        [
+            text(node.0),
+            state,
+            html!("{}<small>{}</small>", entry.addr, optional(locality)),
+            optional(share.map(|share| units::count(share.replicas))),
+            optional(share.map(|share| units::count(share.leaders))),
+            optional(share.map(|share| units::bytes(share.bytes))),
+            optional(share.filter(|_| facts.is_some()).map(|share| units::rate(share.requests))),
+            optional(facts.map(|facts| units::count(facts.sessions))),
+            optional(facts.map(|facts| {
+                format!("{} of {}", units::bytes(facts.memory.0), units::bytes(facts.memory.1))
+            })),
+            optional(facts.map(|facts| units::millis(facts.uptime.as_secs_f64() * 1e3))),
+            optional(versions.map(|versions| versions.newest)),
+        ]
+    });
+    let columns = [
+        Word("Node"),
+        Word("State"),
+        Long("Address"),
+        Number("Replicas"),
+        Number("Leaders"),
+        Number("Data"),
+        Number("Requests/s"),
+        Number("Sessions"),
+        Number("Query memory"),
+        Number("Uptime"),
+        Number("Version"),
+    ];
+    html!(
+        r#"{}{}<div class="tiles">{}</div>{}{}"#,
+        ranges::warnings(&listed),
+        visit.missing(&others.missing, "Its load, sessions and memory are not known."),
+        tiles.into_iter().collect::<Html>(),
+        table(columns, rows, "There are no nodes."),
+        note(format!(
+            "The cluster version is {}. Sizes are estimates of the data on disk.",
+            network.versions().active
+        ))
+    )
+}

@@ -1,0 +1,82 @@
+//! [`Fields`]: the query of a URL, or the body of a form.
+
+use std::fmt;
+
+/// Further fields are ignored. The console has at most three.
+const FIELDS_MAX: usize = 8;
+
+/// Names and values. `Display` encodes them again.
+pub struct Fields(Vec<(String, String)>);
+
+impl Fields {
+    /// Reads `application/x-www-form-urlencoded`. What is not valid stays as it is, or becomes U+FFFD.
+    pub fn parse(encoded: &[u8]) -> Fields {
+        let field = |field: &[u8]| {
+            let at = field.iter().position(|byte| *byte == b'=')?;
+            Some((decode(&field[..at]), decode(&field[at + 1..])))
+        };
+        Fields(encoded.split(|byte| *byte == b'&').filter_map(field).take(FIELDS_MAX).collect())
+    }
+
+    /// The value of a field; empty if there is none.
+    pub fn get(&self, name: &str) -> &str {
+        self.0.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
+    }
+
+    /// The same fields with another value for one. Empty ones are left out.
+    pub fn with(&self, name: &str, value: &str) -> Fields {
+        let others = self.0.iter().filter(|(known, _)| known != name).cloned();
+        Fields(
+            others
+                .chain([(name.to_owned(), value.to_owned())])
+                .filter(|(_, value)| !value.is_empty())
+                .collect(),
+        )
+    }
+}
+
+fn decode(mut rest: &[u8]) -> String {
+    let digit = |byte: Option<&u8>| char::from(*byte?).to_digit(16);
+    let mut out = Vec::with_capacity(rest.len());
+    while let [first, after @ ..] = rest {
+        rest = after;
+        out.push(match (first, digit(after.first()), digit(after.get(1))) {
+            (b'%', Some(high), Some(low)) => {
+                rest = &after[2..];
+                (high << 4 | low) as u8
+            }
+            (b'+', ..) => b' ',
+            _ => *first,
+        });
+    }
+    String::from_utf8_lossy(&out).into_owned()
+}
+
+impl fmt::Display for Fields {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let encode = |text: &str| -> String {
+            let byte = |b: u8| {
+                if b.is_ascii_alphanumeric() { char::from(b).to_string() } else { format!("%{b:02X}") }
+            };
+            text.bytes().map(byte).collect()
+        };
+        let fields: Vec<String> =
+            self.0.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+        f.write_str(&fields.join("&"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_are_decoded_and_encoded() {
+        let fields = Fields::parse(b"q=a+%26%3d%C3%A9=&bad=%zz%ff%4&alone&page=2");
+        assert_eq!(
+            [fields.get("q"), fields.get("bad"), fields.get("alone")],
+            ["a &=é=", "%zz\u{fffd}%4", ""]
+        );
+        assert_eq!(fields.with("bad", "").with("page", "3").to_string(), "q=a%20%26%3D%C3%A9%3D&page=3");
+    }
+}
