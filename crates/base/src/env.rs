@@ -102,6 +102,7 @@ impl Env {
     /// # Panics
     /// If `work` panics.
     pub async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let _span = crate::trace::span(crate::trace::Kind::File);
         match self.blocking {
             Blocking::Inline => {
                 let out = work();

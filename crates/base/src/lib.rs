@@ -1,5 +1,5 @@
 //! Basic types that all other crates share: ids, keys, spans, order-preserving encoding, the environment a node
-//! runs in, invariants, metrics and memory accounting. Does not depend on SQL, Raft, protobuf or RocksDB.
+//! runs in, invariants, metrics, traces and memory accounting. Does not depend on SQL, Raft, protobuf or RocksDB.
 
 pub mod coverage;
 pub mod encoding;
@@ -12,6 +12,7 @@ pub mod map;
 pub mod memory;
 pub mod metrics;
 pub mod planted;
+pub mod trace;
 pub mod version;
 
 pub use hybrid_clock::{Timestamp, Uptime};
