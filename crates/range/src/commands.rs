@@ -25,6 +25,7 @@ pub(crate) mod validate;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::trace::{self, Kind, SpanGuard};
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{KvError, LockStrength, LockWait, Response, TxnRef};
 use smallvec::SmallVec;
@@ -149,6 +150,7 @@ enum Step {
     Proposed {
         response: Response,
         fate: oneshot::Receiver<Fate>,
+        span: SpanGuard,
     },
     Answer {
         answer: Result<Response, KvError>,
@@ -185,7 +187,7 @@ impl Core {
                 continue;
             }
             match self.evaluate(command, latches)? {
-                Step::Proposed { response, fate } => match fate.await.unwrap_or(Fate::Unknown) {
+                Step::Proposed { response, fate, span: _span } => match fate.await.unwrap_or(Fate::Unknown) {
                     Fate::Applied => return Ok(response),
                     Fate::Unknown => {
                         return Err(KvError::Unknown(format!(
@@ -214,6 +216,7 @@ impl Core {
                 }
                 Step::Broken => {}
                 Step::UnderReadLease => {
+                    let _span = trace::span(Kind::LockWait);
                     _suspended = Some(self.take_back(&command.footprint()).await);
                     continue;
                 }
@@ -257,12 +260,13 @@ impl Core {
                 let after = After { applied, release: command.release(), hold };
                 let patient = effect.patient.then(|| registered.command().clone());
                 patient.iter().for_each(|command| command.set_patient());
-                match self.chain.enqueue(view.epoch(), effect, registered, after) {
+                let span = trace::span(Kind::Propose);
+                match span.enter(|| self.chain.enqueue(view.epoch(), effect, registered, after)) {
                     Ok(fate) => {
                         if patient.is_some_and(|command| command.is_wanted()) {
                             self.proposer.hurry();
                         }
-                        Ok(Step::Proposed { response, fate })
+                        Ok(Step::Proposed { response, fate, span })
                     }
                     Err(_) => Ok(Step::Broken),
                 }

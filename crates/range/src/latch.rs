@@ -18,6 +18,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use base::map::HashMap;
+use base::trace::{self, Kind};
 use base::{Key, Span};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -103,6 +104,7 @@ impl Latches {
     pub(crate) async fn acquire(self: &Arc<Self>, set: LatchSet) -> LatchGuard {
         let (guard, granted) = self.enqueue(set);
         if let Some(granted) = granted {
+            let _span = trace::span(Kind::LockWait);
             // The sender lives as long as this acquisition is queued.
             let _ = granted.await;
         }

@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::map::HashMap;
+use base::trace::{self, Kind};
 use base::{Key, RangeId, TxnId};
 use parking_lot::Mutex;
 use proto::wire::replication::HeldLock;
@@ -549,6 +550,7 @@ impl LockTable {
     }
 
     async fn wait(&self, mut queued: Queued, bound: Duration) -> Result<(), KvError> {
+        let _span = trace::span(Kind::LockWait);
         let begun = Instant::now();
         let deadline = begun + bound;
         let mut logged = false;

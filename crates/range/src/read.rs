@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{KvError, LockOptions, LockWait, ReadOptions};
 use storage::{ReadAt, Snapshot};
@@ -87,6 +88,7 @@ impl Core {
 
     /// Waits for the fate of a command.
     pub(crate) async fn fate(&self, command: &Command) -> Fate {
+        let _span = trace::span(Kind::CommandWait);
         if command.want() {
             self.proposer.hurry();
         }

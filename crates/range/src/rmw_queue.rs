@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::map::HashMap;
+use base::trace::{self, Kind};
 use base::{Key, TxnId};
 use parking_lot::Mutex;
 use proto::TxnRef;
@@ -123,6 +124,7 @@ impl RmwQueue {
                 Err(_) => queue,
             }
         };
+        let _span = trace::span(Kind::LockWait);
         // Dropped after the place in the queue, also if the request of the reader is given up.
         let _remove = RemoveIfUnused { rmw_queue: self, key };
         let mut next = pin!(queue.acquire_owned());

@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
+use base::trace::{self, Context, Kind};
 use base::{NodeId, Timestamp, invariant};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -37,12 +38,22 @@ use tokio::time::Instant;
 
 use crate::lease::Lease;
 use crate::metrics::Metrics;
-use crate::raft::{Group, Leadership, Outcome};
+use crate::raft::{EntryTrace, Group, Leadership, Outcome};
 
 /// Takes the entries of a proposer: Raft, or a test.
 pub(crate) trait Log: Send + Sync + 'static {
     /// See [`Group::propose`].
     fn propose(&self, term: u64, proposal: Proposal, done: Box<dyn FnOnce(Outcome) + Send>);
+    /// The same for an entry with a trace. Only Raft has steps to note in it.
+    fn propose_traced(
+        &self,
+        term: u64,
+        proposal: Proposal,
+        _trace: Arc<EntryTrace>,
+        done: Box<dyn FnOnce(Outcome) + Send>,
+    ) {
+        self.propose(term, proposal, done);
+    }
     /// The leader, if this replica does not lead.
     fn leader_hint(&self) -> Option<NodeId>;
     /// Asks every follower to acknowledge this leader.
@@ -52,6 +63,16 @@ pub(crate) trait Log: Send + Sync + 'static {
 impl Log for Group {
     fn propose(&self, term: u64, proposal: Proposal, done: Box<dyn FnOnce(Outcome) + Send>) {
         Group::propose(self, term, proposal, done);
+    }
+
+    fn propose_traced(
+        &self,
+        term: u64,
+        proposal: Proposal,
+        trace: Arc<EntryTrace>,
+        done: Box<dyn FnOnce(Outcome) + Send>,
+    ) {
+        Group::propose_traced(self, term, proposal, Some(trace), done);
     }
 
     fn leader_hint(&self) -> Option<NodeId> {
@@ -127,6 +148,8 @@ struct Pending {
     command: Command,
     done: Done,
     patient: bool,
+    /// The span of the proposal, if its statement is recorded.
+    span: Option<Context>,
 }
 
 impl Queue {
@@ -143,6 +166,7 @@ struct InFlight {
     proposer: Arc<RaftProposer>,
     waiting: Vec<(u64, Done)>,
     sent: Instant,
+    trace: Option<Arc<EntryTrace>>,
 }
 
 impl RaftProposer {
@@ -188,11 +212,12 @@ impl RaftProposer {
             self.parts.metrics.entries_proposed.inc();
             self.parts.metrics.commands_proposed.add(proposal.commands.len() as u64);
             // Only one caller at a time gets here, so entries reach the log in the order of their commands.
-            self.parts.log.propose(
-                self.parts.term,
-                proposal,
-                Box::new(move |outcome| in_flight.finish(outcome)),
-            );
+            let trace = in_flight.trace.clone();
+            let done = Box::new(move |outcome| in_flight.finish(outcome));
+            match trace {
+                Some(trace) => self.parts.log.propose_traced(self.parts.term, proposal, trace, done),
+                None => self.parts.log.propose(self.parts.term, proposal, done),
+            }
             self.queue.lock().sending = false;
         }
     }
@@ -200,21 +225,24 @@ impl RaftProposer {
     fn take_entry(&self, queue: &mut Queue) -> (Proposal, InFlight) {
         let mut commands = Vec::with_capacity(queue.pending.len());
         let mut waiting = Vec::with_capacity(queue.pending.len());
+        let mut spans = Vec::new();
         let mut bytes = 0;
         while let Some(next) = queue.pending.front() {
             bytes += next.command.writes.len();
             if !commands.is_empty() && bytes > self.parts.limits.entry_bytes_max {
                 break;
             }
-            let Some(Pending { command, done, patient: _ }) = queue.pending.pop_front() else { break };
+            let Some(Pending { command, done, patient: _, span }) = queue.pending.pop_front() else { break };
             waiting.push((command.number, done));
             commands.push(command);
+            spans.extend(span);
         }
         queue.hurried &= !queue.pending.is_empty();
         let proposal =
             Proposal { term: self.parts.term, node: self.parts.node, commands, hand_over: None, check: None };
         let proposer = self.this.upgrade().expect("a caller holds it");
-        (proposal, InFlight { proposer, waiting, sent: Instant::now() })
+        let trace = (!spans.is_empty()).then(|| Arc::new(EntryTrace::new(spans)));
+        (proposal, InFlight { proposer, waiting, sent: Instant::now(), trace })
     }
 
     /// Calls `hurry` after a pause, unless that is scheduled already.
@@ -260,7 +288,10 @@ fn fail(pending: VecDeque<Pending>) {
 
 impl InFlight {
     fn finish(self, outcome: Outcome) {
-        let InFlight { proposer, waiting, sent } = self;
+        let InFlight { proposer, waiting, sent, trace } = self;
+        if let Some(trace) = trace {
+            trace.report();
+        }
         proposer.parts.metrics.propose_seconds.observe(sent.elapsed());
         match outcome {
             Outcome::Judged(verdicts) => {
@@ -321,7 +352,7 @@ impl Proposer for RaftProposer {
                 let writes = Bytes::from(effect.writes.into_bytes());
                 let command =
                     Command { number, predecessor, writes, split: effect.split, merge: effect.merge };
-                queue.pending.push_back(Pending { command, done, patient });
+                queue.pending.push_back(Pending { command, done, patient, span: trace::current() });
                 self.quiet.send_if_modified(|quiet| std::mem::replace(quiet, false));
                 None
             }
@@ -365,6 +396,7 @@ impl Proposer for RaftProposer {
             if self.lease_covers(ts) {
                 return true;
             }
+            let _span = trace::span(Kind::LeaseWait);
             self.parts.log.heartbeat().await;
             while !self.lease_covers(ts) {
                 match tokio::time::timeout_at(deadline, acknowledged.changed()).await {

@@ -19,6 +19,7 @@
 mod campaign;
 mod codec;
 mod commit_notifier;
+mod entry_trace;
 mod group;
 mod log_retention;
 mod log_store;
@@ -32,6 +33,7 @@ mod snapshot_rate;
 mod state_machine;
 mod types;
 
+pub(crate) use entry_trace::EntryTrace;
 pub(crate) use group::{Group, GroupConfig, GroupError, Leadership, Outcome};
 pub(crate) use log_store::LogStore;
 pub(crate) use log_writer::LogWriter;

@@ -475,6 +475,7 @@ impl Replica {
                 if !self.is_led() {
                     self.requested.notify_one();
                 }
+                let _span = base::trace::span(base::trace::Kind::LeaseWait);
                 let waiting = self.wait_until_leading(is_read);
                 let found = match tokio::time::timeout(self.shared.config.leaseholder_wait_max, waiting).await
                 {

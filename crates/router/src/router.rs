@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::env::Env;
 use base::map::HashMap;
+use base::trace::{self, Kind};
 use base::{Key, NodeId, Span, Timestamp};
 use bytes::Bytes;
 use datum::Batch;
@@ -426,7 +427,7 @@ impl Router {
                         format!("no leaseholder was found within {:.1} s", settings.search_max.as_secs_f64());
                     return Err(KvError::Unavailable { range: range.id, why });
                 }
-                tokio::time::sleep(self.pause(rounds)).await;
+                trace::within(Kind::LeaseWait, tokio::time::sleep(self.pause(rounds))).await;
                 rounds += 1;
                 tried.clear();
                 candidates = self.candidates(range, any_replica);

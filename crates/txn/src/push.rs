@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
+use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -123,6 +124,7 @@ impl Coordinator {
             if bound.is_zero() {
                 return Err(blocked());
             }
+            let _span = trace::span(Kind::LockWait);
             let mut waiting = pin!(self.wait_for(owner, bound));
             let ended = match tokio::time::timeout(SLOW, &mut waiting).await {
                 Ok(ended) => ended,

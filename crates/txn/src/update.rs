@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId};
 use datum::RowUpdate;
 use proto::{KvError, Request, Response, UpdateRequest, UpdateResponse, ValidateRequest, Validation};
@@ -62,7 +63,7 @@ impl Coordinator {
         let lease = options.with.and_then(|key| key.hold_for_commit(request.reads.read_ts));
         // A separate task: if the client is gone, the retries must still run to their end.
         let owned = self.clone();
-        let task = self.env.spawn("update-row", async move {
+        let updating = async move {
             let mut lease = lease;
             let result = owned.update_until_done(request, &mut lease).await;
             if result.as_ref().is_ok_and(|done| done.commit_ts.is_some()) {
@@ -73,7 +74,8 @@ impl Coordinator {
                 lease.settle();
             }
             result
-        });
+        };
+        let task = self.env.spawn("update-row", trace::within(Kind::Commit, updating));
         match task.await {
             Ok(result) => result,
             Err(error) => Err(Error::Unknown {

@@ -66,7 +66,7 @@ pub(crate) fn entry_to(entry: Entry) -> Result<RaftEntry, String> {
     let payload = match entry.payload {
         EntryPayload::Blank => openraft::EntryPayload::Blank,
         EntryPayload::Proposal(proposal) => {
-            openraft::EntryPayload::Normal(SharedProposal(Arc::new(proposal)))
+            openraft::EntryPayload::Normal(SharedProposal(Arc::new(proposal), None))
         }
         EntryPayload::Membership(m) => openraft::EntryPayload::Membership(membership_to(&m)?),
     };

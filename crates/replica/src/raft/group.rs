@@ -21,6 +21,7 @@ use proto::wire::replication::{LogId, Proposal};
 
 use super::campaign::Campaign;
 use super::codec::{log_id_from, log_id_to, stored_membership_to, vote_to};
+use super::entry_trace::EntryTrace;
 use super::log_retention::LogRetention;
 use super::log_store::LogStore;
 use super::network::{Head, Message, Peers, Piece, Reply, Request, Response, Transport};
@@ -504,6 +505,17 @@ impl Group {
     /// Proposes an entry. It is refused if this replica does not lead in `term` any more. Does not wait; entries reach
     /// the log in the order of the calls. `done` is called once, on any task or thread, possibly before this returns.
     pub(crate) fn propose(&self, term: u64, proposal: Proposal, done: impl FnOnce(Outcome) + Send + 'static) {
+        self.propose_traced(term, proposal, None, done);
+    }
+
+    /// [`Group::propose`] for an entry that may have a trace.
+    pub(crate) fn propose_traced(
+        &self,
+        term: u64,
+        proposal: Proposal,
+        trace: Option<Arc<EntryTrace>>,
+        done: impl FnOnce(Outcome) + Send + 'static,
+    ) {
         self.log.announce();
         let log = self.log.clone();
         let unknown = ReportOnce(Some(move |outcome| {
@@ -516,7 +528,7 @@ impl Group {
         let completion = Completion::new(move |result: WriteResult| unknown.tell(outcome(result)));
         let write = self
             .raft
-            .write(SharedProposal(Arc::new(proposal)))
+            .write(SharedProposal(Arc::new(proposal), trace))
             .with_leader(CommittedLeaderIdOf::<Types>::from(term))
             .responder(completion);
         // The channel holds far more entries than are ever in flight. If it were full or the core had ended, the

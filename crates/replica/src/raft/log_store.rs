@@ -35,7 +35,7 @@ use tokio::sync::oneshot;
 
 use super::codec::{entry_from, entry_to, log_id_from, log_id_to, vote_from, vote_to};
 use super::log_writer::{Done, LogWriter};
-use super::types::{RaftEntry, RaftLogId, RaftVote, Types};
+use super::types::{RaftEntry, RaftLogId, RaftVote, Types, trace_of};
 use crate::disk_admission::Writers;
 use crate::planted::{Bug, Bugs};
 
@@ -467,6 +467,7 @@ impl RaftLogStorage<Types> for LogStore {
     {
         let range = self.0.range;
         let mut encoded: Vec<(u64, Vec<u8>)> = Vec::with_capacity(1);
+        let mut traces = Vec::new();
         let mut state = self.0.state.lock();
         for entry in entries {
             let id = log_id_from(&entry.log_id);
@@ -479,6 +480,10 @@ impl RaftLogStorage<Types> for LogStore {
                 state.first = id.index;
                 state.tail.first = id.index;
                 state.tail.written = id.index;
+            }
+            if let Some(trace) = trace_of(&entry) {
+                trace.appended();
+                traces.push(trace.clone());
             }
             let bytes = entry_from(&entry).encode();
             state.size.append(id.index, bytes.len() as u64);
@@ -494,6 +499,7 @@ impl RaftLogStorage<Types> for LogStore {
         let done: Done = Box::new(move |result| {
             if result.is_ok() {
                 store.mark_written(next, epoch);
+                traces.iter().for_each(|trace| trace.synced());
             }
             callback.io_completed(result.clone().map_err(io::Error::other));
         });

@@ -27,7 +27,7 @@ use tokio::sync::{Notify, watch};
 use super::codec::{log_id_from, log_id_to, membership_from, stored_membership_to};
 use super::log_store::LogStore;
 use super::snapshot::{self, RangeSnapshot, Staged};
-use super::types::{RaftEntry, RaftLogId, RaftStoredMembership, SnapshotMeta, Types, Verdicts};
+use super::types::{RaftEntry, RaftLogId, RaftStoredMembership, SnapshotMeta, Types, Verdicts, trace_of};
 use crate::chain;
 use crate::check_snapshots::CheckSnapshots;
 use crate::disk_admission::DISK_FULL_RETRY;
@@ -386,6 +386,9 @@ impl RaftStateMachine<Types> for StateMachine {
         let mut waiting: Waiting = Vec::new();
         let mut pending = false;
         while let Some((entry, responder)) = entries.try_next().await? {
+            if let Some(trace) = trace_of(&entry) {
+                trace.committed();
+            }
             let verdicts = self.step(&entry, &mut batch)?;
             waiting.extend(responder.map(|r| (r, verdicts)));
             pending = true;

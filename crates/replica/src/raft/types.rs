@@ -10,6 +10,7 @@ use openraft::{OptionalSend, RaftTypeConfig};
 use proto::wire::replication::Proposal;
 use smallvec::SmallVec;
 
+use super::entry_trace::EntryTrace;
 use super::runtime::Runtime;
 
 /// openraft's type parameters.
@@ -49,8 +50,24 @@ pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
 pub(crate) type WriteResult = openraft::raft::ClientWriteResult<Types>;
 
 /// The commands of one entry. Cheap to clone: the log's tail and the state machine share them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SharedProposal(pub Arc<Proposal>);
+#[derive(Clone, Debug)]
+pub struct SharedProposal(pub Arc<Proposal>, pub Option<Arc<EntryTrace>>);
+
+impl PartialEq for SharedProposal {
+    fn eq(&self, other: &SharedProposal) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl Eq for SharedProposal {}
+
+/// The trace of an entry, if this node has proposed it for a statement that is recorded.
+pub(super) fn trace_of(entry: &RaftEntry) -> Option<&Arc<EntryTrace>> {
+    match &entry.payload {
+        openraft::EntryPayload::Normal(proposal) => proposal.1.as_ref(),
+        _ => None,
+    }
+}
 
 impl fmt::Display for SharedProposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

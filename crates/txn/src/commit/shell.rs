@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -44,10 +45,12 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let started = tokio::time::Instant::now();
     let (answer, received) = oneshot::channel();
     let busy = coordinator.intent_resolver.busy();
-    coordinator.env.spawn("commit", async move {
+    let span = trace::span(Kind::Commit);
+    let committing = async move {
         run(txn, answer).await;
         drop(busy);
-    });
+    };
+    coordinator.env.spawn("commit", trace::scope(span.context(), committing));
     let result = received.await.unwrap_or_else(|_| {
         Err(Error::Unknown { txn: id, why: "the task of the commit ended without an answer".into() })
     });
