@@ -5,9 +5,37 @@ use std::time::Duration;
 use base::map::HashMap;
 use datum::Result;
 use sql::plan::{Plan, Query};
-use sql::statement::Explain;
+use sql::statement::{Explain, ExplainFormat};
+use sql::{Statement, StatementKind};
 
 use crate::operators::Profile;
+
+/// A plan for the slow-statement log. It has no constants if its statement `is_secret`, or if the plan may contain a secret
+/// itself, for example from a view.
+pub(crate) fn for_log(query: &Query, is_secret: bool) -> String {
+    let lines = |costs| {
+        let explain = Explain {
+            analyze: false,
+            verbose: false,
+            costs,
+            timing: false,
+            summary: false,
+            buffers: false,
+            format: ExplainFormat::Text,
+            statement: Statement::Nothing(""),
+            kind: StatementKind::Select,
+        };
+        render(&explain, query, None).unwrap_or_default()
+    };
+    let plan = (!is_secret).then(|| lines(true).join("\n"));
+    plan.filter(|plan| !sql::is_sensitive(plan)).unwrap_or_else(|| {
+        let redacted = |line: &String| {
+            let indent = line.len() - line.trim_start_matches(' ').len();
+            format!("{:indent$}{}", "", sql::without_constants(line))
+        };
+        lines(false).iter().map(redacted).collect::<Vec<_>>().join("\n")
+    })
+}
 
 /// The lines of an EXPLAIN. `measured`: the measurements of ANALYZE by plan node, and the total time.
 pub(crate) fn render(

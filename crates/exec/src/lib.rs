@@ -51,6 +51,7 @@ pub mod statement_stats;
 mod status;
 mod stored_catalog;
 mod table_key;
+pub mod telemetry;
 mod temporary;
 mod time;
 pub mod virtual_tables;

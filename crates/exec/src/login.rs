@@ -121,6 +121,9 @@ impl Node {
         let stored = catalog.default_settings(database.id, role.id);
         let stored: Vec<&(String, String)> = stored.iter().flat_map(|defaults| &defaults.values).collect();
         let mut settings = Settings::default();
+        if let Some(limit) = self.config.slow_after {
+            settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
+        }
         for (name, value) in stored.iter().copied().chain(&startup.settings) {
             settings.set_default(name, value)?;
         }

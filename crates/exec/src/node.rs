@@ -30,6 +30,7 @@ use crate::session::replay::metrics::ReplayCounters;
 use crate::session::shared::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
+use crate::telemetry::{StatementMetrics, TraceExport};
 use crate::time::to_postgres;
 
 /// Returns the transactions that block a transaction's wait for a row lock, as far as this node knows.
@@ -59,6 +60,10 @@ pub struct NodeConfig {
     pub secure: bool,
     /// Takes the records of the audit log. Without it they go to the log of the node.
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
+    /// The default of `log_min_duration_statement`.
+    pub slow_after: Option<Duration>,
+    /// Where the traces of statements go.
+    pub traces: Option<TraceExport>,
 }
 
 impl Default for NodeConfig {
@@ -74,6 +79,8 @@ impl Default for NodeConfig {
             zone: Zone::default(),
             secure: false,
             audit_file: None,
+            slow_after: None,
+            traces: None,
         }
     }
 }
@@ -126,6 +133,7 @@ pub struct Node {
     pub(crate) statement_stats: StatementStats,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
     pub(crate) hot_rows: HotRows,
+    pub(crate) statement_metrics: StatementMetrics,
     pub(crate) rmw_prediction: RmwPrediction,
     pub(crate) digest_key: DigestKey,
     pub(crate) garbage: tokio::sync::Notify,
@@ -175,6 +183,7 @@ impl Node {
             seconds: registry.histogram("sql_statement_seconds", &[], "Duration of statements."),
         };
         let replays = ReplayCounters::new(registry);
+        let statement_metrics = StatementMetrics::new(registry);
         let digest_key = DigestKey(parts.env.rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let claims = Claims::new(parts.coordinator.clone());
@@ -200,6 +209,7 @@ impl Node {
             statement_stats: StatementStats::new(started),
             jobs: Arc::default(),
             hot_rows: HotRows::default(),
+            statement_metrics,
             rmw_prediction: RmwPrediction::default(),
             digest_key,
             garbage: tokio::sync::Notify::new(),

@@ -9,6 +9,7 @@ pub(crate) mod units;
 use std::sync::Arc;
 
 use base::map::HashMap;
+use base::trace::TraceParent;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
@@ -134,6 +135,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("listen_addresses", "localhost", Kind::Fixed, "Sets the host name or IP address(es) to listen to."),
     s("lo_compat_privileges", "off", Kind::Bool, "Accepted and ignored."),
     s("lock_timeout", "0", Kind::Millis(0), "Sets the maximum allowed duration of any wait for a lock."),
+    s("log_min_duration_statement", "-1", Kind::Millis(-1), "Sets the minimum execution time above which all statements will be logged."),
     s("log_min_messages", "warning", Kind::Enum(MESSAGE_LEVELS), "Accepted and ignored."),
     s("log_statement", "none", Kind::Enum(&["none", "ddl", "mod", "all"]), "Accepted and ignored."),
     s("maintenance_work_mem", "64MB", Kind::Kilobytes, "Accepted and ignored."),
@@ -170,6 +172,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("temp_tablespaces", "", Kind::Text, "Accepted and ignored."),
     r("TimeZone", "UTC", Kind::Special, "Sets the time zone for displaying and interpreting time stamps."),
     s("timezone_abbreviations", "Default", Kind::Text, "Accepted and ignored."),
+    s("traceparent", "", Kind::Special, "Sets the W3C trace context that statements belong to."),
     s("track_activities", "on", Kind::Bool, "Accepted and ignored."),
     s("transaction_deferrable", "off", Kind::Special, "Whether to defer a read-only serializable transaction."),
     s("transaction_isolation", "serializable", Kind::Special, "Sets the current transaction's isolation level."),
@@ -192,13 +195,14 @@ pub fn definition(name: &str) -> Option<&'static Definition> {
 
 /// Whether only a superuser may change a setting.
 pub fn is_for_superusers(name: &str) -> bool {
-    const NAMES: [&str; 12] = [
+    const NAMES: [&str; 13] = [
         "allow_in_place_tablespaces",
         "audit_log",
         "commit_delay",
         "deadlock_timeout",
         "lc_messages",
         "lo_compat_privileges",
+        "log_min_duration_statement",
         "log_min_messages",
         "log_statement",
         "mistyped_columns",
@@ -250,6 +254,10 @@ pub struct Fast {
     pub enforce_privileges: bool,
     /// audit_log
     pub(crate) audit: Classes,
+    /// log_min_duration_statement
+    pub slow_after: Option<std::time::Duration>,
+    /// traceparent, or else one in application_name.
+    pub trace_parent: Option<TraceParent>,
     /// search_path
     pub search_path: String,
     /// client_encoding, unless it is UTF8.
@@ -328,6 +336,13 @@ impl Settings {
             commit_wait: self.is_on("commit_wait"),
             enforce_privileges: self.is_on("enforce_privileges"),
             audit: self.get("audit_log").and_then(|list| Classes::parse(&list)).unwrap_or_default(),
+            slow_after: self
+                .get("log_min_duration_statement")
+                .and_then(|value| u64::try_from(units::TIME.parse(&value).ok()?).ok())
+                .map(std::time::Duration::from_millis),
+            trace_parent: ["traceparent", "application_name"]
+                .iter()
+                .find_map(|name| TraceParent::find(&self.get(name)?)),
             search_path: self.get("search_path").unwrap_or_default(),
             client_encoding: self
                 .get("client_encoding")
@@ -599,6 +614,8 @@ fn special(d: &'static Definition, value: &str) -> Result<String> {
                 _ => Ok(trimmed.to_owned()),
             }
         }
+        "traceparent" if !value.is_empty() && TraceParent::parse(value).is_none() => Err(invalid(d, value)
+            .hint("Give 00-TRACE-SPAN-FLAGS with 32, 16 and 2 hexadecimal digits in lower case.")),
         "transaction_isolation" => {
             let lower = value.trim().to_ascii_lowercase();
             // Every isolation level runs as serializable, and is shown as such.

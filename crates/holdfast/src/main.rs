@@ -6,12 +6,15 @@ mod cluster_version;
 mod data_dir;
 mod debug;
 mod demo;
+mod logging;
 mod memory;
 mod node;
 mod options;
+mod otlp;
 mod repair;
 mod sql;
 mod start;
+mod telemetry;
 
 use std::process::ExitCode;
 

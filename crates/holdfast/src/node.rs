@@ -44,6 +44,7 @@ pub fn run(command: NodeCommand) -> Result<()> {
                 }
                 other => Err(unexpected(&other)),
             },
+            NodeCommand::LogLevel(options) => crate::logging::log_level(&options).await,
             NodeCommand::Decommission(options) => decommission(&options).await,
             NodeCommand::Recommission(options) => {
                 match answer(&options.through, Question::SetLeaving(ids(&options), false)).await? {

@@ -61,6 +61,8 @@ pub enum NodeCommand {
     Decommission(DepartureOptions),
     /// Keep nodes that `decommission` has not removed yet.
     Recommission(DepartureOptions),
+    /// Show or change what a node logs. The change lasts until the node restarts.
+    LogLevel(crate::logging::LogLevelOptions),
 }
 
 /// Options of the commands that remove nodes.
@@ -181,6 +183,15 @@ pub struct StartOptions {
     /// Write logs as JSON, one object per line.
     #[arg(long, env = "HOLDFAST_LOG_JSON")]
     pub log_json: bool,
+    /// Log statements that take at least this long. The SQL setting log_min_duration_statement replaces it [default: none].
+    #[arg(long, env = "HOLDFAST_LOG_MIN_DURATION_STATEMENT", value_name = "DURATION")]
+    pub log_min_duration_statement: Option<String>,
+    /// Send traces to this OpenTelemetry collector, by OTLP over gRPC [default: OTEL_EXPORTER_OTLP_ENDPOINT, or none].
+    #[arg(long, env = "HOLDFAST_OTLP_ENDPOINT", value_name = "http://HOST:PORT")]
+    pub otlp_endpoint: Option<String>,
+    /// Share of the transactions without a traceparent that are traced, from 0 to 1 [default: 0.01].
+    #[arg(long, env = "HOLDFAST_TRACE_SAMPLE_RATIO", value_name = "RATIO")]
+    pub trace_sample_ratio: Option<f64>,
     /// TOML file with these options, named as here but without the leading dashes.
     #[arg(long, env = "HOLDFAST_CONFIG", value_name = "FILE")]
     #[serde(skip)]
@@ -239,6 +250,9 @@ impl StartOptions {
             hold_version: self.hold_version.or(file.hold_version),
             check_interval: self.check_interval.or(file.check_interval),
             log_json: self.log_json || file.log_json,
+            log_min_duration_statement: self.log_min_duration_statement.or(file.log_min_duration_statement),
+            otlp_endpoint: self.otlp_endpoint.or(file.otlp_endpoint),
+            trace_sample_ratio: self.trace_sample_ratio.or(file.trace_sample_ratio),
             config: Some(path),
         })
     }

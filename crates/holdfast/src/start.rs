@@ -11,6 +11,7 @@ use base::env::Env;
 use base::version::Version;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
+use server::telemetry::Telemetry;
 use server::{Config, Listening, Node};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -31,7 +32,7 @@ const HINT_AFTER: Duration = Duration::from_secs(20);
 pub fn run(options: StartOptions) -> Result<()> {
     let options = options.with_file()?;
     let chosen = Chosen::from(&options)?;
-    log_to_stderr(options.log_json);
+    let (telemetry, _exporter) = crate::telemetry::start(&options)?;
     raise_file_limit();
     report_file_size_limit();
     // The standard library counts the CPU limit of the cgroup. Long computations on a few threads must not keep this
@@ -43,7 +44,7 @@ pub fn run(options: StartOptions) -> Result<()> {
         .thread_name("holdfast")
         .enable_all()
         .build()?;
-    let done = runtime.block_on(serve(chosen));
+    let done = runtime.block_on(serve(chosen, telemetry));
     // Remaining tasks must not delay the exit. Everything that must be durable is.
     runtime.shutdown_timeout(Duration::from_secs(1));
     done.map_err(|error| if error.is::<Restart>() { repair::restart(&error) } else { error })
@@ -142,7 +143,7 @@ impl Chosen {
     }
 }
 
-async fn serve(chosen: Chosen) -> Result<()> {
+async fn serve(chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     // First, so that no signal during the start is lost.
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -155,7 +156,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
         dir.check_free_space(options.free_bytes_min)?;
     }
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
-    let listening = Listening::open(env.clone(), config(&chosen, &dir).await?).await;
+    let listening = Listening::open(env.clone(), config(&chosen, &dir, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::cluster::identity::load(&rocks.log)
@@ -254,7 +255,7 @@ async fn serve(chosen: Chosen) -> Result<()> {
     Ok(())
 }
 
-async fn config(chosen: &Chosen, dir: &DataDir) -> Result<Config> {
+async fn config(chosen: &Chosen, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
     Ok(Config {
         sql_addr: resolve("--sql-addr", &chosen.sql_addr).await?,
         rpc_addr: resolve("--rpc-addr", &chosen.rpc_addr).await?,
@@ -262,6 +263,7 @@ async fn config(chosen: &Chosen, dir: &DataDir) -> Result<Config> {
         advertise_addr: chosen.advertise_addr.clone(),
         security: chosen.security.clone(),
         audit_file: chosen.audit_file.clone(),
+        telemetry,
         join: chosen.join.clone(),
         bootstrap_expect: chosen.bootstrap_expect,
         identity: None,
@@ -344,21 +346,6 @@ async fn resolve(option: &str, text: &str) -> Result<String> {
     let wrong = || WrongOption(format!("{option}: `{text}` is not a HOST:PORT that can be resolved"));
     let found = tokio::net::lookup_host(text).await.ok().and_then(|mut all| all.next());
     found.map(|addr| addr.to_string()).ok_or_else(|| wrong().into())
-}
-
-fn log_to_stderr(json: bool) {
-    use tracing_subscriber::EnvFilter;
-    // openraft logs every step of its core at INFO.
-    let default = || EnvFilter::new("info,openraft=error");
-    let filter = match std::env::var("HOLDFAST_LOG") {
-        Ok(text) => EnvFilter::try_new(text).unwrap_or_else(|error| {
-            eprintln!("HOLDFAST_LOG is ignored: {error}");
-            default()
-        }),
-        Err(_) => default(),
-    };
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
-    if json { builder.json().init() } else { builder.with_ansi(false).init() }
 }
 
 /// Makes a write beyond `ulimit -f` fail with an error, which the node reports before it stops. By default, a signal

@@ -30,6 +30,7 @@ pub mod range_transport;
 pub mod rediscovery;
 pub mod replica_gc;
 pub mod replication;
+mod traced_requests;
 pub mod txn_status;
 pub mod upgrade;
 

@@ -8,6 +8,7 @@ use security::Security;
 
 use crate::cluster::Identity;
 use crate::placement::{Limits, Locality};
+use crate::telemetry::Telemetry;
 
 /// The configuration of a node.
 #[derive(Clone, Debug)]
@@ -22,6 +23,8 @@ pub struct Config {
     pub security: Option<Security>,
     /// The file for the audit log; `None` means the log of the node.
     pub audit_file: Option<PathBuf>,
+    /// The slow-statement log, traces, and the filter of the log.
+    pub telemetry: Telemetry,
     /// The address at which other nodes reach this one; `None` means the rpc address.
     pub advertise_addr: Option<String>,
     /// Addresses of nodes to bootstrap with, or of a cluster to join, if the disk is empty.

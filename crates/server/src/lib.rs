@@ -23,6 +23,7 @@ mod ranges;
 mod recovery;
 mod reload;
 pub mod repair;
+pub mod telemetry;
 
 pub use cluster::Identity;
 pub use config::Config;

@@ -369,6 +369,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         http_addr: "0.0.0.0:8433".to_owned(),
         security: None,
         audit_file: None,
+        telemetry: Default::default(),
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),
         bootstrap_expect: Some(3),

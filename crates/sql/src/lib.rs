@@ -40,7 +40,7 @@ pub use crate::bind::table::{bind_default, bind_index, bind_table_expr};
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 use crate::parse::to_characters;
-pub use crate::parse::{Parsed, parse, redact};
+pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
 pub use crate::statement::{Statement, StatementKind};
 
 /// What binding depends on besides text and catalog.

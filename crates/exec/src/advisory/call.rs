@@ -69,6 +69,7 @@ impl SessionLocks {
         limits: WaitLimits,
     ) -> Result<bool> {
         let mut waiting = self.manager.request(key, self.pid, mode, !wait, node.now())?;
+        let _span = base::trace::span(base::trace::Kind::LockWait);
         let asked = Instant::now();
         let mut look = limits.deadlock_timeout;
         let mut seen: Option<Cycle> = None;

@@ -356,7 +356,8 @@ impl Ddl<'_> {
             Some(setting) => {
                 let text = value.map(|value| value.join(", "));
                 check_setting(&self.rights(), self.node.config.secure, setting, text.as_deref())?;
-                if ["audit_log", "enforce_privileges"].iter().any(|new| new.eq_ignore_ascii_case(setting)) {
+                let added = ["audit_log", "enforce_privileges", "log_min_duration_statement", "traceparent"];
+                if added.iter().any(|new| new.eq_ignore_ascii_case(setting)) {
                     // A node of the first release refuses logins with a setting that it does not know.
                     self.node.require_version(Version::SECURITY, "a default for this setting")?;
                 }

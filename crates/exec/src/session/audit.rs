@@ -106,6 +106,7 @@ impl Session {
 
     /// The data of a COPY FROM has ended.
     pub(super) fn audit_copy(&mut self, error: Option<&Error>) {
+        self.observe_copy(error);
         if let Some((begun, prepared)) = self.trail.copy.take() {
             self.audit_statement(&begun, &prepared, error);
         }

@@ -201,7 +201,7 @@ impl Session {
     }
 
     /// Commits the transaction block. After a conflict it is retried. After an error it is rolled back.
-    async fn commit_log(&mut self) -> Result<()> {
+    pub(super) async fn commit_log(&mut self) -> Result<()> {
         let cancel = self.shared.cancel.clone();
         let timeout = self.shared.change_settings(|settings| settings.fast().statement_timeout);
         let deadline = timeout.map(|limit| Instant::now() + limit);
@@ -305,6 +305,7 @@ impl Session {
         self.read_at = None;
         self.log = Log::default();
         self.shared.end_frame(committed);
+        self.observer.end_transaction();
         self.end_portals(committed);
     }
 
@@ -313,7 +314,7 @@ impl Session {
         if self.block != Block::Implicit {
             return Ok(());
         }
-        self.commit_log().await
+        self.observed_commit().await
     }
 
     /// Handles an error outside of a statement: a message that could not be parsed, a COPY that the client ended with

@@ -21,6 +21,7 @@ mod functions;
 pub(crate) mod identity;
 mod kept_rows;
 mod limits;
+mod observe;
 mod output;
 mod plan;
 mod portal;
@@ -42,7 +43,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use base::memory::Account;
-use base::{Timestamp, TxnId};
+use base::{Timestamp, TxnId, trace};
 use bytes::Bytes;
 use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
@@ -108,6 +109,8 @@ pub struct Session {
     catalog: Option<(BoundVersions, SessionCatalog, Arc<Rights>)>,
     /// What the audit log still needs about the transaction.
     trail: audit::Trail,
+    /// Records statements for the slow-statement log and for traces.
+    observer: observe::Observer,
     /// The reported settings that the client knows, and the settings' generation at that time.
     reported: (u64, Vec<(&'static str, String)>),
 }
@@ -124,6 +127,7 @@ impl Session {
     async fn admit(node: Arc<Node>, startup: &Startup, backend_pid: i32, secret: i32) -> Result<Session> {
         let Login { database, settings, connection_limit } = node.login(startup).await?;
         let reported = (settings.generation, settings.reported());
+        let observer = observe::Observer::new(settings.fast());
         let shared = Arc::new(SessionShared::new(
             backend_pid,
             secret,
@@ -158,6 +162,7 @@ impl Session {
             queue: VecDeque::new(),
             catalog: None,
             trail: audit::Trail::default(),
+            observer,
             reported,
         };
         // The session is listed before it counts, so two logins at once cannot both take the last place.
@@ -202,8 +207,13 @@ impl Session {
         (self.copy, self.copying) = (None, None);
         self.portals.remove("");
         self.note_query(sql);
+        let began = self.observed_now();
         match sql::parse(sql) {
-            Ok(parsed) => self.queue = parsed.into(),
+            Ok(parsed) => {
+                self.queue = parsed.into();
+                self.observe_text(sql);
+                self.observe_preparation(None, began, None);
+            }
             Err(error) => {
                 self.fail();
                 self.note_idle();
@@ -259,7 +269,9 @@ impl Session {
                 format!("prepared statement \"{name}\" already exists"),
             ));
         }
+        let began = self.observed_now();
         let mut parsed = sql::parse(sql)?;
+        let parsed_at = self.observed_now();
         if parsed.len() > 1 {
             return Err(Error::new(
                 sqlstate::SYNTAX_ERROR,
@@ -288,6 +300,7 @@ impl Session {
                 return Err(error);
             }
         }
+        self.observe_preparation(Some(&prepared), began, parsed_at);
         self.statements.insert(name.to_owned(), prepared);
         Ok(())
     }
@@ -490,6 +503,7 @@ impl Session {
             return Err(no_portal(portal));
         };
         self.note_query(&running.prepared.text);
+        self.observe_text(&running.prepared.text);
         let had_failed = self.block == Block::Failed;
         // The client may fetch more rows from a named portal before the transaction ends.
         let run = Run { commit: sync_follows && portal.is_empty(), describe: false, max_rows };
@@ -532,7 +546,7 @@ impl Session {
         if self.copy.is_none() {
             return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
         }
-        self.take_data(Some(data)).await.map(|_| ())
+        trace::scope(self.observer.context(), self.take_data(Some(data))).await.map(|_| ())
     }
 
     /// CopyDone. In a simple query, the statement's completion is sent to the sink and the rest of the string runs
@@ -542,7 +556,7 @@ impl Session {
             return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
         };
         let simple = copy.simple;
-        let rows = self.take_data(None).await;
+        let rows = trace::scope(self.observer.context(), self.take_data(None)).await;
         self.flush_notices(sink);
         let completion = copied(rows?);
         if !simple {
@@ -666,6 +680,7 @@ impl Session {
         let generation = self.shared.change_settings(|settings| settings.generation);
         if generation != self.reported.0 {
             let settings = self.shared.settings();
+            self.observer.follow(settings.fast());
             let now = settings.reported();
             for ((name, value), (_, before)) in now.iter().zip(&self.reported.1) {
                 if value != before {

@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use base::trace::{self, Kind};
 use base::version::Version;
 use datum::{Datum, Error, Result, Type};
 use sql::plan::Plan;
@@ -65,6 +66,7 @@ impl Session {
         {
             return Ok(bound);
         }
+        let _span = trace::span(Kind::Plan);
         let hints = self.hints(prepared)?;
         let mut bound = self.bind_with(parsed, &hints, versions).await;
         if let Some(params) = prepared.earlier_params(&bound) {

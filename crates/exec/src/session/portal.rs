@@ -7,6 +7,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use parking_lot::Mutex;
 use sql::plan::Query;
+use sql::statement::CopyWhat;
 use sql::{Parsed, Statement, StatementKind};
 use txn::StatementMark;
 
@@ -127,6 +128,25 @@ impl Bound {
     /// Returns 42501 if the statement may not run.
     pub fn check_privileges(&self) -> Result<()> {
         self.denied.clone().map_or(Ok(()), Err)
+    }
+
+    /// The plan of the statement, or of the query in it.
+    pub fn plan(&self) -> Option<&Query> {
+        let statement = match &self.statement {
+            Some(Statement::Explain(explain)) => &explain.statement,
+            Some(statement) => statement,
+            None => return self.query.as_deref(),
+        };
+        match statement {
+            Statement::Query(query) => Some(query),
+            Statement::DeclareCursor { query, .. } => Some(query),
+            Statement::CreateTableAs(create) => Some(&create.query),
+            Statement::Copy(copy) => match &copy.what {
+                CopyWhat::To(query) => Some(query),
+                CopyWhat::From { .. } => None,
+            },
+            _ => None,
+        }
     }
 
     /// The number of columns.

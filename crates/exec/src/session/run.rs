@@ -4,7 +4,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use base::Timestamp;
+use base::{Timestamp, trace};
 use catalog::SessionCatalog;
 use catalog::access::Rights;
 use datum::error::sqlstate;
@@ -74,16 +74,19 @@ impl Session {
         self.recorded = Arc::default();
         let had_failed = self.block == Block::Failed;
         self.autocommit = run.commit && matches!(self.block, Block::None | Block::Implicit);
+        self.observe_begin(portal);
         let audited = self.audit_begin(portal);
         let counting = self.count_begin(portal, before);
         let mut recorder = Recorder::new(sink, self.node.digest_key);
-        let result = self.execute_with_retries(portal, run, &mut recorder).await;
+        let context = self.observer.context();
+        let result = trace::scope(context, self.execute_with_retries(portal, run, &mut recorder)).await;
         let result = result.map_err(|error| self.explained(error));
         if !matches!(result, Ok(Completion::CopyIn)) {
             self.shared.cancel.end();
         }
         self.flush_notices(&mut recorder);
-        let took = clock.monotonic().saturating_sub(before);
+        let after = clock.monotonic();
+        let took = after.saturating_sub(before);
         self.node.counters.seconds.observe(took);
         self.count_end(counting, portal, (took, run.max_rows), &result);
         if let Err(error) = &result {
@@ -96,6 +99,7 @@ impl Session {
             self.fail_block();
         }
         self.audit_end(audited, portal, &result);
+        self.observe_end(portal, &result, (before, after));
         // A statement that a failed transaction rejects changes nothing.
         if !had_failed || result.is_ok() {
             self.note_run(portal, run, &result, recorder);

@@ -60,8 +60,8 @@ impl Units {
 
     /// Formats a number in the largest unit that divides it.
     pub fn show(&self, value: i64) -> String {
-        if value == 0 {
-            return "0".into();
+        if value <= 0 {
+            return value.to_string();
         }
         let whole =
             self.sizes.iter().filter(|(_, size)| *size >= 1.0).map(|(unit, size)| (unit, *size as i64));

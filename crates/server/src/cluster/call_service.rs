@@ -14,6 +14,7 @@ use super::calls::Call;
 use super::gateways::OtherGateways;
 use super::inspection::Inspected;
 use super::range_status::RangeStatuses;
+use super::traced_requests;
 use super::txn_status::TxnStatus;
 use crate::placement::mover::Mover;
 use crate::placement::survey;
@@ -76,10 +77,14 @@ impl Handlers {
             }
         };
         let store = &self.ranges.store;
+        let is_traced = matches!(call, Call::TracedRange { .. });
         match call {
-            Call::Range { range, mut request, begun } => {
+            Call::Range { range, mut request, begun } | Call::TracedRange { range, mut request, begun } => {
                 if let (Some(there), Some(ts)) = (request.begun_mut(), begun) {
                     *there = Some(Reading { clock: store.clock(), ts });
+                }
+                if is_traced {
+                    return encode(&Box::pin(traced_requests::answer(store, from, range, request)).await);
                 }
                 encode(&store.send_from(from, range, request).await)
             }

@@ -83,6 +83,15 @@ pub enum Call {
     Repair(RepairCall),
     /// The type that the question names: the sessions, statistics and jobs of the node.
     Inspect(Inspection),
+    /// `(Result<Response, KvError>, Vec<SpanRecord>)`: [`Call::Range`] for a statement that is recorded.
+    TracedRange {
+        /// The range.
+        range: RangeId,
+        /// For its leaseholder.
+        request: Request,
+        /// As in [`Call::Range`].
+        begun: Option<Timestamp>,
+    },
 }
 
 impl Call {
@@ -110,7 +119,8 @@ impl Call {
             | Call::ReadyToMerge(..)
             | Call::Locality
             | Call::Repair(_)
-            | Call::Inspect(_) => Version::PLACEMENT,
+            | Call::Inspect(_)
+            | Call::TracedRange { .. } => Version::PLACEMENT,
         }
     }
 }

@@ -20,6 +20,7 @@ use super::upgrade::{self, VersionReport};
 use crate::placement::departures::{self, Member};
 use crate::placement::overview::{Overview, Summary};
 use crate::repair::{Repair, RepairAnswer, RepairQuestion};
+use crate::telemetry::{LogChange, LogFilter};
 
 /// An admin call. New variants go to the end, here and in [`Answer`], and released ones never change ([`admin`]).
 #[derive(Debug, Serialize, Deserialize)]
@@ -59,6 +60,8 @@ pub enum Question {
     },
     /// Asks for a check or a repair.
     Repair(RepairQuestion),
+    /// Asks for the filter of the log, after this change.
+    LogFilter(LogChange),
 }
 
 impl Question {
@@ -74,6 +77,7 @@ impl Question {
             | Question::SetLeaving(..)
             | Question::Versions
             | Question::JoinWith { .. }
+            | Question::LogFilter(_)
             | Question::Repair(_) => Version::PLACEMENT,
         }
     }
@@ -106,6 +110,8 @@ pub enum Answer {
     JoinedAt(Identity, Vec<NodeEntry>, Version),
     /// Answers [`Question::Repair`].
     Repair(RepairAnswer),
+    /// Answers [`Question::LogFilter`].
+    LogFilter(String),
 }
 
 /// The state of a node, as another one sees it.
@@ -136,6 +142,7 @@ pub struct JoinService {
     overview: Mutex<Option<Overview>>,
     /// Set when the replicas are open, also if their ranges have no quorum.
     repair: Mutex<Option<Repair>>,
+    log_filter: Mutex<Option<Arc<dyn LogFilter>>>,
 }
 
 impl Default for JoinService {
@@ -147,6 +154,7 @@ impl Default for JoinService {
             drain: watch::Sender::new(false),
             overview: Mutex::default(),
             repair: Mutex::default(),
+            log_filter: Mutex::default(),
         }
     }
 }
@@ -179,6 +187,17 @@ impl JoinService {
         *self.repair.lock() = Some(repair);
     }
 
+    /// Lets operators change the filter of the log.
+    pub fn set_log_filter(&self, filter: Option<Arc<dyn LogFilter>>) {
+        *self.log_filter.lock() = filter;
+    }
+
+    fn change_log_filter(&self, change: LogChange) -> Answer {
+        let filter =
+            self.log_filter.lock().clone().ok_or_else(|| "the log filter cannot be changed".to_owned());
+        filter.and_then(|filter| filter.change(change)).map_or_else(Answer::Refused, Answer::LogFilter)
+    }
+
     /// The node is stopping.
     pub fn close(&self) {
         *self.repair.lock() = None;
@@ -193,6 +212,10 @@ impl JoinService {
     }
 
     async fn answer(self: Arc<Self>, question: Question) -> Answer {
+        // Also while the node waits for its cluster: then its log is needed most.
+        if let Question::LogFilter(change) = question {
+            return self.change_log_filter(change);
+        }
         let member = match &*self.role.lock() {
             Role::Starting => None,
             Role::Bootstrap(bootstrap) => return bootstrap.answer(question),
@@ -214,6 +237,7 @@ impl JoinService {
                     refused => refused,
                 }
             }
+            Question::LogFilter(change) => self.change_log_filter(change),
             Question::Versions => Answer::Versions(upgrade::report(&network)),
             Question::Nodes => {
                 let status = |entry: NodeEntry| NodeStatus { live: network.is_live(entry.node), entry };

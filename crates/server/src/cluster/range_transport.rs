@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use base::{NodeId, RangeId, Span, Timestamp};
+use base::{NodeId, RangeId, Span, Timestamp, trace};
 use bytes::Bytes;
 use proto::{BoxFuture, KvError, RangeDescriptor, RangeSender, Request, Response};
 use replica::{Closed, Message, Reply, Store, Transport, TransportError};
@@ -12,6 +12,7 @@ use rpc::CallError;
 
 use super::calls::Call;
 use super::peers::Peers;
+use super::traced_requests;
 
 /// Sends requests to replicas of this node and of the other nodes.
 pub struct RangeTransport {
@@ -30,11 +31,22 @@ impl RangeSender for RangeTransport {
     ) -> BoxFuture<'_, Result<Response, KvError>> {
         Box::pin(async move {
             if node == self.store.node() {
-                return self.store.send(range, request).await;
+                return match trace::current() {
+                    Some(parent) => {
+                        Box::pin(traced_requests::send_here(&self.store, range, request, parent)).await
+                    }
+                    None => self.store.send(range, request).await,
+                };
             }
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
-            match self.peers.call_around(node, &Call::Range { range, request, begun }).await {
+            let called = match trace::current() {
+                Some(parent) => {
+                    Box::pin(traced_requests::call(&self.peers, node, (range, request, begun), parent)).await
+                }
+                None => self.peers.call_around(node, &Call::Range { range, request, begun }).await,
+            };
+            match called {
                 Ok(answer) => {
                     // That node has no replica. The one here may be outdated, and `lookup` must not rely on it.
                     if matches!(&answer, Err(KvError::RangeChanged { newer }) if newer.is_empty()) {

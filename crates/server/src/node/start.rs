@@ -139,6 +139,7 @@ impl Listening {
             running,
             reload: Arc::default(),
         };
+        start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
         if let Some(security) = start.config.security.clone() {
             // First, because the start may wait for nodes that only new certificates can reach.
             let Start { env, metrics, reload, .. } = &start;
@@ -433,6 +434,8 @@ impl Start {
                 commit_max: config.commit_deadline_max,
                 secure: config.security.is_some(),
                 audit_file,
+                slow_after: config.telemetry.slow_after,
+                traces: config.telemetry.traces.clone(),
                 zone: Zone {
                     range_max_bytes: config.range_limits.bytes,
                     gc_ttl: config.gc_ttl,

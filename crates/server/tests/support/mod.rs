@@ -68,6 +68,7 @@ pub async fn start(
     let mut config = Config {
         security: None,
         audit_file: None,
+        telemetry: Default::default(),
         advertise_addr: None,
         join: Vec::new(),
         bootstrap_expect: Some(1),

@@ -41,7 +41,7 @@ use crate::statement::{PolicyAction, StatementKind};
 use lexer::Tok;
 use parser::Parser;
 
-pub use redact::redact;
+pub use redact::{comments, is_sensitive, redact, without_constants};
 
 /// One statement of a string, parsed.
 #[derive(Clone, Debug)]

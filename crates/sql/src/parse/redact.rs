@@ -7,10 +7,28 @@ const SENSITIVE: [&str; 7] = ["passw", "pwd", "secret", "token", "crypt", "crede
 
 /// A statement that may contain a secret loses its constants and comments. Others stay as they are.
 pub fn redact(text: &str) -> String {
+    if is_sensitive(text) { without_constants(text) } else { text.to_owned() }
+}
+
+/// Whether a text may contain a secret.
+pub fn is_sensitive(text: &str) -> bool {
     let lower = text.to_lowercase();
-    if !SENSITIVE.iter().any(|word| lower.contains(word)) {
-        return text.to_owned();
+    SENSITIVE.iter().any(|word| lower.contains(word))
+}
+
+/// The comments of a text, with the white space around them. Adjacent ones are returned as one.
+pub fn comments(text: &str) -> Vec<&str> {
+    let (mut found, mut end) = (Vec::new(), 0);
+    for token in tokens(text).unwrap_or_default() {
+        let start = if token.tok == Tok::End { text.len() } else { token.pos as usize };
+        found.extend(text.get(end..start).filter(|between| !between.trim().is_empty()));
+        end = token.end as usize;
     }
+    found
+}
+
+/// A text without its constants and comments.
+pub fn without_constants(text: &str) -> String {
     let (mut out, mut end) = (String::new(), 0);
     for token in tokens(text).unwrap_or_default().iter().filter(|token| token.tok != Tok::End) {
         if token.pos > end && !out.is_empty() {
@@ -30,7 +48,12 @@ pub fn redact(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::redact;
+    use super::{comments, redact};
+
+    #[test]
+    fn a_constant_is_not_a_comment() {
+        assert_eq!(comments("/* a */SELECT '/* b */', $$-- c$$; -- d"), ["/* a */", " -- d"]);
+    }
 
     #[test]
     fn no_form_of_a_constant_keeps_a_secret() {

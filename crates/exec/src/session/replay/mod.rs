@@ -239,6 +239,8 @@ impl Session {
             }
             self.log.runs += 1;
             self.node.counters.retries.inc();
+            self.observer.retried();
+            let _span = base::trace::span(base::trace::Kind::Retry);
             tracing::debug!(run = self.log.runs, why = %error, at = ?self.log.stay_at, "a transaction is retried");
             self.drop_tx();
             if let Some(conflict) = &conflict

@@ -1,0 +1,139 @@
+//! The log of a node, its filter, and `holdfast node log-level`, which changes the filter of a running node.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use clap::Args;
+use server::cluster::join_service::{Answer, Question};
+use server::telemetry::{LogChange, LogFilter};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
+
+use crate::options::{NodeOptions, WrongOption};
+
+/// openraft logs every step of its core at INFO.
+const DEFAULT_FILTER: &str = "info,openraft=error";
+const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// Options of `holdfast node log-level`.
+#[derive(Args, Debug)]
+pub struct LogLevelOptions {
+    /// The new filter, such as info,openraft=error,txn=debug. Without it, the command shows the filter.
+    #[arg(value_name = "FILTER")]
+    filter: Option<String>,
+    /// Go back to the filter that the node has started with.
+    #[arg(long, conflicts_with = "filter")]
+    reset: bool,
+    /// For all nodes of the cluster.
+    #[arg(long)]
+    all: bool,
+    /// The node.
+    #[command(flatten)]
+    node: NodeOptions,
+}
+
+/// Sends the log to standard error. Returns its filter.
+pub fn to_stderr(json: bool) -> Arc<dyn LogFilter> {
+    let given = std::env::var("HOLDFAST_LOG").ok().and_then(|text| match EnvFilter::try_new(&text) {
+        Ok(_) => Some(text),
+        Err(error) => {
+            eprintln!("HOLDFAST_LOG is ignored: {error}");
+            None
+        }
+    });
+    let at_start = given.unwrap_or_else(|| DEFAULT_FILTER.to_owned());
+    let (filter, handle) = reload::Layer::new(EnvFilter::new(&at_start));
+    let (registry, output) =
+        (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(std::io::stderr));
+    if json {
+        registry.with(output.json()).init()
+    } else {
+        registry.with(output.with_ansi(false)).init()
+    }
+    Arc::new(Filter { handle, current: Mutex::new(at_start.clone()), at_start })
+}
+
+#[derive(Debug)]
+struct Filter {
+    handle: reload::Handle<EnvFilter, Registry>,
+    at_start: String,
+    current: Mutex<String>,
+}
+
+impl LogFilter for Filter {
+    fn change(&self, change: LogChange) -> Result<String, String> {
+        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let (filter, text) = match change {
+            LogChange::Keep => return Ok(current.clone()),
+            LogChange::Set(text) => (parse(&text)?, text),
+            LogChange::Reset => (EnvFilter::new(&self.at_start), self.at_start.clone()),
+        };
+        // Once, under whichever of the two filters shows it.
+        let log = || tracing::info!(from = current.as_str(), to = text.as_str(), "the log filter changes");
+        let is_shown = tracing::enabled!(tracing::Level::INFO);
+        if is_shown {
+            log();
+        }
+        self.handle.reload(filter).map_err(|error| error.to_string())?;
+        if !is_shown {
+            log();
+        }
+        current.clone_from(&text);
+        Ok(text)
+    }
+}
+
+/// Accepts `LEVEL` and `TARGET=LEVEL` only. [`EnvFilter`] takes any other word for a target, so a mistyped level would
+/// turn the whole log off.
+fn parse(text: &str) -> Result<EnvFilter, String> {
+    let is_name = |target: &str| {
+        !target.is_empty() && target.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ':'))
+    };
+    for directive in text.split(',') {
+        let (target, level) = directive.split_once('=').unwrap_or(("all", directive));
+        if !is_name(target) || !LEVELS.iter().any(|known| known.eq_ignore_ascii_case(level)) {
+            let levels = LEVELS.join(", ");
+            return Err(format!(
+                "invalid log filter: `{directive}` is not LEVEL or TARGET=LEVEL; the levels are {levels}"
+            ));
+        }
+    }
+    EnvFilter::try_new(text).map_err(|error| format!("invalid log filter: {error}"))
+}
+
+/// Shows or changes the filter of one node or of all. A node that does not answer does not stop the others.
+pub async fn log_level(options: &LogLevelOptions) -> Result<()> {
+    let change = match &options.filter {
+        Some(text) => parse(text).map(|_| LogChange::Set(text.clone())).map_err(WrongOption)?,
+        None if options.reset => LogChange::Reset,
+        None => LogChange::Keep,
+    };
+    if !options.all {
+        println!("{}", ask(&options.node, change).await?);
+        return Ok(());
+    }
+    let Answer::Nodes(nodes) = options.node.ask(Question::Nodes, ANSWER_WITHIN).await? else {
+        bail!("{} does not belong to a cluster yet", options.node.rpc_addr);
+    };
+    let mut failures = Vec::new();
+    for entry in nodes.into_iter().map(|node| node.entry) {
+        match ask(&options.node.at(&entry.addr), change.clone()).await {
+            Ok(filter) => println!("node {}: {filter}", entry.node.0),
+            Err(error) => failures.push(format!("node {}: {error:#}", entry.node.0)),
+        }
+    }
+    if !failures.is_empty() {
+        bail!("{}", failures.join("; "));
+    }
+    Ok(())
+}
+
+async fn ask(node: &NodeOptions, change: LogChange) -> Result<String> {
+    match node.ask(Question::LogFilter(change), ANSWER_WITHIN).await? {
+        Answer::LogFilter(filter) => Ok(filter),
+        other => bail!("the node gave an unexpected answer: {other:?}"),
+    }
+}

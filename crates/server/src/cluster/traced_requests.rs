@@ -1,0 +1,82 @@
+//! Requests of statements that are recorded ([`base::trace`]). The replica's node records its part, and returns the spans
+//! with the answer. So only the gateway logs and exports them.
+
+use base::trace::{self, Context, Kind, Recording, SpanRecord};
+use base::version::Version;
+use base::{NodeId, RangeId, Timestamp};
+use proto::{KvError, Request, Response};
+use replica::Store;
+use rpc::CallError;
+use tokio::time::Instant;
+
+use super::calls::Call;
+use super::peers::Peers;
+
+type Answer = Result<Response, KvError>;
+
+/// Sends a request to a replica of this node.
+pub(super) async fn send_here(store: &Store, range: RangeId, request: Request, parent: Context) -> Answer {
+    let span = parent.child(Kind::Request);
+    span.set_request(name(&request), range, store.node());
+    trace::scope(span.context(), store.send(range, request)).await
+}
+
+/// Sends a request to a replica of another node. A node with an older binary gets the plain call.
+pub(super) async fn call(
+    peers: &Peers,
+    node: NodeId,
+    (range, request, begun): (RangeId, Request, Option<Timestamp>),
+    parent: Context,
+) -> Result<Answer, CallError> {
+    // It stays unanswered if this future is dropped.
+    let mut span = parent.child(Kind::UnansweredCall);
+    span.set_request(name(&request), range, node);
+    let sent = Instant::now();
+    let (answer, spans): (Answer, Vec<SpanRecord>) = match span.context() {
+        Some(_) if peers.network().understands(node, Version::PLACEMENT) => {
+            peers.call_around(node, &Call::TracedRange { range, request, begun }).await?
+        }
+        _ => (peers.call_around(node, &Call::Range { range, request, begun }).await?, Vec::new()),
+    };
+    if let Some(context) = span.context() {
+        context.adopt(sent, spans);
+    }
+    span.set_kind(Kind::Call);
+    Ok(answer)
+}
+
+/// Answers [`Call::TracedRange`].
+pub(super) async fn answer(
+    store: &Store,
+    gateway: NodeId,
+    range: RangeId,
+    request: Request,
+) -> (Answer, Vec<SpanRecord>) {
+    let recording = Recording::begin(&[]);
+    let span = recording.context().child(Kind::Request);
+    let answer = trace::scope(span.context(), store.send_from(gateway, range, request)).await;
+    drop(span);
+    (answer, recording.finish().spans)
+}
+
+fn name(request: &Request) -> &'static str {
+    match request {
+        Request::Get(_) => "Get",
+        Request::Scan(_) => "Scan",
+        Request::Validate(_) => "Validate",
+        Request::Lock(_) => "Lock",
+        Request::Unlock(_) => "Unlock",
+        Request::Commit(_) => "Commit",
+        Request::Update(_) => "Update",
+        Request::Prepare(_) => "Prepare",
+        Request::Record(_) => "Record",
+        Request::QueryRecord(_) => "QueryRecord",
+        Request::Recover(_) => "Recover",
+        Request::Resolve(_) | Request::ResolveAll(_) => "Resolve",
+        Request::ClearSpan(_) => "ClearSpan",
+        Request::Gc(_) => "Gc",
+        Request::Split(_) => "Split",
+        Request::ReadLease(_) => "ReadLease",
+        Request::Merge(_) => "Merge",
+    }
+}

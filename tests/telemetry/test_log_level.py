@@ -1,0 +1,27 @@
+"""`holdfast node log-level`"""
+
+from conftest import holdfast, psql
+
+
+def test_the_filter_of_a_running_node_changes(start, certs):
+    node = start(certs=certs, flags=["--log-min-duration-statement", "0ms"])
+
+    def level(*arguments):
+        return holdfast("node", "log-level", *arguments, "--rpc-addr", node.rpc_addr, *certs.flags)
+
+    def is_logged(word):
+        psql(node.url(), "-c", f"SELECT '{word}\nnext line'")
+        return f"""statement="SELECT '{word}\\nnext line'\"""" in node.log.read_text()
+
+    assert level() == (0, "info,openraft=error\n") and is_logged("first")
+    assert level("warn") == (0, "warn\n") and not is_logged("second")
+    assert level("warn,slow_statement=info")[0] == 0 and is_logged("third")
+    for wrong in ("debgu", "", "info,", "txn=loud", "=info", "[a{b=c}]=info"):
+        status, said = level(wrong)
+        assert status == 2 and "invalid log filter" in said, said
+    status, said = holdfast("node", "log-level", "off", "--rpc-addr", node.rpc_addr)
+    assert status == 1 and "a secure cluster needs --certs-dir" in said
+    assert level() == (0, "warn,slow_statement=info\n")
+    assert " DEBUG " not in node.log.read_text()
+    node.logs(" DEBUG ", lambda: (level("debug"), is_logged("fourth")))
+    assert level("--reset") == (0, "info,openraft=error\n")

@@ -1,0 +1,276 @@
+"""The slow-statement log and the traces of three nodes."""
+
+import json
+import secrets
+import threading
+
+import psycopg
+import pytest
+from conftest import Founder, eventually, holdfast, psql
+from psycopg.rows import dict_row
+from test_exporter import Collector, values
+
+from chaos.cluster import RPC_PORTS, own_host
+
+PARTS = ["parse", "plan", "lock_wait", "replication", "disk", "ranges", "network", "unanswered", "gateway"]
+PARENT = "b7ad6b7169203331"
+
+
+class Observed:
+    """Three nodes with a collector. One node leads all ranges."""
+
+    def __init__(self, directory):
+        self.collector = Collector()
+        addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
+        flags = ["--log-json", "--log-min-duration-statement", "1h",
+                 "--otlp-endpoint", self.collector.url, "--trace-sample-ratio", "0"]
+        self.nodes = [Founder(directory / f"node{i}", "--rpc-addr", addr, "--join", ",".join(addrs),
+                              "--bootstrap-expect", "3", "--locality", f"zone=z{i}", flags=flags)
+                      for i, addr in enumerate(addrs)]
+
+    def prepare(self):
+        for node in self.nodes:
+            node.await_ready()
+        listed = [line.split() for line in holdfast("node", "ls", "--rpc-addr", self.nodes[0].rpc_addr)[1].splitlines()[1:]]
+        for node in self.nodes:
+            node.id = next(int(line[0]) for line in listed if line[-1] == node.rpc_addr)
+        psql(self.nodes[0].url(), "-c", "CREATE TABLE t (k int PRIMARY KEY, v text)",
+             "-c", "INSERT INTO t SELECT generate_series(1, 9), ''")
+        # Otherwise leaders move after a split.
+        here = f"lease_preferences = '[[+zone=z{self.nodes.index(self.leaseholder())}]]'"
+        for zone in ("default", "system"):
+            psql(self.nodes[0].url(), "-c", f"ALTER RANGE {zone} CONFIGURE ZONE USING {here}")
+
+    def leaseholder(self):
+        with psycopg.connect(self.nodes[0].url(), row_factory=dict_row) as c:
+            leader = c.execute("SHOW RANGES FROM TABLE t").fetchone()["leaseholder"]
+        return next(node for node in self.nodes if node.id == leader)
+
+    def follower(self):
+        leaseholder = self.leaseholder()
+        return next(node for node in self.nodes if node is not leaseholder)
+
+    def paths(self, root):
+        """Each span below this one, by the names from the root down to it."""
+        children = [span for span in self.collector.spans if span.parent_span_id == root.span_id]
+        found = []
+        for span in children:
+            assert span.trace_id == root.trace_id
+            assert root.start_time_unix_nano <= span.start_time_unix_nano <= span.end_time_unix_nano <= root.end_time_unix_nano
+            found += [(span.name, span), *((f"{span.name}/{path}", below) for path, below in self.paths(span))]
+        return found
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    cluster = Observed(tmp_path_factory.mktemp("observed"))
+    try:
+        cluster.prepare()
+        yield cluster
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+        cluster.collector.close()
+    assert [line for node in cluster.nodes for line in node.panics()] == []
+
+
+def connect(node, slow=None, **settings):
+    if slow is not None:
+        settings["options"] = f"-c log_min_duration_statement={slow}"
+    return psycopg.connect(node.url(**settings), autocommit=True)
+
+
+def traceparent(flags="01"):
+    trace = secrets.token_hex(16)
+    return trace, f"00-{trace}-{PARENT}-{flags}"
+
+
+def slow(node, c):
+    """The records of a session in the slow-statement log."""
+    lines = [json.loads(line) for line in node.log.read_text().splitlines() if line.endswith("}")]
+    records = [line["fields"] for line in lines if line["target"] == "slow_statement"]
+    for record in records:
+        assert sum(record[f"{part}_ms"] for part in PARTS) == pytest.approx(record["duration_ms"], abs=0.02)
+    return [record for record in records if record["session"] == c.info.backend_pid]
+
+
+@pytest.mark.parametrize("where", ["leaseholder", "follower"])
+def test_one_trace_leads_from_the_client_to_raft(cluster, where):
+    gateway, leaseholder = getattr(cluster, where)(), cluster.leaseholder()
+    trace, parent = traceparent()
+    with connect(gateway) as c:
+        c.execute(f"UPDATE t SET v = %s WHERE k = 1 /*action='{where}',traceparent='{parent}'*/", ["private"])
+    eventually(lambda: any(span.trace_id.hex() == trace for span in cluster.collector.spans))
+    spans = [span for span in cluster.collector.spans if span.trace_id.hex() == trace]
+    [root] = [span for span in spans if span.parent_span_id.hex() == PARENT]
+    assert (root.name, values(root.attributes)["db.query.text"]) == ("UPDATE", "UPDATE t SET v = $1 WHERE k = 1")
+    assert len(cluster.paths(root)) + 1 == len(spans) == len({span.span_id for span in spans})
+    paths = dict(cluster.paths(root))
+    assert {"sql.parse", "sql.plan"} <= paths.keys()
+    request = "txn.commit/range.request" if where == "leaseholder" else "txn.commit/rpc.call/range.request"
+    assert values(root.attributes)["holdfast.node"] == gateway.id
+    for step in ("log_sync", "quorum", "apply"):
+        span = paths[f"{request}/raft.propose/raft.{step}"]
+        assert values(span.attributes)["holdfast.node"] == leaseholder.id
+        assert span.end_time_unix_nano > span.start_time_unix_nano
+    assert "private" not in str(spans)
+
+
+def test_the_sources_of_a_parent_and_their_order(cluster):
+    (named, name), (chosen, setting), (commented, comment) = traceparent(), traceparent(), traceparent()
+    with connect(cluster.follower(), application_name=f"shop {name}") as c:
+        c.execute(f"SELECT 'constant', $$/*traceparent='{comment}'*/$$")
+        c.execute(f"SET traceparent = '{setting}'")
+        c.execute("SELECT 'setting'")
+        c.execute(f"SELECT 'unsampled' /*traceparent='{traceparent('00')[1]}'*/")
+        c.execute("SELECT 'malformed' /*traceparent='00-12'*/")
+        c.execute(f"/*traceparent='{comment}'*/ SELECT 'comment'")
+        with pytest.raises(psycopg.errors.InvalidParameterValue):
+            c.execute("SET traceparent = '00-12'")
+    found = [cluster.collector.statement(f"'{text}'").trace_id.hex() for text in ("constant", "setting", "malformed", "comment")]
+    assert found == [named, chosen, chosen, commented]
+    assert cluster.collector.statements("'unsampled'") == []
+
+
+def test_a_commit_over_two_ranges_continues_the_trace_of_its_transaction(cluster):
+    trace, parent = traceparent()
+    with connect(cluster.follower()) as c:
+        c.execute("CREATE TABLE wide (k int PRIMARY KEY)")
+        c.execute("ALTER TABLE wide SPLIT AT VALUES (10)")
+        with c.transaction():
+            c.execute(f"INSERT INTO wide VALUES (1), (20) /*traceparent='{parent}'*/")
+        c.execute("SELECT 'afterwards'")
+        with pytest.raises(psycopg.errors.DivisionByZero):
+            c.execute(f"SELECT 1 / 0 /*traceparent='{parent}'*/")
+    failed = cluster.collector.statement("1 / 0")
+    assert (failed.status.code, failed.status.message) == (failed.status.STATUS_CODE_ERROR, "22012")
+    assert cluster.collector.statements("'afterwards'") == []
+    [commit] = [span for span in cluster.collector.statements("COMMIT") if span.trace_id.hex() == trace]
+    quorums = [values(span.attributes) for path, span in cluster.paths(commit) if path.endswith("raft.quorum")]
+    assert len({span["holdfast.range"] for span in quorums if span["holdfast.request"] == "Prepare"}) == 2
+
+
+@pytest.mark.parametrize("limit, failure, part", [
+    ("lock_timeout", "55P03", "lock_wait_ms"),
+    # The gateway gives up, so it never hears what the leaseholder has waited for.
+    ("statement_timeout", "57014", "unanswered_ms"),
+])
+def test_a_wait_that_ends_with_a_timeout(cluster, limit, failure, part):
+    node = cluster.follower()
+    with connect(node) as holder, connect(node, slow=250) as c, holder.transaction():
+        holder.execute("SELECT * FROM t WHERE k = 2 FOR UPDATE")
+        c.execute(f"SET {limit} = 600")
+        with pytest.raises(psycopg.OperationalError):
+            c.execute("SELECT * FROM t WHERE k = 2 FOR UPDATE")
+        record = slow(node, c)[-1]
+    assert record["sqlstate"] == failure and record[part] > 300, record
+
+
+def test_the_log_shows_a_lock_wait_at_another_node(cluster):
+    node, leaseholder = cluster.follower(), cluster.leaseholder()
+    with connect(leaseholder) as holder, connect(node, slow=1000, application_name="shop") as c:
+        waiter = threading.Thread(target=c.execute, args=["UPDATE t SET v = v || 'b' WHERE k = 3"])
+        with holder.transaction():
+            holder.execute("UPDATE t SET v = 'a' WHERE k = 3")
+            # That takes two seconds.
+            leaseholder.logs("still waiting for a row lock", waiter.start)
+        waiter.join()
+        [record] = slow(node, c)
+    assert record["lock_wait_ms"] > 900, record
+    assert all(record[f"{part}_ms"] > 0 for part in ("parse", "plan", "replication", "disk", "ranges", "network")), record
+    assert (record["user"], record["database"], record["application"]) == ("root", "holdfast", "shop")
+    assert record["plan"].startswith("Update on t") and "t_pkey" in record["plan"]
+    # A slow statement has a trace, although the sample ratio is 0.
+    root = cluster.collector.statement("v || 'b'")
+    assert root.trace_id.hex() == record["trace_id"]
+    waits = [span for path, span in cluster.paths(root) if path.endswith("rpc.call/range.request/lock.wait")]
+    assert {values(span.attributes)["holdfast.node"] for span in waits} == {leaseholder.id}
+
+
+def test_the_log_counts_retries(cluster):
+    node = cluster.follower()
+    with connect(node) as other, connect(node, slow=0) as c:
+        with c.transaction():
+            c.execute("SELECT count(*) FROM t WHERE v IS NULL")
+            other.execute("UPDATE t SET v = 'changed' WHERE k = 4")
+            c.execute("UPDATE t SET v = 'mine' WHERE k = 5")
+        assert [(record["statement"].split()[0], record["retries"]) for record in slow(node, c)] == [
+            ("BEGIN", 0), ("SELECT", 0), ("UPDATE", 0), ("COMMIT", 1)]
+
+
+def test_a_copy_counts_until_its_data_ends_and_its_commit_is_logged(cluster):
+    node = cluster.follower()
+
+    def count(name):
+        wanted = f'sql_statement_duration_seconds_count{{class="{name}"}}'
+        return sum(value for metric, value in node.metrics().items() if metric.endswith(wanted))
+
+    with connect(node, slow=0) as c:
+        for name, text in [("ddl", "CREATE TABLE loaded (k int PRIMARY KEY)"), ("insert", "INSERT INTO loaded VALUES (0)"),
+                           ("update", "UPDATE loaded SET k = 1"), ("select", "TABLE loaded"), ("delete", "DELETE FROM loaded"),
+                           ("transaction", "ROLLBACK"), ("other", "SHOW timezone")]:
+            before = count(name)
+            c.execute(text)
+            assert count(name) == before + 1, name
+        before = count("copy")
+        with c.cursor().copy("COPY loaded FROM STDIN") as copy:
+            assert count("copy") == before
+            copy.write("1\n2\n")
+        assert count("copy") == before + 1
+        copied, commit = slow(node, c)[-2:]
+    assert (copied["statement"], commit["statement"]) == ("COPY loaded FROM STDIN", "COMMIT")
+    assert commit["disk_ms"] > 0
+
+
+def test_no_secret_reaches_the_log_or_a_span(cluster):
+    node = cluster.follower()
+    with connect(node, slow=0) as c:
+        c.execute("CREATE ROLE bob LOGIN PASSWORD 'hunter2'")
+        c.execute("CREATE TABLE users (id int PRIMARY KEY, password text)")
+        c.execute("CREATE VIEW weak AS SELECT id FROM users WHERE password = 'hunter2'")
+        c.execute("SELECT * FROM weak")
+        c.execute("SELECT id /* hunter2 */ FROM users WHERE password = 'hunter2'")
+        c.execute("SELECT * FROM t WHERE v = %s", ["hunter2"])
+        c.execute("PREPARE p AS SELECT * FROM t WHERE v = $1")
+        c.execute("EXECUTE p('hunter2')")
+        c.execute("EXPLAIN EXECUTE p('hunter2')")
+        for wrong in ("EXECUTE missing('hunter2')", "SELECT 'hunter2'::int AS password", "ALTER ROLE PASSWORD PASSWORD, 'hunter2'"):
+            with pytest.raises(psycopg.Error):
+                c.execute(wrong)
+        c.execute(f"SELECT 'the end', '{'ü' * 5000}'")
+        records = slow(node, c)
+    cluster.collector.statement("the end")
+    assert len(records) == 12 and len(records[-1]["statement"].encode()) < 4200
+    assert records[0]["statement"] == "CREATE ROLE bob LOGIN PASSWORD '<redacted>'"
+    assert "Filter: (password = '<redacted>'" in records[4]["plan"]
+    assert "hunter2" not in node.log.read_text() + str(cluster.collector.spans)
+
+
+def test_who_sets_the_limit(cluster):
+    node = cluster.follower()
+
+    def limit(*names, **settings):
+        return psql(node.url(*names, **settings), "-c", "SHOW log_min_duration_statement").strip()
+
+    psql(node.url(), "-c", "CREATE ROLE ann LOGIN", "-c", "CREATE DATABASE shop",
+         "-c", "ALTER DATABASE shop SET log_min_duration_statement = -1",
+         "-c", "ALTER ROLE ann SET log_min_duration_statement = '2s'")
+    assert (limit(), limit("shop"), limit("shop", "ann")) == ("1h", "-1", "2s")
+    with psycopg.connect(node.url(user="ann", options="-c enforce_privileges=on"), autocommit=True) as c:
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            c.execute("SET log_min_duration_statement = -1")
+    with connect(node) as c:
+        c.execute("BEGIN; SET log_min_duration_statement = 0")
+        with pytest.raises(psycopg.errors.DivisionByZero):
+            c.execute("SELECT 2 / 0")
+        c.execute("ROLLBACK")
+        c.execute("SELECT 'quick'")
+        logged = [record["statement"] for record in slow(node, c)]
+    assert logged[0] == "SELECT 2 / 0" and "SELECT 'quick'" not in logged
+
+
+def test_the_filter_of_all_nodes_changes(cluster):
+    at = ["--all", "--rpc-addr", cluster.nodes[0].rpc_addr]
+    for change, expected in [(["info,txn=debug"], "info,txn=debug"), (["--reset"], "info,openraft=error")]:
+        assert holdfast("node", "log-level", *change, *at) == (0, "".join(f"node {id}: {expected}\n" for id in (1, 2, 3)))
+        assert all(f'"to":"{expected}"' in node.log.read_text() for node in cluster.nodes)
