@@ -43,6 +43,8 @@ pub fn run(options: StartOptions) -> Result<()> {
         .worker_threads(threads)
         .thread_name("holdfast")
         .enable_all()
+        // Operators and EXPLAIN recurse once for each level of a plan. Pages that are not used take no memory.
+        .thread_stack_size(64 << 20)
         .build()?;
     let done = runtime.block_on(serve(chosen, telemetry));
     // Remaining tasks must not delay the exit. Everything that must be durable is.
