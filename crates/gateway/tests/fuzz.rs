@@ -31,6 +31,12 @@ const LOGINS: &[(&str, &str)] = &[
     ("certificate", "connection requires a valid client certificate"),
     ("rejected", "pg_hba.conf rejects connection"),
     ("injected", "received unencrypted data after SSL request"),
+    ("no_rule", "no pg_hba.conf entry"),
+    ("certificate_of_other", "certificate authentication failed for user \"fay\""),
+    ("certificate_accepted", "role \"carol\" does not exist"),
+    ("certificate_or_password", "password authentication failed for user \"dave\""),
+    ("scram_asked", "password authentication failed for user \"ann\""),
+    ("gss_and_version", "_pq_.unknown"),
     ("direct_tls", "\x16\x03\x03"),
 ];
 
@@ -55,7 +61,7 @@ proptest! {
     #[test]
     fn no_input_of_a_stranger_opens_a_session(
         (name, _) in select(LOGINS),
-        other_mode in prop::option::weighted(0.2, 3..=6u8),
+        other_mode in prop::option::weighted(0.2, 3..=8u8),
         changes in prop::collection::vec((any::<Index>(), 0..4usize, prop::collection::vec(any::<u8>(), 0..4)), 1..3),
     ) {
         let mut input = seed(name);

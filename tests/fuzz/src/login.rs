@@ -5,10 +5,12 @@
 //!   04  a startup packet and messages:   parameters   ff fe  type  body    ff fe  type  body …
 //!   05  as 03, after a real TLS handshake
 //!   06  as 04, after a real TLS handshake
+//!   07  as 05, with `sslnegotiation=direct` and a client certificate
+//!   08  as 06, with the same
 //! ```
-//! In 04 and 06 lengths are put right, and `ff fd` stands for the nonce of the server. The role `ann` logs in with
-//! SCRAM, and `bob` with a password in clear text. No password fits either. After an input of odd length, the client
-//! stays connected.
+//! In 04, 06 and 08 lengths are put right, and `ff fd` stands for the nonce of the server. The role `ann` logs in with
+//! SCRAM, and `bob` with a password in clear text. No password fits either. The certificate is valid, but its role `carol`
+//! does not exist. After an input of odd length, the client stays connected.
 //!
 //! Wrong is also: a client that is let in, and a connection that lasts longer than a login may. Waiting costs
 //! no real time (`start_paused`).
@@ -20,10 +22,10 @@ use std::time::Duration;
 use base::env::os::OsClock;
 use base::env::{PhysicalClock as _, Rng, Stream};
 use gateway::{Config, Gateway};
-use security::Security;
 use security::client::Verify;
 use security::hba::Rules;
 use security::issue::{self, Authority, Validity};
+use security::{Pem, Security};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
@@ -33,25 +35,31 @@ use super::world::{self, Answers};
 
 const RULES: &str = "host all bob all password
                      hostssl all eve all cert
+                     hostssl all carol,dave all cert-password
+                     hostssl all fay all scram-sha-256 clientcert=verify-full
+                     hostnossl sameuser +bob 10.0.0.0/8 reject
                      host all mallory all reject
-                     host all all all scram-sha-256";
+                     host holdfast,sameuser all 127.0.0.0/8 scram-sha-256";
 const VERIFIER: &str = "SCRAM-SHA-256$1:c2FsdA==$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:\
                         AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 const SSL_REQUEST: &[u8] = b"\0\0\0\x08\x04\xd2\x16\x2f";
 const AUTHENTICATION_OK: &[u8] = b"R\0\0\0\x08\0\0\0\0";
 const LOGIN_MAX: Duration = Duration::from_secs(21);
 
-static SECURITY: LazyLock<Security> = LazyLock::new(|| {
+/// The settings of the node, and the identity of the client.
+static SECURITY: LazyLock<(Security, Pem)> = LazyLock::new(|| {
     let now = Duration::from_nanos(OsClock::new().wall());
     let validity = Validity { now, lifetime: Duration::from_secs(24 * 3600) };
     let issued = issue::authority(validity).expect("an authority");
     let authority =
         Authority::new(issued.certificate.as_bytes(), issued.key.as_bytes()).expect("its own key");
     let identity = authority.identity(authority.node(&[], validity).expect("a certificate"));
-    Security::fixed(identity, Rules::parse(RULES).expect("valid rules")).expect("valid certificates")
+    let client = authority.identity(authority.client("carol", validity).expect("a certificate"));
+    let node = Security::fixed(identity, Rules::parse(RULES).expect("valid rules"));
+    (node.expect("valid certificates"), client)
 });
 
-/// Runs one input of the modes 3 to 6. Returns what the server has said.
+/// Runs one input of the modes 3 to 8. Returns what the server has said.
 pub fn run(mode: u8, data: &[u8]) -> Vec<u8> {
     let (is_encrypted, is_framed) = (mode >= 5, mode.is_multiple_of(2));
     let said = world::with_node(async |node| {
@@ -59,11 +67,11 @@ pub fn run(mode: u8, data: &[u8]) -> Vec<u8> {
         let roles = ["ann", "bob"].map(|role| format!("CREATE ROLE {role} LOGIN PASSWORD '{VERIFIER}';"));
         session.simple(&roles.concat(), &mut Answers).await.expect("root may create roles");
         session.close().await;
-        let config = Config { security: Some(SECURITY.clone()), ..Config::default() };
+        let config = Config { security: Some(SECURITY.0.clone()), ..Config::default() };
         let gateway = Gateway::new(node.clone(), config, Rng::new(3));
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
         let client = async {
-            let stream = if is_encrypted { encrypt(ours).await } else { Box::new(ours) };
+            let stream = if is_encrypted { encrypt(ours, mode >= 7).await } else { Box::new(ours) };
             talk(stream, data, is_framed).await
         };
         let begun = Instant::now();
@@ -81,10 +89,15 @@ pub fn run(mode: u8, data: &[u8]) -> Vec<u8> {
     said
 }
 
-async fn encrypt(mut stream: DuplexStream) -> Stream {
-    stream.write_all(SSL_REQUEST).await.expect("it fits into the pipe");
-    assert_eq!(stream.read_u8().await.ok(), Some(b'S'));
-    let config = security::client::config(Verify::Nothing, &[], None).expect("nothing is read");
+async fn encrypt(mut stream: DuplexStream, is_direct: bool) -> Stream {
+    let identity = is_direct.then(|| (&SECURITY.1.certificate[..], &SECURITY.1.key[..]));
+    let mut config = security::client::config(Verify::Nothing, &[], identity).expect("a valid certificate");
+    if is_direct {
+        config.alpn_protocols = vec![b"postgresql".to_vec()];
+    } else {
+        stream.write_all(SSL_REQUEST).await.expect("it fits into the pipe");
+        assert_eq!(stream.read_u8().await.ok(), Some(b'S'));
+    }
     let host = "localhost".try_into().expect("a name");
     Box::new(TlsConnector::from(Arc::new(config)).connect(host, stream).await.expect("a handshake"))
 }

@@ -4,7 +4,7 @@
 //!   00  the bytes of a whole connection, startup packet included
 //!   01  messages to an open session, in one go:   ff fe  type  body    ff fe  type  body …
 //!   02  the same, each after everything is quiet
-//!   03 to 06  a gateway with TLS and passwords: see `login.rs`
+//!   03 to 08  a gateway with TLS and passwords: see `login.rs`
 //! ```
 //! Lengths are put right. `K` stands for a cancel request that another connection sends in the middle.
 //!
@@ -39,7 +39,7 @@ pub fn run(data: &[u8]) {
         0 => vec![Step::Send(rest.to_vec())],
         1 => messages(rest, false),
         2 => messages(rest, true),
-        3..=6 => return drop(super::login::run(*mode, rest)),
+        3..=8 => return drop(super::login::run(*mode, rest)),
         _ => return,
     };
     let said = world::with_node(async |node| {
