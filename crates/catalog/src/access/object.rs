@@ -11,6 +11,8 @@ use crate::{Descriptor, DescriptorId, RelationKind, Snapshot, system};
 /// System tables that PUBLIC may not read.
 const SECRET_TABLES: [&str; 5] =
     ["pg_authid", "pg_shadow", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_file_settings"];
+/// System tables from this OID on are views in PostgreSQL.
+const FIRST_SYSTEM_VIEW: u32 = 12_000;
 /// Functions that PUBLIC may not call.
 const OPERATOR_FUNCTIONS: [&str; 3] = ["pg_reload_conf", "pg_stat_reset", "pg_stat_statements_reset"];
 
@@ -155,7 +157,11 @@ impl Snapshot {
     /// The database, schema, table, view, sequence or type with this id.
     pub fn object(&self, id: DescriptorId) -> Option<Object<'_>> {
         let (kind, noun, name, owner, schema, database) = if let Some(t) = self.table_by_id(id) {
-            let noun = if matches!(t.kind, RelationKind::View { .. }) { "view" } else { "table" };
+            let noun = match t.kind {
+                RelationKind::View { .. } => "view",
+                RelationKind::Virtual if id.0 >= FIRST_SYSTEM_VIEW => "view",
+                _ => "table",
+            };
             (ObjectKind::Table, noun, &t.name, &t.owner, Some(t.schema), t.database)
         } else if let Some(s) = self.schema_by_id(id) {
             (ObjectKind::Schema, "schema", &s.name, &s.owner, None, s.database)

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use base::version::Version;
 use catalog::access::{Access, Acl, ObjectKind};
 use catalog::*;
-use datum::Result;
+use datum::{Error, Result};
 
 use super::Ddl;
+use crate::api::Severity;
 
 impl Ddl<'_> {
     /// Whether privileges and passwords can be stored. During an upgrade from the first release they cannot. An
@@ -17,6 +18,15 @@ impl Ddl<'_> {
             self.node.require_version(Version::SECURITY, "a change of privileges")?;
         }
         Ok(self.node.version.is_active(Version::SECURITY))
+    }
+
+    /// A mistake that the first release accepted. It is an error where privileges are checked, and else a warning.
+    pub(super) fn tolerate(&self, error: Error) -> Result<()> {
+        if self.rights().enforced {
+            return Err(error);
+        }
+        self.shared.notice(Severity::Warning, error.hint("A secure node refuses this statement."));
+        Ok(())
     }
 
     /// A copy of what has been set for an object.

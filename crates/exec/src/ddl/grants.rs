@@ -17,6 +17,13 @@ fn invalid(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_GRANT_OPERATION, message)
 }
 
+/// Whether an error is about the privileges that a statement names. Nothing has been written then.
+fn is_mistake(error: &Error) -> bool {
+    use sqlstate::*;
+    [INVALID_GRANT_OPERATION, SYNTAX_ERROR, UNDEFINED_COLUMN, DEPENDENT_OBJECTS_STILL_EXIST]
+        .contains(&error.code())
+}
+
 /// Privileges that a statement names for one list.
 #[derive(Clone, Copy)]
 struct Wanted {
@@ -29,6 +36,10 @@ struct Wanted {
 fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<Wanted> {
     if name == "all" {
         return Ok(Wanted { privileges: valid, all: true });
+    }
+    if name == "rule" {
+        // PostgreSQL still accepts this former privilege.
+        return Ok(Wanted { privileges: Privileges::NONE, all: false });
     }
     let unknown = || Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized privilege type \"{name}\""));
     let privileges = Privileges::named(name).ok_or_else(unknown)?;
@@ -145,6 +156,7 @@ impl Ddl<'_> {
 
     /// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
     pub(super) async fn grant(&mut self, Grant { change, objects }: &Grant) -> Result<()> {
+        change.syntax_error.clone().map_or(Ok(()), |error| self.tolerate(error))?;
         if let GrantObjects::Roles = objects {
             return self.grant_roles(change);
         }
@@ -153,18 +165,16 @@ impl Ddl<'_> {
         if rights.enforced && change.granted_by.as_ref().is_some_and(|name| *name != rights.user.role.name) {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "grantor must be current user"));
         }
-        // The first release accepted every object without looking for it.
-        let missing = |error| if rights.enforced { Err(error) } else { Ok(()) };
         let (kind, found): (ObjectKind, Vec<Object<'_>>) = match objects {
             GrantObjects::Roles => return Ok(()),
-            GrantObjects::Others(error) => return missing(error.clone()),
+            GrantObjects::Others(error) => return self.tolerate(error.clone()),
             GrantObjects::Defaults { kind, roles, schemas } => {
                 return self.grant_defaults(change, &grantees, *kind, roles, schemas).await;
             }
             GrantObjects::Functions(all) => {
                 match all.iter().map(|(name, types)| function(name, types.as_deref())).collect() {
                     Ok(found) => (ObjectKind::Function, found),
-                    Err(error) => return missing(error),
+                    Err(error) => return self.tolerate(error),
                 }
             }
             GrantObjects::Named(kind, ids) => {
@@ -176,7 +186,7 @@ impl Ddl<'_> {
                     .iter()
                     .any(|id| catalog.object(*id).is_some_and(|schema| schema.database.is_none()))
                 {
-                    missing(Error::unsupported("a privilege on all objects of a system schema"))?;
+                    self.tolerate(Error::unsupported("a privilege on all objects of a system schema"))?;
                 }
                 let all = catalog.descriptors().filter_map(|(id, _)| catalog.object(id));
                 (
@@ -186,7 +196,40 @@ impl Ddl<'_> {
                 )
             }
         };
-        found.iter().try_for_each(|object| self.grant_on(object, kind, change, &grantees))
+        for object in &found {
+            match self.grant_on(object, kind, change, &grantees) {
+                Err(error) if is_mistake(&error) => self.tolerate(error)?,
+                done => {
+                    done?;
+                    continue;
+                }
+            }
+            self.grant_valid_parts(object, kind, change, &grantees)?;
+        }
+        Ok(())
+    }
+
+    /// Grants or revokes each privilege alone, and skips the invalid ones. Dependent privileges are revoked too.
+    fn grant_valid_parts(
+        &mut self,
+        object: &Object<'_>,
+        kind: ObjectKind,
+        change: &GrantChange,
+        grantees: &[DescriptorId],
+    ) -> Result<()> {
+        for (name, columns) in &change.privileges {
+            for columns in columns.chunks(1).chain(columns.is_empty().then_some(&[][..])) {
+                let privileges = vec![(name.clone(), columns.to_vec())];
+                let part = GrantChange { privileges, cascade: true, ..change.clone() };
+                for grantee in grantees.chunks(1) {
+                    match self.grant_on(object, kind, &part, grantee) {
+                        Err(error) if is_mistake(&error) => {}
+                        done => done?,
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     fn warn(&self, code: &'static str, message: String) {

@@ -20,13 +20,25 @@ fn reserved(name: &str) -> Error {
     Error::new(sqlstate::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
 }
 
-fn is_predefined(name: &str) -> bool {
-    name.starts_with("pg_")
+/// A role of a user can have such a name too: an insecure node accepts it in RENAME.
+fn is_predefined(role: &RoleDescriptor) -> bool {
+    role.name.starts_with("pg_") && role.id.0 < FIRST_USER_ID
+}
+
+fn check_prefix(name: &str) -> Result<()> {
+    match name.starts_with("pg_") {
+        true => Err(reserved(name).detail("Role names starting with \"pg_\" are reserved.")),
+        false => Ok(()),
+    }
+}
+
+fn cannot_alter(name: &str) -> Error {
+    reserved(name).detail("Cannot alter reserved roles.")
 }
 
 /// Whether the system needs a role.
 pub(super) fn is_required(role: &RoleDescriptor) -> bool {
-    role.id == system::ROOT || is_predefined(&role.name)
+    role.id == system::ROOT || is_predefined(role)
 }
 
 fn is_md5_hash(text: &str) -> bool {
@@ -46,16 +58,22 @@ impl Ddl<'_> {
 
     /// A role for ALTER ROLE.
     fn role_to_alter(&self, name: &str) -> Result<Arc<RoleDescriptor>> {
-        if is_predefined(name) {
-            return Err(reserved(name).detail("Cannot alter reserved roles."));
+        if name.starts_with("pg_") && self.catalog().role(name).is_none_or(|role| is_predefined(role)) {
+            return Err(cannot_alter(name));
         }
         self.role(name)
     }
 
-    fn check_new_name(&self, name: &str) -> Result<()> {
-        if is_predefined(name) {
-            return Err(reserved(name).detail("Role names starting with \"pg_\" are reserved."));
+    /// Whether ALTER ROLE names a predefined role, and so has no effect. That is an error on a secure node.
+    fn skips(&self, name: &str) -> Result<bool> {
+        let skips = self.catalog().role(name).is_some_and(|role| is_predefined(role));
+        if skips {
+            self.tolerate(cannot_alter(name))?;
         }
+        Ok(skips)
+    }
+
+    fn check_new_name(&self, name: &str) -> Result<()> {
         if matches!(name, "public" | "none") {
             return Err(reserved(name));
         }
@@ -84,10 +102,12 @@ impl Ddl<'_> {
     }
 
     pub(super) async fn create_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
+        options.syntax_error.clone().map_or(Ok(()), |error| self.tolerate(error))?;
         self.superuser_if(options.superuser == Some(true), "create superusers")?;
         self.superuser_if(options.replication == Some(true), "create replication users")?;
         self.superuser_if(options.bypass_rls == Some(true), "create bypassrls users")?;
         self.require_create_role("permission denied to create role")?;
+        check_prefix(name)?;
         self.check_new_name(name)?;
         let mut role = RoleDescriptor::new(self.next_id().await?, name);
         role.login = options.user;
@@ -95,6 +115,10 @@ impl Ddl<'_> {
     }
 
     pub(super) fn alter_role(&mut self, name: &str, options: &RoleOptions) -> Result<()> {
+        options.syntax_error.clone().map_or(Ok(()), |error| self.tolerate(error))?;
+        if self.skips(name)? {
+            return Ok(());
+        }
         let role = self.role_to_alter(name)?;
         self.superuser_if(
             role.superuser || options.superuser.is_some(),
@@ -128,12 +152,10 @@ impl Ddl<'_> {
         }
         if let Some(limit) = options.connection_limit {
             if limit < -1 {
-                return Err(Error::new(
-                    sqlstate::INVALID_PARAMETER_VALUE,
-                    format!("invalid connection limit: {limit}"),
-                ));
+                let message = format!("invalid connection limit: {limit}");
+                self.tolerate(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message))?;
             }
-            role.connection_limit = limit;
+            role.connection_limit = limit.max(-1);
         }
         if let Some(password) = &options.password {
             role.password =
@@ -141,9 +163,14 @@ impl Ddl<'_> {
         }
         if let Some(until) = &options.valid_until {
             // Every session must read the same moment, whatever its time zone and date style.
-            let until = datum::text::from_text(until, Type::TimestampTz.into(), &self.state.session.format)?;
-            role.valid_until =
-                Some(crate::table_key::show(&until, Type::TimestampTz, datum::expr::default_settings()));
+            let moment = datum::text::from_text(until, Type::TimestampTz.into(), &self.state.session.format);
+            role.valid_until = Some(match moment {
+                Ok(moment) => {
+                    crate::table_key::show(&moment, Type::TimestampTz, datum::expr::default_settings())
+                }
+                // A text that is no time counts as expired.
+                Err(error) => self.tolerate(error).map(|()| until.clone())?,
+            });
         }
         let name = role.name.clone();
         self.put_role(role)?;
@@ -176,12 +203,15 @@ impl Ddl<'_> {
         let identity = self.shared.identity();
         for (own, what) in [(&identity.session, "session"), (identity.current(), "current")] {
             if own.id == role.id {
-                return Err(Error::new(
-                    sqlstate::FEATURE_NOT_SUPPORTED,
-                    format!("{what} user cannot be renamed"),
-                ));
+                let error =
+                    Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("{what} user cannot be renamed"));
+                if own.id == self.shared.login.session.id {
+                    return Err(error);
+                }
+                self.tolerate(error)?;
             }
         }
+        check_prefix(new_name).or_else(|error| self.tolerate(error))?;
         self.check_new_name(new_name)?;
         self.superuser_if(role.superuser, "rename superusers")?;
         self.require_create_role("permission denied to rename role")?;
@@ -201,12 +231,16 @@ impl Ddl<'_> {
         setting: Option<&str>,
         value: Option<&[String]>,
     ) -> Result<()> {
+        if name.map_or(Ok(false), |name| self.skips(name))? {
+            return Ok(());
+        }
         let role = name.map(|name| self.role_to_alter(name)).transpose()?;
         let missing =
             |name| Error::new(sqlstate::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"));
-        let database = database
-            .map(|name| self.catalog().database(name).map(|d| d.id).ok_or_else(|| missing(name)))
-            .transpose()?;
+        let database = match database.map(|name| (name, self.catalog().database(name))) {
+            Some((name, None)) => return self.tolerate(missing(name)),
+            found => found.and_then(|(_, database)| database).map(|database| database.id),
+        };
         match (&role, database) {
             (Some(role), _) if role.superuser => self.superuser_if(true, "alter superusers")?,
             (Some(role), _) if role.id == self.rights().user.role.id => {}
@@ -259,8 +293,13 @@ impl Ddl<'_> {
 
     /// GRANT and REVOKE of roles.
     pub(super) fn grant_roles(&mut self, change: &GrantChange) -> Result<()> {
-        let grantor = change.granted_by.as_deref().map(|name| self.role(name)).transpose()?;
+        let grantor = change.granted_by.as_deref().map(|name| self.role(name)).transpose();
+        let grantor = grantor.or_else(|error| self.tolerate(error).map(|()| None))?;
         for (group, _) in &change.privileges {
+            if group == "all" && self.catalog().role(group).is_none() {
+                // REVOKE ALL FROM a role, without ON.
+                return self.tolerate(undefined_role(group));
+            }
             self.require_admin(&*self.role(group)?)?;
             let is_other = grantor.as_ref().is_some_and(|grantor| grantor.id != self.rights().user.role.id);
             self.superuser_if(is_other && !change.revoke, "set grantor")?;
@@ -287,7 +326,7 @@ impl Ddl<'_> {
     fn add_member(&mut self, member: &str, group: &str, admin: bool) -> Result<()> {
         let (member, group) = (self.role(member)?, self.role(group)?);
         self.require_admin(&group)?;
-        let invalid = |message| Err(Error::new(sqlstate::INVALID_GRANT_OPERATION, message));
+        let invalid = |message| self.tolerate(Error::new(sqlstate::INVALID_GRANT_OPERATION, message));
         if group.id == system::DATABASE_OWNER {
             return invalid(format!("role \"{}\" cannot have explicit members", group.name));
         }
@@ -310,7 +349,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         // A node of the first release would show a stored predefined role as an ordinary one.
-        if is_predefined(&member.name) && !self.stores_access()? { Ok(()) } else { self.put_role(next) }
+        if is_predefined(&member) && !self.stores_access()? { Ok(()) } else { self.put_role(next) }
     }
 
     fn remove_member(&mut self, member: &str, group: &str, only_admin: bool) -> Result<()> {

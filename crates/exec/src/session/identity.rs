@@ -62,6 +62,8 @@ impl StatementSession {
                 Identity { role: login.role.clone().filter(|_| session.id == login.session.id), session }
             }
             ("session_authorization", None) => (**login).clone(),
+            // The first release accepted it.
+            ("session_authorization", Some("none")) if !self.rights.enforced => (**login).clone(),
             ("session_authorization", Some(name)) => {
                 let session = named(catalog, name)?;
                 if session.id != login.session.id && !self.rights.of(login.session.id).unrestricted {
@@ -81,5 +83,9 @@ impl StatementSession {
     /// RESET ALL.
     pub fn reset_all(&self) {
         self.shared.apply(false, |settings| settings.reset_all(self.rights.user.unrestricted));
+        if !self.rights.enforced {
+            // In the first release it also ended SET ROLE.
+            self.shared.apply(false, |settings| settings.set_identity((*self.shared.login).clone()));
+        }
     }
 }

@@ -119,8 +119,18 @@ fn roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// It shows the verifiers of passwords, as does pg_shadow. PUBLIC has no privileges on these two.
+/// pg_authid and pg_shadow show the verifiers of passwords, and PUBLIC has no privileges on them. Where privileges are
+/// not checked, they are still only for superusers.
+fn guard_verifiers(ctx: &VirtualContext<'_>, table: &str) -> Result<()> {
+    let rights = ctx.viewer()?.rights;
+    match rights.enforced || rights.user.role.superuser {
+        true => Ok(()),
+        false => Err(crate::error::denied(format!("permission denied for table {table}"))),
+    }
+}
+
 fn authid(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    guard_verifiers(ctx, PG_AUTHID.name)?;
     let mut rows = Rows::new(&PG_AUTHID);
     for role in ctx.catalog.snapshot.roles() {
         rows.push(role_columns(ctx, role, optional(role.password.as_deref())));
@@ -171,6 +181,7 @@ fn user(ctx: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 fn shadow(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    guard_verifiers(ctx, PG_SHADOW.name)?;
     let mut rows = Rows::new(&PG_SHADOW);
     for role in ctx.catalog.snapshot.roles().filter(|role| role.login) {
         rows.push(user_columns(ctx, role, optional(role.password.as_deref())));

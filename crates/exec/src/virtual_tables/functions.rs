@@ -48,6 +48,12 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
         return Ok(counter(snapshot, name, args));
     }
     let first = args.first().unwrap_or(&Datum::Null);
+    if matches!(name, "to_regtype" | "regtypein") {
+        inquiry.require_schema_of(first)?;
+    }
+    if name == "pg_sequence_parameters" {
+        session.rights.require(oid(first), Privileges::SELECT | Privileges::UPDATE | Privileges::USAGE)?;
+    }
     let reader = Reader { catalog, session, user: &session.user };
     let pretty = |i: usize| args.get(i).and_then(Datum::as_bool) == Some(true);
     Ok(match (name, args) {

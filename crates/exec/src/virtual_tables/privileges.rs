@@ -81,8 +81,8 @@ impl Inquiry<'_> {
             Some(role) => self.role(role)?,
             None => self.rights.user.role.id,
         };
-        // Where privileges are not checked, the current user has them all. Other roles have what was granted.
-        let other = (role != self.rights.user.role.id).then(|| self.rights.checked(role));
+        // Where privileges are not checked, each role has them all.
+        let other = (role != self.rights.user.role.id).then(|| self.rights.of(role));
         let who = other.as_ref().unwrap_or(&self.rights.user);
         let [object, column @ .., list] = args else { return Ok(Datum::Null) };
         let list = list.as_str().unwrap_or_default();
@@ -133,14 +133,21 @@ impl Inquiry<'_> {
         found.ok_or_else(|| missing(sqlstate::UNDEFINED_OBJECT, "role", role))
     }
 
-    fn relation_id(&self, relation: &Datum) -> Result<DescriptorId> {
-        let Datum::Text(name) = relation else { return Ok(oid(relation)) };
-        if let [.., schema, _] = names::name_parts(name).as_slice()
+    /// Returns 42501 if a name has a schema that the current user may not use.
+    pub fn require_schema_of(&self, name: &Datum) -> Result<()> {
+        if let Some(name) = name.as_str().filter(|_| !self.rights.user.unrestricted)
+            && let [.., schema, _] = names::name_parts(name).as_slice()
             && let Some(schema) = self.catalog.schema(schema)
             && self.catalog.temporary != Some(schema.id)
         {
             self.rights.require(schema.id, Privileges::USAGE)?;
         }
+        Ok(())
+    }
+
+    fn relation_id(&self, relation: &Datum) -> Result<DescriptorId> {
+        let Datum::Text(name) = relation else { return Ok(oid(relation)) };
+        self.require_schema_of(relation)?;
         names::regclass(self.catalog, name).ok_or_else(|| missing_relation(name))
     }
 
@@ -222,6 +229,7 @@ impl Inquiry<'_> {
                 stored(ObjectKind::Database, id(sqlstate::INVALID_CATALOG_NAME, "database", &by_name)?)
             }
             "type" => {
+                self.require_schema_of(object)?;
                 let id = id(sqlstate::UNDEFINED_OBJECT, "type", &|_| type_oid(catalog, object))?;
                 // An array type has the privileges of its element type.
                 match snapshot.types(catalog.database).find(|ty| ty.id == id || ty.array_id == id) {

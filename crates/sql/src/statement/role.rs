@@ -34,6 +34,8 @@ pub struct RoleOptions {
     pub members: Vec<String>,
     /// ADMIN
     pub admins: Vec<String>,
+    /// PostgreSQL's error for options that the first release accepted. An insecure node only warns.
+    pub syntax_error: Option<datum::Error>,
 }
 
 /// GRANT, REVOKE, ALTER DEFAULT PRIVILEGES.
@@ -60,6 +62,8 @@ pub struct GrantChange {
     pub granted_by: Option<String>,
     /// CASCADE.
     pub cascade: bool,
+    /// PostgreSQL's error for a clause that the first release accepted. An insecure node only warns.
+    pub syntax_error: Option<datum::Error>,
 }
 
 /// Objects of a GRANT.

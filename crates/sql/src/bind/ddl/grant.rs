@@ -29,15 +29,16 @@ impl Binder<'_> {
                     Err(error) => GrantObjects::Others(error),
                 }
             }
-            GrantOn::All(kind, schemas) => GrantObjects::All(*kind, self.granted_schemas(schemas)?),
+            GrantOn::All(kind, schemas) => match self.granted_schemas(schemas) {
+                Err(error) if *kind == ObjectKind::Function => GrantObjects::Others(error),
+                schemas => GrantObjects::All(*kind, schemas?),
+            },
             GrantOn::Defaults(kind, roles, schemas) => GrantObjects::Defaults {
                 kind: *kind,
                 roles: roles.iter().map(|role| self.role_name(role)).collect(),
                 schemas: self.granted_schemas(schemas)?,
             },
-            GrantOn::Others(kind) => {
-                GrantObjects::Others(Error::unsupported(format!("a privilege ON {kind}")))
-            }
+            GrantOn::Others(error) => GrantObjects::Others(error.clone()),
         };
         let mut change = grant.change.clone();
         change
@@ -62,12 +63,25 @@ impl Binder<'_> {
                 };
                 self.catalog.database(&text).ok_or_else(missing)?.id
             }
+            ObjectKind::Type if self.names_array_type(name)? => {
+                let error =
+                    Error::new(sqlstate::INVALID_GRANT_OPERATION, "cannot set privileges of array types");
+                return Err(error.hint("Set the privileges of the element type instead."));
+            }
             ObjectKind::Type => self.named_type(name)?.id,
             _ => match self.find_table(name)?.filter(|_| kind == ObjectKind::Table) {
                 Some(table) => table.id,
                 None => self.sequence(name)?.id,
             },
         })
+    }
+
+    /// Whether this is `_name`, the array type of a user's type.
+    fn names_array_type(&self, name: &[Name]) -> Result<bool> {
+        let [path @ .., last] = name else { return Ok(false) };
+        let Some(element) = last.text.strip_prefix('_') else { return Ok(false) };
+        let element = [path, &[Name { text: element.into(), ..last.clone() }]].concat();
+        Ok(self.find_type(name)?.is_none() && self.find_type(&element)?.is_some())
     }
 
     fn signature(

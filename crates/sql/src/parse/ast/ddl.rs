@@ -387,8 +387,8 @@ pub enum GrantOn {
     All(catalog::access::ObjectKind, Vec<Name>),
     /// ALTER DEFAULT PRIVILEGES: the kind, FOR ROLE, IN SCHEMA.
     Defaults(catalog::access::ObjectKind, Vec<Name>, Vec<Name>),
-    /// Languages, tablespaces …: the kind.
-    Others(String),
+    /// Languages, tablespaces, or objects with a syntax error: why they cannot have privileges.
+    Others(datum::Error),
 }
 
 /// CREATE POLICY, ALTER POLICY, DROP POLICY.

@@ -1,7 +1,7 @@
 //! GRANT, REVOKE and ALTER DEFAULT PRIVILEGES.
 
 use catalog::access::ObjectKind;
-use datum::Result;
+use datum::{Error, Result};
 
 use crate::parse::ast::{Grant, GrantOn, QName, Statement, TypeName};
 use crate::parse::keywords::K;
@@ -58,17 +58,19 @@ impl Parser<'_> {
         let on = objects(self)?;
         self.expect(if revoke { K::FROM } else { K::TO })?;
         let grantees = self.list(|p| Ok(p.role()?.text.to_string()))?;
-        if !revoke && self.eat(K::WITH) {
+        let syntax_error = (revoke && self.is(K::WITH)).then(|| self.error());
+        if self.eat(K::WITH) {
             if !self.eat(K::GRANT) {
                 self.expect(K::ADMIN)?;
             }
             self.expect(K::OPTION)?;
-            grant_option = true;
+            grant_option |= !revoke;
         }
         let granted_by =
             if self.eat_all(&[K::GRANTED, K::BY]) { Some(self.role()?.text.to_string()) } else { None };
+        let cascade = self.cascade();
         let change =
-            GrantChange { revoke, privileges, grantees, grant_option, granted_by, cascade: self.cascade() };
+            GrantChange { revoke, privileges, grantees, grant_option, granted_by, cascade, syntax_error };
         Ok(Statement::Grant(Box::new(Grant { change, on })))
     }
 
@@ -79,7 +81,7 @@ impl Parser<'_> {
                 K::TABLES => ObjectKind::Table,
                 K::SEQUENCES => ObjectKind::Sequence,
                 K::FUNCTIONS | K::PROCEDURES | K::ROUTINES => ObjectKind::Function,
-                _ => return Err(self.error_at(word)),
+                _ => return Ok(self.skip_objects(self.error_at(word))),
             };
             self.expect(K::IN)?;
             self.expect(K::SCHEMA)?;
@@ -93,21 +95,41 @@ impl Parser<'_> {
             K::SEQUENCE => ObjectKind::Sequence,
             K::SCHEMA => ObjectKind::Schema,
             K::DATABASE => ObjectKind::Database,
-            K::TYPE => ObjectKind::Type,
+            K::TYPE => {
+                return Ok(self.objects_or_skip(|p| Ok(GrantOn::Named(ObjectKind::Type, p.qname_list()?))));
+            }
             K::FUNCTION | K::PROCEDURE | K::ROUTINE => {
-                self.next();
-                return Ok(GrantOn::Functions(self.list(Self::signature)?));
+                return Ok(self.objects_or_skip(|p| Ok(GrantOn::Functions(p.list(Self::signature)?))));
             }
             other @ (K::DOMAIN | K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::LARGE | K::PARAMETER) => {
-                while !matches!(self.kw(), K::TO | K::FROM) && self.peek().tok != Tok::End {
-                    self.next();
-                }
-                return Ok(GrantOn::Others(other.text().to_uppercase()));
+                let what = format!("a privilege ON {}", other.text().to_uppercase());
+                return Ok(self.skip_objects(Error::unsupported(what)));
             }
             _ => return Ok(GrantOn::Named(ObjectKind::Table, self.qname_list()?)),
         };
         self.next();
         Ok(GrantOn::Named(kind, self.qname_list()?))
+    }
+
+    /// The objects after a key word. The first release did not read them, so a syntax error waits for the execution.
+    fn objects_or_skip(&mut self, objects: impl FnOnce(&mut Self) -> Result<GrantOn>) -> GrantOn {
+        self.next();
+        let start = self.i;
+        let error = match objects(self) {
+            Ok(on) if matches!(self.kw(), K::TO | K::FROM) => return on,
+            Ok(_) => self.error(),
+            Err(error) => error,
+        };
+        self.i = start;
+        self.skip_objects(error)
+    }
+
+    /// Skips objects that cannot have privileges, for this reason.
+    fn skip_objects(&mut self, why: Error) -> GrantOn {
+        while !matches!(self.kw(), K::TO | K::FROM) && self.peek().tok != Tok::End && !self.is_punct(b';') {
+            self.next();
+        }
+        GrantOn::Others(why)
     }
 
     /// The name of a function, and the types of its arguments if they follow.

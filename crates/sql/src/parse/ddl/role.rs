@@ -13,98 +13,85 @@ impl Parser<'_> {
     pub(crate) fn create_role(&mut self, what: K) -> Result<Statement> {
         let name = self.role()?;
         self.eat(K::WITH);
-        let mut options = self.role_options()?;
+        let mut options = self.role_options(true)?;
         options.user = what == K::USER;
         Ok(Statement::CreateRole { name, options, tag: "CREATE ROLE" })
     }
 
-    fn role_options(&mut self) -> Result<RoleOptions> {
-        let mut o = RoleOptions::default();
-        let roles = |p: &mut Self| -> Result<Vec<String>> { p.list(|p| Ok(p.role()?.text.to_string())) };
-        loop {
-            let t = self.peek();
-            match t.kw {
-                K::PASSWORD => {
-                    self.next();
-                    o.password = Some(if self.eat(K::NULL) { None } else { Some(self.string()?) });
-                    continue;
-                }
-                K::ENCRYPTED | K::UNENCRYPTED => {
-                    self.next();
-                    self.expect(K::PASSWORD)?;
-                    o.password = Some(Some(self.string()?));
-                    continue;
-                }
-                K::CONNECTION => {
-                    self.next();
-                    self.expect(K::LIMIT)?;
-                    o.connection_limit =
-                        Some(self.signed_integer()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32);
-                    continue;
-                }
-                K::VALID => {
-                    self.next();
-                    self.expect(K::UNTIL)?;
-                    o.valid_until = Some(self.string()?);
-                    continue;
-                }
-                K::IN => {
-                    self.next();
-                    if !self.eat(K::ROLE) {
-                        self.expect(K::GROUP)?;
-                    }
-                    o.in_roles = roles(self)?;
-                    continue;
-                }
-                K::ROLE | K::USER => {
-                    self.next();
-                    o.members = roles(self)?;
-                    continue;
-                }
-                K::ADMIN => {
-                    self.next();
-                    o.admins = roles(self)?;
-                    continue;
-                }
-                K::SYSID => {
-                    self.next();
-                    self.signed_integer()?;
-                    continue;
-                }
-                K::INHERIT => {
-                    self.next();
-                    o.inherit = Some(true);
-                    continue;
-                }
-                _ => {}
+    fn role_options(&mut self, creates: bool) -> Result<RoleOptions> {
+        let (mut options, mut seen) = (RoleOptions::default(), Vec::new());
+        while self.peek().tok == Tok::Word {
+            let first = self.peek();
+            let is_misplaced = !creates && matches!(first.kw, K::IN | K::ROLE | K::ADMIN | K::SYSID);
+            // Of these, the first release applied only IN ROLE.
+            let option = match is_misplaced && first.kw != K::IN {
+                true => self.role_option(&mut RoleOptions::default())?,
+                false => self.role_option(&mut options)?,
+            };
+            if is_misplaced {
+                options.syntax_error.get_or_insert(self.error_at(first));
+            } else if seen.contains(&option) {
+                let error = Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options");
+                options.syntax_error.get_or_insert(error.at(first.pos as usize));
             }
-            if t.tok != Tok::Word {
-                return Ok(o);
-            }
-            match self.text(t).to_ascii_lowercase().as_str() {
-                "superuser" => o.superuser = Some(true),
-                "nosuperuser" => o.superuser = Some(false),
-                "createdb" => o.create_db = Some(true),
-                "nocreatedb" => o.create_db = Some(false),
-                "createrole" | "createuser" => o.create_role = Some(true),
-                "nocreaterole" | "nocreateuser" => o.create_role = Some(false),
-                "noinherit" => o.inherit = Some(false),
-                "login" => o.login = Some(true),
-                "nologin" => o.login = Some(false),
-                "replication" => o.replication = Some(true),
-                "noreplication" => o.replication = Some(false),
-                "bypassrls" => o.bypass_rls = Some(true),
-                "nobypassrls" => o.bypass_rls = Some(false),
-                other => {
-                    return Err(Error::new(
-                        sqlstate::SYNTAX_ERROR,
-                        format!("unrecognized role option \"{other}\""),
-                    )
-                    .at(t.pos as usize));
-                }
-            }
-            self.next();
+            seen.push(option);
         }
+        Ok(options)
+    }
+
+    /// Reads one option. Returns its name, which is the same for all ways to write or negate it.
+    fn role_option(&mut self, o: &mut RoleOptions) -> Result<String> {
+        let roles = |p: &mut Self| -> Result<Vec<String>> { p.list(|p| Ok(p.role()?.text.to_string())) };
+        let t = self.next();
+        let word = self.text(t).to_ascii_lowercase();
+        let name = match word.as_str() {
+            "encrypted" | "unencrypted" => "password",
+            "user" => "role",
+            "createuser" | "nocreateuser" => "createrole",
+            word => word.strip_prefix("no").unwrap_or(word),
+        };
+        let on = Some(!word.starts_with("no"));
+        match (t.kw, name) {
+            (K::PASSWORD, _) => {
+                o.password = Some(if self.eat(K::NULL) { None } else { Some(self.string()?) });
+            }
+            (K::ENCRYPTED | K::UNENCRYPTED, _) => {
+                self.expect(K::PASSWORD)?;
+                o.password = Some(Some(self.string()?));
+            }
+            (K::CONNECTION, _) => {
+                self.expect(K::LIMIT)?;
+                o.connection_limit =
+                    Some(self.signed_integer()?.clamp(i32::MIN.into(), i32::MAX.into()) as i32);
+            }
+            (K::VALID, _) => {
+                self.expect(K::UNTIL)?;
+                o.valid_until = Some(self.string()?);
+            }
+            (K::IN, _) => {
+                if !self.eat(K::ROLE) {
+                    self.expect(K::GROUP)?;
+                }
+                o.in_roles = roles(self)?;
+            }
+            (K::ROLE | K::USER, _) => o.members = roles(self)?,
+            (K::ADMIN, _) => o.admins = roles(self)?,
+            (K::SYSID, _) => {
+                self.signed_integer()?;
+            }
+            (_, "inherit") => o.inherit = on,
+            (_, "superuser") => o.superuser = on,
+            (_, "createdb") => o.create_db = on,
+            (_, "createrole") => o.create_role = on,
+            (_, "login") => o.login = on,
+            (_, "replication") => o.replication = on,
+            (_, "bypassrls") => o.bypass_rls = on,
+            _ => {
+                let message = format!("unrecognized role option \"{word}\"");
+                return Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(t.pos as usize));
+            }
+        }
+        Ok(name.to_owned())
     }
 
     /// After REASSIGN, or DROP.
@@ -145,6 +132,6 @@ impl Parser<'_> {
         }
         let Some(name) = name else { return Err(self.error()) };
         self.eat(K::WITH);
-        Ok(Statement::AlterRole { name, options: self.role_options()? })
+        Ok(Statement::AlterRole { name, options: self.role_options(false)? })
     }
 }
