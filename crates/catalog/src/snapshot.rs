@@ -42,6 +42,9 @@ pub struct Snapshot {
     comments: OrdMap<DescriptorId, DescriptorId>,
     zones: OrdMap<DescriptorId, DescriptorId>,
     default_privileges: OrdSet<DescriptorId>,
+    settings: OrdSet<DescriptorId>,
+    /// Tables and views with the option `audit_log`.
+    audited: OrdSet<DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
 }
 
@@ -66,6 +69,9 @@ impl Snapshot {
             }
             Descriptor::Table(d) => {
                 self.relations.insert((d.schema, d.name.clone()), Relation::Table(id));
+                if d.option(crate::AUDIT_LOG).is_some() {
+                    self.audited.insert(id);
+                }
                 for index in d.indexes.iter().filter(|index| !index.name.is_empty()) {
                     self.relations.insert((d.schema, index.name.clone()), Relation::Index(id, index.id));
                     self.index_oids.insert(index.oid, (id, index.id));
@@ -90,7 +96,10 @@ impl Snapshot {
             Descriptor::DefaultPrivileges(_) => {
                 self.default_privileges.insert(id);
             }
-            Descriptor::Settings(_) | Descriptor::Access(..) => {}
+            Descriptor::Settings(_) => {
+                self.settings.insert(id);
+            }
+            Descriptor::Access(..) => {}
         }
         self.descriptors.insert(id, descriptor);
     }
@@ -120,6 +129,7 @@ impl Snapshot {
             }
             Descriptor::Table(d) => {
                 self.remove_relation(d.schema, &d.name, Relation::Table(id));
+                self.audited.remove(&id);
                 for index in &d.indexes {
                     self.remove_relation(d.schema, &index.name, Relation::Index(id, index.id));
                     self.index_oids.remove(&index.oid);
@@ -145,7 +155,10 @@ impl Snapshot {
             Descriptor::DefaultPrivileges(_) => {
                 self.default_privileges.remove(&id);
             }
-            Descriptor::Settings(_) | Descriptor::Access(..) => {}
+            Descriptor::Settings(_) => {
+                self.settings.remove(&id);
+            }
+            Descriptor::Access(..) => {}
         }
         Some(descriptor)
     }
@@ -222,9 +235,9 @@ impl Snapshot {
         role: DescriptorId,
     ) -> Vec<&Arc<SettingsDescriptor>> {
         let mut found: Vec<_> = self
-            .descriptors
-            .values()
-            .filter_map(|d| match d {
+            .settings
+            .iter()
+            .filter_map(|id| match self.get(*id)? {
                 Descriptor::Settings(s) => Some(s),
                 _ => None,
             })
@@ -232,6 +245,11 @@ impl Snapshot {
             .collect();
         found.sort_by_key(|s| (s.role.is_some(), s.database.is_some()));
         found
+    }
+
+    /// Whether a table or view has the option `audit_log`.
+    pub fn has_audited_tables(&self) -> bool {
+        !self.audited.is_empty()
     }
 
     /// The defaults for exactly this database and role.

@@ -19,6 +19,8 @@ pub struct Startup {
     pub peer: String,
     /// The result of the TLS handshake, if there was one.
     pub tls: Option<security::Encrypted>,
+    /// The catalog of the client's credentials, if it was authenticated.
+    pub catalog: Option<crate::LoginCatalog>,
 }
 
 /// Transaction status as ReadyForQuery shows it.

@@ -37,6 +37,7 @@ mod kv;
 mod layout_cache;
 mod login;
 pub mod node;
+mod node_catalog;
 pub mod notify;
 mod observer;
 mod operators;
@@ -66,7 +67,7 @@ pub use catalog::keys::{
     next_range as next_range_key,
 };
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
-pub use login::Credentials;
+pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};
 pub use observer::{KeyNames, Observer, Roles};
 pub use session::Session;

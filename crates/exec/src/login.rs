@@ -3,14 +3,12 @@
 //! The gateway authenticates the client. This module knows the roles.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use catalog::access::{Privileges, Rights};
 use catalog::{AUDIT_LOG, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use security::scram::Verifier;
-use txn::TxnOptions;
 
 use crate::api::Startup;
 use crate::audit::{Class, Classes, Event, Record};
@@ -19,12 +17,17 @@ use crate::node::Node;
 use crate::session::identity::{check_setting, role_to_set};
 use crate::settings::{Identity, Settings};
 
-/// A read of the past may use privileges that are this old.
-const PRIVILEGES_AGE_MAX: Duration = Duration::from_secs(1);
-/// How long such a read waits for the present catalog. Then it uses the last known one.
-const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
-/// After such a wait, reads do not wait again for this long.
-const CATALOG_PAUSE: Duration = Duration::from_secs(10);
+/// The catalog that a client was authenticated with. Its session starts from the same one, so the password and the
+/// session belong to one role, even if the name passes to another role meanwhile.
+#[derive(Clone)]
+pub struct LoginCatalog(Arc<Snapshot>);
+
+impl std::fmt::Debug for LoginCatalog {
+    /// A catalog contains verifiers, which must not get into a log.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "catalog {}", self.0.version)
+    }
+}
 
 /// What a client must prove.
 pub struct Credentials {
@@ -32,6 +35,8 @@ pub struct Credentials {
     pub password: Option<Verifier>,
     /// The role and all roles that it is a member of, for rules that name a group.
     pub roles: Vec<String>,
+    /// For [`Startup::catalog`].
+    pub catalog: LoginCatalog,
 }
 
 /// What a session starts with.
@@ -47,44 +52,24 @@ fn database_name(startup: &Startup) -> &str {
 }
 
 impl Node {
-    /// The catalog as it is now. Without a quorum the past can still be read, so then it is the last known one.
-    pub(crate) async fn present_catalog(&self) -> Result<Arc<Snapshot>> {
-        match crate::session::transaction::begin(&self.catalog, TxnOptions::default()).await {
-            Err(error) if error.code() == sqlstate::CANNOT_CONNECT_NOW => {
-                Some(self.catalog.latest()).filter(|known| known.version > 0).ok_or(error)
-            }
-            found => Ok(found?.1),
-        }
-    }
-
-    /// Keeps the node's latest catalog recent, also if all of its sessions only read the past.
-    pub(crate) async fn follow_catalog(&self) {
-        let clock = self.env.clock();
-        let now = clock.monotonic();
-        if now < *self.catalog_due.lock() {
-            return;
-        }
-        let loaded = tokio::time::timeout(CATALOG_WAIT_MAX, self.present_catalog()).await;
-        *self.catalog_due.lock() = now + if loaded.is_ok() { PRIVILEGES_AGE_MAX } else { CATALOG_PAUSE };
-    }
-
     /// The credentials of a role. The answer does not say whether the role exists.
     ///
     /// # Errors
     /// If the catalog cannot be read.
     pub async fn credentials(&self, user: &str) -> Result<Credentials> {
-        Ok(self.credentials_in(&*self.present_catalog().await?, user))
+        Ok(self.credentials_in(self.catalog_for_privileges().await?, user))
     }
 
-    pub(crate) fn credentials_in(&self, catalog: &Snapshot, user: &str) -> Credentials {
+    pub(crate) fn credentials_in(&self, catalog: Arc<Snapshot>, user: &str) -> Credentials {
         let Some(role) = catalog.role(user) else {
-            return Credentials { password: None, roles: Vec::new() };
+            return Credentials { password: None, roles: Vec::new(), catalog: LoginCatalog(catalog) };
         };
         let password = role.password.as_deref().filter(|_| !self.has_expired(role)).and_then(Verifier::parse);
         let roles = catalog.roles_of(role.id, DescriptorId(0), false).into_iter();
         Credentials {
             password,
             roles: roles.filter_map(|id| Some(catalog.role_by_id(id)?.name.clone())).collect(),
+            catalog: LoginCatalog(catalog),
         }
     }
 
@@ -98,7 +83,11 @@ impl Node {
 
     /// Checks that a role may open a session in a database.
     pub(crate) async fn login(&self, startup: &Startup) -> Result<Login> {
-        self.login_in(self.present_catalog().await?, startup)
+        let catalog = match &startup.catalog {
+            Some(LoginCatalog(catalog)) => catalog.clone(),
+            None => self.catalog_for_privileges().await?,
+        };
+        self.login_in(catalog, startup)
     }
 
     pub(crate) fn login_in(&self, catalog: Arc<Snapshot>, startup: &Startup) -> Result<Login> {
@@ -132,8 +121,7 @@ impl Node {
             settings.force("enforce_privileges", "on");
         }
         let enforced = settings.fast().enforce_privileges;
-        let rights =
-            Rights::new((catalog.clone(), catalog.clone()), database.id, (role.id, &role.name), enforced);
+        let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
         if rights.require(database.id, Privileges::CONNECT).is_err() {
             let message = format!("permission denied for database \"{name}\"");
             return Err(denied(message).detail("User does not have CONNECT privilege."));

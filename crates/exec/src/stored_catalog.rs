@@ -18,7 +18,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::env::Env;
 use base::{Key, Span};
@@ -51,6 +51,8 @@ pub(crate) struct StoredCatalog {
     ids: Mutex<(u32, u32)>,
     /// The last version that was given to a descriptor.
     versions: AtomicU64,
+    /// See [`StoredCatalog::has_audited_tables`].
+    audited: AtomicBool,
 }
 
 impl StoredCatalog {
@@ -64,6 +66,7 @@ impl StoredCatalog {
             past: Mutex::default(),
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
+            audited: AtomicBool::new(false),
         })
     }
 
@@ -75,6 +78,11 @@ impl StoredCatalog {
     /// The newest snapshot in the cache.
     pub fn latest(&self) -> Arc<Snapshot> {
         self.snapshots.lock().front().cloned().unwrap_or_default()
+    }
+
+    /// Whether a table of the newest snapshot has the option `audit_log`. It takes no lock.
+    pub fn has_audited_tables(&self) -> bool {
+        self.audited.load(Ordering::Acquire)
     }
 
     fn of_version(&self, version: u64) -> Option<Arc<Snapshot>> {
@@ -92,6 +100,9 @@ impl StoredCatalog {
         }
         let at = snapshots.iter().position(|s| s.version < snapshot.version).unwrap_or(snapshots.len());
         snapshots.insert(at, snapshot.clone());
+        if at == 0 {
+            self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
+        }
         if snapshots.len() > SNAPSHOTS_KEPT
             && let Some(oldest) = snapshots.pop_back()
         {

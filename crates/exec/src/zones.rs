@@ -1,18 +1,13 @@
 //! Reads the zone configurations: for SHOW ZONE CONFIGURATION, and for the node, which places the ranges.
 
-use std::sync::Arc;
-
 use catalog::zone::{self, ZoneConfig, ZoneMap};
-use catalog::{DescriptorId, Snapshot, keys};
+use catalog::{DescriptorId, Snapshot};
 use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
 use sql::statement::ZoneOf;
-use txn::TxnOptions;
 
-use crate::error::from_txn;
 use crate::node::Node;
-use crate::session::transaction::{ReadsAt, Tx};
 
 impl Node {
     /// The zone of each key now, in a cluster of so many nodes.
@@ -21,23 +16,6 @@ impl Node {
     /// If the catalog cannot be read.
     pub async fn zones(&self, nodes: usize) -> Result<ZoneMap> {
         Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes))
-    }
-
-    /// The catalog now. While it does not change, this takes no read lease, which DDL would have to take back.
-    pub(crate) async fn newest_catalog(&self) -> Result<Arc<Snapshot>> {
-        let known = self.catalog.latest();
-        if known.version > 0 && self.is_sole_gateway() {
-            return Ok(known);
-        }
-        let read = self.coordinator.run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
-            Box::pin(async move { txn.get(&[keys::catalog_version()], None).await })
-        });
-        let version = read.await.map_err(|error| from_txn(&error))?.pop().flatten();
-        if version.map(|bytes| keys::decode_u64(&bytes)).transpose()? == Some(known.version) {
-            return Ok(known);
-        }
-        let memory = self.memory.child("zones", self.config.session_bytes_max);
-        Ok(Tx::begin(&self.catalog, &memory, None, ReadsAt::Now).await?.catalog.clone())
     }
 
     /// The rows of SHOW ZONE CONFIGURATION: one object with all its settings, or all objects with their own ones.

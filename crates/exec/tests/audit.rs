@@ -90,6 +90,36 @@ async fn a_table_has_records_also_through_a_view() {
 }
 
 #[tokio::test]
+async fn the_first_record_of_a_session_has_the_role_that_began_the_statement() {
+    let (world, mut log) = audited("INSERT INTO t VALUES (1); GRANT SELECT ON t TO ann").await;
+    let (mut root, mut old) = (world.client().await, world.client().await);
+    old.rows("BEGIN; TABLE u").await;
+    world.client().await.rows("ALTER TABLE t SET (audit_log = 'read')").await;
+    log.records();
+    root.rows("SELECT set_config('role', 'ann', false) FROM t").await;
+    root.rows("TABLE t").await;
+    // Its snapshot is older than the option.
+    old.rows("TABLE t").await;
+    let roles: Vec<_> = log.records().iter().map(|record| record["role"].clone()).collect();
+    assert_eq!(roles, ["root", "ann", "root"]);
+}
+
+#[tokio::test]
+async fn each_statement_about_roles_and_privileges_has_the_class_role() {
+    let (world, mut log) = audited("SELECT 1").await;
+    let mut root = world.client().await;
+    root.rows("SET audit_log = 'role, ddl'").await;
+    let statements = "CREATE ROLE r; ALTER ROLE r LOGIN; GRANT r TO ann; REVOKE r FROM ann; GRANT ALL ON t TO r;
+        REVOKE ALL ON t FROM r; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO r; CREATE POLICY p ON t;
+        ALTER POLICY p ON t TO r; DROP POLICY p ON t; REASSIGN OWNED BY r TO ann; DROP OWNED BY r; DROP ROLE r";
+    for sql in statements.split(';') {
+        root.rows(sql).await;
+        let classes: Vec<_> = log.records().iter().map(|record| record["class"].clone()).collect();
+        assert_eq!(classes, ["role"], "{sql}");
+    }
+}
+
+#[tokio::test]
 async fn a_record_names_both_roles_and_no_password() {
     let (world, mut log) = audited("ALTER ROLE ALL SET audit_log = role").await;
     let mut root = world.client().await;

@@ -89,9 +89,24 @@ async fn a_new_role_with_an_old_name_gives_an_open_session_nothing() {
 }
 
 #[tokio::test]
+async fn the_password_of_a_dropped_role_does_not_open_a_new_role_of_that_name() {
+    let (world, mut root, _ann) = secure("CREATE USER bob").await;
+    let catalog = Some(world.node.credentials("bob").await.unwrap().catalog);
+    root.rows("DROP ROLE bob; CREATE USER bob SUPERUSER").await;
+    let (user, database) = ("bob".into(), "holdfast".into());
+    let startup = exec::Startup { user, database, catalog, ..Default::default() };
+    let session = exec::Session::open(world.node.clone(), startup, 99, 99).await.unwrap();
+    assert!(session.parameters().contains(&("is_superuser", "off".to_owned())));
+}
+
+#[tokio::test]
 async fn the_checks_cannot_be_switched_off_on_a_secure_node() {
     let (_world, _root, mut ann) = secure("SELECT 1").await;
-    assert_eq!(ann.code("SET enforce_privileges = off").await, "55P02");
+    for value in ["off", "' OF '", "0", "n"] {
+        assert_eq!(ann.code(&format!("SET \"Enforce_Privileges\" = {value}")).await, "55P02", "{value}");
+    }
+    assert_eq!(ann.code("RESET enforce_privileges; TABLE t").await, "42501");
+    assert!(ann.run("TABLE pg_shadow").await.contains("permission denied for view pg_shadow"));
     assert_eq!(ann.code("SELECT set_config('Session_Authorization', 'root', false)").await, "42501");
     assert_eq!(ann.code("RESET ALL; UPDATE t SET n = 3 WHERE id = 1").await, "42501");
 }
@@ -118,6 +133,16 @@ async fn ranges_and_other_sessions_are_for_operators() {
     for sql in ["ALTER TABLE t SPLIT AT VALUES (2)", zone, &cancel(&of_root)] {
         assert_eq!(ann.code(sql).await, "42501", "{sql}");
     }
+}
+
+#[tokio::test]
+async fn a_role_cannot_drop_its_temporary_schema_or_analyze_the_table_of_another() {
+    let (_world, _root, mut ann) = secure("GRANT ALL ON t TO ann").await;
+    ann.rows("CREATE TEMP TABLE own (id int)").await;
+    let schema = ann.one("SELECT nspname FROM pg_namespace WHERE oid = pg_my_temp_schema()").await;
+    assert_eq!(ann.code(&format!("DROP SCHEMA {schema} CASCADE")).await, "42501");
+    let said = ann.run("ANALYZE t").await;
+    assert!(said.starts_with("WARNING") && said.contains("skipping"), "{said}");
 }
 
 #[tokio::test]
@@ -149,4 +174,86 @@ async fn an_insecure_node_checks_privileges_only_on_request() {
     ann.rows("CREATE ROLE bob; GRANT SELECT ON t TO bob; DROP ROLE bob").await;
     ann.rows("SET enforce_privileges = on").await;
     assert_eq!(ann.code("SELECT count(*) FROM t").await, "42501");
+}
+
+/// Statements that the first release accepted, and their SQLSTATE where privileges are checked.
+const MISTAKES: &[(&str, &str)] = &[
+    ("CREATE ROLE r LOGIN NOLOGIN", "42601"),
+    ("CREATE ROLE r CONNECTION LIMIT -5", "22023"),
+    ("CREATE ROLE r VALID UNTIL ''", "22007"),
+    ("CREATE ROLE r ROLE r", "0LP01"),
+    ("ALTER ROLE ann ADMIN missing", "42601"),
+    ("ALTER ROLE ann IN DATABASE missing SET work_mem = '8MB'", "3D000"),
+    ("ALTER ROLE ann RENAME TO pg_ann", "42939"),
+    ("ALTER ROLE pg_database_owner LOGIN", "42939"),
+    ("ALTER ROLE pg_database_owner SET work_mem = '8MB'", "42939"),
+    ("GRANT pg_database_owner TO ann", "0LP01"),
+    ("GRANT ann TO staff", "0LP01"),
+    ("GRANT staff TO bob GRANTED BY missing", "42704"),
+    ("REVOKE ALL FROM ann", "42704"),
+    ("GRANT USAGE ON ALL TABLES IN SCHEMA public TO ann", "0LP01"),
+    ("GRANT MAINTAIN ON t TO ann", "42601"),
+    ("GRANT SELECT ON DATABASE holdfast TO ann", "0LP01"),
+    ("GRANT SELECT (missing) ON t TO ann", "42703"),
+    ("GRANT SELECT ON t TO PUBLIC WITH GRANT OPTION", "0LP01"),
+    ("REVOKE SELECT ON t FROM ann WITH GRANT OPTION", "42601"),
+    ("REVOKE UPDATE ON t FROM ann", "2BP01"),
+    ("GRANT ALL ON ALL TYPES IN SCHEMA public TO ann", "42601"),
+    ("GRANT ALL ON ALL FUNCTIONS IN SCHEMA missing TO ann", "3F000"),
+    ("GRANT EXECUTE ON FUNCTION f(a int DEFAULT 1) TO ann", "42601"),
+    ("GRANT USAGE ON TYPE double precision TO ann", "42601"),
+];
+
+/// An insecure node with the table `t`, on which `ann` has passed UPDATE on to `bob`.
+async fn insecure() -> (World, Client) {
+    let world = World::new().await;
+    let mut root = world.client().await;
+    root.rows(
+        "CREATE USER ann; CREATE USER bob; CREATE ROLE staff ROLE ann; CREATE TABLE t (id int PRIMARY KEY);
+        GRANT UPDATE ON t TO ann WITH GRANT OPTION; SET ROLE ann; GRANT UPDATE ON t TO bob; RESET ROLE",
+    )
+    .await;
+    (world, root)
+}
+
+#[tokio::test]
+async fn an_insecure_node_only_warns_of_mistakes_that_the_first_release_accepted() {
+    let (_world, mut root) = insecure().await;
+    for (sql, code) in MISTAKES {
+        for (enforced, severity) in [("on", "ERROR"), ("off", "WARNING")] {
+            root.rows(&format!("BEGIN; SET LOCAL enforce_privileges = {enforced}")).await;
+            let said = root.run(sql).await;
+            assert!(said.starts_with(&format!("{severity}:  {code}")), "{sql}: {said}");
+            assert_eq!(said.contains("ERROR"), enforced == "on", "{sql}: {said}");
+            root.rows("ROLLBACK").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_insecure_node_stores_the_valid_part_of_a_grant() {
+    let (_world, mut root) = insecure().await;
+    root.rows("GRANT USAGE, DELETE, SELECT (id, missing) ON t TO bob; REVOKE UPDATE, USAGE ON t FROM ann")
+        .await;
+    let acl = root.one("SELECT relacl::text FROM pg_class WHERE relname = 't'").await;
+    assert_eq!(acl, "{root=arwdDxt/root,bob=d/root}");
+    root.rows("SET enforce_privileges = on").await;
+    assert_eq!(root.one("SELECT has_column_privilege('bob', 't', 'id', 'SELECT')::text").await, "true");
+}
+
+#[tokio::test]
+async fn an_insecure_node_answers_as_the_first_release() {
+    let (world, mut root) = insecure().await;
+    root.rows("CREATE VIEW secrets AS SELECT rolpassword FROM pg_authid; TABLE secrets; TABLE pg_shadow")
+        .await;
+    let mut ann = world.login("ann").await.unwrap();
+    for table in ["pg_authid", "pg_shadow", "secrets"] {
+        assert_eq!(ann.code(&format!("TABLE {table}")).await, "42501", "{table}");
+    }
+    assert_eq!(root.one("SELECT has_table_privilege('staff', 't', 'SELECT')::text").await, "true");
+    for reset in ["RESET ALL", "SET SESSION AUTHORIZATION 'none'"] {
+        root.rows(&format!("SET ROLE ann; {reset}")).await;
+        assert_eq!(root.one("SELECT current_user").await, "root", "{reset}");
+    }
+    root.rows("SET ROLE bob; ALTER ROLE bob RENAME TO pg_bob; RESET ROLE; DROP ROLE pg_bob").await;
 }

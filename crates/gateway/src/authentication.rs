@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use bytes::{Buf as _, Bytes, BytesMut};
 use datum::Error;
 use datum::error::sqlstate;
-use exec::Startup;
+use exec::{LoginCatalog, Startup};
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::startup::Authentication;
 use security::Security;
@@ -29,7 +29,7 @@ pub async fn run(
     security: &Security,
     wire: &mut Wire,
     startup: &Startup,
-) -> Result<(), Ended> {
+) -> Result<LoginCatalog, Ended> {
     let Startup { user, database, peer, .. } = startup;
     let credentials = gateway.node.credentials(user).await?;
     let address = peer.parse::<SocketAddr>().ok().map(|addr| addr.ip());
@@ -49,7 +49,7 @@ pub async fn run(
     if let Err(Ended::Refused(error)) = &checked {
         gateway.node.login_refused(startup, error).await;
     }
-    checked
+    checked.map(|()| credentials.catalog)
 }
 
 pub fn refused_by_rules(what: &str, client: &Client<'_>) -> Error {

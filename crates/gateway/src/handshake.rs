@@ -140,7 +140,7 @@ impl Wire {
             self.send(PgWireBackendMessage::NegotiateProtocolVersion(message)).await?;
         }
         if let Some(security) = security {
-            Box::pin(authentication::run(gateway, security, self, &startup)).await?;
+            startup.catalog = Some(Box::pin(authentication::run(gateway, security, self, &startup)).await?);
         }
         Ok(startup)
     }

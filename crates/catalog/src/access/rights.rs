@@ -62,21 +62,24 @@ pub struct Rights {
 }
 
 impl Rights {
-    /// The rights of a role in a database. `user`: its id, and its name in case that it has been dropped.
+    /// The rights of a role in a database. `past`: the catalog of a read AS OF SYSTEM TIME. `user`: the id of the role,
+    /// and its name in case that it has been dropped.
     pub fn new(
-        (present, read): (Arc<Snapshot>, Arc<Snapshot>),
+        present: Arc<Snapshot>,
+        past: Option<Arc<Snapshot>>,
         database: DescriptorId,
         user: (DescriptorId, &str),
         enforced: bool,
     ) -> Rights {
         let user = authority(&present, database, user, enforced);
-        Rights { user, enforced, in_past: false, database, present, read }
+        let (in_past, read) = (past.is_some(), past.unwrap_or_else(|| present.clone()));
+        Rights { user, enforced, in_past, database, present, read }
     }
 
     /// The same rights in a catalog that the session's own transaction has changed.
     pub fn with(&self, changed: &Arc<Snapshot>) -> Rights {
         let role = &self.user.role;
-        Rights::new((changed.clone(), changed.clone()), self.database, (role.id, &role.name), self.enforced)
+        Rights::new(changed.clone(), None, self.database, (role.id, &role.name), self.enforced)
     }
 
     /// The authority of any role.

@@ -136,6 +136,7 @@ impl Rules<'_> {
             S::CreateRole { .. } | S::AlterRole { .. } | S::RenameRole { .. } | S::AlterRoleSet { .. } => {
                 Ok(())
             }
+            // CONFIGURE ZONE.
             _ => Err(denied("must be superuser to run this statement")),
         }
     }

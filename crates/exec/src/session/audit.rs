@@ -1,17 +1,19 @@
 //! Decides which statements of a session are audited, and writes their records in the order of the events.
+//!
+//! A session that has never had an `audit_log` and has never used an audited table pays only for reading flags.
 
 use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use sql::statement::{CopyWhat, Discard};
-use sql::{Statement, StatementKind};
+use sql::{Statement, StatementKind, Uses};
 
-use super::Session;
 use super::portal::{Bound, Portal, Prepared};
 use super::transaction::Block;
+use super::{Session, StatementSession};
 use crate::api::Completion;
-use crate::audit::{Class, Classes, Event, Record};
+use crate::audit::{Class, Classes, Event, Objects, Record};
 use crate::settings::Identity;
 
 /// What the audit log still needs about the current transaction.
@@ -26,13 +28,21 @@ pub(super) struct Trail {
     /// The prepared statement that an EXPLAIN EXECUTE names.
     pub explained: Option<Arc<Bound>>,
     /// A COPY FROM whose data has not ended.
-    copy: Option<(Begun, Arc<Prepared>)>,
+    copy: Option<(Start, Arc<Prepared>)>,
+    /// The settings when the session first bound a statement with an audited table.
+    first: Option<Start>,
 }
 
 /// The settings at the start of a statement. They decide, so a statement that changes them is audited too.
-pub(super) struct Begun {
+struct Start {
     classes: Classes,
     identity: Arc<Identity>,
+}
+
+/// A portal that runs.
+pub(super) struct Begun {
+    /// `None` if nothing of the session has been audited so far.
+    start: Option<Start>,
     /// The portal starts, and is not asked for more rows.
     is_first: bool,
 }
@@ -47,13 +57,9 @@ fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
         (K::Copy, Some(Statement::Copy(copy))) if matches!(copy.what, CopyWhat::From { .. }) => Class::Write,
         (K::Select | K::Explain | K::Declare | K::Copy | K::Execute, _) if writes => Class::Write,
         (K::Select | K::Explain | K::Declare | K::Copy | K::Execute, _) => Class::Read,
-        (K::Ddl(tag), _)
-            if ["ROLE", "GRANT", "REVOKE", "PRIVILEGES", "POLICY", "OWNED"]
-                .iter()
-                .any(|word| tag.contains(word)) =>
-        {
-            Class::Role
-        }
+        (K::Ddl("CREATE ROLE" | "ALTER ROLE" | "DROP ROLE" | "GRANT ROLE" | "REVOKE ROLE"), _)
+        | (K::Ddl("GRANT" | "REVOKE" | "ALTER DEFAULT PRIVILEGES" | "REASSIGN OWNED" | "DROP OWNED"), _)
+        | (K::Ddl("CREATE POLICY" | "ALTER POLICY" | "DROP POLICY"), _) => Class::Role,
         (K::Ddl(_), _) | (_, Some(Statement::SplitAt { .. } | Statement::Unsplit { .. })) => Class::Ddl,
         (_, Some(Statement::Set { name, .. } | Statement::Reset(Some(name)))) if is_identity(name) => {
             Class::Role
@@ -64,29 +70,52 @@ fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
 }
 
 impl Session {
-    fn begun(&self, is_first: bool) -> Begun {
-        self.shared.change_settings(|s| Begun {
-            classes: s.fast().audit,
-            identity: s.identity().clone(),
-            is_first,
-        })
+    fn audit_settings(&self) -> Start {
+        self.shared.change_settings(|s| Start { classes: s.fast().audit, identity: s.identity().clone() })
+    }
+
+    /// What the records of a statement need to know about its binding.
+    pub(super) fn audit_objects(
+        &mut self,
+        statement: &Statement,
+        uses: &Uses,
+        session: &StatementSession,
+    ) -> Objects {
+        let is_audited = self.shared.is_audited();
+        if !is_audited
+            && !session.catalog.snapshot.has_audited_tables()
+            && !self.node.catalog.has_audited_tables()
+        {
+            return Objects::default();
+        }
+        let objects = Objects::of(statement, uses, session);
+        if !is_audited && objects.audited != Classes::default() {
+            self.shared.start_auditing();
+            self.trail.first = Some(self.audit_settings());
+        }
+        objects
     }
 
     /// Before a portal runs.
     pub(super) fn audit_begin(&mut self, portal: &Portal) -> Begun {
         self.trail.in_statement = true;
+        let start = self.shared.is_audited().then(|| self.audit_settings());
         // A cursor is audited when it is declared.
-        self.begun(!portal.has_begun() && !portal.declared)
+        Begun { start, is_first: !portal.has_begun() && !portal.declared }
     }
 
     /// After a portal has run.
     pub(super) fn audit_end(&mut self, begun: Begun, portal: &Portal, result: &Result<Completion>) {
         self.trail.in_statement = false;
+        let Some(start) = begun.start.or_else(|| self.trail.first.take()) else {
+            self.trail.explained = None;
+            return;
+        };
         let (change, end) = (self.trail.change, self.trail.end.take());
         match result {
-            Ok(Completion::CopyIn) => self.trail.copy = Some((begun, portal.prepared.clone())),
+            Ok(Completion::CopyIn) => self.trail.copy = Some((start, portal.prepared.clone())),
             Ok(_) if !begun.is_first => {}
-            _ => self.audit_statement(&begun, &portal.prepared, result.as_ref().err()),
+            _ => self.audit_statement(&start, &portal.prepared, result.as_ref().err()),
         }
         if let (Some(class), Some((commit, failure))) = (change, end) {
             // An implicit commit with an unknown outcome looks like a rollback to the session.
@@ -101,7 +130,9 @@ impl Session {
 
     /// A statement could not be prepared.
     pub(super) fn audit_unprepared(&mut self, prepared: &Prepared, error: &Error) {
-        self.audit_statement(&self.begun(true), prepared, Some(error));
+        if self.shared.is_audited() {
+            self.audit_statement(&self.audit_settings(), prepared, Some(error));
+        }
     }
 
     /// The data of a COPY FROM has ended.
@@ -124,7 +155,7 @@ impl Session {
         }
     }
 
-    fn audit_statement(&mut self, begun: &Begun, prepared: &Prepared, error: Option<&Error>) {
+    fn audit_statement(&mut self, begun: &Start, prepared: &Prepared, error: Option<&Error>) {
         let bound = self.trail.explained.take().or_else(|| prepared.last_bound());
         let Some(parsed) = &prepared.parsed else { return };
         let objects = bound.as_ref().map(|bound| &bound.objects);
@@ -133,7 +164,7 @@ impl Session {
             return;
         }
         let Some(mut class) = class_of(parsed.kind(), bound.as_deref()) else { return };
-        let now = self.begun(true);
+        let now = self.audit_settings();
         if !classes.has(class)
             && (now.classes != begun.classes || now.identity.current().id != begun.identity.current().id)
         {

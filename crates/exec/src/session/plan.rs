@@ -104,7 +104,7 @@ impl Session {
         }
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &session.rights).err();
-        let objects = Objects::of(&statement, &uses, &session);
+        let objects = self.audit_objects(&statement, &uses, &session);
         if let Statement::Query(query) = &mut statement
             && query.writes
         {

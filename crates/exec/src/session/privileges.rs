@@ -26,10 +26,8 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
             operator(system::READ_ALL_STATS, "pg_read_all_stats", "show ranges")?;
         }
         Statement::ShowZone(_) => operator(system::READ_ALL_SETTINGS, "pg_read_all_settings", "show zones")?,
-        Statement::SplitAt { .. } | Statement::Unsplit { .. } | Statement::ConfigureZone { .. }
-            if !user.unrestricted =>
-        {
-            return Err(denied("must be superuser to change ranges and zones"));
+        Statement::SplitAt { .. } | Statement::Unsplit { .. } if !user.unrestricted => {
+            return Err(denied("must be superuser to change ranges"));
         }
         _ => {}
     }

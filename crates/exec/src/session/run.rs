@@ -427,19 +427,15 @@ impl Session {
         {
             return (catalog.clone(), rights.clone());
         }
-        let (present, snapshot) = match &self.tx {
-            Some(tx) if tx.in_past => (self.node.catalog.latest(), tx.catalog.clone()),
-            Some(tx) => (tx.catalog.clone(), tx.catalog.clone()),
-            None => {
-                let latest = self.node.catalog.latest();
-                (latest.clone(), latest)
-            }
+        let (present, past) = match &self.tx {
+            Some(tx) if tx.in_past => (self.node.catalog.latest(), Some(tx.catalog.clone())),
+            Some(tx) => (tx.catalog.clone(), None),
+            None => (self.node.catalog.latest(), None),
         };
+        let snapshot = past.as_ref().unwrap_or(&present).clone();
         let (fast, identity) = self.shared.change_settings(|s| (s.fast().clone(), s.identity().clone()));
         let (user, database) = (identity.current(), self.shared.database);
-        let enforced = self.node.config.secure || fast.enforce_privileges;
-        let mut rights = Rights::new((present, snapshot.clone()), database, (user.id, &user.name), enforced);
-        rights.in_past = self.tx.as_ref().is_some_and(|tx| tx.in_past);
+        let rights = Rights::new(present, past, database, (user.id, &user.name), fast.enforce_privileges);
         let rights = Arc::new(rights);
         let name = &rights.user.role.name;
         let catalog =

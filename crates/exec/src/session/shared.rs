@@ -1,6 +1,6 @@
 //! [`SessionShared`]: the part of a session that other sessions may see, and that its statements share.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use base::TxnId;
@@ -12,6 +12,7 @@ use proto::Notification;
 
 use crate::advisory::SessionLocks;
 use crate::api::{Severity, Startup};
+use crate::audit::Classes;
 use crate::cancel::CancelHandle;
 use crate::notify::{Channel, Mailbox};
 use crate::settings::{Identity, Settings};
@@ -59,6 +60,8 @@ pub struct SessionShared {
     /// Cancels its statements, or ends it.
     pub cancel: CancelHandle,
     activity: Mutex<Activity>,
+    /// See [`SessionShared::is_audited`].
+    audited: AtomicBool,
     settings: Mutex<Settings>,
     pub(crate) notices: Mutex<Vec<(Severity, Error)>>,
     /// The settings at the start of the transaction, and those that apply if it commits.
@@ -97,6 +100,7 @@ impl SessionShared {
             started,
             cancel: CancelHandle::new(),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
+            audited: AtomicBool::new(settings.fast().audit != Classes::default()),
             settings: Mutex::new(settings),
             notices: Mutex::default(),
             frame: Mutex::default(),
@@ -118,6 +122,15 @@ impl SessionShared {
             channel: channel.to_owned(),
             payload: payload.to_owned(),
         }
+    }
+
+    /// Whether its statements may need audit records: it has had an `audit_log`, or has used an audited table.
+    pub(crate) fn is_audited(&self) -> bool {
+        self.audited.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn start_auditing(&self) {
+        self.audited.store(true, Ordering::Relaxed);
     }
 
     /// A channel of its database.
@@ -165,6 +178,9 @@ impl SessionShared {
     /// Sets (`None`: resets) a setting, for the transaction only if `local`. Returns its canonical name.
     pub(crate) fn set(&self, name: &str, value: Option<&str>, local: bool) -> datum::Result<String> {
         let name = self.settings.lock().set(name, value)?;
+        if name == catalog::AUDIT_LOG {
+            self.start_auditing();
+        }
         if name == "transaction_timeout" {
             self.cancel.limit_transaction(self.settings.lock().fast().transaction_timeout);
         }

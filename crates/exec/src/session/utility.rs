@@ -280,7 +280,7 @@ impl Session {
         }
         if self.tx.is_none() && super::identity::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
-            self.node.present_catalog().await?;
+            self.node.catalog_for_privileges().await?;
         }
         self.statement_session().set(name, text.as_deref(), local)
     }
