@@ -4,12 +4,14 @@ import asyncio
 import json
 import pathlib
 import ssl
+import subprocess
 import threading
+import urllib.parse
 
 import asyncpg
 import psycopg
 import pytest
-from conftest import eventually, holdfast, node_js, psql
+from conftest import ROOT, eventually, holdfast, node_js, psql
 
 WHO = "SELECT current_user"
 
@@ -127,6 +129,24 @@ def test_modes_that_check_less(secure_node, client):
         assert client(secure_node, "ann", password="pencil", sslmode=mode) == "ann"
     refused = 'no pg_hba.conf entry for host "127.0.0.1", user "root", database "holdfast", no encryption'
     assert refused in client(secure_node, "root", sslmode="disable")
+
+
+def test_jdbc(secure_node, certs, tmp_path):
+    """All logins share one start of Java, which is slow."""
+    root, key = secure_node.certs.settings("root"), tmp_path / "root.pk8"
+    subprocess.run(["openssl", "pkcs8", "-topk8", "-nocrypt", "-outform", "DER", "-in", root["sslkey"], "-out", key], check=True)
+    ann = {"user": "ann", "password": "pencil", **secure_node.certs.settings()}
+    logins = [
+        *(({**ann, "sslmode": mode}, "ann true") for mode in ("require", "verify-ca", "verify-full")),
+        ({"user": "root", **root, "sslkey": key}, "root true"),
+        ({**ann, "password": "pen"}, 'password authentication failed for user "ann"'),
+        ({**ann, "sslrootcert": certs.authority}, "SSL error: PKIX path"),
+    ]
+    urls = [f"jdbc:postgresql://{secure_node.sql_addr}/holdfast?{urllib.parse.urlencode(settings)}" for settings, _ in logins]
+    command = ["java", "-cp", "/usr/share/java/postgresql.jar", ROOT / "tests" / "drivers" / "JdbcLogin.java", *urls]
+    said = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True).stdout.splitlines()
+    for line, (_, expected) in zip(said, logins, strict=True):
+        assert expected in line
 
 
 def test_direct_negotiation(secure_node):

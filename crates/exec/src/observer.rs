@@ -29,7 +29,7 @@ pub struct Roles<'a> {
 impl Node {
     /// The roles as they are now, if the catalog answers soon.
     pub async fn present_roles(&self) -> Roles<'_> {
-        let present = tokio::time::timeout(LOGIN_WAIT_MAX, self.present_catalog()).await;
+        let present = tokio::time::timeout(LOGIN_WAIT_MAX, self.catalog_for_privileges()).await;
         let catalog = present.ok().and_then(Result::ok).unwrap_or_else(|| self.catalog.latest());
         Roles { node: self, catalog }
     }
@@ -49,7 +49,7 @@ impl Node {
 impl Roles<'_> {
     /// See [`Node::credentials`].
     pub fn credentials(&self, user: &str) -> Credentials {
-        self.node.credentials_in(&self.catalog, user)
+        self.node.credentials_in(self.catalog.clone(), user)
     }
 
     /// The observer for a client that has authenticated.

@@ -41,6 +41,12 @@ pub fn test_tools() -> Result<()> {
     if !has("chromium") {
         packages.extend(["chromium", "fonts-dejavu-core"]);
     }
+    if !has("javac") {
+        packages.push("default-jdk-headless");
+    }
+    if !Path::new("/usr/share/java/postgresql.jar").exists() {
+        packages.push("libpostgresql-jdbc-java");
+    }
     apt(&packages)
 }
 

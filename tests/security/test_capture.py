@@ -1,0 +1,114 @@
+"""Records all traffic of a cluster: between its nodes, to SQL clients, to HTTP clients and to `holdfast node`.
+
+A relay stands before each port, because a packet capture needs root.
+"""
+
+import contextlib
+import socket
+import struct
+import threading
+
+import psycopg
+import pytest
+from conftest import Founder, holdfast
+from test_logins import SSL_REQUEST
+
+from chaos.cluster import MARKER, RPC_PORTS, own_host
+
+CHANGE_CIPHER_SPEC, HANDSHAKE, APPLICATION_DATA = 20, 22, 23
+CLIENT_HELLO, SERVER_HELLO = 1, 2
+# What each kind of port shows without TLS.
+READABLE = {"rpc": MARKER.encode(), "sql": MARKER.encode(), "http": b"sql_logins_total"}
+
+
+class Relay:
+    """Passes connections on to an address. `streams` has the bytes of each direction of each connection."""
+
+    def __init__(self, target):
+        host, _, port = target.rpartition(":")
+        self.target, self.streams = (host, int(port)), []
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.addr = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.serve, args=self.listener.accept()[:1], daemon=True).start()
+
+    def serve(self, client):
+        with contextlib.suppress(OSError), client, socket.create_connection(self.target) as server:
+            back = threading.Thread(target=self.copy, args=(server, client), daemon=True)
+            back.start()
+            self.copy(client, server)
+            back.join()
+
+    def copy(self, source, sink):
+        self.streams.append(seen := bytearray())
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                seen += data
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_WR)
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+def is_tls(stream):
+    """Whether a stream has only a hello and encrypted records of TLS 1.3. The last record may be incomplete."""
+    at, is_encrypted = 0, False
+    while at + 6 <= len(stream):
+        kind, version, length, first = struct.unpack_from("!BHHB", stream, at)
+        is_encrypted |= kind == APPLICATION_DATA
+        is_hello = kind == HANDSHAKE and first in (CLIENT_HELLO, SERVER_HELLO) and not is_encrypted
+        is_allowed = is_hello or at > 0 and (kind == APPLICATION_DATA or (kind, length) == (CHANGE_CIPHER_SPEC, 1))
+        if not is_allowed or version not in (0x301, 0x303) or length > (1 << 14) + 256:
+            return False
+        at += 5 + length
+    return at > 0
+
+
+def work(nodes, flags, rpc_addr):
+    """Writes a marked row at each node, and reads all rows at each node."""
+    with psycopg.connect(nodes[0].url(), autocommit=True) as c:
+        c.execute(f"""CREATE TABLE t (id int PRIMARY KEY, note text); CREATE ROLE ann LOGIN PASSWORD '{MARKER}';
+            GRANT ALL ON t TO ann""")
+    for number, node in enumerate(nodes):
+        with psycopg.connect(node.url(user="ann", password=MARKER), autocommit=True) as c:
+            c.execute("INSERT INTO t VALUES (%s, %s)", [number, MARKER])
+            assert c.execute("SELECT note FROM t").fetchall() == [(MARKER,)] * (number + 1)
+        node.get("/metrics")
+    status, said = holdfast("node", "ls", "--rpc-addr", rpc_addr, *flags)
+    assert status == 0, said
+
+
+@pytest.mark.parametrize("secure", [True, False], ids=["secure", "insecure"])
+def test_only_tls_records_flow_unless_the_cluster_is_insecure(start, certs, secure):
+    addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
+    relays = {"rpc": [Relay(addr) for addr in addrs], "sql": [], "http": []}
+    join = ["--join", ",".join(relay.addr for relay in relays["rpc"]), "--bootstrap-expect", "3"]
+    try:
+        nodes = [start("--rpc-addr", addr, "--advertise-addr", relay.addr, *join, kind=Founder, certs=certs if secure else None)
+                 for addr, relay in zip(addrs, relays["rpc"])]
+        for node in nodes:
+            node.await_ready()
+            relays["sql"].append(Relay(node.sql_addr))
+            relays["http"].append(Relay(node.http_addr))
+            node.sql_addr, node.http_addr = relays["sql"][-1].addr, relays["http"][-1].addr
+        work(nodes, certs.flags if secure else [], relays["rpc"][0].addr)
+    finally:
+        for relay in sum(relays.values(), []):
+            relay.close()
+
+    for port, own in relays.items():
+        assert all(any(relay.streams) for relay in own), f"a relay of {port} has seen nothing"
+        streams = [bytes(stream) for relay in own for stream in relay.streams if stream]
+        assert any(READABLE[port] in stream for stream in streams) != secure, port
+        for stream in streams:
+            # PostgreSQL's clients ask for TLS first, and the server agrees.
+            negotiation = (SSL_REQUEST if stream[0] == 0 else b"S") if port == "sql" else b""
+            assert is_tls(stream.removeprefix(negotiation)) == secure, (port, stream[:100])
