@@ -170,6 +170,8 @@ def test_rules(start, certs, tmp_path):
     assert "password authentication failed" in login(node, "both", password="b", **certs.settings("both"))
     assert login(node, "both", password="a", **certs.settings("both")) == "both"
     assert login(node, "old", password="a", sslmode="disable") == "old"
+    assert "no pg_hba.conf entry" in login(node, "old", password="a")
+    assert "no pg_hba.conf entry" in login(node, "ann", password="a", sslmode="disable")
     assert "password authentication failed" in login(node, "old", password="b", sslmode="disable")
 
     def replace(text):

@@ -3,10 +3,14 @@
 import copy
 import itertools
 import shutil
+import socket
+import ssl
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
+import pytest
 from conftest import Founder, eventually, holdfast, make_certs, psql
 from test_logins import guess
 
@@ -51,6 +55,21 @@ def test_only_a_node_with_a_certificate_of_the_cluster_joins(start, certs, tmp_p
         shutil.copy(certs.folder / name, foreign.folder)
     stranger.await_ready()
     assert members() == 2
+
+
+def test_a_server_of_the_same_authority_is_not_taken_for_a_node(certs):
+    make = ("openssl req -x509 -config /dev/null -newkey rsa:2048 -nodes -keyout web.key -out web.crt -subj /CN=web "
+            "-CA ca.crt -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=serverAuth")
+    subprocess.run(make.split(), cwd=certs.folder, check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certs.folder / "web.crt", certs.folder / "web.key")
+    with ThreadPoolExecutor(1) as threads:
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(60)
+            asked = threads.submit(holdfast, "node", "ls", "--rpc-addr", f"127.0.0.1:{server.getsockname()[1]}", *certs.flags)
+            with pytest.raises(ssl.SSLError, match="alert"):
+                context.wrap_socket(server.accept()[0], server_side=True).close()
+        assert asked.result()[0] == 1
 
 
 class Writer:

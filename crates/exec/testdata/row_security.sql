@@ -176,3 +176,32 @@ SELECT tablename, policyname, permissive, roles, cmd FROM pg_policies WHERE sche
 ALTER TABLE job DROP COLUMN phase CASCADE;
 DROP OWNED BY keeper;
 DROP ROLE keeper, eva, max, auditor;
+-- A condition that can fail never sees a hidden row, also if a subquery hides it.
+CREATE ROLE guest;
+CREATE SCHEMA safe;
+GRANT USAGE ON SCHEMA safe TO guest;
+SET search_path = safe;
+CREATE TABLE pay (id int PRIMARY KEY, amount int);
+CREATE TABLE shown (id int PRIMARY KEY);
+CREATE SEQUENCE counter;
+INSERT INTO pay VALUES (1, 10), (2, 777);
+INSERT INTO shown VALUES (1), (3);
+CREATE VIEW screened WITH (security_barrier) AS SELECT * FROM pay WHERE EXISTS (SELECT FROM shown WHERE shown.id = pay.id);
+ALTER TABLE pay ENABLE ROW LEVEL SECURITY;
+CREATE POLICY listed ON pay USING (EXISTS (SELECT FROM shown WHERE shown.id = pay.id));
+GRANT ALL ON pay, shown, screened, counter TO guest;
+SET ROLE guest;
+SELECT id FROM pay WHERE 1 / (amount - 777) = 0;
+SELECT id FROM screened WHERE 1 / (amount - 777) = 0;
+UPDATE pay SET amount = 11 WHERE 1 / (amount - 777) = 0;
+UPDATE screened SET amount = 12 WHERE 1 / (amount - 777) = 0;
+-- The value that is checked is the value that is written.
+UPDATE pay SET id = nextval('counter');
+INSERT INTO pay VALUES (nextval('counter') + 1, 30);
+RESET ROLE;
+SELECT * FROM pay ORDER BY id;
+DROP VIEW screened;
+DROP TABLE pay, shown;
+DROP SEQUENCE counter;
+DROP SCHEMA safe;
+DROP ROLE guest;

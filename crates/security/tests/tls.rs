@@ -98,3 +98,24 @@ async fn new_files_apply_only_when_they_fit_together() {
     assert_eq!(security.reload_certificates(), Ok(true));
     assert!(is_served(&security, &second).await && !is_served(&security, &first).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_without_a_handshake_is_closed_after_ten_seconds() {
+    let security = Security::fixed(node(&authority()), Rules::default()).unwrap();
+    for kind in [Port::Rpc, Port::Http] {
+        let mut port = listener(Tcp.listen("127.0.0.1:0").await.unwrap(), kind, security.clone());
+        let mut silent = Tcp.connect(&port.addr().unwrap()).await.unwrap();
+        // Short steps, because paused time jumps to the next timer while the kernel delivers a packet.
+        let steps = async {
+            for _ in 0..1500 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        let begun = tokio::time::Instant::now();
+        tokio::select! {
+            read = silent.read_u8() => assert!(read.is_err() && begun.elapsed() >= Duration::from_secs(10)),
+            _ = port.accept() => panic!("it was accepted"),
+            () = steps => panic!("it is still open"),
+        }
+    }
+}
