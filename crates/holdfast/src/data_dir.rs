@@ -4,12 +4,15 @@
 //!   DIR/LOCK       locked while a process uses the directory
 //!   DIR/IDENTITY   format version, cluster id, node id: written at the end of the first start
 //!   DIR/DAMAGED    a file of the data engine is damaged
+//!   DIR/LOCALITY   the last locality that Kubernetes gave
+//!   DIR/RELEASED   the node has left the cluster after a scale-in: the next start begins with an empty directory
 //!   DIR/engine     the engine's files
 //!   DIR/tmp        emptied at each start
 //! ```
 //!
 //! The engine stores the same identity with the data. A start compares the two ([`DataDir::reconcile`]): it restores a
-//! lost or damaged `IDENTITY`, and refuses to start if the two differ. It never deletes the engine's files.
+//! lost or damaged `IDENTITY`, and refuses to start if the two differ. It deletes the engine's files only after
+//! [`DataDir::release`].
 #![allow(clippy::disallowed_methods)] // Only the binary uses the real file system.
 
 use std::fs::{File, OpenOptions};
@@ -25,6 +28,8 @@ const TITLE: &str = "holdfast data directory, format ";
 const FORMAT: &str = "holdfast data directory, format 1";
 /// Follows [`FORMAT`] in its line once the cluster has left the first version.
 const VERSION: &str = ", cluster version ";
+/// See [`DataDir::release`].
+const RELEASED: &str = "RELEASED";
 
 /// A locked data directory.
 #[derive(Debug)]
@@ -79,6 +84,7 @@ impl DataDir {
             }
             bail!("cannot lock data directory {shown}: {}", cause(&e));
         }
+        empty_if_released(path).with_context(|| format!("cannot empty data directory {shown}"))?;
         let (recorded, version) = match std::fs::read(path.join("IDENTITY")) {
             Ok(bytes) => {
                 parse(&String::from_utf8_lossy(&bytes)).with_context(|| format!("data directory {shown}"))?
@@ -200,6 +206,23 @@ impl DataDir {
         self.path.join("DAMAGED")
     }
 
+    /// The file with the last locality that Kubernetes gave.
+    pub fn locality_note(&self) -> PathBuf {
+        self.path.join("LOCALITY")
+    }
+
+    /// Lets the next start delete the data, and begin as a new node. Only for a node that has left its cluster, which
+    /// has moved all of its replicas to other nodes.
+    pub fn release(&self) {
+        let write = || -> std::io::Result<()> {
+            File::create(self.path.join(RELEASED))?.sync_all()?;
+            File::open(&self.path)?.sync_all()
+        };
+        if let Err(error) = write() {
+            tracing::error!(%error, "cannot mark the data directory as released: delete it before it is used again");
+        }
+    }
+
     /// Deletes `IDENTITY` durably, before the identity in the engine changes. [`DataDir::reconcile`] restores it.
     ///
     /// # Errors
@@ -248,9 +271,25 @@ fn cause(e: &std::io::Error) -> String {
     }
 }
 
+/// Deletes the files of a node that has left its cluster. The mark goes last, so the next start finishes after a crash.
+fn empty_if_released(path: &Path) -> std::io::Result<()> {
+    if !path.join(RELEASED).try_exists()? {
+        return Ok(());
+    }
+    tracing::info!("the node of this data directory has left its cluster; starting as a new node");
+    for name in ["engine", "IDENTITY", "DAMAGED", RELEASED] {
+        let entry = path.join(name);
+        match if entry.is_dir() { std::fs::remove_dir_all(entry) } else { std::fs::remove_file(entry) } {
+            Err(e) if e.kind() != ErrorKind::NotFound => return Err(e),
+            _ => File::open(path)?.sync_all()?,
+        }
+    }
+    Ok(())
+}
+
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
 fn check_no_foreign_files(path: &Path) -> Result<()> {
-    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "lost+found"];
+    const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "LOCALITY", "lost+found"];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
         if !OURS.iter().any(|ours| name == *ours) {
@@ -313,6 +352,26 @@ mod tests {
             first.identify(identity).unwrap();
         }
         assert_eq!(DataDir::open(dir.path()).unwrap().identity(), Some(identity));
+    }
+
+    #[test]
+    fn a_released_directory_is_emptied_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let used = |node| {
+            let mut data_dir = DataDir::open(dir.path()).unwrap();
+            assert!(data_dir.is_empty());
+            std::fs::create_dir_all(data_dir.engine().join("log")).unwrap();
+            data_dir.identify(Identity { cluster: 7, node: NodeId(node) }).unwrap();
+            data_dir
+        };
+        let first = used(4);
+        first.release();
+        assert!(DataDir::open(dir.path()).is_err() && first.engine().exists(), "not while the node drains");
+        drop(first);
+        drop(used(6));
+        let kept = DataDir::open(dir.path()).unwrap();
+        assert_eq!(kept.identity(), Some(Identity { cluster: 7, node: NodeId(6) }));
+        assert!(kept.engine().exists());
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod cluster_version;
 mod data_dir;
 mod debug;
 mod demo;
+mod kubernetes;
 mod logging;
 mod memory;
 mod node;

@@ -117,6 +117,14 @@ pub struct StartOptions {
     /// placed in different areas.
     #[arg(long, env = "HOLDFAST_LOCALITY", value_name = "KEY=VALUE,...")]
     pub locality: Option<String>,
+    /// In a pod: the name of its Kubernetes node. The region and zone of that node are the locality, unless --locality is
+    /// given.
+    #[arg(long, env = "HOLDFAST_KUBERNETES_NODE", value_name = "NAME")]
+    pub kubernetes_node: Option<String>,
+    /// In a pod of a StatefulSet: the name of the pod. If the StatefulSet is scaled in, the node decommissions itself before
+    /// it stops.
+    #[arg(long, env = "HOLDFAST_KUBERNETES_POD", value_name = "NAME")]
+    pub kubernetes_pod: Option<String>,
     /// Greatest allowed difference between the clocks of two nodes [default: 250ms].
     #[arg(long, env = "HOLDFAST_MAX_OFFSET", value_name = "DURATION")]
     pub max_offset: Option<String>,
@@ -229,6 +237,8 @@ impl StartOptions {
             join: if self.join.is_empty() { file.join } else { self.join },
             bootstrap_expect: self.bootstrap_expect.or(file.bootstrap_expect),
             locality: self.locality.or(file.locality),
+            kubernetes_node: self.kubernetes_node.or(file.kubernetes_node),
+            kubernetes_pod: self.kubernetes_pod.or(file.kubernetes_pod),
             max_offset: self.max_offset.or(file.max_offset),
             insecure: self.insecure || (file.insecure && self.certs_dir.is_none()),
             certs_dir: if self.insecure { self.certs_dir } else { self.certs_dir.or(file.certs_dir) },

@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
+use futures::FutureExt as _;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
@@ -17,6 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
 use crate::data_dir::{DataDir, Identity};
+use crate::kubernetes::{self, Api, Pod};
 use crate::memory::Shares;
 use crate::options::{StartOptions, WrongOption, duration};
 use crate::repair::{self, Restart, Supervision};
@@ -72,6 +74,8 @@ struct Chosen {
     hold_version: Option<Version>,
     dead_after: Duration,
     locality: Locality,
+    kubernetes_node: Option<String>,
+    pod: Option<Pod>,
     range_limits: Limits,
     rebalance_rate: u64,
     check_interval: Duration,
@@ -134,6 +138,8 @@ impl Chosen {
             hold_version,
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
             locality,
+            kubernetes_node: options.kubernetes_node.clone().filter(|_| options.locality.is_none()),
+            pod: options.kubernetes_pod.as_deref().map(Pod::named).transpose()?,
             range_limits: Limits {
                 bytes: range_max_bytes,
                 requests: options.range_max_requests.unwrap_or(Limits::default().requests),
@@ -145,7 +151,7 @@ impl Chosen {
     }
 }
 
-async fn serve(chosen: Chosen, telemetry: Telemetry) -> Result<()> {
+async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     // First, so that no signal during the start is lost.
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -156,6 +162,10 @@ async fn serve(chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     if dir.is_empty() {
         check_first_use(&chosen)?;
         dir.check_free_space(options.free_bytes_min)?;
+    }
+    let api = Api::of_pod(&env);
+    if let Some(name) = &chosen.kubernetes_node {
+        chosen.locality = kubernetes::locality(&api, name, &dir).await?;
     }
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
     let listening = Listening::open(env.clone(), config(&chosen, &dir, telemetry).await?).await;
@@ -212,8 +222,14 @@ async fn serve(chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     // After a restart, the reader of standard output may be gone.
     announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
     let mut is_damaged = false;
+    let terminating = async {
+        terminate.recv().await;
+        if let Some(pod) = &chosen.pod {
+            pod.leave_if_surplus(&api, async |leaving| node.set_leaving(leaving).await).await;
+        }
+    };
     let terminated = tokio::select! {
-        _ = terminate.recv() => true,
+        () = terminating => true,
         _ = interrupt.recv() => false,
         () = node.asked_to_stop() => true,
         never = noting => never,
@@ -227,6 +243,10 @@ async fn serve(chosen: Chosen, telemetry: Telemetry) -> Result<()> {
             return Err(supervision.failed(anyhow!("the node has failed: {why}")));
         }
     };
+    if chosen.pod.as_ref().is_some_and(Pod::was_surplus) && node.left().now_or_never().is_some() {
+        // Kubernetes gives the same volume to the pod of a later scale-out.
+        dir.lock().unwrap_or_else(PoisonError::into_inner).release();
+    }
     match is_damaged {
         true => tracing::info!("draining, to replace the damaged data engine"),
         false => tracing::info!(signal = if terminated { "SIGTERM" } else { "SIGINT" }, "draining"),

@@ -126,6 +126,7 @@ async fn check(console: &Console, peer: String, request: Request) -> Response {
         settings: vec![("application_name".to_owned(), "holdfast console".to_owned())],
         peer,
         tls: None,
+        catalog: None,
     };
     let (pass, observer) = match console.parts.gateway.log_in(startup, form.get("password").into()).await {
         Ok(admitted) => admitted,

@@ -1,0 +1,144 @@
+//! [`Api`]: reads objects from the API server.
+
+use std::future::poll_fn;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail};
+use base::env::Env;
+use hyper::body::Body as _;
+use hyper::header::{ACCEPT, AUTHORIZATION, HOST};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::TokioIo;
+use security::client::Verify;
+use serde_json::Value;
+use tokio_rustls::TlsConnector;
+
+/// Where Kubernetes mounts the files of the service account.
+const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// The longest delay of a start or a stop by an API server that does not answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// Kubernetes stores no object above 1.5 MiB.
+const ANSWER_BYTES_MAX: usize = 4 << 20;
+
+/// The API server, as a pod reaches it.
+pub struct Api {
+    pub(super) env: Env,
+    /// Its host and port; `None` outside of a pod.
+    pub(super) server: Option<(String, String)>,
+    /// The directory with `ca.crt`, `token` and `namespace`. Each request reads them, because the token expires.
+    pub(super) account: PathBuf,
+}
+
+impl Api {
+    /// The API server that Kubernetes names in the variables of each container.
+    pub fn of_pod(env: &Env) -> Api {
+        let variable = |name| std::env::var(name).ok();
+        let server = variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT"));
+        Api { env: env.clone(), server, account: ACCOUNT.into() }
+    }
+
+    /// The namespace of the pod.
+    pub(super) fn namespace(&self) -> Result<String> {
+        self.read("namespace")
+    }
+
+    /// The object at this path; `None` if it does not exist.
+    pub(super) async fn get(&self, path: &str) -> Result<Option<Value>> {
+        let (host, port) =
+            self.server.as_ref().context("this is not a pod: KUBERNETES_SERVICE_HOST is not set")?;
+        let addr = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+        let (status, body) = tokio::time::timeout(ANSWER_WITHIN, self.request(host, &addr, path))
+            .await
+            .unwrap_or_else(|_| Err(anyhow!("no answer within {ANSWER_WITHIN:?}")))
+            .with_context(|| format!("API server {addr}"))?;
+        let object = serde_json::from_slice::<Value>(&body);
+        match status {
+            StatusCode::OK => object.map(Some).with_context(|| format!("API server {addr}: not JSON")),
+            StatusCode::NOT_FOUND => Ok(None),
+            _ => match object.as_ref().ok().and_then(|status| status["message"].as_str()) {
+                Some(message) => bail!("API server {addr}: {status}: {message}"),
+                None => bail!("API server {addr}: {status}"),
+            },
+        }
+    }
+
+    async fn request(&self, host: &str, addr: &str, path: &str) -> Result<(StatusCode, Vec<u8>)> {
+        let request = Request::get(path)
+            .header(HOST, addr)
+            .header(ACCEPT, "application/json")
+            .header(AUTHORIZATION, format!("Bearer {}", self.read("token")?))
+            .body(String::new())?;
+        let tls = security::client::config(Verify::Host, self.read("ca.crt")?.as_bytes(), None)?;
+        let stream = self.env.net().connect(addr).await?;
+        let stream = TlsConnector::from(Arc::new(tls)).connect(host.to_owned().try_into()?, stream).await?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        // It owns `sender`, and the connection ends when that is dropped.
+        let exchange = async move {
+            let (head, mut body) = sender.send_request(request).await?.into_parts();
+            let mut bytes = Vec::new();
+            while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
+                bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+                if bytes.len() > ANSWER_BYTES_MAX {
+                    bail!("the answer has more than {ANSWER_BYTES_MAX} bytes");
+                }
+            }
+            Ok((head.status, bytes))
+        };
+        // The exchange reports each error of the connection that matters.
+        tokio::join!(exchange, connection).0
+    }
+
+    fn read(&self, file: &str) -> Result<String> {
+        let bytes = security::files::read(&self.account.join(file))?;
+        Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
+    }
+}
+
+/// Whether an object can have this name. Such a name needs no escapes in a path.
+pub(super) fn is_name(name: &str) -> bool {
+    let is_letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    name.starts_with(is_letter) && name.chars().all(|c| is_letter(c) || c == '-' || c == '.')
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::kubernetes::mock::Mock;
+
+    async fn error(mock: &Mock) -> String {
+        format!("{:#}", mock.api.get("/object").await.unwrap_err())
+    }
+
+    #[tokio::test]
+    async fn each_request_has_the_present_token() {
+        let mock = Mock::start("/object", 200, r#"{"kind": "Node"}"#).await;
+        assert_eq!(mock.api.get("/object").await.unwrap().unwrap()["kind"], "Node");
+        assert_eq!(mock.api.get("/other").await.unwrap(), None);
+        std::fs::write(mock.api.account.join("token"), "expired").unwrap();
+        assert!(error(&mock).await.ends_with("401 Unauthorized"));
+    }
+
+    #[tokio::test]
+    async fn a_server_of_another_authority_is_refused() {
+        let (mock, other) = (Mock::start("/object", 200, "{}").await, Mock::start("/", 200, "{}").await);
+        std::fs::copy(other.api.account.join("ca.crt"), mock.api.account.join("ca.crt")).unwrap();
+        assert!(error(&mock).await.contains("invalid peer certificate"));
+    }
+
+    #[tokio::test]
+    async fn unusable_answers_are_errors() {
+        assert!(error(&Mock::start("/object", 200, "<html>").await).await.contains("not JSON"));
+        let large = Mock::start("/object", 200, &" ".repeat(5 << 20)).await;
+        assert!(error(&large).await.contains("more than 4194304 bytes"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_server_is_given_up() {
+        let mut mock = Mock::start("/object", 200, "{}").await;
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        mock.api.server = Some(("127.0.0.1".into(), silent.local_addr().unwrap().port().to_string()));
+        assert!(error(&mock).await.ends_with("no answer within 3s"));
+    }
+}

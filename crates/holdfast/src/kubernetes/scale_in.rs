@@ -1,0 +1,192 @@
+//! [`Pod`]: decommissions the node when its StatefulSet is scaled in.
+//!
+//! Kubernetes sends the same SIGTERM for a restart and for a pod that it removes for good. The StatefulSet tells them
+//! apart: a pod is surplus if its number is not below `replicas`. Zero replicas stop the whole cluster, so no node leaves.
+//!
+//! A surplus node serves until it has left the cluster, also if the cluster refuses the decommissioning for now. So
+//! this works the same with Helm, Kustomize and `kubectl scale`. Only the grace period of the pod limits the time.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use tokio::time::{sleep, timeout};
+
+use super::api::{Api, is_name};
+use crate::options::WrongOption;
+
+/// Interval between two looks at the StatefulSet while the node leaves.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// Timeout of a request to leave or to stay.
+const CHANGE_WITHIN: Duration = Duration::from_secs(5);
+/// A node that has left cannot stay. These attempts last long enough for it to hear that from the planner.
+const STAY_ATTEMPTS: u32 = 6;
+
+/// A pod of a StatefulSet.
+#[derive(Debug)]
+pub struct Pod {
+    stateful_set: String,
+    ordinal: u64,
+    was_surplus: AtomicBool,
+}
+
+impl Pod {
+    /// The pod with this name, such as `holdfast-2`.
+    ///
+    /// # Errors
+    /// If no StatefulSet gives this name to a pod.
+    pub fn named(name: &str) -> Result<Pod> {
+        let parts = name.rsplit_once('-').filter(|_| is_name(name));
+        let Some((stateful_set, Ok(ordinal))) = parts.map(|(set, ordinal)| (set, ordinal.parse())) else {
+            bail!(WrongOption(format!(
+                "--kubernetes-pod: `{name}` is not the name of a pod of a StatefulSet"
+            )));
+        };
+        Ok(Pod { stateful_set: stateful_set.to_owned(), ordinal, was_surplus: AtomicBool::new(false) })
+    }
+
+    /// Called after SIGTERM. Returns when the node may stop without leaving the cluster: at once, unless the pod is
+    /// surplus. The caller stops waiting when the node has left. `set_leaving` is [`server::Node::set_leaving`].
+    pub async fn leave_if_surplus(&self, api: &Api, set_leaving: impl AsyncFn(bool) -> Result<(), String>) {
+        self.leave(async || self.is_surplus(api).await, set_leaving).await;
+    }
+
+    /// Whether the node has asked to leave because the pod was surplus.
+    pub fn was_surplus(&self) -> bool {
+        self.was_surplus.load(Ordering::Relaxed)
+    }
+
+    async fn is_surplus(&self, api: &Api) -> Result<bool> {
+        let (namespace, name) = (api.namespace()?, &self.stateful_set);
+        let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}/scale");
+        let Some(scale) = api.get(&path).await? else { return Ok(false) };
+        let replicas = match &scale["spec"]["replicas"] {
+            // The API server omits a zero.
+            serde_json::Value::Null => 0,
+            replicas => replicas.as_u64().context("`replicas` is not a number")?,
+        };
+        Ok(replicas > 0 && self.ordinal >= replicas)
+    }
+
+    async fn leave(
+        &self,
+        is_surplus: impl AsyncFn() -> Result<bool>,
+        set_leaving: impl AsyncFn(bool) -> Result<(), String>,
+    ) {
+        match is_surplus().await {
+            Ok(true) => tracing::info!("the StatefulSet was scaled in: decommissioning this node"),
+            Ok(false) => return,
+            Err(error) => {
+                let error = format!("{error:#}");
+                return tracing::warn!(error, "cannot read the StatefulSet; stopping as for a restart");
+            }
+        }
+        self.was_surplus.store(true, Ordering::Relaxed);
+        let change = async |leaving| {
+            let changed = timeout(CHANGE_WITHIN, set_leaving(leaving)).await;
+            changed.unwrap_or_else(|_| Err("the cluster does not answer".to_owned()))
+        };
+        let mut outcome = None;
+        loop {
+            if outcome != Some(Ok(())) {
+                let now = Some(change(true).await);
+                if let Some(Err(why)) = &now
+                    && now != outcome
+                {
+                    tracing::error!(
+                        why,
+                        "cannot decommission this node; it serves until that is possible, `replicas` is raised again, \
+                         or the grace period of the pod ends"
+                    );
+                }
+                outcome = now;
+            }
+            sleep(LOOK_EVERY).await;
+            if matches!(is_surplus().await, Ok(false)) {
+                break;
+            }
+        }
+        tracing::info!("the StatefulSet was changed again: this node stays in the cluster");
+        // Also after a failed request, which may have taken effect.
+        for attempt in 1..=STAY_ATTEMPTS {
+            match change(false).await {
+                Ok(()) => return,
+                Err(why) if attempt == STAY_ATTEMPTS => {
+                    tracing::error!(
+                        why,
+                        "cannot take back the decommissioning: use `holdfast node recommission`"
+                    );
+                }
+                Err(_) => sleep(LOOK_EVERY).await,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use anyhow::anyhow;
+
+    use super::*;
+    use crate::kubernetes::mock::Mock;
+
+    #[test]
+    fn the_name_of_a_pod_ends_with_its_number() {
+        let pod = Pod::named("my-db-12").unwrap();
+        assert_eq!((&*pod.stateful_set, pod.ordinal), ("my-db", 12));
+        for wrong in ["", "db", "db-", "-1", "db-x", "a/b-1", "db-99999999999999999999"] {
+            assert!(Pod::named(wrong).unwrap_err().is::<WrongOption>(), "{wrong}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_pod_is_surplus_unless_the_whole_cluster_stops() {
+        let pod = Pod::named("db-3").unwrap();
+        for (status, body, expected) in [
+            (200, r#"{"spec": {"replicas": 3}}"#, Some(true)),
+            (200, r#"{"spec": {"replicas": 4}}"#, Some(false)),
+            (200, r#"{"spec": {}}"#, Some(false)),
+            (404, "", Some(false)),
+            (200, r#"{"spec": {"replicas": -1}}"#, None),
+            (500, "", None),
+        ] {
+            let mock = Mock::start("/apis/apps/v1/namespaces/shop/statefulsets/db/scale", status, body).await;
+            assert_eq!(pod.is_surplus(&mock.api).await.ok(), expected, "{status} {body}");
+        }
+    }
+
+    /// The requests of a node, and whether it stops within an hour. `looks` says what the API server answers: `y` for
+    /// surplus, `n`, or `?` for an error; the last one repeats. The cluster refuses the first requests.
+    async fn after_sigterm(looks: &str, refusals: usize) -> (Vec<bool>, bool) {
+        let pod = Pod::named("db-3").unwrap();
+        let (rest, requests) = (RefCell::new(looks.chars()), RefCell::new(Vec::new()));
+        let is_surplus = async || match rest.borrow_mut().next().or(looks.chars().last()) {
+            Some('?') => Err(anyhow!("down")),
+            look => Ok(look == Some('y')),
+        };
+        let set_leaving = async |leaving| {
+            requests.borrow_mut().push(leaving);
+            if requests.borrow().len() > refusals { Ok(()) } else { Err("too few nodes".to_owned()) }
+        };
+        let stops = timeout(Duration::from_secs(3600), pod.leave(is_surplus, set_leaving)).await.is_ok();
+        assert_eq!(pod.was_surplus(), looks.starts_with('y'));
+        (requests.into_inner(), stops)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_surplus_node_waits_until_it_has_left() {
+        assert_eq!(after_sigterm("n", 0).await, (vec![], true));
+        assert_eq!(after_sigterm("?", 0).await, (vec![], true));
+        assert_eq!(after_sigterm("y?", 0).await, (vec![true], false));
+        assert_eq!(after_sigterm("y", 2).await, (vec![true; 3], false));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_stays_if_it_is_wanted_again() {
+        assert_eq!(after_sigterm("yyn", 0).await, (vec![true, false], true));
+        assert_eq!(after_sigterm("yn", 2).await, (vec![true, false, false], true));
+        assert!(after_sigterm("yn", usize::MAX).await.1);
+    }
+}
