@@ -4,16 +4,23 @@
 #   cargo xtask build
 #   docker build -t localhost/holdfast:0.1.0 -f deploy/Dockerfile .
 FROM debian:trixie-slim AS files
-COPY target/release/holdfast /files/usr/local/bin/holdfast
-# A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. The last command fails if that is too old.
+COPY target/release/holdfast /holdfast
+# A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. The first command fails if that is too old.
 RUN set -e; \
-    ldd /files/usr/local/bin/holdfast | grep -o '/[^ ]*' | while read -r library; do \
+    /holdfast --version; \
+    ldd /holdfast | grep -o '/[^ ]*' | while read -r library; do \
         install -D "$library" "/files$library"; \
     done; \
-    /files/usr/local/bin/holdfast --version
+    install -d /files/etc /volume/data; \
+    echo 'hosts: files dns' >/files/etc/nsswitch.conf
 
 FROM scratch
 COPY --from=files /files /
+COPY --from=files --chown=1000:1000 /volume /
+# The last layer, and the only one that changes from one version to the next.
+COPY --from=files /holdfast /usr/local/bin/holdfast
+ENV PATH=/usr/local/bin
+# The node writes only to its data directory, so the root file system can be read-only. Mount a volume at /data.
 USER 1000:1000
 EXPOSE 5433 7433 8433
 ENTRYPOINT ["/usr/local/bin/holdfast"]

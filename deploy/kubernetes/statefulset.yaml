@@ -8,7 +8,7 @@ metadata:
 spec:
   serviceName: holdfast-nodes
   replicas: 3
-  # A cluster is made once all three nodes have found each other, so they start together.
+  # No pod is ready without a quorum, so OrderedReady would never start the second one.
   podManagementPolicy: Parallel
   # In a rolling restart, the time for a pod to catch up before the next one stops.
   minReadySeconds: 10
@@ -21,7 +21,8 @@ spec:
         app.kubernetes.io/name: holdfast
         app.kubernetes.io/component: database
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: holdfast
+      automountServiceAccountToken: true
       enableServiceLinks: false    # would add variables that begin with HOLDFAST_, as those of the node do
       securityContext:
         runAsNonRoot: true
@@ -40,29 +41,42 @@ spec:
               labelSelector:
                 matchLabels:
                   app.kubernetes.io/name: holdfast
-      # 5 s for preStop, 20 s for open transactions (--drain-timeout), and the rest to close the data.
-      terminationGracePeriodSeconds: 60
+      topologySpreadConstraints:
+      - topologyKey: topology.kubernetes.io/zone
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway    # DoNotSchedule would exclude all machines without a zone
+        labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: holdfast
+      # A restart needs less than a minute. After a scale-in the node first moves all of its data to the others.
+      terminationGracePeriodSeconds: 3600
       containers:
       - name: holdfast
         image: holdfast
         args:
         - start
-        - --insecure
         - --data-dir=/data
         - --sql-addr=0.0.0.0:5433
         - --rpc-addr=0.0.0.0:7433
         - --http-addr=0.0.0.0:8433
-        - --advertise-addr=$(POD_NAME):7433
-        - --join=holdfast-0:7433,holdfast-1:7433,holdfast-2:7433
+        - --advertise-addr=$(HOLDFAST_KUBERNETES_POD).holdfast-nodes:7433
+        - --join=holdfast-0.holdfast-nodes:7433,holdfast-1.holdfast-nodes:7433,holdfast-2.holdfast-nodes:7433
         - --bootstrap-expect=3
-        # Together at most 40 % of the memory limit below, because storage and network need memory too. Change them with it.
-        - --memory-bytes=536870912
-        - --cache-bytes=268435456
         env:
-        - name: POD_NAME
+        # A variable, so that it applies to the commands of `kubectl exec` too.
+        - name: HOLDFAST_CERTS_DIR
+          value: /certs
+        # The Service needs a moment to leave out a pod that stops.
+        - name: HOLDFAST_DRAIN_WAIT
+          value: 5s
+        - name: HOLDFAST_KUBERNETES_POD
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: HOLDFAST_KUBERNETES_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
         ports:
         - name: sql
           containerPort: 5433
@@ -70,53 +84,65 @@ spec:
           containerPort: 7433
         - name: http
           containerPort: 8433
-        # The HTTP port answers once the node serves SQL. Until then the node may wait for the other nodes, up to an hour here.
+        # A node may replay its log, or wait for the other nodes: up to an hour here.
         startupProbe:
           httpGet:
-            path: /healthz
+            path: /startupz
             port: http
-          periodSeconds: 2
-          failureThreshold: 1800
+            scheme: HTTPS
+          periodSeconds: 1
+          timeoutSeconds: 5
+          failureThreshold: 3600
+          terminationGracePeriodSeconds: 60
         livenessProbe:
           httpGet:
             path: /healthz
             port: http
+            scheme: HTTPS
           periodSeconds: 10
           timeoutSeconds: 5
           failureThreshold: 6
+          terminationGracePeriodSeconds: 60
         readinessProbe:
           httpGet:
             path: /readyz
             port: http
+            scheme: HTTPS
           periodSeconds: 2
           timeoutSeconds: 2
-        lifecycle:
-          preStop:
-            sleep:
-              seconds: 5    # the node closes its SQL port at once, and the Service needs a moment to leave it out
+        # The node takes its caches, the memory for queries and its threads from the limits.
         resources:
+          limits:
+            memory: 2Gi
           requests:
             cpu: 500m
-            memory: 2Gi
-          limits:
             memory: 2Gi
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
           capabilities:
-            drop:
-            - ALL
+            drop: [ALL]
         volumeMounts:
         - name: data
           mountPath: /data
+        - name: certs
+          mountPath: /certs
+          readOnly: true
+      volumes:
+      - name: certs
+        projected:
+          defaultMode: 288    # 0440
+          sources:
+          - secret:
+              name: holdfast-certs
+  # Volumes outlive their pods. Do not set `whenScaled: Delete`: a stop with 0 replicas would delete all data.
   volumeClaimTemplates:
   - metadata:
       name: data
       labels:
         app.kubernetes.io/name: holdfast
     spec:
-      accessModes:
-      - ReadWriteOnce
+      accessModes: [ReadWriteOnce]
       resources:
         requests:
-          storage: 100Gi    # Kubernetes does not let you change this later, here
+          storage: 100Gi    # Kubernetes does not allow a change later

@@ -1,0 +1,190 @@
+{{- include "holdfast.check" . -}}
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: holdfast
+  labels:
+    {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  serviceName: holdfast-nodes
+  replicas: {{ int .Values.replicas }}
+  # No pod is ready without a quorum, so OrderedReady would never start the second one.
+  podManagementPolicy: Parallel
+  # In a rolling restart, the time for a pod to catch up before the next one stops.
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{- include "holdfast.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "holdfast.labels" . | nindent 8 }}
+    spec:
+      serviceAccountName: holdfast
+      automountServiceAccountToken: true
+      enableServiceLinks: false    # would add variables that begin with HOLDFAST_, as those of the node do
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets:
+      {{- range . }}
+      - name: {{ quote . }}
+      {{- end }}
+      {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations:
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels:
+                {{- include "holdfast.selector" . | nindent 16 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{- include "holdfast.selector" . | nindent 18 }}
+          {{- end }}
+      topologySpreadConstraints:
+      - topologyKey: topology.kubernetes.io/zone
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway    # DoNotSchedule would exclude all machines without a zone
+        labelSelector:
+          matchLabels:
+            {{- include "holdfast.selector" . | nindent 12 }}
+      # A restart needs less than a minute. After a scale-in the node first moves all of its data to the others.
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      containers:
+      - name: holdfast
+        image: {{ quote .Values.image }}
+        args:
+        - start
+        - --data-dir=/data
+        - --sql-addr=0.0.0.0:5433
+        - --rpc-addr=0.0.0.0:7433
+        - --http-addr=0.0.0.0:8433
+        - --advertise-addr=$(HOLDFAST_KUBERNETES_POD).holdfast-nodes:7433
+        - --join=holdfast-0.holdfast-nodes:7433,holdfast-1.holdfast-nodes:7433,holdfast-2.holdfast-nodes:7433
+        - --bootstrap-expect=3
+        {{- range .Values.extraArgs }}
+        - {{ quote . }}
+        {{- end }}
+        env:
+        # A variable, so that it applies to the commands of `kubectl exec` too.
+        {{- if .Values.tls.enabled }}
+        - name: HOLDFAST_CERTS_DIR
+          value: /certs
+        {{- else }}
+        - name: HOLDFAST_INSECURE
+          value: "true"
+        {{- end }}
+        # The Service needs a moment to leave out a pod that stops.
+        - name: HOLDFAST_DRAIN_WAIT
+          value: 5s
+        - name: HOLDFAST_KUBERNETES_POD
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.name
+        {{- if .Values.zoneAsLocality }}
+        - name: HOLDFAST_KUBERNETES_NODE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        {{- end }}
+        ports:
+        - name: sql
+          containerPort: 5433
+        - name: rpc
+          containerPort: 7433
+        - name: http
+          containerPort: 8433
+        # A node may replay its log, or wait for the other nodes: up to an hour here.
+        startupProbe:
+          httpGet:
+            path: /startupz
+            port: http
+            scheme: {{ $scheme }}
+          periodSeconds: 1
+          timeoutSeconds: 5
+          failureThreshold: 3600
+          terminationGracePeriodSeconds: 60
+        livenessProbe:
+          httpGet:
+            path: /healthz
+            port: http
+            scheme: {{ $scheme }}
+          periodSeconds: 10
+          timeoutSeconds: 5
+          failureThreshold: 6
+          terminationGracePeriodSeconds: 60
+        readinessProbe:
+          httpGet:
+            path: /readyz
+            port: http
+            scheme: {{ $scheme }}
+          periodSeconds: 2
+          timeoutSeconds: 2
+        # The node takes its caches, the memory for queries and its threads from the limits.
+        resources:
+          {{- toYaml .Values.resources | nindent 10 }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop: [ALL]
+        volumeMounts:
+        - name: data
+          mountPath: /data
+      {{- if .Values.tls.enabled }}
+        - name: certs
+          mountPath: /certs
+          readOnly: true
+      volumes:
+      - name: certs
+        projected:
+          defaultMode: 288    # 0440
+          sources:
+          - secret:
+              name: {{ quote .Values.tls.secretName }}
+          {{- if .Values.tls.certManager.enabled }}
+          - secret:
+              name: holdfast-root
+              items:
+              - key: tls.crt
+                path: client.root.crt
+              - key: tls.key
+                path: client.root.key
+          {{- end }}
+      {{- end }}
+  # Volumes outlive their pods. Do not set `whenScaled: Delete`: a stop with 0 replicas would delete all data.
+  volumeClaimTemplates:
+  - metadata:
+      name: data
+      labels:
+        {{- include "holdfast.selector" . | nindent 8 }}
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with .Values.storage.className }}
+      storageClassName: {{ quote . }}
+      {{- end }}
+      resources:
+        requests:
+          storage: {{ .Values.storage.size }}    # Kubernetes does not allow a change later

@@ -1,0 +1,60 @@
+# docs/kubernetes.md explains these values. A namespace holds one cluster, and its objects are named holdfast.
+
+# The image that you built from deploy/Dockerfile, and the names of Secrets for its registry.
+image: localhost/holdfast:0.1.0
+imagePullSecrets: []
+
+# The number of nodes: 3 or more, or 0 to stop the cluster. Surplus nodes decommission themselves before they stop.
+replicas: 3
+
+# The node takes its caches, the memory for queries and its threads from these limits.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# The volume of each node. Kubernetes does not allow a change after the installation.
+storage:
+  size: 100Gi
+  className: ""    # empty: the default class
+
+tls:
+  # false: no encryption, no passwords, no checks of privileges.
+  enabled: true
+  # A Secret with ca.crt, node.crt and node.key (or tls.crt and tls.key). `holdfast sql` in a pod also needs client.root.crt
+  # and client.root.key.
+  secretName: holdfast-certs
+  certManager:
+    # cert-manager makes an authority for this cluster, that Secret, and the certificate of root.
+    enabled: false
+    # Further names under which clients reach the cluster.
+    dnsNames: []
+
+# The region and zone of the Kubernetes node are the locality. This needs a ClusterRole that may get nodes.
+zoneAsLocality: true
+# required: never two pods on one machine. preferred: only if no other machine has room.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+
+# The longest time for a pod to stop. A restart needs less than a minute, but a scale-in moves all data of the node.
+terminationGracePeriodSeconds: 3600
+
+# Further flags of `holdfast start`, such as --log-json.
+extraArgs: []
+
+networkPolicy:
+  # Only the nodes reach the rpc port. The two lists have the peers of a NetworkPolicy; an empty one closes its port.
+  enabled: true
+  sqlFrom:
+  - podSelector: {}    # all pods of this namespace
+  httpFrom:
+  - namespaceSelector: {}    # all pods, because Prometheus usually has its own namespace
+
+serviceMonitor:
+  # Needs the Prometheus Operator.
+  enabled: false
+  # The labels by which your Prometheus selects ServiceMonitors.
+  labels: {}
