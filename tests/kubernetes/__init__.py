@@ -1,0 +1,1 @@
+"""Holdfast on Kubernetes: tests of the manifests, and scenarios on a real cluster."""

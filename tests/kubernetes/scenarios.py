@@ -1,0 +1,298 @@
+"""The scenarios. Each begins and ends with a whole cluster of three secure nodes, and yields lines for the report."""
+
+import contextlib
+import pathlib
+import re
+import time
+from collections.abc import Callable, Iterator
+
+import psycopg
+
+from . import clients
+from .cluster import Cluster, Object, container, eventually, run
+from .tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
+
+# The name in docs/operations.md, the one in the Kustomize base, and the target of the upgrade.
+IMAGES = DOCUMENTED_IMAGE, BASE_IMAGE, NEXT_IMAGE = (
+    "registry.example.com/holdfast:0.1.0", "localhost/holdfast:0.1.0", "localhost/holdfast:next")
+# The image of the cluster that `earlier_base` begins with.
+EARLIER_IMAGE = "localhost/holdfast:earlier"
+ZONES = {"node-1": "a", "node-2": "b", "node-3": "c", "node-4": "a"}
+GAP_MAX = 1.5
+ROWS = 10_000_000
+SMALL_MEMORY = ["resources.requests.memory=512Mi", "resources.limits.memory=512Mi"]
+
+Report = Iterator[str]
+
+
+def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, unnoticed: bool = True) -> Report:
+    """Clients write from before the event until the cluster is whole. If it must be `unnoticed`, nothing may fail or stall."""
+    load = clients.Clients(cluster.url("app"))
+    try:
+        load.await_progress()
+        begun = time.monotonic()
+        event()
+        cluster.await_whole(count)
+        seconds = time.monotonic() - begun
+        load.await_progress()
+    finally:
+        load.stop()
+    outcome = load.outcome()
+    yield f"whole after {seconds:.0f} s; {outcome}"
+    assert outcome.lost == 0, "acknowledged writes are lost"
+    assert cluster.sql("SELECT count(*) FROM spread") == [{"count": 1000}]
+    if unnoticed:
+        assert not outcome.failures, "statements have failed:\n" + "\n".join(outcome.failures[:10])
+        if outcome.gap > GAP_MAX:
+            yield f"FAILED: the gap is longer than {GAP_MAX} s"
+
+
+def prepare(cluster: Cluster) -> None:
+    """The role and table of the clients, and some ranges for further nodes to take."""
+    for statement in [
+        clients.SETUP, "CREATE ROLE app LOGIN PASSWORD 'app'", "GRANT ALL ON writes TO app",
+        "CREATE TABLE spread (id int PRIMARY KEY)", "INSERT INTO spread SELECT generate_series(1, 1000)",
+        "ALTER TABLE spread SPLIT AT VALUES (1), (200), (400), (600), (800)",
+    ]:
+        cluster.sql(statement)
+
+
+def install(cluster: Cluster) -> Report:
+    """The commands of docs/operations.md, word for word, except for those that make the image."""
+    for machine, zone in ZONES.items():
+        labels = ["topology.kubernetes.io/region=test", f"topology.kubernetes.io/zone={zone}"]
+        cluster.kubectl("label", "--overwrite", "node", machine, *labels)
+    section = (ROOT / "docs/operations.md").read_text().split("## Run on Kubernetes\n")[1].split("\n## ")[0]
+    commands = re.findall(r"^    (\S.*)$", section, re.MULTILINE)
+    assert len(commands) < 10, commands
+    begun = time.monotonic()
+    printed = [run("sh", "-c", line, cwd=cluster.folder) for line in commands if not line.startswith(("cargo ", "docker "))]
+    yield f"{len(commands)} commands; the first statement has run after {time.monotonic() - begun:.0f} s"
+    assert "Holdfast" in printed[-1], printed[-1]
+    cluster.await_whole()
+    prepare(cluster)
+
+    assert "ca.key" not in cluster.kubectl("get", "secret/holdfast-certs", "-o", "jsonpath={.data}")
+    for settings in ["sslmode=disable", "password=wrong"]:
+        try:
+            psycopg.connect(f"{cluster.url('app')} {settings}", connect_timeout=10).close()
+        except psycopg.OperationalError as error:
+            assert "FATAL" in str(error), error
+        else:
+            raise AssertionError(f"a client has logged in with {settings}")
+
+    def check_zones() -> None:
+        localities = sorted(locality for _, locality in cluster.placement().values())
+        assert localities == [f"region=test,zone={zone}" for zone in "abc"], localities
+
+    eventually(check_zones, 30)
+
+
+def validation(cluster: Cluster) -> Report:
+    """The API server accepts all variants strictly, and the pods meet the Pod Security Standard `restricted`."""
+    cluster.kubectl("create", "namespace", "validation")
+    cluster.kubectl("label", "namespace", "validation", "pod-security.kubernetes.io/warn=restricted")
+    everything = ["antiAffinity=required", "storage.className=fast", "imagePullSecrets={registry}", "nodeSelector.disk=ssd",
+                  "tolerations[0].operator=Exists", "extraArgs={--log-json}"]
+    variants = [run("kubectl", "kustomize", folder) for folder in (BASE, INSECURE)]
+    for values in [[], ["tls.enabled=false", "zoneAsLocality=false"], everything]:
+        variants.append(run("helm", "template", "--namespace", "validation", CHART, *(f"--set={value}" for value in values)))
+    # An unknown field shows that the check can fail.
+    for manifests, is_valid in [*((text, True) for text in variants), (variants[0].replace("minReadySeconds", "minReady"), False)]:
+        try:
+            run("kubectl", "--namespace=validation", "apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors",
+                "-f", "-", stdin=manifests)
+        except AssertionError as error:
+            assert not is_valid and "unknown field" in str(error), error
+        else:
+            assert is_valid, "an unknown field was accepted"
+    cluster.kubectl("delete", "namespace", "validation", "--wait=false")
+    yield f"{len(variants)} variants are valid"
+
+
+def restart(cluster: Cluster) -> Report:
+    """kubectl rollout restart"""
+    yield from under_load(cluster, lambda: roll(cluster, lambda: cluster.kubectl("rollout", "restart", "statefulset/holdfast")))
+
+
+def roll(cluster: Cluster, change: Callable[[], object]) -> None:
+    """Makes a change that replaces all pods, and waits for that."""
+    before = {pod["metadata"]["uid"] for pod in cluster.pods().values()}
+    change()
+
+    def check() -> None:
+        assert before.isdisjoint(pod["metadata"]["uid"] for pod in cluster.pods().values()), "an old pod is left"
+
+    eventually(check)
+
+
+def drain(cluster: Cluster) -> Report:
+    """Two machines are drained one after the other. Only the PodDisruptionBudget delays the second."""
+    machines = sorted({pod["spec"]["nodeName"] for pod in cluster.pods().values()})[:2]
+
+    def event() -> None:
+        for machine in machines:
+            cluster.kubectl("drain", machine, "--timeout=240s")
+        assert not any(pod["spec"].get("nodeName") in machines for pod in cluster.pods().values())
+
+    try:
+        yield from under_load(cluster, event)
+    finally:
+        cluster.kubectl("uncordon", *machines)
+
+
+def leader(cluster: Cluster) -> Report:
+    """The pod that leads the range of the clients is deleted."""
+    def event() -> None:
+        leaseholder = cluster.sql("SHOW RANGES FROM TABLE writes")[0]["leaseholder"]
+        cluster.kubectl("delete", "pod", cluster.nodes()[leaseholder][1])
+
+    yield from under_load(cluster, event)
+
+
+def upgrade(cluster: Cluster) -> Report:
+    """helm upgrade to another image. It also lowers the memory, which saves the scenario `memory` a restart."""
+    yield from under_load(cluster, lambda: roll(cluster, lambda: cluster.set(f"image={NEXT_IMAGE}", *SMALL_MEMORY)))
+    assert {pod["spec"]["containers"][0]["image"] for pod in cluster.pods().values()} == {NEXT_IMAGE}
+
+
+def scale(cluster: Cluster) -> Report:
+    """3, 5 and 3 pods with Helm. Then the same with kubectl, on the volumes that are left."""
+    def check_all_have_replicas() -> None:
+        placement = cluster.placement()
+        assert len(placement) == 5 and all(replicas > 0 for replicas, _ in placement.values()), placement
+
+    ways: dict[str, Callable[[int], object]] = {
+        "helm": lambda count: cluster.set(f"replicas={count}"),
+        "kubectl": lambda count: cluster.kubectl("scale", "statefulset/holdfast", f"--replicas={count}"),
+    }
+    first = cluster.nodes()
+    for way, change in ways.items():
+        for count in (5, 3):
+            def event(change: Callable[[int], object] = change, count: int = count) -> None:
+                change(count)
+                if count == 5:
+                    eventually(check_all_have_replicas)
+
+            # A node that stopped without a decommissioning would be listed for five minutes, which is too long for this.
+            yield from (f"{way}, to {count}: {line}" for line in under_load(cluster, event, count))
+    assert cluster.nodes() == first
+
+
+def too_few(cluster: Cluster) -> Report:
+    """kubectl scale to two pods: the third goes on serving, and stays in the cluster when the mistake is corrected."""
+    def check_refusal() -> None:
+        assert "some ranges need 3 nodes" in cluster.kubectl("logs", "holdfast-2")
+
+    def event() -> None:
+        cluster.kubectl("scale", "statefulset/holdfast", "--replicas=2")
+        try:
+            eventually(check_refusal, 30)
+            assert cluster.nodes() == first
+        finally:
+            cluster.kubectl("scale", "statefulset/holdfast", "--replicas=3")
+
+    first = cluster.nodes()
+    yield from under_load(cluster, event)
+    assert cluster.nodes() == first
+
+
+def lost_volume(cluster: Cluster) -> Report:
+    """A pod is deleted with its volume."""
+    def event() -> None:
+        cluster.kubectl("delete", "pvc", "data-holdfast-1", "--wait=false")
+        cluster.kubectl("delete", "pod", "holdfast-1")
+
+    before = cluster.nodes()
+    yield from under_load(cluster, event, unnoticed=False)
+    assert [pod for node, (_, pod) in cluster.nodes().items() if node not in before] == ["holdfast-1"]
+
+
+def all_pods(cluster: Cluster) -> Report:
+    """All pods are deleted at once, and killed before they can drain."""
+    delete = ["delete", "pods", "-l", "app.kubernetes.io/name=holdfast", "--grace-period=1"]
+    yield from under_load(cluster, lambda: cluster.kubectl(*delete), unnoticed=False)
+
+
+def memory(cluster: Cluster) -> Report:
+    """Pods with 512 MiB load ten million rows, and run aggregates over them."""
+    cluster.set(*SMALL_MEMORY)
+    cluster.await_whole()
+    before, begun, batch = cluster.pods(), time.monotonic(), 50_000
+    assert all(pod["spec"]["containers"][0]["resources"]["limits"]["memory"] == "512Mi" for pod in before.values())
+    cluster.sql("CREATE TABLE large (id int PRIMARY KEY, kind int)")
+    for first in range(1, ROWS, batch):
+        cluster.sql(f"INSERT INTO large SELECT i, i % 1000 FROM generate_series({first}, {first + batch - 1}) i")
+    yield f"{ROWS} rows are loaded after {time.monotonic() - begun:.0f} s"
+    for query, expected, may_refuse in [
+        ("SELECT sum(id) AS n FROM large", ROWS * (ROWS + 1) // 2, False),
+        ("SELECT max(c) AS n FROM (SELECT count(*) AS c FROM large GROUP BY kind) groups", ROWS // 1000, False),
+        ("SELECT count(*) AS n FROM (SELECT count(*) FROM large GROUP BY id + kind * 10000000::int8) groups", ROWS, True),
+        ("SELECT length(string_agg(repeat('x', 100), '')) AS n FROM large", ROWS * 100, True),
+    ]:
+        begun = time.monotonic()
+        try:
+            assert cluster.sql(query) == [{"n": expected}], query
+            yield f"{time.monotonic() - begun:.1f} s: {query}"
+        except psycopg.errors.OutOfMemory:
+            assert may_refuse, f"53200: {query}"
+            yield f"53200 after {time.monotonic() - begun:.1f} s: {query}"
+    cluster.await_whole()
+    after = cluster.pods()
+    assert all(after[name]["metadata"]["uid"] == pod["metadata"]["uid"] for name, pod in before.items())
+    yield "greatest resident memory: " + ", ".join(peak_memory(pod) for pod in after.values())
+    cluster.sql("DROP TABLE large")
+
+
+def peak_memory(pod: Object) -> str:
+    """Of the process in this pod, which runs on this machine."""
+    identifier = container(pod)["containerID"].rpartition("/")[2]
+    for process in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if identifier in (process / "cgroup").read_text() and b"\0start\0" in (process / "cmdline").read_bytes():
+                return f"{int((process / 'status').read_text().split('VmHWM:')[1].split()[0]) // 1024} MiB"
+    return "unknown"
+
+
+def earlier_base(main: Cluster) -> Report:
+    """A cluster of the earlier base follows docs/kubernetes.md: to the insecure overlay, and then to the secure base."""
+    cluster = Cluster("earlier", main.folder, secure=False)
+
+    def apply(folder: pathlib.Path) -> None:
+        manifests = run("kubectl", "kustomize", folder)
+        manifests = manifests.replace("zone-default", "zone-earlier").replace("namespace: default", "namespace: earlier")
+        cluster.kubectl("apply", "-f", "-", stdin=manifests)
+
+    def move_on() -> None:
+        roll(cluster, lambda: apply(INSECURE))
+        cluster.await_whole()
+        cluster.kubectl("delete", "service", "holdfast-0", "holdfast-1", "holdfast-2")
+
+    cluster.kubectl("create", "namespace", "earlier")
+    try:
+        cluster.kubectl("apply", "-f", "-", stdin=EARLIER_BASE.read_text().replace(BASE_IMAGE, EARLIER_IMAGE))
+        cluster.await_whole()
+        prepare(cluster)
+        yield from under_load(cluster, move_on)
+        written = cluster.sql("SELECT count(*) FROM writes")
+
+        begun = time.monotonic()
+        holdfast = main.folder / "target/release/holdfast"
+        run(holdfast, "cert", "create-node", "holdfast.earlier", "--ca-key", "ca.key", "--overwrite", cwd=main.folder)
+        cluster.kubectl("create", "secret", "generic", "holdfast-certs", f"--from-file={main.folder / 'certs'}")
+        cluster.kubectl("scale", "statefulset/holdfast", "--replicas=0")
+        cluster.kubectl("wait", "--for=delete", "pod", "-l", "app.kubernetes.io/name=holdfast", "--timeout=120s")
+        apply(BASE)
+        cluster.secure = True
+        cluster.await_whole()
+        assert cluster.sql("SELECT count(*) FROM writes") == written
+        yield f"secure after {time.monotonic() - begun:.0f} s, with all rows"
+    finally:
+        cluster.close()
+        cluster.kubectl("delete", "namespace", "earlier", "--wait=false")
+
+
+ALL: dict[str, Callable[[Cluster], Report]] = {
+    scenario.__name__.replace("_", "-"): scenario
+    for scenario in [validation, restart, drain, leader, scale, too_few, lost_volume, all_pods, upgrade, earlier_base, memory]
+}

@@ -1,0 +1,176 @@
+"""The chart and the Kustomize base, as far as they can be tested without a cluster."""
+
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+import yaml
+
+from conftest import holdfast
+from kubernetes import tools
+from kubernetes.tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
+
+
+@pytest.fixture(scope="module")
+def run():
+    """Runs helm or kubectl, which know no cluster."""
+    try:
+        env = {**os.environ, "PATH": tools.search_path(), "KUBECONFIG": os.devnull}
+    except tools.Missing as missing:
+        pytest.skip(str(missing))
+    return lambda *command: subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
+
+
+def by_name(text):
+    found = [item for item in yaml.safe_load_all(text) if item]
+    named = {f"{item['kind']}/{item['metadata']['name']}": item for item in found}
+    assert len(named) == len(found)
+    return named
+
+
+def objects(done):
+    assert done.returncode == 0, done.stderr
+    return by_name(done.stdout)
+
+
+@pytest.fixture
+def chart(run):
+    def render(*values, namespace="default"):
+        return objects(run("helm", "template", "--namespace", namespace, CHART, *(f"--set={value}" for value in values)))
+
+    return render
+
+
+def pod(rendered):
+    return rendered["StatefulSet/holdfast"]["spec"]["template"]["spec"]
+
+
+def variables(rendered):
+    return {entry["name"]: entry.get("value") for entry in pod(rendered)["containers"][0]["env"]}
+
+
+def test_the_chart_passes_the_lint_and_has_the_version_of_the_binary(run):
+    done = run("helm", "lint", "--strict", CHART)
+    assert done.returncode == 0, done.stdout
+    version = holdfast("--version")[1].split()[1]
+    assert yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == version
+    assert yaml.safe_load((CHART / "values.yaml").read_text())["image"].endswith(f":{version}")
+
+
+@pytest.mark.parametrize("folder, values", [(BASE, []), (INSECURE, ["tls.enabled=false"])], ids=["secure", "insecure"])
+def test_chart_and_base_give_the_same_objects(run, chart, tmp_path, folder, values):
+    assert objects(run("kubectl", "kustomize", folder)) == chart(*values)
+
+    for source in (BASE, INSECURE):
+        shutil.copytree(source, tmp_path / source.name)
+    listed = tmp_path / BASE.name / "kustomization.yaml"
+    listed.write_text(listed.read_text().replace("# - servicemonitor.yaml", "- servicemonitor.yaml"))
+    assert objects(run("kubectl", "kustomize", tmp_path / folder.name)) == chart("serviceMonitor.enabled=true", *values)
+
+
+def test_a_cluster_of_the_earlier_base_can_follow(chart):
+    """Kubernetes refuses a change of these fields."""
+    earlier, present = by_name(EARLIER_BASE.read_text()), chart()
+    for field in ["selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"]:
+        assert present["StatefulSet/holdfast"]["spec"][field] == earlier["StatefulSet/holdfast"]["spec"][field]
+    for service in ["Service/holdfast", "Service/holdfast-nodes"]:
+        assert present[service] == earlier[service]
+
+
+@pytest.mark.parametrize("values, reason", [
+    ("podManagementPolicy=OrderedReady", "podManagementPolicy must be Parallel"),
+    ("replicas=2", "replicas must be 3 or more"),
+    ("tls.enabled=false,tls.certManager.enabled=true", "needs tls.enabled"),
+    ("replica=5", "replica"),
+    ("replicas=-1", "replicas"),
+    ("tls.enabled=no", "enabled"),
+    ("storage.size=much", "size"),
+    ("antiAffinity=always", "antiAffinity"),
+])
+def test_wrong_values_are_refused(run, values, reason):
+    done = run("helm", "template", CHART, "--set", values)
+    assert done.returncode != 0 and reason in done.stderr and not done.stdout
+
+
+def test_the_default_is_secure_and_only_reads_from_kubernetes(chart):
+    rendered = chart()
+    assert "HOLDFAST_INSECURE" not in variables(rendered)
+    container = pod(rendered)["containers"][0]
+    assert {"name": "certs", "mountPath": variables(rendered)["HOLDFAST_CERTS_DIR"], "readOnly": True} in container["volumeMounts"]
+    assert container["securityContext"]["readOnlyRootFilesystem"] and pod(rendered)["securityContext"]["runAsNonRoot"]
+    rules = [rule for item in rendered.values() for rule in item.get("rules", [])]
+    assert sorted((rule["resources"], rule["verbs"]) for rule in rules) == [(["nodes"], ["get"]), (["statefulsets/scale"], ["get"])]
+
+
+def test_the_binary_knows_the_flags_and_variables_of_the_pod(chart):
+    rendered, known = chart(), re.findall(r"[-\w]+", holdfast("start", "--help")[1])
+    flags = [argument.partition("=")[0] for argument in pod(rendered)["containers"][0]["args"]]
+    assert set([*flags, *variables(rendered), *variables(chart("tls.enabled=false"))]) <= set(known)
+
+
+@pytest.mark.parametrize("secure", [True, False])
+def test_a_node_answers_the_probes(chart, start, certs, secure):
+    node = start(certs=certs if secure else None)
+    container = pod(chart(f"tls.enabled={secure}"))["containers"][0]
+    for probe in ["startupProbe", "livenessProbe", "readinessProbe"]:
+        assert container[probe]["httpGet"]["scheme"] == ("HTTPS" if secure else "HTTP")
+        node.get(container[probe]["httpGet"]["path"])
+
+
+def test_scaling_restarts_no_pod_and_deletes_no_volume(chart):
+    for count in (0, 5):
+        scaled = chart(f"replicas={count}")
+        assert scaled["StatefulSet/holdfast"]["spec"]["replicas"] == count and pod(scaled) == pod(chart())
+        assert "persistentVolumeClaimRetentionPolicy" not in scaled["StatefulSet/holdfast"]["spec"]
+
+
+def test_clusters_in_two_namespaces_share_no_object(chart):
+    def global_objects(*values, **where):
+        return {name: item for name, item in chart(*values, **where).items() if name.startswith("Cluster")}
+
+    other = global_objects(namespace="123")
+    assert other.keys().isdisjoint(global_objects())
+    assert other["ClusterRoleBinding/holdfast-zone-123"]["subjects"][0]["namespace"] == "123"
+    assert global_objects("zoneAsLocality=false") == {}
+    assert "HOLDFAST_KUBERNETES_NODE" not in variables(chart("zoneAsLocality=false"))
+
+
+def test_an_empty_list_of_peers_closes_its_port(run):
+    rendered = objects(run("helm", "template", CHART, "--set-json", "networkPolicy.httpFrom=[]"))
+    rules = rendered["NetworkPolicy/holdfast"]["spec"]["ingress"]
+    assert [rule["ports"] for rule in rules] == [[{"port": "rpc"}], [{"port": "sql"}]]
+    assert all(rule["from"] for rule in rules)
+
+
+def test_cert_manager_makes_the_secrets_that_the_pod_mounts(chart):
+    rendered = chart("tls.certManager.enabled=true", "tls.secretName=own", "tls.certManager.dnsNames={*.example.com}")
+    made = {item["spec"]["secretName"]: item["spec"] for item in rendered.values() if item["kind"] == "Certificate"}
+    node, root = (made[source["secret"]["name"]] for source in pod(rendered)["volumes"][0]["projected"]["sources"])
+    assert (node["commonName"], node["secretName"], root["commonName"]) == ("node", "own", "root")
+    assert {"holdfast", "localhost", "*.example.com"} <= set(node["dnsNames"])
+    assert {"server auth", "client auth"} <= set(node["usages"])
+    assert node["issuerRef"] == root["issuerRef"]
+    assert made[rendered[f"Issuer/{node['issuerRef']['name']}"]["spec"]["ca"]["secretName"]]["isCA"]
+
+
+def test_values_reach_the_pod_as_they_are(chart):
+    rendered = chart("extraArgs={--audit-file=/data/a: #b}", "imagePullSecrets={registry}", "nodeSelector.disk=ssd",
+                     "tolerations[0].operator=Exists", "antiAffinity=required", "storage.className=fast")
+    spec = pod(rendered)
+    assert spec["containers"][0]["args"][-1] == "--audit-file=/data/a: #b"
+    assert (spec["imagePullSecrets"], spec["nodeSelector"]) == ([{"name": "registry"}], {"disk": "ssd"})
+    assert spec["tolerations"] == [{"operator": "Exists"}]
+    assert list(spec["affinity"]["podAntiAffinity"]) == ["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert rendered["StatefulSet/holdfast"]["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "fast"
+
+
+def test_each_value_is_documented():
+    def names(values, prefix=""):
+        for name, value in values.items():
+            nested = isinstance(value, dict) and value and name != "resources"
+            yield from names(value, f"{prefix}{name}.") if nested else [prefix + name]
+
+    page = (ROOT / "docs/kubernetes.md").read_text()
+    assert [name for name in names(yaml.safe_load((CHART / "values.yaml").read_text())) if f"`{name}`" not in page] == []
