@@ -86,14 +86,16 @@ class Cluster:
             process.wait()
 
     def nodes(self) -> dict[int, tuple[str, str]]:
-        """The state and the pod of each node, by its id."""
+        """The state and the pod of each node, by its id. Without those of lost volumes, which stay listed for five minutes."""
         rows = [line.split() for line in self.holdfast("node", "ls").splitlines()[1:]]
-        return {int(node): (state, addr.replace(":", ".").split(".")[0]) for node, state, addr in rows}
+        latest = {addr: int(node) for node, _, addr in sorted(rows, key=lambda row: int(row[0]))}
+        return {int(node): (state, addr.replace(":", ".").split(".")[0])
+                for node, state, addr in rows if state == "live" or latest[addr] == int(node)}
 
     def placement(self) -> dict[int, tuple[int, str]]:
-        """The number of replicas and the locality of each node, by its id."""
+        """The number of replicas and the locality of each live node, by its id."""
         rows = [line.split() for line in self.holdfast("node", "status").split("\n\n")[0].splitlines()[1:]]
-        return {int(row[0]): (int(row[2]), "".join(row[6:])) for row in rows if len(row) > 2}
+        return {int(row[0]): (int(row[2]), "".join(row[6:])) for row in rows if len(row) > 2 and row[1] == "live"}
 
     def await_whole(self, count: int = 3) -> None:
         """Until exactly so many pods run the present template, and all ranges have all replicas. No container may crash."""

@@ -174,7 +174,7 @@ def scale(cluster: Cluster) -> Report:
                 if count == 5:
                     eventually(check_all_have_replicas)
 
-            # A node that stopped without a decommissioning would be listed for five minutes, which is too long for this.
+            # A node that stops without a decommissioning stays listed for five minutes, and `await_whole` waits only four.
             yield from (f"{way}, to {count}: {line}" for line in under_load(cluster, event, count))
     assert cluster.nodes() == first
 
