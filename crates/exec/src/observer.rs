@@ -72,7 +72,7 @@ impl Roles<'_> {
     }
 
     fn observer(&self, database: DescriptorId, role: (DescriptorId, &str), enforced: bool) -> Observer {
-        let rights = Rights::new((self.catalog.clone(), self.catalog.clone()), database, role, enforced);
+        let rights = Rights::new(self.catalog.clone(), None, database, role, enforced);
         Observer { catalog: self.catalog.clone(), rights }
     }
 }
