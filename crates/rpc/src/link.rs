@@ -21,7 +21,7 @@ use crate::greeting::Greeting;
 use crate::network::{PREFACE, Shared};
 use crate::node_directory::NodeEntry;
 use crate::observed_clocks::ObservedClocks;
-use crate::packet::{self, Kind, Outbox, malformed};
+use crate::packet::{self, ASK_FOR_CALLERS, Kind, Outbox, malformed};
 use crate::routes::Callers;
 use crate::versions::Versions;
 
@@ -319,6 +319,7 @@ impl Link {
     /// Sends pings and new addresses. Returns when the other node has been silent for too long, or is not listed any more.
     async fn watch(&self, shared: &Shared, conn: &Conn, last_received: &Mutex<Instant>) -> io::Result<()> {
         let mut changes = shared.directory.watch();
+        let mut body = ASK_FOR_CALLERS;
         loop {
             if last_received.lock().elapsed() > shared.timing.silent_max {
                 return Err(io::ErrorKind::TimedOut.into());
@@ -326,7 +327,7 @@ impl Link {
             if shared.directory.get(self.node).is_none() {
                 return Err(io::Error::other("the node was removed"));
             }
-            conn.outbox.push(Kind::Ping, shared.clock.physical(), &[]);
+            conn.outbox.push(Kind::Ping, shared.clock.physical(), std::mem::take(&mut body));
             let next = tokio::time::sleep(shared.timing.ping_every);
             tokio::pin!(next);
             loop {

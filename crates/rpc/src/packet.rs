@@ -25,6 +25,9 @@ const HEAD: usize = 8;
 const CLOCK: usize = Timestamp::ENCODED_LEN;
 const FRAME_HEAD: usize = 13;
 
+/// The body of a ping that asks for frames of the kind [`Kind::Callers`]. Older nodes ignore it.
+pub(crate) const ASK_FOR_CALLERS: &[u8] = &[1];
+
 /// The kind of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -47,7 +50,7 @@ pub(crate) enum Kind {
     NodeDirectory = 8,
     /// The versions of the sender have changed. Not for nodes of the first release.
     Versions = 9,
-    /// The nodes that have a connection to the sender. Not for nodes of the first release.
+    /// The nodes that have a connection to the sender. Only after [`ASK_FOR_CALLERS`].
     Callers = 10,
 }
 

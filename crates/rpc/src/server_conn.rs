@@ -7,7 +7,6 @@ use std::sync::atomic::AtomicU64;
 use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
-use base::version::Version;
 use parking_lot::Mutex;
 use proto::wire::message::{decode, encode};
 use tokio::io::{BufReader, ReadHalf};
@@ -16,7 +15,7 @@ use tokio::task::AbortHandle;
 
 use crate::link::send;
 use crate::network::Shared;
-use crate::packet::{Kind, Outbox, malformed};
+use crate::packet::{ASK_FOR_CALLERS, Kind, Outbox, malformed};
 use crate::versions::Versions;
 
 /// The tasks of the calls in progress.
@@ -46,7 +45,6 @@ impl Drop for PanicGuard {
 pub(crate) async fn run(
     shared: Arc<Shared>,
     from: NodeId,
-    version: Version,
     versions: Option<watch::Receiver<Versions>>,
     latest: Arc<AtomicU64>,
     stream: Stream,
@@ -61,10 +59,11 @@ pub(crate) async fn run(
         }
         Ok(())
     };
-    let callers = tell_callers(&shared, version, &outbox);
+    let asked = Notify::new();
+    let callers = tell_callers(&shared, &asked, &outbox);
     let telling = async { tokio::join!(telling, tell_versions(versions, &outbox), callers).0 };
     tokio::select! {
-        ended = receive(&shared, from, &latest, input, &outbox) => ended,
+        ended = receive(&shared, from, &latest, input, &outbox, &asked) => ended,
         ended = send(&shared, &outbox, output) => ended,
         ended = telling => ended,
     }
@@ -80,11 +79,9 @@ async fn tell_versions(versions: Option<watch::Receiver<Versions>>, outbox: &Out
     }
 }
 
-/// Sends the nodes that have a connection to this one, and each change.
-async fn tell_callers(shared: &Shared, version: Version, outbox: &Outbox) {
-    if version == Version::INITIAL {
-        return;
-    }
+/// Sends the nodes that have a connection to this one, and each change, once the other node has asked.
+async fn tell_callers(shared: &Shared, asked: &Notify, outbox: &Outbox) {
+    asked.notified().await;
     let mut callers = shared.routes.callers();
     callers.mark_changed();
     // `Shared` owns the sender, so this never fails.
@@ -100,6 +97,7 @@ async fn receive(
     latest: &AtomicU64,
     input: ReadHalf<Stream>,
     outbox: &Arc<Outbox>,
+    asked_for_callers: &Notify,
 ) -> io::Result<()> {
     let mut input = BufReader::new(input);
     let calls = Arc::new(Calls::default());
@@ -136,6 +134,9 @@ async fn receive(
                     }
                 }
                 Kind::Ping => {
+                    if frame.body == ASK_FOR_CALLERS {
+                        asked_for_callers.notify_one();
+                    }
                     outbox.push(Kind::Pong, frame.id, &shared.clock.physical().to_be_bytes());
                 }
                 Kind::NodeDirectory => shared.learn(decode(&frame.body).map_err(io::Error::other)?),
