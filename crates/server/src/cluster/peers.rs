@@ -1,5 +1,6 @@
 //! [`Peers`]: calls to the other nodes of the cluster.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::version::Version;
@@ -48,6 +49,12 @@ impl Peers {
         let me = self.me().node;
         let nodes = self.0.nodes().into_iter().map(|entry| entry.node);
         nodes.filter(|node| *node != me && self.0.is_live(*node)).collect()
+    }
+
+    /// All listed nodes, this one included. Of two with one address, the later has replaced the earlier.
+    pub fn members(&self) -> BTreeSet<NodeId> {
+        let nodes = self.0.nodes().into_iter().map(|entry| (entry.addr, entry.node));
+        nodes.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Calls another node, over the direct connection only.

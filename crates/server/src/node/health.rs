@@ -10,6 +10,7 @@ use proto::RangeMode;
 use rpc::Network;
 use storage::Engines;
 
+use crate::cluster::peers::Peers;
 use crate::cluster::range_status::RangeStatuses;
 use crate::metrics::Sampler;
 
@@ -25,10 +26,10 @@ pub fn cluster_gauges(
     let offset = metrics.float_gauge("clock_offset_seconds", &[], help);
     let help = "The value of --max-offset. A node stops at an offset of 40 % of it.";
     metrics.float_gauge("clock_offset_max_seconds", &[], help).set(max_offset.as_secs_f64());
-    let network = network.clone();
+    let peers = Peers::new(network.clone());
     move || {
-        let nodes = network.nodes();
-        let connected = nodes.iter().filter(|entry| network.is_live(entry.node)).count();
+        let (network, nodes) = (peers.network(), peers.members());
+        let connected = nodes.iter().filter(|node| network.is_live(**node)).count();
         live.set(connected as i64);
         silent.set((nodes.len() - connected) as i64);
         offset.set(network.clock_ahead() as f64 / 1e9);

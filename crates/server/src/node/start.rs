@@ -555,7 +555,8 @@ impl Start {
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
         self.spawn("sql-listener", accepting);
-        let (readiness, failure) = (Readiness::new(network.clone(), store.clone()), store.failure());
+        let (readiness, failure) =
+            (Readiness::new(Peers::new(network.clone()), store.clone()), store.failure());
         self.health.set_running(http::Running {
             alive: Box::new(move || failure.borrow().is_none()),
             ready: Box::new(move || readiness.check()),
