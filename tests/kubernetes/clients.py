@@ -21,7 +21,6 @@ class Client(threading.Thread):
         self.acknowledged: list[int] = []
         self.failures: list[str] = []
         self.reconnects = 0
-        self.notices: list[str | None] = []
         # The longest time without an acknowledged write, and the time of day at which it ended.
         self.gap = (0.0, "")
 
@@ -30,15 +29,14 @@ class Client(threading.Thread):
         while not self.stopping.wait(PAUSE):
             succeeded = False
             try:
-                connection = connection or self.connect()
+                connection = connection or psycopg.connect(self.url, autocommit=True, connect_timeout=10)
                 # If a statement took effect in spite of 57P01, its repetition fails with 23505.
                 connection.execute("INSERT INTO writes VALUES (%s, %s)", (self.name, n))
                 self.acknowledged.append(n)
                 succeeded = True
                 n += 1
             except psycopg.Error as error:
-                # If 57P01 arrives together with the previous result, libpq reports it as a notice.
-                if "57P01" in [error.sqlstate, *self.notices]:
+                if error.sqlstate == "57P01":
                     self.reconnects += 1
                 else:
                     self.failures.append(f"{time.strftime('%T')} {self.name}: {error.sqlstate} {' '.join(str(error).split())}")
@@ -51,12 +49,6 @@ class Client(threading.Thread):
                 connection = None
         if connection:
             connection.close()
-
-    def connect(self) -> psycopg.Connection:
-        self.notices.clear()
-        connection = psycopg.connect(self.url, autocommit=True, connect_timeout=10)
-        connection.add_notice_handler(lambda notice: self.notices.append(notice.sqlstate))
-        return connection
 
 
 @dataclasses.dataclass
