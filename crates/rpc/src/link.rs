@@ -15,7 +15,7 @@ use parking_lot::{Mutex, RwLock};
 use proto::wire::message::{decode, encode};
 use tokio::io::{AsyncWriteExt as _, BufReader, ReadHalf, WriteHalf};
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::greeting::Greeting;
 use crate::network::{PREFACE, Shared};
@@ -199,40 +199,38 @@ impl Link {
         let entry =
             shared.directory.get(self.node).ok_or_else(|| malformed("the node's address is unknown"))?;
         let mut routes = shared.routes.watch();
-        let route = routes.borrow_and_update().get(&self.node).copied();
-        let by_name = self.connect_at(shared, &entry.addr);
-        let by_route = async {
-            let route = route.filter(|route| route.process >= entry.process)?;
-            tokio::time::sleep(NAME_FIRST).await;
-            self.connect_at(shared, &route.addr.to_string()).await.ok()
-        };
-        let by_either = async {
-            tokio::pin!(by_name, by_route);
-            tokio::select! {
-                biased;
-                opened = &mut by_name => match opened {
-                    Ok(opened) => Ok(opened),
-                    Err(why) => by_route.await.ok_or(why),
-                },
-                opened = &mut by_route => match opened {
-                    Some(opened) => Ok(opened),
-                    None => by_name.await,
-                },
-            }
-        };
-        tokio::select! {
+        let known = routes.borrow_and_update().get(&self.node).copied();
+        let route = known.filter(|route| route.process >= entry.process).map(|route| route.addr.to_string());
+        let (name, route) = (entry.addr.as_str(), route.as_deref());
+        let deadline = Instant::now() + shared.timing.silent_max;
+        let (addr, stream) = tokio::select! {
             biased;
-            opened = by_either => opened,
+            dialed = timeout_at(deadline, dial(shared, name, route)) => dialed??,
             // An old address may not answer at all. Do not wait for its timeout.
-            _ = routes.wait_for(|routes| routes.get(&self.node).copied() != route) => {
-                Err(io::Error::other("the node has a new IP address"))
+            _ = routes.wait_for(|routes| routes.get(&self.node).copied() != known) => {
+                return Err(io::Error::other("the node has a new IP address"));
             }
+        };
+        // Not cancelled by a new route: only the first answer of a node says what it remembers of the earlier runs.
+        let opened = self.greet(shared, addr, stream, deadline).await;
+        let Some(route) = route.filter(|_| opened.is_err()) else { return opened };
+        // Another node may have got the old address.
+        let other = if addr == name { route } else { name };
+        let deadline = Instant::now() + shared.timing.silent_max;
+        match timeout_at(deadline, shared.env.net().connect(other)).await {
+            Ok(Ok(stream)) => self.greet(shared, other, stream, deadline).await.or(opened),
+            _ => opened,
         }
     }
 
-    async fn connect_at(&self, shared: &Arc<Shared>, addr: &str) -> io::Result<Opened> {
-        let connecting = async {
-            let mut stream = shared.env.net().connect(addr).await?;
+    async fn greet(
+        &self,
+        shared: &Shared,
+        addr: &str,
+        mut stream: Stream,
+        deadline: Instant,
+    ) -> io::Result<Opened> {
+        let greeting = async {
             let asked = shared.clock.physical();
             stream.write_all(&PREFACE).await?;
             stream.write_all(&shared.greeting().to_packet(0)).await?;
@@ -256,7 +254,7 @@ impl Link {
                 remembered.wall,
             ))
         };
-        tokio::time::timeout(shared.timing.silent_max, connecting).await?
+        timeout_at(deadline, greeting).await?
     }
 
     /// Sends calls and receives answers until the connection breaks. Returns the reason.
@@ -339,6 +337,28 @@ impl Link {
                 }
             }
         }
+    }
+}
+
+/// The first connection to the name or to the route, with its address.
+async fn dial<'a>(shared: &Shared, name: &'a str, route: Option<&'a str>) -> io::Result<(&'a str, Stream)> {
+    let by_name = async { Ok((name, shared.env.net().connect(name).await?)) };
+    let by_route = async {
+        let route = route?;
+        tokio::time::sleep(NAME_FIRST).await;
+        Some((route, shared.env.net().connect(route).await.ok()?))
+    };
+    tokio::pin!(by_name, by_route);
+    tokio::select! {
+        biased;
+        dialed = &mut by_name => match dialed {
+            Ok(dialed) => Ok(dialed),
+            Err(why) => by_route.await.ok_or(why),
+        },
+        dialed = &mut by_route => match dialed {
+            Some(dialed) => Ok(dialed),
+            None => by_name.await,
+        },
     }
 }
 
