@@ -6,6 +6,7 @@ import psycopg
 import pytest
 
 LIMIT = 256 << 20
+MANY_VALUES = ", ".join(["repeat('x', 7000000)"] * 60)
 
 TOO_LARGE = [
     "SELECT length(repeat('x', 900000000))",
@@ -13,7 +14,9 @@ TOO_LARGE = [
     "SELECT cardinality(array_fill(1, ARRAY[16000000]))",
     "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, 9000)",
     "SELECT cardinality(array_agg(repeat('x', 100000) || i)) FROM generate_series(1, 9000) i",
-    "SELECT cardinality(string_to_array(repeat('x,', 8000000), ','))",
+    "SELECT cardinality(string_to_array(repeat('x,', 4000000), ','))",
+    f"SELECT cardinality(ARRAY[{MANY_VALUES}])",
+    f"SELECT length(concat({MANY_VALUES}))",
     "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
     "SELECT count(*) FROM (SELECT repeat('x', 10000) || i FROM generate_series(1, 90000) i GROUP BY 1) g",
 ]
@@ -33,3 +36,12 @@ def test_statements_that_need_more_than_the_container_has_fail_with_53200(start)
                 connection.execute(statement)
             assert peak_bytes(node) < LIMIT, statement
         assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
+
+
+def test_rows_that_share_a_large_value_are_sent_in_parts(start):
+    node = start(flags=["--process-bytes", str(LIMIT)])
+    value = "(SELECT repeat('x', 300000) x OFFSET 0) s"
+    with psycopg.connect(node.url(), autocommit=True) as connection:
+        for statement in [f"SELECT x, generate_series(1, 1000) FROM {value}", f"SELECT x FROM {value}, generate_series(1, 1000)"]:
+            assert sum(len(row[0]) for row in connection.cursor().stream(statement)) == 300_000_000
+            assert peak_bytes(node) < LIMIT, statement

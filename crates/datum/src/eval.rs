@@ -17,9 +17,23 @@ use crate::expr::{EvalContext, Expr, with_stack};
 use crate::function::{Comparison, Function};
 use crate::types::Type;
 use crate::value::Datum;
+use crate::value_limit::{too_large, value_bytes_max};
 
 /// Arguments of a call, on the stack where they are few.
 type Args = SmallVec<[Datum; 4]>;
+
+/// Evaluates a list. What its members compute may together be as large as one value.
+fn eval_all<List: FromIterator<Datum>>(exprs: &[Expr], row: &[Datum], ctx: &EvalContext<'_>) -> Result<List> {
+    let mut bytes = 0;
+    let eval = |expr: &Expr| {
+        let value = expr.eval(row, ctx)?;
+        if !matches!(expr, Expr::Const(..) | Expr::Column(..) | Expr::Param(..)) {
+            bytes = value.memory_size().saturating_add(bytes);
+        }
+        if bytes > value_bytes_max() { Err(too_large()) } else { Ok(value) }
+    };
+    exprs.iter().map(eval).collect()
+}
 
 impl Expr {
     /// Its value over a row.
@@ -171,7 +185,7 @@ impl Expr {
                 Ok(if unknown { Datum::Null } else { Datum::Bool(false) })
             }
             Expr::Array(items, element) => {
-                let items = items.iter().map(|e| e.eval(row, ctx)).collect::<Result<Vec<Datum>>>()?;
+                let items = eval_all(items, row, ctx)?;
                 Datum::array(**element, items).bounded()
             }
             Expr::Subscript { array, index, .. } => {
@@ -187,7 +201,7 @@ impl Expr {
             }
             Expr::Row(items, names) => {
                 let types = items.iter().map(Expr::ty).collect();
-                let fields = items.iter().map(|e| e.eval(row, ctx)).collect::<Result<Vec<Datum>>>()?;
+                let fields = eval_all(items, row, ctx)?;
                 Datum::named_record(fields, types, names.clone()).bounded()
             }
             Expr::Field(inner, i, _) => {
@@ -326,14 +340,8 @@ fn call(function: &'static Function, args: &[Expr], row: &[Datum], ctx: &EvalCon
             (function.eval)(&values, ctx)?.bounded()
         }
         _ => {
-            let mut values = Args::with_capacity(args.len());
-            let mut null = false;
-            for arg in args {
-                let value = arg.eval(row, ctx)?;
-                null |= matches!(value, Datum::Null);
-                values.push(value);
-            }
-            if function.strict && null {
+            let values: Args = eval_all(args, row, ctx)?;
+            if function.strict && values.iter().any(Datum::is_null) {
                 return Ok(Datum::Null);
             }
             let value = match function.typed {

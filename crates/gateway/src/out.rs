@@ -134,15 +134,18 @@ impl Out {
     ///
     /// # Errors
     /// If a value has no text or binary form.
-    pub fn rows(
+    pub fn rows<'r>(
         &mut self,
-        batch: &Batch,
+        rows: &mut impl Iterator<Item = &'r [Datum]>,
+        bytes_max: usize,
         types: &[ColumnType],
         formats: &[Format],
         settings: &FormatSettings,
     ) -> Result<(), Error> {
         let mut value = Vec::new();
-        for row in batch.rows() {
+        while self.buf.len() < bytes_max
+            && let Some(row) = rows.next()
+        {
             let start = self.buf.len();
             self.buf.put_u8(b'D');
             self.buf.put_u32(0);

@@ -107,9 +107,20 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
         formats: &[Format],
         settings: &FormatSettings,
     ) -> Result<(), ClientGone> {
-        let written = self.out.rows(batch, types, formats, settings);
-        self.stop_unless(written)?;
-        self.flush_if_large().await
+        // Rows may share a large value, so a small batch can be a long text.
+        let mut left = 0..batch.len();
+        while !left.is_empty() {
+            let written = self.out.rows(
+                &mut left.by_ref().map(|at| batch.row(at)),
+                WRITE_BYTES,
+                types,
+                formats,
+                settings,
+            );
+            self.stop_unless(written)?;
+            self.flush_if_large().await?;
+        }
+        Ok(())
     }
 
     async fn complete(&mut self, completion: &Completion) -> Result<(), ClientGone> {

@@ -2,6 +2,9 @@
 
 use crate::options::StartOptions;
 
+/// A process with a limit has at most one thread for this much memory.
+const THREAD_BYTES: u64 = 256 << 20;
+
 /// The sizes that follow from the memory limit, unless a flag sets them. All are in bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Shares {
@@ -40,12 +43,18 @@ impl Shares {
         }
     }
 
+    /// The number of threads for this many CPUs. Long computations on a few threads must not keep the node from answering
+    /// the other nodes. And each thread may hold a few values that no account knows.
+    pub fn threads(&self, cpus: usize) -> usize {
+        cpus.min(size(self.process_bytes.unwrap_or(u64::MAX) / THREAD_BYTES)).max(4)
+    }
+
     /// Limits the size of a value in this process, and logs the sizes.
     pub fn apply(&self, threads: usize) {
         let Shares { process_bytes: Some(process_bytes), query_bytes, cache_bytes, .. } = *self else {
             return;
         };
-        datum::value_limit::lower(size(process_bytes / 16));
+        datum::value_limit::lower(size(process_bytes) / (threads * 8));
         tracing::info!(
             process_bytes,
             query_bytes,
@@ -81,6 +90,11 @@ mod tests {
         assert_eq!(sizes(&none, None), [2048, 512, 32, 64]);
         assert_eq!(sizes(&none, Some(512 << 20)), [102, 64, 8, 8]);
         assert_eq!(sizes(&none, Some(40 << 30)), [8192, 5120, 32, 64]);
+        let threads = |cpus, limit| Shares::of(&none, limit).threads(cpus);
+        assert_eq!(
+            [threads(1, None), threads(64, None), threads(6, Some(2 << 30)), threads(64, Some(2 << 30))],
+            [4, 64, 6, 8]
+        );
         let flags = StartOptions { memory_bytes: Some(7 << 20), process_bytes: Some(1 << 30), ..none };
         assert_eq!(sizes(&flags, Some(512 << 20)), [7, 128, 16, 16]);
     }

@@ -37,9 +37,8 @@ pub fn run(options: StartOptions) -> Result<()> {
     let (telemetry, _exporter) = crate::telemetry::start(&options)?;
     raise_file_limit();
     report_file_size_limit();
-    // The standard library counts the CPU limit of the cgroup. Long computations on a few threads must not keep this
-    // node from answering the other nodes.
-    let threads = std::thread::available_parallelism().map_or(1, usize::from).max(4);
+    // The standard library counts the CPU limit of the cgroup.
+    let threads = chosen.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
     chosen.memory.apply(threads);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(threads)

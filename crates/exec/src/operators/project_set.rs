@@ -4,7 +4,7 @@ use base::memory::Reservation;
 use datum::functions::series::SetRows;
 use datum::{Batch, Datum, Expr, Result, Type};
 
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_rows, function_scan};
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_rows, function_scan, row_bytes};
 
 type Call = (&'static str, Vec<Expr>, Type);
 
@@ -26,6 +26,7 @@ impl Operator for ProjectSet<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             let mut out: Option<Batch> = None;
+            let mut bytes = 0;
             cx.yield_point().await?;
             loop {
                 let (batch, at) = match &mut self.batch {
@@ -55,7 +56,8 @@ impl Operator for ProjectSet<'_> {
                 let width = row.len() + self.calls.len();
                 let out = out.get_or_insert_with(|| Batch::new(width));
                 let mut members = Vec::with_capacity(self.calls.len());
-                while out.len() < BATCH_ROWS {
+                let input_bytes = row_bytes(row);
+                while out.len() < BATCH_ROWS && bytes < BATCH_BYTES as u64 {
                     let mut any = false;
                     for set in sets.iter_mut() {
                         members.push(match set.next()? {
@@ -74,9 +76,10 @@ impl Operator for ProjectSet<'_> {
                         *at += 1;
                         break;
                     }
+                    bytes += input_bytes + row_bytes(&members);
                     out.push(row.iter().cloned().chain(members.drain(..)));
                 }
-                if out.len() >= BATCH_ROWS {
+                if out.len() >= BATCH_ROWS || bytes >= BATCH_BYTES as u64 {
                     return Ok(Some(std::mem::take(out)));
                 }
             }

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
 
-use super::{Cx, Next, Operator};
+use super::{Cx, Next, Operator, batch_bytes};
 use crate::api::Severity;
+use crate::error::out_of_memory;
 use crate::gateways::warnings;
 use crate::virtual_tables::{self, Reported, VirtualContext};
 
@@ -16,11 +18,13 @@ pub(super) struct VirtualScan<'p> {
     /// The filter above the scan. It can reduce the rows that are computed.
     condition: Option<&'p Expr>,
     done: bool,
+    /// For the rows, which are computed all at once.
+    memory: Option<Reservation>,
 }
 
 impl<'p> VirtualScan<'p> {
     pub fn new(table: &'p Arc<TableDescriptor>, condition: Option<&'p Expr>) -> VirtualScan<'p> {
-        VirtualScan { table, condition, done: false }
+        VirtualScan { table, condition, done: false, memory: None }
     }
 }
 
@@ -71,6 +75,7 @@ impl Operator for VirtualScan<'_> {
                 session: &**session,
             };
             let batch = (table.rows)(&context)?;
+            self.memory = Some(cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?);
             Ok((!batch.is_empty()).then_some(batch))
         })
     }
