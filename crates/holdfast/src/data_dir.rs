@@ -5,7 +5,7 @@
 //!   DIR/IDENTITY   format version, cluster id, node id: written at the end of the first start
 //!   DIR/DAMAGED    a file of the data engine is damaged
 //!   DIR/LOCALITY   the last locality that Kubernetes gave
-//!   DIR/RELEASED   the node has left the cluster after a scale-in: the next start begins with an empty directory
+//!   DIR/RELEASED   the node of a pod has left the cluster: the next start begins with an empty directory
 //!   DIR/engine     the engine's files
 //!   DIR/tmp        emptied at each start
 //! ```
@@ -67,6 +67,14 @@ impl DataDir {
     /// # Errors
     /// If it cannot be created or written, is in use, or contains files of another program.
     pub fn open(path: &Path) -> Result<DataDir> {
+        DataDir::open_beside(path, None)
+    }
+
+    /// The same for a node whose audit file may be in the directory.
+    ///
+    /// # Errors
+    /// As [`DataDir::open`].
+    pub fn open_beside(path: &Path, audit_file: Option<&Path>) -> Result<DataDir> {
         let shown = path.display();
         std::fs::create_dir_all(path)
             .map_err(|e| anyhow!("cannot create data directory {shown}: {}", cause(&e)))?;
@@ -90,7 +98,7 @@ impl DataDir {
                 parse(&String::from_utf8_lossy(&bytes)).with_context(|| format!("data directory {shown}"))?
             }
             Err(e) if e.kind() == ErrorKind::NotFound => {
-                check_no_foreign_files(path)?;
+                check_no_foreign_files(path, audit_file)?;
                 (Recorded::Missing, Version::INITIAL)
             }
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
@@ -288,11 +296,12 @@ fn empty_if_released(path: &Path) -> std::io::Result<()> {
 }
 
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
-fn check_no_foreign_files(path: &Path) -> Result<()> {
+fn check_no_foreign_files(path: &Path, audit_file: Option<&Path>) -> Result<()> {
     const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "LOCALITY", "lost+found"];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
-        if !OURS.iter().any(|ours| name == *ours) {
+        let is_audit = audit_file.and_then(Path::file_name) == Some(&name);
+        if !is_audit && !OURS.iter().any(|ours| name == *ours) {
             bail!(
                 "{} is not a data directory of Holdfast: it contains {}; choose an empty --data-dir",
                 path.display(),
@@ -368,6 +377,10 @@ mod tests {
         first.release();
         assert!(DataDir::open(dir.path()).is_err() && first.engine().exists(), "not while the node drains");
         drop(first);
+        let audit_file = dir.path().join("audit.log");
+        std::fs::write(&audit_file, "").unwrap();
+        assert!(DataDir::open_beside(dir.path(), Some(&audit_file)).unwrap().is_empty());
+        std::fs::remove_file(audit_file).unwrap();
         drop(used(6));
         let kept = DataDir::open(dir.path()).unwrap();
         assert_eq!(kept.identity(), Some(Identity { cluster: 7, node: NodeId(6) }));

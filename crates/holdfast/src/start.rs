@@ -156,7 +156,7 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hangup = chosen.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
-    let mut dir = DataDir::open(&chosen.data_dir)?;
+    let mut dir = DataDir::open_beside(&chosen.data_dir, chosen.audit_file.as_deref())?;
     let options = storage_rocks::Options { create: !dir.was_used(), ..chosen.memory.engine_options() };
     if dir.is_empty() {
         check_first_use(&chosen)?;
@@ -242,8 +242,8 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
             return Err(supervision.failed(anyhow!("the node has failed: {why}")));
         }
     };
-    if chosen.pod.as_ref().is_some_and(Pod::was_surplus) && node.left().now_or_never().is_some() {
-        // Kubernetes gives the same volume to the pod of a later scale-out.
+    if chosen.pod.is_some() && node.left().now_or_never().is_some() {
+        // Kubernetes gives the same volume to the next pod of this name.
         dir.lock().unwrap_or_else(PoisonError::into_inner).release();
     }
     match is_damaged {
@@ -317,8 +317,8 @@ async fn hint_at_pod_management<T>() -> T {
     if std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() {
         tokio::time::sleep(HINT_AFTER).await;
         tracing::warn!(
-            "this pod is not ready until it has reached other nodes: its StatefulSet needs podManagementPolicy: \
-             Parallel, because OrderedReady never starts the other pods"
+            "this pod waits for other nodes. If their pods do not exist, set podManagementPolicy: Parallel in the \
+             StatefulSet: OrderedReady never starts them"
         );
     }
     std::future::pending().await

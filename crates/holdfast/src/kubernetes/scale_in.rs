@@ -6,7 +6,6 @@
 //! A surplus node serves until it has left the cluster, also if the cluster refuses the decommissioning for now. So
 //! this works the same with Helm, Kustomize and `kubectl scale`. Only the grace period of the pod limits the time.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -27,7 +26,6 @@ const STAY_ATTEMPTS: u32 = 6;
 pub struct Pod {
     stateful_set: String,
     ordinal: u64,
-    was_surplus: AtomicBool,
 }
 
 impl Pod {
@@ -42,18 +40,13 @@ impl Pod {
                 "--kubernetes-pod: `{name}` is not the name of a pod of a StatefulSet"
             )));
         };
-        Ok(Pod { stateful_set: stateful_set.to_owned(), ordinal, was_surplus: AtomicBool::new(false) })
+        Ok(Pod { stateful_set: stateful_set.to_owned(), ordinal })
     }
 
     /// Called after SIGTERM. Returns when the node may stop without leaving the cluster: at once, unless the pod is
     /// surplus. The caller stops waiting when the node has left. `set_leaving` is [`server::Node::set_leaving`].
     pub async fn leave_if_surplus(&self, api: &Api, set_leaving: impl AsyncFn(bool) -> Result<(), String>) {
         self.leave(async || self.is_surplus(api).await, set_leaving).await;
-    }
-
-    /// Whether the node has asked to leave because the pod was surplus.
-    pub fn was_surplus(&self) -> bool {
-        self.was_surplus.load(Ordering::Relaxed)
     }
 
     async fn is_surplus(&self, api: &Api) -> Result<bool> {
@@ -81,7 +74,6 @@ impl Pod {
                 return tracing::warn!(error, "cannot read the StatefulSet; stopping as for a restart");
             }
         }
-        self.was_surplus.store(true, Ordering::Relaxed);
         let change = async |leaving| {
             let changed = timeout(CHANGE_WITHIN, set_leaving(leaving)).await;
             changed.unwrap_or_else(|_| Err("the cluster does not answer".to_owned()))
@@ -171,7 +163,6 @@ mod tests {
             if requests.borrow().len() > refusals { Ok(()) } else { Err("too few nodes".to_owned()) }
         };
         let stops = timeout(Duration::from_secs(3600), pod.leave(is_surplus, set_leaving)).await.is_ok();
-        assert_eq!(pod.was_surplus(), looks.starts_with('y'));
         (requests.into_inner(), stops)
     }
 
