@@ -71,6 +71,7 @@ pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts, RowWaits};
 pub use observer::{KeyNames, Observer, Roles};
 pub use session::Session;
+pub use status::QUERY_BYTES_MAX;
 pub use time::to_postgres;
 
 #[doc(hidden)]

@@ -8,6 +8,9 @@ use crate::node::Node;
 use crate::session::SessionShared;
 use crate::waits::Waits;
 
+/// The text of a statement in a status is cut at this length.
+pub const QUERY_BYTES_MAX: usize = 1024;
+
 impl Node {
     /// The sessions of this node, by process id.
     pub fn statuses_here(&self) -> Vec<SessionStatus> {

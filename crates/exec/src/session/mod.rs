@@ -650,7 +650,9 @@ impl Session {
         let now = self.node.now();
         self.shared.set_activity(|activity| {
             activity.query.clear();
-            activity.query.push_str(text.get(..text.floor_char_boundary(1024)).unwrap_or_default());
+            activity.query.push_str(
+                text.get(..text.floor_char_boundary(crate::status::QUERY_BYTES_MAX)).unwrap_or_default(),
+            );
             activity.query_start = now;
             activity.state_change = now;
             activity.state = "active";

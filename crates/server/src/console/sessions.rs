@@ -138,7 +138,7 @@ impl Row<'_> {
             ),
             text(units::between(status.state_change, now)),
             optional(status.xact_start.map(|began| units::between(began, now))),
-            match sql::redact(&status.query) {
+            match redacted(&status.query) {
                 // It was cut within a constant, so its constants cannot be found.
                 hidden if hidden.is_empty() && !status.query.is_empty() => {
                     text("hidden: it may contain a secret")
@@ -149,6 +149,14 @@ impl Row<'_> {
     }
 }
 
+/// The text of a session's statement without what may be a secret. Neither a text that was cut nor the arguments of
+/// EXECUTE say what their constants are for.
+fn redacted(query: &str) -> String {
+    let may_be_cut = query.len() + 4 > exec::QUERY_BYTES_MAX;
+    let is_unknown = may_be_cut || query.to_ascii_lowercase().contains("execute");
+    if is_unknown { sql::without_constants(query) } else { sql::redact(query) }
+}
+
 /// Links to sessions.
 fn named(pids: &[i32]) -> Html {
     let link = |(at, pid): (usize, &i32)| {
@@ -156,4 +164,16 @@ fn named(pids: &[i32]) -> Html {
     };
     let more = (pids.len() > NAMED_MAX).then(|| text(format!(" and {} more", pids.len() - NAMED_MAX)));
     pids.iter().enumerate().take(NAMED_MAX).map(link).chain(more).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::redacted;
+
+    #[test]
+    fn constants_of_unknown_use_are_hidden() {
+        assert_eq!(redacted("SELECT 'a'"), "SELECT 'a'");
+        assert_eq!(redacted("BEGIN; EXECUTE p('s3')"), "BEGIN; EXECUTE p('<redacted>')");
+        assert!(!redacted(&format!("INSERT INTO u VALUES {}", "('s3'),".repeat(143))).contains("s3"));
+    }
 }

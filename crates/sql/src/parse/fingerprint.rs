@@ -5,6 +5,7 @@
 
 use super::keywords::K;
 use super::lexer::{Tok, Token};
+use super::redact::Setting;
 
 /// A part of a statement.
 enum Part {
@@ -19,12 +20,13 @@ fn parts(source: &str, tokens: &[Token], mut visit: impl FnMut(Part)) {
     let kw = |at: usize| tokens.get(at).map_or(K::IDENT, |token| token.kw);
     // The depth of parentheses, and the depth at which a list of ORDER BY or GROUP BY is open.
     let (mut depth, mut by_list) = (0u32, None);
-    let mut sign = None;
+    let (mut sign, mut setting) = (None, Setting::default());
     for (at, token) in tokens.iter().enumerate() {
         let before = at.wrapping_sub(1);
         let after_symbol = matches!(tok(before), Tok::Op | Tok::Punct(b'(' | b'[' | b','));
         let is_constant = match token.tok {
             Tok::End => break,
+            _ if setting.is_value(token) => true,
             Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar | Tok::Bits | Tok::Hex => true,
             Tok::Decimal => true,
             // `ORDER BY 1` names a column.

@@ -1,6 +1,7 @@
 //! [`redact`]: the text of a statement for a log.
 
-use super::lexer::{Tok, tokens};
+use super::keywords::K;
+use super::lexer::{Tok, Token, tokens};
 
 /// A statement with one of these words, also as a part of a name, may contain a secret.
 const SENSITIVE: [&str; 7] = ["passw", "pwd", "secret", "token", "crypt", "credential", "_key"];
@@ -29,21 +30,53 @@ pub fn comments(text: &str) -> Vec<&str> {
 
 /// A text without its constants and comments.
 pub fn without_constants(text: &str) -> String {
-    let (mut out, mut end) = (String::new(), 0);
+    let (mut out, mut end, mut setting) = (String::new(), 0, Setting::default());
     for token in tokens(text).unwrap_or_default().iter().filter(|token| token.tok != Tok::End) {
         if token.pos > end && !out.is_empty() {
             out.push(' ');
         }
         end = token.end;
+        let is_value = setting.is_value(token);
         out.push_str(match token.tok {
             Tok::String | Tok::Escape | Tok::UnicodeString | Tok::Dollar | Tok::Bits | Tok::Hex => {
                 "'<redacted>'"
             }
             Tok::Integer | Tok::Decimal => "<redacted>",
+            _ if is_value => "<redacted>",
             _ => text.get(token.pos as usize..token.end as usize).unwrap_or_default(),
         });
     }
     out
+}
+
+/// Follows the tokens of SET and of `ALTER ROLE … SET` and the like, whose values may be written as names.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Setting {
+    #[default]
+    Start,
+    Alter,
+    BeforeSet,
+    Name,
+    Values,
+    Other,
+}
+
+impl Setting {
+    /// Takes the next token. Returns whether it is a name that stands for the value of a setting.
+    pub(super) fn is_value(&mut self, token: &Token) -> bool {
+        use Setting::{Alter, BeforeSet, Name, Other, Start, Values};
+        *self = match (*self, token.tok, token.kw) {
+            (_, Tok::Punct(b';'), _) => Start,
+            (Start | BeforeSet, Tok::Word, K::SET) => Name,
+            (Start, Tok::Word, K::ALTER) => Alter,
+            (Alter, Tok::Word, K::ROLE | K::USER | K::DATABASE | K::SYSTEM) => BeforeSet,
+            (Start | Alter, ..) => Other,
+            (Name, Tok::Op, _) | (Name, Tok::Word, K::TO) => Values,
+            (Values, Tok::Word | Tok::Quoted | Tok::UnicodeQuoted, _) => return token.kw != K::DEFAULT,
+            (same, ..) => same,
+        };
+        false
+    }
 }
 
 #[cfg(test)]
@@ -64,6 +97,10 @@ mod tests {
         assert_eq!(
             redact("UPDATE u SET api_key='k', pin = 1234"),
             "UPDATE u SET api_key='<redacted>', pin = <redacted>"
+        );
+        assert_eq!(
+            redact("BEGIN; SET app.api_key = s3; ALTER ROLE a SET app.secret TO \"s3\"; UPDATE u SET a = b"),
+            "BEGIN; SET app.api_key = <redacted>; ALTER ROLE a SET app.secret TO <redacted>; UPDATE u SET a = b"
         );
         assert_eq!(redact("SELECT  'a' -- b"), "SELECT  'a' -- b");
     }
