@@ -17,8 +17,8 @@ use crate::node::Node;
 use crate::session::identity::{check_setting, role_to_set};
 use crate::settings::{Identity, Settings};
 
-/// The catalog that a client was authenticated with. Its session starts from the same one, so the password and the
-/// session belong to one role, even if the name passes to another role meanwhile.
+/// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
+/// the name passes to another role meanwhile.
 #[derive(Clone)]
 pub struct LoginCatalog(Arc<Snapshot>);
 
@@ -83,10 +83,13 @@ impl Node {
 
     /// Checks that a role may open a session in a database.
     pub(crate) async fn login(&self, startup: &Startup) -> Result<Login> {
-        let catalog = match &startup.catalog {
-            Some(LoginCatalog(catalog)) => catalog.clone(),
-            None => self.catalog_for_privileges().await?,
-        };
+        // Read again: a client can take seconds to authenticate, and its role may lose LOGIN meanwhile.
+        let catalog = self.catalog_for_privileges().await?;
+        let id = |catalog: &Snapshot| catalog.role(&startup.user).map(|role| role.id);
+        if startup.catalog.as_ref().is_some_and(|LoginCatalog(earlier)| id(earlier) != id(&catalog)) {
+            let message = format!("role \"{}\" does not exist", startup.user);
+            return Err(Error::new(sqlstate::INVALID_AUTHORIZATION, message));
+        }
         self.login_in(catalog, startup)
     }
 

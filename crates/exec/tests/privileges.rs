@@ -89,14 +89,16 @@ async fn a_new_role_with_an_old_name_gives_an_open_session_nothing() {
 }
 
 #[tokio::test]
-async fn the_password_of_a_dropped_role_does_not_open_a_new_role_of_that_name() {
+async fn a_role_that_changes_while_its_client_authenticates_is_refused() {
     let (world, mut root, _ann) = secure("CREATE USER bob").await;
-    let catalog = Some(world.node.credentials("bob").await.unwrap().catalog);
-    root.rows("DROP ROLE bob; CREATE USER bob SUPERUSER").await;
-    let (user, database) = ("bob".into(), "holdfast".into());
-    let startup = exec::Startup { user, database, catalog, ..Default::default() };
-    let session = exec::Session::open(world.node.clone(), startup, 99, 99).await.unwrap();
-    assert!(session.parameters().contains(&("is_superuser", "off".to_owned())));
+    for change in ["DROP ROLE bob; CREATE USER bob SUPERUSER", "ALTER ROLE bob NOLOGIN"] {
+        let catalog = Some(world.node.credentials("bob").await.unwrap().catalog);
+        root.rows(change).await;
+        let (user, database) = ("bob".into(), "holdfast".into());
+        let startup = exec::Startup { user, database, catalog, ..Default::default() };
+        let opened = exec::Session::open(world.node.clone(), startup, 99, 99).await;
+        assert_eq!(opened.err().map(|error| error.code()), Some("28000"), "{change}");
+    }
 }
 
 #[tokio::test]
