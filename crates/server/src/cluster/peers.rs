@@ -98,7 +98,7 @@ impl Peers {
 
     /// Calls all other nodes at once, and says which ones have not answered.
     pub async fn ask_all<T: DeserializeOwned>(&self, call: &Call) -> Gathered<Vec<(NodeId, T)>> {
-        let nodes = self.0.nodes().into_iter().map(|entry| entry.node).filter(|node| *node != self.me().node);
+        let nodes = self.members().into_iter().filter(|node| *node != self.me().node);
         let asking = nodes.map(|node| async move {
             (node, tokio::time::timeout(ASK_ALL_WITHIN, self.call_around::<T>(node, call)).await)
         });
