@@ -62,18 +62,10 @@ pub struct Identity {
 }
 
 impl DataDir {
-    /// Locks the directory. Creates it if it does not exist.
+    /// Locks the directory. Creates it if it does not exist. The audit file of the node may be in it.
     ///
     /// # Errors
     /// If it cannot be created or written, is in use, or contains files of another program.
-    pub fn open(path: &Path) -> Result<DataDir> {
-        DataDir::open_beside(path, None)
-    }
-
-    /// The same for a node whose audit file may be in the directory.
-    ///
-    /// # Errors
-    /// As [`DataDir::open`].
     pub fn open_beside(path: &Path, audit_file: Option<&Path>) -> Result<DataDir> {
         let shown = path.display();
         std::fs::create_dir_all(path)
@@ -104,6 +96,11 @@ impl DataDir {
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
         };
         Ok(DataDir { path: path.to_owned(), recorded, version, _lock: lock })
+    }
+
+    #[cfg(test)]
+    pub fn open(path: &Path) -> Result<DataDir> {
+        DataDir::open_beside(path, None)
     }
 
     /// The node that the data belong to, if `IDENTITY` says so.
