@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use bytes::{BufMut, BytesMut};
 use datum::charset::Encoding;
-use datum::{Batch, ColumnType, Error, FormatSettings};
+use datum::{ColumnType, Datum, Error, FormatSettings};
 use exec::api::{Completion, Field, Format, TxnStatus};
 use pgwire::messages::copy::{CopyInResponse, CopyOutResponse};
 use pgwire::messages::data::{FieldDescription, NoData, ParameterDescription, RowDescription};
@@ -130,7 +130,7 @@ impl Out {
         self.convert(start, strictly)
     }
 
-    /// DataRows.
+    /// DataRows, until the buffer has `bytes_max` bytes.
     ///
     /// # Errors
     /// If a value has no text or binary form.
