@@ -14,13 +14,14 @@ SETUP = "CREATE TABLE writes (client text, n int, PRIMARY KEY (client, n))"
 class Client(threading.Thread):
     """Inserts one row after the other. After 57P01 it connects again and repeats the statement; all else is a failure."""
 
-    def __init__(self, url: str, keeps_connection: bool) -> None:
+    def __init__(self, url: str, keeps_connection: bool, old_nodes: bool) -> None:
         super().__init__(name=f"{'kept' if keeps_connection else 'fresh'}-{uuid.uuid4().hex[:8]}", daemon=True)
         self.url, self.keeps_connection = url, keeps_connection
         self.stopping = threading.Event()
         self.acknowledged: list[int] = []
         self.failures: list[str] = []
         self.reconnects = 0
+        self.old_nodes, self.was_told = old_nodes, False
         # The longest time without an acknowledged write, and the time of day at which it ended.
         self.gap = (0.0, "")
 
@@ -29,14 +30,14 @@ class Client(threading.Thread):
         while not self.stopping.wait(PAUSE):
             succeeded = False
             try:
-                connection = connection or psycopg.connect(self.url, autocommit=True, connect_timeout=10)
+                connection = connection or self.connect()
                 # If a statement took effect in spite of 57P01, its repetition fails with 23505.
                 connection.execute("INSERT INTO writes VALUES (%s, %s)", (self.name, n))
                 self.acknowledged.append(n)
                 succeeded = True
                 n += 1
             except psycopg.Error as error:
-                if error.sqlstate == "57P01":
+                if error.sqlstate == "57P01" or self.was_told:
                     self.reconnects += 1
                 else:
                     self.failures.append(f"{time.strftime('%T')} {self.name}: {error.sqlstate} {' '.join(str(error).split())}")
@@ -49,6 +50,16 @@ class Client(threading.Thread):
                 connection = None
         if connection:
             connection.close()
+
+    def connect(self) -> psycopg.Connection:
+        def notice(diagnostic: psycopg.errors.Diagnostic) -> None:
+            # The first release may send 57P01 together with the previous result. Then libpq takes it for a notice.
+            self.was_told = self.old_nodes and diagnostic.sqlstate == "57P01"
+
+        self.was_told = False
+        connection = psycopg.connect(self.url, autocommit=True, connect_timeout=10)
+        connection.add_notice_handler(notice)
+        return connection
 
 
 @dataclasses.dataclass
@@ -70,9 +81,9 @@ class Outcome:
 class Clients:
     """Two clients that connect for each statement, and four that keep their connections."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, old_nodes: bool) -> None:
         self.url = url
-        self.all = [Client(url, keeps) for keeps in [False] * 2 + [True] * 4]
+        self.all = [Client(url, keeps, old_nodes) for keeps in [False] * 2 + [True] * 4]
         for client in self.all:
             client.start()
 

@@ -25,9 +25,10 @@ SMALL_MEMORY = ["resources.requests.memory=512Mi", "resources.limits.memory=512M
 Report = Iterator[str]
 
 
-def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, unnoticed: bool = True) -> Report:
+def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, unnoticed: bool = True,
+               old_nodes: bool = False) -> Report:
     """Clients write from before the event until the cluster is whole. If it must be `unnoticed`, nothing may fail or stall."""
-    load = clients.Clients(cluster.url("app"))
+    load = clients.Clients(cluster.url("app"), old_nodes)
     try:
         load.await_progress()
         begun = time.monotonic()
@@ -273,7 +274,7 @@ def earlier_base(main: Cluster) -> Report:
         cluster.kubectl("apply", "-f", "-", stdin=EARLIER_BASE.read_text().replace(BASE_IMAGE, EARLIER_IMAGE))
         cluster.await_whole()
         prepare(cluster)
-        yield from under_load(cluster, move_on)
+        yield from under_load(cluster, move_on, old_nodes=True)
         written = cluster.sql("SELECT count(*) FROM writes")
 
         begun = time.monotonic()

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually
+from conftest import Founder, eventually, psql
 
 
 def probe(addr, path):
@@ -115,3 +115,16 @@ def test_a_transaction_that_ends_during_a_drain_is_followed_by_57p01(start):
         assert connection.pgconn.get_result().command_status == b"COMMIT" and connection.pgconn.get_result() is None
         with connection, pytest.raises(psycopg.errors.AdminShutdown):
             connection.execute("SELECT 1")
+
+
+def test_a_draining_node_gets_no_leaderships(start):
+    """The planner gave back what the node had handed over, and clients then waited for its leases to expire."""
+    nodes = list(founders(start, 3, "--drain-wait", "1h"))
+    for node in nodes:
+        node.await_ready()
+    leader, other, draining = sorted(nodes, key=lambda node: "leading range=r1" not in node.log.read_text())
+    draining.logs("draining", lambda: draining.process.send_signal(signal.SIGTERM))
+    psql(leader.url(), "-c", "CREATE TABLE t (a int PRIMARY KEY)",
+         "-c", "ALTER TABLE t SPLIT AT VALUES " + ", ".join(f"({key})" for key in range(11)))
+    eventually(lambda: other.metrics()["holdfast_range_leaseholders"] >= 4)
+    assert draining.metrics()["holdfast_range_leaseholders"] == 0

@@ -205,6 +205,7 @@ impl Node {
     /// If the last writes cannot be made durable.
     pub async fn drain(self, hurry: impl Future<Output = ()>) -> Result<(), StartError> {
         self.health.set_draining();
+        self.overview.set_draining();
         let hurry = hurry.shared();
         if !self.config.drain_wait.is_zero() {
             // Load balancers need a moment to notice. Until then they send new clients here.
@@ -216,7 +217,10 @@ impl Node {
         // Commits whose clients have disconnected, and the resolution of intents. If that takes too long, recovery does
         // it later.
         let _ = tokio::time::timeout(END_TIMEOUT, self.coordinator.settled()).await;
-        self.hand_over().await;
+        // The second time for leaderships that were on their way here.
+        if self.hand_over().await {
+            self.hand_over().await;
+        }
         self.join_service.close();
         self.running.stop.cancel();
         let end = tokio::time::Instant::now() + END_TIMEOUT;
@@ -245,8 +249,8 @@ impl Node {
 
 impl Node {
     /// Transfers the leadership of all ranges to other nodes, so that clients need not wait for leases to expire. The
-    /// node itself continues to run.
-    pub async fn hand_over(&self) {
+    /// node itself continues to run. Returns whether that was done in time.
+    pub async fn hand_over(&self) -> bool {
         let next_leader = |range: &RangeDescriptor| {
             let live = |node: &NodeId| *node != self.identity.node && self.network.is_live(*node);
             let mut live: Vec<NodeId> = range.voters().filter(live).collect();
@@ -254,9 +258,11 @@ impl Node {
             let chosen = range.id.0 as usize % live.len().max(1);
             (!live.is_empty()).then(|| live.swap_remove(chosen))
         };
-        if tokio::time::timeout(END_TIMEOUT, self.store.hand_over(next_leader)).await.is_err() {
+        let is_done = tokio::time::timeout(END_TIMEOUT, self.store.hand_over(next_leader)).await.is_ok();
+        if !is_done {
             tracing::warn!("the leadership of some ranges has not moved to another node in time");
         }
+        is_done
     }
 }
 

@@ -120,6 +120,7 @@ impl Handlers {
                 let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
                 overview.learn(peers.network(), summary);
                 match survey::report(store, peers, overview) {
+                    _ if overview.is_draining() => Vec::new(),
                     Ok(report) => encode(&report),
                     Err(error) => {
                         tracing::warn!(%error, "cannot report the ranges of this node");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::{NodeId, ProcessId, RangeId};
@@ -90,6 +91,7 @@ struct Inner {
     zones: RwLock<Option<Arc<ZoneMap>>>,
     /// Whether this node has left the cluster.
     left: watch::Sender<bool>,
+    draining: AtomicBool,
     moving: Mutex<BTreeSet<RangeId>>,
     log: RangeLog,
 }
@@ -115,6 +117,7 @@ impl Overview {
             summary: RwLock::default(),
             zones: RwLock::default(),
             left: watch::Sender::new(false),
+            draining: AtomicBool::new(false),
             moving: Mutex::default(),
             log: RangeLog::default(),
         }))
@@ -128,6 +131,16 @@ impl Overview {
     /// The last changes that this node decided on.
     pub fn log(&self) -> &RangeLog {
         &self.0.log
+    }
+
+    /// This node is about to stop.
+    pub fn set_draining(&self) {
+        self.0.draining.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether this node is about to stop. Then it does not report to the planner, which so gives it no leaderships.
+    pub fn is_draining(&self) -> bool {
+        self.0.draining.load(Ordering::Relaxed)
     }
 
     /// After this time, the replicas of a silent node are replaced.

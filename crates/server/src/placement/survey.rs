@@ -71,7 +71,9 @@ impl Survey {
         });
         let mut reports: BTreeMap<_, _> =
             futures::future::join_all(asking).await.into_iter().flatten().collect();
-        reports.insert(store.node(), report(store, peers, overview)?);
+        if !overview.is_draining() {
+            reports.insert(store.node(), report(store, peers, overview)?);
+        }
         Ok(Survey(reports))
     }
 
