@@ -1,6 +1,7 @@
 """A node stays below the memory limit of its container. `--process-bytes` stands in for the cgroup."""
 
 import pathlib
+import select
 
 import psycopg
 import pytest
@@ -17,6 +18,7 @@ TOO_LARGE = [
     "SELECT cardinality(string_to_array(repeat('x,', 4000000), ','))",
     f"SELECT cardinality(ARRAY[{MANY_VALUES}])",
     f"SELECT length(concat({MANY_VALUES}))",
+    f"SELECT 1 IN ({'1,' * 1_500_000}1)",
     "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
     "SELECT count(*) FROM (SELECT repeat('x', 10000) || i FROM generate_series(1, 90000) i GROUP BY 1) g",
 ]
@@ -34,7 +36,7 @@ def test_statements_that_need_more_than_the_container_has_fail_with_53200(start)
         for statement in TOO_LARGE:
             with pytest.raises(psycopg.errors.OutOfMemory):
                 connection.execute(statement)
-            assert peak_bytes(node) < LIMIT, statement
+            assert peak_bytes(node) < LIMIT, statement[:100]
         assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
 
 
@@ -45,3 +47,14 @@ def test_rows_that_share_a_large_value_are_sent_in_parts(start):
         for statement in [f"SELECT x, generate_series(1, 1000) FROM {value}", f"SELECT x FROM {value}, generate_series(1, 1000)"]:
             assert sum(len(row[0]) for row in connection.cursor().stream(statement)) == 300_000_000
             assert peak_bytes(node) < LIMIT, statement
+
+
+def test_clients_that_do_not_read_large_results_cannot_use_up_the_memory(start):
+    node = start(flags=["--process-bytes", str(LIMIT)])
+    connections = [psycopg.connect(node.url(), autocommit=True) for _ in range(30)]
+    for connection in connections:
+        connection.pgconn.send_query(b"SELECT repeat('x', 8000000) FROM generate_series(1, 5)")
+        assert select.select([connection], [], [], 60)[0]
+    assert peak_bytes(node) < LIMIT
+    for connection in connections:
+        connection.close()

@@ -16,6 +16,11 @@ pub fn lower(bytes: usize) {
     BYTES_MAX.fetch_min(bytes, Ordering::Relaxed);
 }
 
+/// The limit, if it was lowered: the process has little memory.
+pub fn lowered() -> Option<usize> {
+    Some(value_bytes_max()).filter(|bytes| *bytes < DEFAULT)
+}
+
 /// Bytes that one value may have.
 pub(crate) fn value_bytes_max() -> usize {
     BYTES_MAX.load(Ordering::Relaxed)
@@ -24,9 +29,9 @@ pub(crate) fn value_bytes_max() -> usize {
 /// The error for a result beyond the limit: 54000, or 53200 if the limit was lowered.
 #[cold]
 pub(crate) fn too_large() -> Error {
-    match value_bytes_max() {
-        DEFAULT => Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "requested length too large"),
-        bytes => {
+    match lowered() {
+        None => Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "requested length too large"),
+        Some(bytes) => {
             Error::new(sqlstate::OUT_OF_MEMORY, format!("out of memory: a value is limited to {bytes} bytes"))
         }
     }

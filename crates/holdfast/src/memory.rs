@@ -2,6 +2,8 @@
 
 use crate::options::StartOptions;
 
+/// Below this limit, memory is scarcer than CPU time.
+const SMALL_BYTES: u64 = 2 << 30;
 /// A process with a limit has at most one thread for this much memory.
 const THREAD_BYTES: u64 = 256 << 20;
 
@@ -55,6 +57,9 @@ impl Shares {
             return;
         };
         datum::value_limit::lower(size(process_bytes) / (threads * 8));
+        if process_bytes < SMALL_BYTES {
+            return_freed_memory();
+        }
         tracing::info!(
             process_bytes,
             query_bytes,
@@ -66,6 +71,26 @@ impl Shares {
             tracing::warn!(
                 "--memory-bytes and --cache-bytes are more than half of the limit; it is safer to omit them"
             );
+        }
+    }
+}
+
+/// Makes both allocators give freed memory back to the kernel at once. That costs page faults. But after a large
+/// transaction they would keep more than 200 MB.
+fn return_freed_memory() {
+    /// `mi_option_purge_delay`, in milliseconds.
+    const PURGE_DELAY: libc::c_int = 15;
+    unsafe extern "C" {
+        fn mi_option_set(option: libc::c_int, value: libc::c_long);
+    }
+    // SAFETY: these calls only set options, and may be made at any time.
+    unsafe {
+        mi_option_set(PURGE_DELAY, 0);
+        // RocksDB uses the allocator of the C library.
+        #[cfg(target_env = "gnu")]
+        {
+            libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
+            libc::mallopt(libc::M_ARENA_MAX, 2);
         }
     }
 }

@@ -228,7 +228,7 @@ impl Session {
         }
         self.enter_past(cursor).await?;
         let mut null = NullSink;
-        let mut output = Output::new(&mut null, false);
+        let mut output = Output::new(&mut null, false, &self.memory);
         let run = Run { commit: false, describe: false, max_rows: 0 };
         if Box::pin(self.open_portal(cursor, kind, run, &mut output)).await?.is_some() {
             let message =

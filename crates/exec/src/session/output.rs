@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 
+use base::memory::Account;
 use catalog::SessionCatalog;
 use datum::{Batch, ColumnType, FormatSettings, Result, Type};
 
 use crate::api::{Field, Format, Sink};
-use crate::error::client_gone;
+use crate::error::{client_gone, out_of_memory};
 use crate::operators::batch_bytes;
 
 /// Results up to this size are held back until their transaction has ended.
 const HELD_BYTES_MAX: u64 = 64 << 10;
+
+/// Results above this size are reserved while they are sent.
+const LARGE_BYTES: u64 = 1 << 20;
 
 /// Results for the client.
 pub(crate) struct Output<'s, S> {
@@ -26,10 +30,12 @@ pub(crate) struct Output<'s, S> {
     objects: Option<SessionCatalog>,
     held: Vec<Batch>,
     held_bytes: u64,
+    /// For large results while they are sent. Only in a process with little memory.
+    memory: Option<Account>,
 }
 
 impl<'s, S: Sink> Output<'s, S> {
-    pub fn new(sink: &'s mut S, describe: bool) -> Output<'s, S> {
+    pub fn new(sink: &'s mut S, describe: bool, memory: &Account) -> Output<'s, S> {
         Output {
             sink,
             describe,
@@ -41,6 +47,7 @@ impl<'s, S: Sink> Output<'s, S> {
             objects: None,
             held: Vec::new(),
             held_bytes: 0,
+            memory: datum::value_limit::lowered().map(|_| memory.clone()),
         }
     }
 
@@ -114,7 +121,10 @@ impl<'s, S: Sink> Output<'s, S> {
             self.described = true;
             self.sink.fields_in(&self.fields, &self.formats).await.map_err(client_gone)?;
         }
-        self.held_bytes = 0;
+        // A slow client keeps the values, their text, and the buffer of its connection.
+        let bytes = std::mem::take(&mut self.held_bytes);
+        let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES);
+        let _sending = memory.map(|memory| memory.reserve(bytes * 3)).transpose().map_err(out_of_memory)?;
         for batch in std::mem::take(&mut self.held) {
             self.sink.rows(&batch, &self.types, &self.formats, &self.settings).await.map_err(client_gone)?;
         }

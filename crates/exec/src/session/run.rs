@@ -139,7 +139,7 @@ impl Session {
             }
         }
         loop {
-            let mut output = Output::new(&mut *recorder, run.describe);
+            let mut output = Output::new(&mut *recorder, run.describe, &self.memory);
             let failure = match self.execute_once(portal, kind, run, deadline, &mut output).await {
                 Ok(completion) => {
                     let sent = output.flush().await;

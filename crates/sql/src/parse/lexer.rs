@@ -113,8 +113,16 @@ pub fn tokens(text: &str) -> Result<Vec<Token>> {
         return Err(null_character().at(at));
     }
     let mut lexer = Lexer { text, s: text.as_bytes(), i: 0 };
-    let mut out = Vec::with_capacity(text.len() / 5 + 8);
+    // A token takes about 600 bytes as syntax tree and plan, and no account knows them.
+    let tokens_max = datum::value_limit::lowered().map_or(usize::MAX, |bytes| bytes / 128);
+    let mut out = Vec::with_capacity((text.len() / 5 + 8).min(tokens_max));
     loop {
+        if out.len() >= tokens_max {
+            let message = format!("out of memory: a statement is limited to {tokens_max} tokens");
+            return Err(
+                Error::new(sqlstate::OUT_OF_MEMORY, message).hint("Split the statement, or use COPY.")
+            );
+        }
         lexer.skip_space()?;
         let token = lexer.token()?;
         out.push(token);

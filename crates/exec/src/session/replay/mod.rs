@@ -509,7 +509,7 @@ impl Session {
         run: Run,
         recorder: &mut Recorder<'_, NullSink>,
     ) -> Result<Completion> {
-        let mut output = Output::new(recorder, run.describe);
+        let mut output = Output::new(recorder, run.describe, &self.memory);
         let done = self.start_portal(portal, kind, run, &mut output).await;
         self.leave_past(Some(&mut *portal));
         let completion = done?;
