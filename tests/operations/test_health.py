@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from chaos.cluster import RPC_PORTS, own_host
-from conftest import Founder, eventually, psql
+from conftest import Founder, eventually, holdfast, psql
 
 
 def probe(addr, path):
@@ -122,9 +122,10 @@ def test_a_draining_node_gets_no_leaderships(start):
     nodes = list(founders(start, 3, "--drain-wait", "1h"))
     for node in nodes:
         node.await_ready()
-    leader, other, draining = sorted(nodes, key=lambda node: "leading range=r1" not in node.log.read_text())
+    leader, _, draining = sorted(nodes, key=lambda node: "leading range=r1" not in node.log.read_text())
     draining.logs("draining", lambda: draining.process.send_signal(signal.SIGTERM))
     psql(leader.url(), "-c", "CREATE TABLE t (a int PRIMARY KEY)",
          "-c", "ALTER TABLE t SPLIT AT VALUES " + ", ".join(f"({key})" for key in range(11)))
-    eventually(lambda: other.metrics()["holdfast_range_leaseholders"] >= 4)
-    assert draining.metrics()["holdfast_range_leaseholders"] == 0
+    # The planner counts the replicas, and then begins its moves.
+    eventually(lambda: "12" in holdfast("node", "status", "--rpc-addr", leader.rpc_addr)[1].split())
+    assert "move the leadership" not in leader.log.read_text()
