@@ -20,7 +20,10 @@ def attempt(page, user, password, **more):
     return answer.status, answer.text().replace("&#34;", '"')
 
 
-def test_a_role_sees_what_it_sees_in_sql(secure_node, visit):
+def test_a_role_sees_what_it_sees_in_sql(start, certs, visit):
+    # A node of its own, because the statistics of a shared one have the statements of other tests.
+    secure_node = start(certs=certs)
+    psql(secure_node.url(), "-c", "CREATE ROLE ann LOGIN PASSWORD 'pencil'")
     psql(secure_node.url(), "-c", """CREATE ROLE "<i>ops" LOGIN PASSWORD 'p&ss wörd+' IN ROLE pg_monitor""")
     ops, ann = visit(secure_node, device=PHONE), visit(secure_node)
     assert {ops.request.get(path, max_redirects=0).headers["location"] for path in PATHS} == {"/login"}
