@@ -3,6 +3,7 @@
 
 mod access;
 mod reader;
+mod sections;
 mod writer;
 
 use datum::Result;

@@ -18,6 +18,11 @@ impl<'a> Reader<'a> {
         Reader { rest: bytes }
     }
 
+    /// Whether all bytes are read.
+    pub fn is_at_end(&self) -> bool {
+        self.rest.is_empty()
+    }
+
     /// Fails if bytes are left.
     pub fn end(&self, what: &str) -> Result<()> {
         if self.rest.is_empty() { Ok(()) } else { Err(corrupt(format!("{what} has bytes left over"))) }
@@ -138,7 +143,7 @@ impl<'a> Reader<'a> {
     }
 
     pub fn table(&mut self, on_commit: OnCommit) -> Result<TableDescriptor> {
-        Ok(TableDescriptor {
+        let table = TableDescriptor {
             id: self.id()?,
             version: self.uint()?,
             database: self.id()?,
@@ -162,7 +167,8 @@ impl<'a> Reader<'a> {
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,
             options: self.pairs()?,
             on_commit,
-        })
+        };
+        self.sections(table)
     }
 
     pub fn column(&mut self) -> Result<ColumnDescriptor> {

@@ -146,7 +146,7 @@ impl Writer {
             w.text(text);
         });
         self.pairs(&d.options);
-        Ok(())
+        self.sections(d)
     }
 
     pub fn column(&mut self, c: &ColumnDescriptor) -> Result<()> {

@@ -1,0 +1,30 @@
+//! Sections: optional facts that follow the fields of a table's descriptor.
+//!
+//! A section is a tag byte and its fields. It is written only if the table uses the feature. So a table without new
+//! features has the bytes that the first release wrote, and that release refuses all others.
+
+use datum::Result;
+
+use super::reader::Reader;
+use super::writer::Writer;
+use crate::corrupt;
+use crate::descriptor::TableDescriptor;
+
+impl Writer {
+    /// Writes the sections that the table needs.
+    pub fn sections(&mut self, _table: &TableDescriptor) -> Result<()> {
+        Ok(())
+    }
+}
+
+impl Reader<'_> {
+    /// Reads all sections into the table.
+    pub fn sections(&mut self, table: TableDescriptor) -> Result<TableDescriptor> {
+        while !self.is_at_end() {
+            match self.byte()? {
+                other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
+            }
+        }
+        Ok(table)
+    }
+}
