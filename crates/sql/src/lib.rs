@@ -38,6 +38,7 @@ pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESE
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{bind_default, bind_index, bind_table_expr};
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
+pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 use crate::parse::to_characters;
 pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
@@ -106,7 +107,20 @@ pub fn bind_with_uses(
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
 ) -> Result<(Statement, Uses)> {
-    let (bound, uses) = bind::statement(parsed, catalog, context)?;
+    bind_with_variables(parsed, catalog, context, None)
+}
+
+/// [`bind_with_uses`] for a statement of a routine, which can read the routine's variables.
+///
+/// # Errors
+/// As [`bind()`].
+pub fn bind_with_variables(
+    parsed: &Parsed,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+    variables: Option<&dyn Variables>,
+) -> Result<(Statement, Uses)> {
+    let (bound, uses) = bind::statement(parsed, catalog, context, variables)?;
     let statement = bound.complete(|query| optimize::plan(query, catalog, context.session));
     Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, uses))
 }

@@ -33,6 +33,7 @@ pub(crate) mod system_time;
 pub(crate) mod table;
 mod types;
 pub(crate) mod uses;
+pub(crate) mod variables;
 mod view_text;
 mod window;
 mod writable;
@@ -81,6 +82,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) ctx: &'a BindContext<'a>,
     pub(crate) cols: Vec<ColMeta>,
     pub(crate) params: Vec<Option<Type>>,
+    /// The variables of the routine that the statement is part of.
+    pub(crate) variables: Option<&'a dyn variables::Variables>,
     pub(crate) levels: Vec<Level>,
     /// Column references with their places, for messages.
     pub(crate) seen: Vec<(ColId, Pos)>,
@@ -131,6 +134,7 @@ impl<'a> Binder<'a> {
             ctx,
             cols: Vec::new(),
             params: ctx.params.to_vec(),
+            variables: None,
             levels: Vec::new(),
             seen: Vec::new(),
             lateral: false,
@@ -359,8 +363,10 @@ pub(crate) fn statement(
     parsed: &Parsed,
     catalog: &dyn CatalogView,
     ctx: &BindContext<'_>,
+    variables: Option<&dyn variables::Variables>,
 ) -> Result<(Bound, uses::Uses)> {
     let mut binder = Binder::new(catalog, ctx, parsed.source.clone());
+    binder.variables = variables;
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;
     Ok((bound, binder.finish_uses()))

@@ -31,6 +31,9 @@ impl Binder<'_> {
                 | Ast::Prepare { .. }
                 | Ast::Execute { .. }
         );
+        if !takes_params || matches!(statement, Ast::Copy(_) | Ast::Prepare { .. }) {
+            self.variables = None;
+        }
         if !takes_params && let Some(error) = parsed.first_param() {
             return Err(error);
         }

@@ -58,7 +58,8 @@ impl Binder<'_> {
                         && query.limit.is_none()
                         && query.offset.is_none() =>
                 {
-                    self.insert_values(&table, rows, &targets, explicit, insert, &mut defaulted)?
+                    let rows = self.rows_with_variable_fields(rows)?;
+                    self.insert_values(&table, &rows, &targets, explicit, insert, &mut defaulted)?
                 }
                 _ => {
                     let mut rel = {

@@ -25,6 +25,11 @@ impl Binder<'_> {
 
     fn expr_inner(&mut self, e: &ast::Expr) -> Result<Expr> {
         let pos = e.pos;
+        if self.variables.is_some()
+            && let Some(value) = self.variable_value(e)?
+        {
+            return Ok(value);
+        }
         match &e.kind {
             ExprKind::Column(name) => Ok(match self.resolve(name, pos)? {
                 Found::Column(id) => self.column(id),
@@ -185,7 +190,7 @@ impl Binder<'_> {
             ExprKind::Array(items) => self.array(items, pos, None),
             ExprKind::Row(items) => {
                 let mut out = Vec::with_capacity(items.len());
-                for item in items {
+                for item in self.with_variable_fields(items)?.iter() {
                     match (&item.kind, present_row(self.expr(item)?)) {
                         // ROW(t.*) has the fields of t.
                         (ExprKind::Star(_), Expr::Row(fields, _)) => out.extend(fields),

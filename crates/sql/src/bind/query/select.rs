@@ -269,6 +269,13 @@ impl Binder<'_> {
         let mut out = Vec::with_capacity(items.len());
         for item in items {
             let pos = item.expr.pos;
+            if let Some(fields) = self.variable_fields(&item.expr)? {
+                for field in &fields {
+                    let (expr, name) = (self.expr(field)?, column_name(field).into());
+                    out.push(Item { expr, name, pos, hidden: false });
+                }
+                continue;
+            }
             match &item.expr.kind {
                 ExprKind::Star(name) => {
                     let cols = if name.is_empty() {

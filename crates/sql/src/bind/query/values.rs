@@ -12,7 +12,7 @@ impl Binder<'_> {
     /// VALUES as a query.
     pub(crate) fn values(&mut self, rows: &[Vec<ast::Expr>]) -> Result<Rel> {
         self.levels.push(Level::new());
-        let out = self.values_inner(rows);
+        let out = self.rows_with_variable_fields(rows).and_then(|rows| self.values_inner(&rows));
         self.levels.pop();
         out
     }

@@ -1,0 +1,143 @@
+//! [`Variables`]: the names of a routine's parameters and variables in its statements.
+//!
+//! A variable becomes a parameter of the statement, so one plan serves all of its values. Views, policies and the
+//! expressions that tables store never see variables.
+
+use std::borrow::Cow;
+
+use datum::error::sqlstate;
+use datum::{Error, Expr, Result};
+
+use super::Binder;
+use crate::parse::ast::{self, ExprKind, Name, Pos};
+
+/// Which one is meant if a name matches both a variable and a column.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum VariableConflict {
+    /// Neither: the name is ambiguous (42702).
+    #[default]
+    Error,
+    /// The variable.
+    UseVariable,
+    /// The column.
+    UseColumn,
+}
+
+/// The variables that a statement can read.
+pub trait Variables {
+    /// The value of `a`, `a.b` or `a.b.c`, as an expression over [`Expr::Param`]. `$1` comes as the name `$1`.
+    ///
+    /// # Errors
+    /// If the name begins with a record that has no such field. The binder reports it unless a column has the name.
+    fn lookup(&self, name: &[&str]) -> Result<Option<Expr>>;
+
+    /// The rule for names that also match a column.
+    fn conflict(&self) -> VariableConflict;
+}
+
+impl<'a> Binder<'a> {
+    fn visible_variables(&self) -> Option<&'a dyn Variables> {
+        self.variables.filter(|_| !self.levels.iter().any(|level| level.opaque))
+    }
+
+    /// The variable that a column reference or `name.*` means. `None` if it means a column or a table, or nothing.
+    pub(crate) fn variable(&mut self, name: &[Name], is_star: bool, pos: Pos) -> Result<Option<Expr>> {
+        let Some(variables) = self.visible_variables() else { return Ok(None) };
+        let parts: Vec<&str> = name.iter().map(|part| part.text.as_str()).collect();
+        let found = match variables.lookup(&parts) {
+            Ok(Some(value)) if is_star && !is_row(self, &value) => return Ok(None),
+            Ok(Some(value)) => Ok(value),
+            Ok(None) => return Ok(None),
+            Err(error) => Err(error.at(pos as usize)),
+        };
+        if variables.conflict() == VariableConflict::UseVariable && found.is_ok() {
+            return found.map(Some);
+        }
+        let seen = self.seen.len();
+        let column = match is_star {
+            true => self.resolve_star(name, pos).map(drop),
+            false => self.resolve(name, pos).map(drop),
+        };
+        self.seen.truncate(seen);
+        match column {
+            Ok(()) if found.is_ok() && variables.conflict() == VariableConflict::Error => {
+                let shown = parts.join(".") + if is_star { ".*" } else { "" };
+                Err(Error::new(
+                    sqlstate::AMBIGUOUS_COLUMN,
+                    format!("column reference \"{shown}\" is ambiguous"),
+                )
+                .detail("It could refer to either a PL/pgSQL variable or a table column.")
+                .at(pos as usize))
+            }
+            Ok(()) => Ok(None),
+            Err(error) if error.code() == sqlstate::AMBIGUOUS_COLUMN => Err(error),
+            Err(_) => found.map(Some),
+        }
+    }
+
+    /// The value of an expression that is only the name of a variable.
+    pub(crate) fn variable_value(&mut self, e: &ast::Expr) -> Result<Option<Expr>> {
+        match &e.kind {
+            ExprKind::Column(name) => self.variable(name, false, e.pos),
+            ExprKind::Star(name) if !name.is_empty() => self.variable(name, true, e.pos),
+            ExprKind::Param(n) => match self.visible_variables() {
+                Some(variables) => variables.lookup(&[&format!("${n}")]),
+                None => Ok(None),
+            },
+            _ => Ok(None),
+        }
+    }
+
+    /// One reference for each field, if the expression is `name.*` or `(name).*` of a record variable.
+    pub(crate) fn variable_fields(&mut self, e: &ast::Expr) -> Result<Option<Vec<ast::Expr>>> {
+        if self.variables.is_none() {
+            return Ok(None);
+        }
+        let record = match &e.kind {
+            ExprKind::Star(_) => e,
+            ExprKind::FieldStar(inner) => &**inner,
+            _ => return Ok(None),
+        };
+        let Some(value) = self.variable_value(record)? else { return Ok(None) };
+        let Some(fields) = self.fields_of(&value) else {
+            let message = "record type has not been registered";
+            return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
+        };
+        let field = |name: &smol_str::SmolStr| {
+            let name = Name { text: name.clone(), pos: e.pos };
+            ast::Expr { kind: ExprKind::Field(Box::new(record.clone()), name), pos: e.pos }
+        };
+        Ok(Some(fields.iter().map(|(name, _)| field(name)).collect()))
+    }
+
+    /// A list of expressions, with the fields of record variables in place of `name.*`.
+    pub(crate) fn with_variable_fields<'e>(&mut self, list: &'e [ast::Expr]) -> Result<Cow<'e, [ast::Expr]>> {
+        if self.variables.is_none() {
+            return Ok(Cow::Borrowed(list));
+        }
+        let mut out = Vec::with_capacity(list.len());
+        for e in list {
+            match self.variable_fields(e)? {
+                Some(fields) => out.extend(fields),
+                None => out.push(e.clone()),
+            }
+        }
+        Ok(Cow::Owned(out))
+    }
+
+    /// The same for the rows of VALUES.
+    pub(crate) fn rows_with_variable_fields<'e>(
+        &mut self,
+        rows: &'e [Vec<ast::Expr>],
+    ) -> Result<Cow<'e, [Vec<ast::Expr>]>> {
+        if self.variables.is_none() {
+            return Ok(Cow::Borrowed(rows));
+        }
+        let rows = rows.iter().map(|row| self.with_variable_fields(row).map(Cow::into_owned));
+        rows.collect::<Result<Vec<_>>>().map(Cow::Owned)
+    }
+}
+
+fn is_row(binder: &Binder<'_>, value: &Expr) -> bool {
+    value.ty() == datum::Type::Record || binder.fields_of(value).is_some()
+}
