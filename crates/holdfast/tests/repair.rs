@@ -63,9 +63,15 @@ async fn until_consistent(cluster: &Cluster, node: usize) {
     let all_whole = async || client.query("SHOW RANGES", &[]).await.is_ok_and(|all| all.iter().all(is_whole));
     until("all ranges have three replicas", all_whole).await;
     until_all_live(cluster).await;
-    let (status, output) = cluster.debug(node, &["check"]);
-    assert_eq!(status, 0, "{output}");
-    assert!(output.contains("ranges: 3 consistent") && output.contains("indexes: 1 consistent"), "{output}");
+    // While five nodes are listed, lost ones included, the system keys are split off. A range that is split or merged
+    // during the check is not fully checked.
+    until("all ranges are checked", async || {
+        let (status, output) = cluster.debug(node, &["check"]);
+        assert_ne!(status, 3, "{output}");
+        let has_all = ["ranges: 3 consistent", "ranges: 4 consistent"].iter().any(|all| output.contains(all));
+        status == 0 && has_all && output.contains("indexes: 1 consistent")
+    })
+    .await;
 }
 
 async fn range_log(client: &Client) -> String {
