@@ -166,6 +166,27 @@ fn has_applied(range: RangeId, guard: &PurgeGuard) -> io::Result<bool> {
     Ok(data.get(Space::Local, &key).map_err(failed)?.is_some())
 }
 
+/// The last applied entry, if the log on disk contradicts it. `last` is the last entry of the log.
+///
+/// A follower applies committed entries before they are in its log on disk. If they replace entries of an earlier
+/// leader, a crash can leave those in the log.
+fn contradicted(
+    range: RangeId,
+    log: &dyn Engine,
+    data: &dyn Engine,
+    last: LogId,
+) -> io::Result<Option<LogId>> {
+    let applied =
+        data.get(Space::Local, &keys::range_state_key(range, RangeState::Applied)).map_err(failed)?;
+    let applied = applied.map(|bytes| Applied::decode(&bytes)).transpose().map_err(|e| corrupt(range, e))?;
+    let Some(applied) = applied.and_then(|applied| applied.last) else { return Ok(None) };
+    let differs = match log.get(Space::Log, &keys::entry_key(range, applied.index)).map_err(failed)? {
+        Some(entry) => Entry::decode(&entry).map_err(|e| corrupt(range, e))?.id != applied,
+        None => last.index < applied.index && last.term > applied.term,
+    };
+    Ok(differs.then_some(applied))
+}
+
 impl LogStore {
     /// Opens the log of a range.
     pub(crate) fn open(
@@ -199,12 +220,27 @@ impl LogStore {
             purged = Some(LogId::default());
         }
         let mut last = purged;
-        let first = there.unwrap_or_else(|| purged.map_or(0, |id| id.index + 1));
+        let mut first = there.unwrap_or_else(|| purged.map_or(0, |id| id.index + 1));
         if cursor.seek_to_last().map_err(failed)? {
             let entry = Entry::decode(cursor.value()).map_err(|e| corrupt(range, e))?;
             last = last.max(Some(entry.id));
         }
         drop(cursor);
+        if let (Some(data), Some(end)) = (&guard, last)
+            && let Some(applied) = contradicted(range, &*engine, &**data, end)?
+        {
+            // The entries up to the applied one are not needed. Those after it follow an entry that was replaced, so
+            // they can never be committed. T13: the applied state takes their place only when it is durable.
+            tracing::info!(%range, %applied, "deleting log entries that a later leader has replaced");
+            data.sync().map_err(failed)?;
+            let key = keys::raft_state_key(range, RaftState::Purged);
+            let delete = |batch: &mut storage::WriteBatch| {
+                batch.delete_range(Space::Log, &lower, &upper);
+                batch.put(Space::Log, &key, &applied.encode());
+            };
+            writer.enqueue(true, delete, None);
+            (purged, last, first) = (Some(applied), Some(applied), applied.index + 1);
+        }
         let appended = match last == purged {
             true => 0,
             false => engine.approximate_size(Space::Log, &lower, &upper).map_err(failed)?,
@@ -640,6 +676,30 @@ mod tests {
             drop(stall);
             let expected = if truncate { vec![2, 3, 4] } else { vec![5, 6, 7] };
             assert_eq!(indexes(&read.await.unwrap().unwrap()), expected);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn entries_that_contradict_the_applied_state_are_deleted_at_the_start() {
+        // The log has the entries 0 to 9 of term 1.
+        for (term, index, is_kept) in [(1, 6, true), (2, 6, false), (2, 9, false), (0, 12, false)] {
+            let (before, _) = ten_entries().await;
+            let (last, data) = (Some(LogId { term, index }), Arc::new(MemEngine::new()));
+            let mut batch = storage::WriteBatch::new();
+            let applied = Applied { last, ..Applied::default() }.encode();
+            batch.put(Space::Local, &keys::range_state_key(RANGE, RangeState::Applied), &applied);
+            data.write(&batch).unwrap();
+            // The second start reads only what the first one has written.
+            for guard in [Some(data as Arc<dyn Engine>), None] {
+                let Shared { env, engine, writer, .. } = &*before.0;
+                let (env, engine, writer) = (env.clone(), engine.clone(), writer.clone());
+                let mut store = LogStore::open(RANGE, env, engine, writer, guard, Bugs::default()).unwrap();
+                let state = store.get_log_state().await.unwrap();
+                let last = last.map(log_id_to);
+                let expected = if is_kept { (None, Some(log_id(9))) } else { (last, last) };
+                assert_eq!((state.last_purged_log_id, state.last_log_id), expected, "applied {term}.{index}");
+                written(&mut store).await;
+            }
         }
     }
 
