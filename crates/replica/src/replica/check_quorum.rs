@@ -59,6 +59,11 @@ impl Replica {
         }
     }
 
+    /// Whether this replica leads, and has lost its quorum.
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        *self.quorum.lost.borrow() && self.is_leading()
+    }
+
     /// The end of an error message of a leader: the voters that do not answer, if there are any.
     pub(super) fn unreachable(&self) -> String {
         let silent: Vec<String> = self.lease.silent_voters().iter().map(NodeId::to_string).collect();

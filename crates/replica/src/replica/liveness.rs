@@ -140,6 +140,10 @@ impl Replica {
     /// See [`crate::Store::doubt_leader`].
     pub(crate) fn doubt_leader(&self) {
         self.election_timer.doubt();
+        if self.is_leading() {
+            // Its heartbeats show whether it has a quorum.
+            self.wake();
+        }
     }
 
     /// This node can reach `node` again.

@@ -36,9 +36,16 @@ impl Store {
         self.0.all_that(|replica| replica.is_expired()).iter().map(|replica| replica.range()).collect()
     }
 
+    /// [`Store::leaderless`], and the ranges that are led here without a quorum. A leader that was isolated learns of no
+    /// later term if the other replicas have been merged or moved away.
+    pub fn possibly_outdated(&self) -> Vec<RangeId> {
+        let found = self.0.all_that(|replica| replica.is_expired() || replica.has_lost_quorum());
+        found.iter().map(|replica| replica.range()).collect()
+    }
+
     /// There is a sign that the replica of `range` here is outdated. If the range is quiescent, the replica would wait
     /// minutes for a heartbeat; now it asks for votes. A leader that still has it as a member answers with a heartbeat.
-    /// Otherwise it becomes [`Store::leaderless`].
+    /// Otherwise it becomes [`Store::possibly_outdated`]. So does a quiescent leader that gets no answers.
     pub fn doubt_leader(&self, range: RangeId) {
         if let Some(replica) = self.0.get(range) {
             replica.doubt_leader();

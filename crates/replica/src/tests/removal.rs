@@ -356,3 +356,17 @@ async fn a_removed_replica_that_has_the_keys_of_a_new_one_notices_its_removal() 
     }
     cluster.network.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_whose_followers_are_gone_is_possibly_outdated() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, ..) = quiescent(&cluster, R1).await;
+    leader.doubt_leader(R1);
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    assert_eq!(leader.possibly_outdated(), []);
+    cluster.network.block_range(leader.node(), R1);
+    leader.doubt_leader(R1);
+    let noticed = until("the leader notices it", || leader.possibly_outdated() == [R1]);
+    assert!(tokio::time::timeout(Duration::from_secs(2), noticed).await.is_ok());
+    cluster.network.shutdown().await;
+}

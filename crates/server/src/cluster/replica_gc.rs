@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::calls::Call;
 use super::peers::Peers;
 
-/// Interval between two passes. Other nodes are asked only if a range has no leader or a replica is in quarantine.
+/// Interval between two passes. Other nodes are asked only if a range has no leader or no quorum, or a replica is in quarantine.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// Runs until `stop`.
@@ -22,13 +22,13 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
             delete_quarantined(&store, &peers).await;
-            delete_merged(&store, &peers).await;
-            let leaderless = store.leaderless();
-            if leaderless.is_empty() {
+            let outdated = store.possibly_outdated();
+            delete_merged(&store, &peers, &outdated).await;
+            if outdated.is_empty() {
                 continue;
             }
             for node in peers.live() {
-                for range in led_without(&peers, &store, node, leaderless.clone()).await {
+                for range in led_without(&peers, &store, node, outdated.clone()).await {
                     let again =
                         async { led_without(&peers, &store, node, vec![range]).await.contains(&range) };
                     match store.remove(range, again).await {
@@ -46,9 +46,9 @@ pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
 }
 
 /// Deletes replicas of ranges that were merged while this node was away or behind (M5).
-async fn delete_merged(store: &Store, peers: &Peers) {
+async fn delete_merged(store: &Store, peers: &Peers, outdated: &[RangeId]) {
     let frozen = store.frozen().into_iter().map(|merge| merge.right.id);
-    let suspects: Vec<RangeId> = frozen.chain(store.leaderless()).chain(store.quarantined()).collect();
+    let suspects: Vec<RangeId> = frozen.chain(outdated.iter().copied()).chain(store.quarantined()).collect();
     if suspects.is_empty() {
         return;
     }
