@@ -632,7 +632,9 @@ impl Replica {
         // Each step renews the lease: that of a quiescent range has expired, and then openraft refuses a change.
         self.has_quorum().await;
         self.group.add_learners(term, voters).await.map_err(failed)?;
-        for node in voters.iter().filter(|node| !before.voters().any(|voter| voter == **node)) {
+        // This leader has applied the log. It can be new itself: a joint configuration may have elected it.
+        let is_new = |node: NodeId| node != self.shared.node && !before.voters().any(|voter| voter == node);
+        for node in voters.iter().filter(|node| is_new(**node)) {
             self.wait_until_applied_at(*node, before.generation).await?;
         }
         // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the range

@@ -19,3 +19,12 @@ pub(crate) fn granted(reply: Reply) -> bool {
         _ => false,
     }
 }
+
+/// The same from the target of a leadership transfer. Voters grant it although they have a leader.
+pub(crate) fn vote_in_transfer(node: base::NodeId, term: u64) -> Message {
+    let mut message = vote_request(term, node.0);
+    if let Request::Vote(request) = &mut message.0 {
+        request.leadership_transfer = true;
+    }
+    message
+}

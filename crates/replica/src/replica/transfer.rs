@@ -17,6 +17,7 @@ use proto::wire::replication::{HandOver, HeldLock, Proposal};
 
 use super::{Incarnation, Replica, Status};
 use crate::planted::Bug;
+use crate::raft::Leadership;
 
 /// How long a leader waits for its commands in flight, and for its handoff state to be in the log.
 const DRAIN_MAX: Duration = Duration::from_millis(200);
@@ -51,8 +52,12 @@ impl Replica {
         self.log_handoff_state(&incarnation, locks).await;
         let mut status = self.status.subscribe();
         let led = |status: &Status| !matches!(status, Status::Following(None));
+        // openraft would apply the transfer to any term. This replica may be elected again before its status shows it.
+        let is_same_term = || self.group.leadership() == Leadership::Here(term);
         for _ in 0..2 {
-            if let Err(error) = self.group.transfer(target).await {
+            if is_same_term()
+                && let Err(error) = self.group.transfer(target).await
+            {
                 tracing::debug!(range = %self.range, to = %target, %error, "cannot transfer the leadership");
             }
             if tokio::time::timeout(self.shared.config.lease / 2, status.wait_for(led)).await.is_ok() {
@@ -62,7 +67,9 @@ impl Replica {
         }
         // Without heartbeats the followers elect a leader. This replica cannot lead again in the term that it gave up.
         tracing::info!(range = %self.range, to = %target, "the target of the leadership transfer has not taken over yet");
-        self.group.allow_heartbeats(false);
+        if is_same_term() {
+            self.group.allow_heartbeats(false);
+        }
         drop(status.wait_for(led).await);
     }
 

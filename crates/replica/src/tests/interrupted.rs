@@ -1,0 +1,69 @@
+//! Leadership transfers and changes of voters during which another term begins.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::NodeId;
+
+use super::removal::{set_voters, until};
+use super::split::{Cluster, NODES};
+use crate::Config;
+use crate::planted::Bugs;
+use crate::raft::Leadership;
+use crate::testing::{R1, commit};
+
+/// The target begins a new term and fails. The old leader is elected again at about the time at which it repeats the
+/// transfer.
+#[tokio::test(start_paused = true)]
+async fn a_transfer_that_is_repeated_does_not_stop_a_later_term() {
+    let repeated_after = Config::default().lease / 2;
+    for early in (0..200).step_by(10) {
+        let cluster = Cluster::start(Bugs::default()).await;
+        let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+        let target = NODES.into_iter().find(|node| *node != leader).expect("a follower");
+        let store = cluster.store(leader);
+        let replica = store.replica(R1).expect("a replica");
+        let Leadership::Here(term) = replica.group().leadership() else { panic!("it leads") };
+        cluster.network.block_range(target, R1);
+        cluster.network.delay(Duration::from_millis(15));
+        let failing = async {
+            tokio::time::sleep(repeated_after - Duration::from_millis(early)).await;
+            for node in NODES.into_iter().filter(|node| *node != target) {
+                cluster
+                    .store(node)
+                    .receive(R1, crate::raft::testing::vote_in_transfer(target, term + 1))
+                    .await;
+            }
+        };
+        tokio::join!(store.transfer_leadership(R1, target), failing);
+        let writing = tokio::time::timeout(Duration::from_secs(10), cluster.send(R1, commit(&["b"])));
+        assert!(writing.await.is_ok(), "{early} ms");
+        cluster.network.shutdown().await;
+    }
+}
+
+/// Its descriptor still lists it as a learner.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_a_joint_configuration_has_elected_completes_the_change() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let new = NODES.into_iter().find(|node| *node != leader).expect("a follower");
+    let others: Vec<NodeId> = NODES.into_iter().filter(|node| *node != new).collect();
+    set_voters(&cluster, R1, &others).await;
+    let (all, old, store) = (BTreeSet::from(NODES), cluster.store(leader), cluster.store(new));
+    let replica = old.replica(R1).expect("a replica");
+    tokio::select! {
+        biased;
+        () = async {
+            while !replica.group().all_voters().contains(&new) {
+                tokio::time::sleep(Duration::from_micros(100)).await;
+            }
+        } => {}
+        changed = old.change_voters(R1, &all) => panic!("there was no joint configuration: {changed:?}"),
+    }
+    old.transfer_leadership(R1, new).await;
+    until("the new voter leads", || store.is_leading(R1)).await;
+    assert_eq!(store.led_range(R1).expect("a descriptor").expect("it leads").voters().count(), 2);
+    assert_eq!(store.change_voters(R1, &all).await, Ok(()));
+    cluster.network.shutdown().await;
+}
