@@ -36,6 +36,10 @@ pub trait CatalogView: Send + Sync {
     fn table_by_id(&self, id: DescriptorId) -> Option<Arc<TableDescriptor>>;
     /// A sequence.
     fn sequence(&self, schema: DescriptorId, name: &str) -> Option<Arc<SequenceDescriptor>>;
+    /// The functions and procedures of this name that users have created.
+    fn routines(&self, _schema: DescriptorId, _name: &str) -> Vec<Arc<crate::RoutineDescriptor>> {
+        Vec::new()
+    }
     /// An index by its name: the table it is on, and which.
     fn index(&self, schema: DescriptorId, name: &str) -> Option<(Arc<TableDescriptor>, IndexId)>;
     /// A type made by CREATE TYPE.

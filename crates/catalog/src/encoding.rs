@@ -3,6 +3,7 @@
 
 mod access;
 mod reader;
+mod routine;
 mod sections;
 mod writer;
 
@@ -77,6 +78,10 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
                 w.id(*table);
                 w.uint(u64::from(*column));
             });
+        }
+        Descriptor::Routine(d) => {
+            w.byte(16);
+            w.routine(d);
         }
         Descriptor::Role(d) => {
             // Nodes of the first release know only the first kind.
@@ -164,6 +169,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             .into(),
         ),
         4 => Descriptor::Sequence(r.sequence()?.into()),
+        16 => Descriptor::Routine(r.routine()?.into()),
         // The first release stored any text as a password, and never checked it. It does not count.
         5 => Descriptor::Role(RoleDescriptor { password: None, ..r.role()? }.into()),
         13 => {

@@ -151,6 +151,13 @@ impl CatalogView for SessionCatalog {
         }
     }
 
+    fn routines(&self, schema: DescriptorId, name: &str) -> Vec<Arc<RoutineDescriptor>> {
+        let mut found = self.snapshot.routines_named(schema, name);
+        // All databases share the system schemas.
+        found.retain(|routine| routine.database == self.database);
+        found
+    }
+
     fn index(&self, schema: DescriptorId, name: &str) -> Option<(Arc<TableDescriptor>, IndexId)> {
         match self.snapshot.relation(schema, name)? {
             Relation::Index(table, index) => Some((self.snapshot.table_by_id(table)?.clone(), index)),

@@ -33,6 +33,8 @@ pub struct Snapshot {
     databases: OrdMap<String, DescriptorId>,
     schemas: OrdMap<(DescriptorId, String), DescriptorId>,
     relations: OrdMap<(DescriptorId, String), Relation>,
+    /// Schema, name and id of each routine.
+    routines: OrdSet<(DescriptorId, String, DescriptorId)>,
     types: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Types by the OID of their array type.
     array_types: OrdMap<DescriptorId, DescriptorId>,
@@ -83,6 +85,9 @@ impl Snapshot {
             Descriptor::Type(d) => {
                 self.types.insert((d.schema, d.name.clone()), id);
                 self.array_types.insert(d.array_id, id);
+            }
+            Descriptor::Routine(d) => {
+                self.routines.insert((d.schema, d.name.clone(), id));
             }
             Descriptor::Role(d) => {
                 self.roles.insert(d.name.clone(), id);
@@ -142,6 +147,9 @@ impl Snapshot {
                     self.types.remove(&name);
                 }
                 self.array_types.remove(&d.array_id);
+            }
+            Descriptor::Routine(d) => {
+                self.routines.remove(&(d.schema, d.name.clone(), id));
             }
             Descriptor::Role(d) => {
                 self.roles.remove(&d.name);
@@ -326,6 +334,47 @@ impl Snapshot {
             Some(Descriptor::Sequence(s)) => Some(s),
             _ => None,
         }
+    }
+
+    /// A function or procedure.
+    pub fn routine_by_id(&self, id: DescriptorId) -> Option<&Arc<RoutineDescriptor>> {
+        match self.get(id) {
+            Some(Descriptor::Routine(r)) => Some(r),
+            _ => None,
+        }
+    }
+
+    /// The functions and procedures of this name, with their types as the catalog has them now.
+    pub fn routines_named(&self, schema: DescriptorId, name: &str) -> Vec<Arc<RoutineDescriptor>> {
+        if self.routines.is_empty() {
+            return Vec::new();
+        }
+        let key = |id: u32| (schema, name.to_owned(), DescriptorId(id));
+        self.routines
+            .range(key(0)..=key(u32::MAX))
+            .filter_map(|(_, _, id)| self.present_routine(*id))
+            .collect()
+    }
+
+    /// The same for all routines of a database, by schema and name.
+    pub fn routines(&self, database: DescriptorId) -> impl Iterator<Item = Arc<RoutineDescriptor>> {
+        let all = self.routines.iter().filter_map(|(_, _, id)| self.present_routine(*id));
+        all.filter(move |routine| routine.database == database)
+    }
+
+    /// The same for one routine.
+    pub fn present_routine(&self, id: DescriptorId) -> Option<Arc<RoutineDescriptor>> {
+        let mut routine = self.routine_by_id(id)?.clone();
+        let mut types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
+        if types.any(|ty| ty.exact().is_some_and(is_users)) {
+            let own = Arc::make_mut(&mut routine);
+            for ty in own.params.iter_mut().map(|param| &mut param.ty).chain([&mut own.returns]) {
+                if let RoutineType::Exact(ty) = ty {
+                    *ty = self.present_type(*ty);
+                }
+            }
+        }
+        Some(routine)
     }
 
     /// The table of an index, and the index, by the index's OID.

@@ -163,6 +163,10 @@ pub trait Session: Send + Sync {
     /// A function of session or catalog state by name (current_user, current_schema, nextval, currval, pg_get_indexdef,
     /// format_type, to_regclass, pg_table_is_visible, obj_description …): strict or not as its registry entry says.
     fn call(&self, name: &str, args: &[Datum]) -> Result<Datum>;
+    /// The rows of a user's function, one value for each. [`crate::routine`] describes the arguments.
+    fn call_routine(&self, _args: &[Datum], _types: &[Type]) -> Result<Arc<[Datum]>> {
+        Err(crate::Error::unsupported("a user-defined function in this place"))
+    }
     /// The settings that text formats, casts and date functions depend on. Sessions override it with their own.
     fn format_settings(&self) -> &FormatSettings {
         default_settings()

@@ -95,7 +95,7 @@ fn fold_node(expr: Expr, most: Volatility, ctx: &EvalContext<'_>) -> Expr {
                     {
                         return Expr::Const(Datum::Null, *ty);
                     }
-                    within(function.volatility, most)
+                    within(function.volatility, most) && function.name != crate::routine::NAME
                 }
                 Expr::AnyAll { function, .. } => within(function.volatility, most),
                 Expr::Cast { expr, to, .. } => within(cast_volatility(expr.ty(), to.ty), most),

@@ -22,6 +22,7 @@ pub mod json;
 pub mod key;
 pub mod numeric;
 pub mod program;
+pub mod routine;
 pub mod row;
 pub mod settings;
 pub mod text;

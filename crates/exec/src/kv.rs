@@ -33,6 +33,8 @@ pub(crate) struct Txn {
     /// The read timestamp, shared with the session.
     pub snapshot: Arc<Mutex<Timestamp>>,
     conflict: Option<txn::Error>,
+    /// The number of puts and deletes.
+    pub writes: u64,
     /// The snapshot was taken for the current statement.
     fresh: bool,
     /// What it has read by key, see [`crate::hot_rows`].
@@ -54,6 +56,7 @@ impl Txn {
             snapshot: Arc::new(Mutex::new(inner.read_ts().unwrap_or_default())),
             inner,
             conflict: None,
+            writes: 0,
             fresh: false,
             seen: Seen::default(),
             has_queued: false,
@@ -173,6 +176,11 @@ impl Txn {
     /// See [`Transaction::resume_statement`].
     pub fn resume_statement(&mut self, mark: StatementMark) {
         self.inner.resume_statement(mark);
+    }
+
+    /// See [`Transaction::return_to`].
+    pub fn return_to(&mut self, mark: StatementMark) {
+        self.inner.return_to(mark);
     }
 
     /// The read timestamp, once a statement has begun.
@@ -323,12 +331,14 @@ impl Txn {
 
     pub fn put(&mut self, key: Key, value: impl Into<Bytes>) -> Result<()> {
         self.seen.change(&key);
+        self.writes += 1;
         let put = self.inner.put(key, value.into());
         self.note(put)
     }
 
     pub fn delete(&mut self, key: Key) -> Result<()> {
         self.seen.change(&key);
+        self.writes += 1;
         let deleted = self.inner.delete(key);
         self.note(deleted)
     }

@@ -44,6 +44,7 @@ mod operators;
 pub mod planted;
 mod pushdown;
 mod rmw_prediction;
+mod routines;
 pub mod sequence;
 pub mod session;
 pub mod settings;

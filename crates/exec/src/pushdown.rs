@@ -17,7 +17,7 @@ fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     if matches!(expr, Expr::Const(..)) {
         return Ok(expr.clone());
     }
-    if !expr.has_columns() && expr.volatility() != Volatility::Volatile {
+    if !expr.has_columns() && expr.volatility() != Volatility::Volatile && !expr.calls_routine() {
         let ty = expr.ty();
         // Keep a part that fails: it may never be evaluated.
         return Ok(match expr.eval(&[], eval) {
@@ -44,6 +44,7 @@ pub(crate) fn is_never(filter: &Expr, eval: &EvalContext<'_>) -> bool {
     match filter {
         Expr::And(parts) => parts.iter().any(|part| is_never(part, eval)),
         other if other.has_columns() || other.volatility() == Volatility::Volatile => false,
+        other if other.calls_routine() => false,
         other => matches!(other.eval(&[], eval), Ok(Datum::Bool(false) | Datum::Null)),
     }
 }

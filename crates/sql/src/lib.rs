@@ -35,6 +35,7 @@ use datum::expr::Session;
 use datum::{Error, Expr, FormatSettings, Result, Type};
 
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
+pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{bind_default, bind_index, bind_table_expr};
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};

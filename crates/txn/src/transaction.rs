@@ -162,6 +162,11 @@ impl Transaction {
         self.locks.live.iter().for_each(Registration::beat);
     }
 
+    /// Continues a marked statement after statements inside of it, and removes the mark.
+    pub fn return_to(&mut self, mark: StatementMark) {
+        self.buffer.return_to(mark);
+    }
+
     /// Writes a value at COMMIT.
     ///
     /// # Errors

@@ -146,7 +146,9 @@ impl<'a> Object<'a> {
             ObjectKind::Table if self.database.is_none() && !SECRET_TABLES.contains(&self.name) => {
                 Privileges::SELECT
             }
-            ObjectKind::Function if OPERATOR_FUNCTIONS.contains(&self.name) => Privileges::NONE,
+            ObjectKind::Function if self.database.is_none() && OPERATOR_FUNCTIONS.contains(&self.name) => {
+                Privileges::NONE
+            }
             kind => return kind.default_acl(self.owner),
         };
         granted(self.owner, [(self.owner, self.kind.privileges()), (PUBLIC, to_public)])
@@ -169,6 +171,9 @@ impl Snapshot {
             match self.get(id)? {
                 Descriptor::Database(d) => {
                     (ObjectKind::Database, "database", &d.name, &d.owner, None, DescriptorId(0))
+                }
+                Descriptor::Routine(r) => {
+                    (ObjectKind::Function, r.kind.noun(), &r.name, &r.owner, Some(r.schema), r.database)
                 }
                 Descriptor::Sequence(s) => {
                     (ObjectKind::Sequence, "sequence", &s.name, &s.owner, Some(s.schema), s.database)

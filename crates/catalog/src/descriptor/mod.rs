@@ -2,11 +2,13 @@
 //! version.
 
 mod objects;
+mod routine;
 mod table;
 
 use std::sync::Arc;
 
 pub use objects::*;
+pub use routine::*;
 pub use table::*;
 
 use crate::access::{Access, DefaultPrivileges};
@@ -30,6 +32,8 @@ pub enum Descriptor {
     Table(Arc<TableDescriptor>),
     /// A sequence.
     Sequence(Arc<SequenceDescriptor>),
+    /// A function or procedure.
+    Routine(Arc<RoutineDescriptor>),
     /// A type made by CREATE TYPE.
     Type(Arc<TypeDescriptor>),
     /// A role.

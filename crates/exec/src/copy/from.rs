@@ -97,7 +97,7 @@ impl Session {
                     Some(encoding) => copy.reader.push(encoding.decode(data)?.as_bytes())?,
                 }
             }
-            let mut cx = Cx { txn: &mut tx.txn, state: &mut copy.state, node };
+            let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
             let settings = cx.session().format.clone();
             loop {
                 let found = copy.reader.next(last, &copy.names).map_err(|error| {

@@ -53,7 +53,7 @@ impl Session {
         let settings = state.session.format.clone();
         let mut count = 0;
         loop {
-            let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node };
+            let mut cx = Cx::new(&mut *tx, &mut state, node);
             let Some(batch) = running.next(&mut cx).await? else { break };
             for row in batch.rows() {
                 if binary {

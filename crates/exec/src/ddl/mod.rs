@@ -128,7 +128,7 @@ impl Ddl<'_> {
 
     /// The context for reading and writing rows.
     pub fn cx(&mut self) -> Cx<'_> {
-        Cx { txn: &mut self.tx.txn, state: &mut self.state, node: self.node }
+        Cx::new(&mut *self.tx, &mut self.state, self.node)
     }
 
     pub fn catalog(&self) -> &Snapshot {

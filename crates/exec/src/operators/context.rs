@@ -9,9 +9,9 @@ use datum::{Batch, Datum, EvalContext, Result};
 use sql::plan::Plan;
 
 use super::{BoxOperator, Next, Operator};
-use crate::kv::Txn;
 use crate::node::Node;
 use crate::session::statement::{StatementSession, Wanted};
+use crate::session::{Calls, TxHandle};
 
 /// The state of one execution of a statement. It stays when the portal is suspended.
 pub(crate) struct StatementState {
@@ -27,6 +27,8 @@ pub(crate) struct StatementState {
     pub ctes: HashMap<usize, Arc<Batch>>,
     /// Rows of the last round of recursive queries, by id.
     pub work: HashMap<u32, Arc<Batch>>,
+    /// The state for calls of user functions.
+    pub calls: Calls,
     /// The number of rows that the top node of the statement has written or deleted.
     pub affected: u64,
     /// Checks and actions of foreign keys for the end of the statement.
@@ -55,14 +57,18 @@ pub(crate) struct Profile {
 /// The context of operators: the statement, its transaction, its node.
 pub(crate) struct Cx<'e> {
     /// The transaction.
-    pub txn: &'e mut Txn,
+    pub txn: TxHandle<'e>,
     /// The statement.
     pub state: &'e mut StatementState,
     /// The node.
     pub node: &'e Arc<Node>,
 }
 
-impl Cx<'_> {
+impl<'e> Cx<'e> {
+    pub fn new(tx: impl Into<TxHandle<'e>>, state: &'e mut StatementState, node: &'e Arc<Node>) -> Cx<'e> {
+        Cx { txn: tx.into(), state, node }
+    }
+
     /// The context for evaluating expressions.
     pub fn eval(&self) -> EvalContext<'_> {
         EvalContext {
@@ -108,6 +114,10 @@ pub(crate) async fn eval_rows<T>(
             Err(error) => error,
         };
         match cx.state.session.take_wanted() {
+            Some(Wanted::Routine) => {
+                crate::routines::call_wanted(cx).await?;
+                cx.state.session.rewind();
+            }
             Some(wanted) => {
                 cx.session().provide(wanted).await?;
                 if let Wanted::Advisory(call) = wanted
@@ -120,6 +130,20 @@ pub(crate) async fn eval_rows<T>(
             None => return Err(error),
         }
     }
+}
+
+/// [`eval_rows`] for one row, in places where expressions seldom wait: it costs nothing unless one does. `f` must be
+/// repeatable.
+#[inline]
+pub(crate) async fn eval_row<T>(
+    cx: &mut Cx<'_>,
+    mut f: impl FnMut(&EvalContext<'_>) -> Result<T>,
+) -> Result<T> {
+    match f(&cx.eval()) {
+        Err(_) if cx.state.session.take_wanted().is_some() => {}
+        done => return done,
+    }
+    Box::pin(eval_rows(cx, f)).await
 }
 
 /// Wraps every operator: checks for cancellation at each batch, and measures for EXPLAIN ANALYZE.

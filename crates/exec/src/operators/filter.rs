@@ -2,7 +2,7 @@
 
 use datum::{Batch, Expr};
 
-use super::{BoxOperator, Cx, Next, Operator, eval_rows};
+use super::{BoxOperator, Cx, Next, Operator, eval_row};
 
 pub(super) struct Filter<'p> {
     input: BoxOperator<'p>,
@@ -33,13 +33,9 @@ impl Operator for Filter<'_> {
 /// The rows of a batch for which a condition is true.
 pub(crate) async fn filter_batch(batch: Batch, condition: &Expr, cx: &mut Cx<'_>) -> datum::Result<Batch> {
     let mut keep = Vec::with_capacity(batch.len());
-    eval_rows(cx, |eval| {
-        while keep.len() < batch.len() {
-            keep.push(condition.eval_bool(batch.row(keep.len()), eval)?);
-        }
-        Ok(())
-    })
-    .await?;
+    for row in batch.rows() {
+        keep.push(eval_row(cx, |eval| condition.eval_bool(row, eval)).await?);
+    }
     let count = keep.iter().filter(|k| **k).count();
     if count == batch.len() {
         return Ok(batch);

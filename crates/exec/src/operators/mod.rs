@@ -34,7 +34,7 @@ use datum::{Batch, Result};
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
-pub(crate) use context::{Cx, Profile, StatementState, eval_rows, node_id};
+pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
 pub(crate) use running::Running;
 
 /// The number of rows that an operator tries to return at once.

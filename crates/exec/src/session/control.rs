@@ -284,7 +284,7 @@ impl Session {
     pub(super) async fn check_deferred(&mut self) -> Result<()> {
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };
-        let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node: &self.node };
+        let mut cx = Cx::new(tx, &mut state, &self.node);
         foreign_keys::check_deferred(&mut cx).await
     }
 

@@ -16,7 +16,7 @@ use super::portal_rows::{PortalRows, Source, Tag};
 use super::replay::NullSink;
 use super::run::{Run, guard};
 use super::statement::OpenPortal;
-use super::{Block, Session};
+use super::{Block, Session, TxHandle};
 use crate::api::{Completion, Field, Format, Sink};
 use crate::operators::{Running, StatementState};
 
@@ -214,6 +214,28 @@ impl Session {
         Ok(Completion::Done(format!("{} {count}", if only_move { "MOVE" } else { "FETCH" })))
     }
 
+    /// FETCH and MOVE in a routine. Returns the columns, the rows and their number.
+    pub(super) async fn fetch_rows(
+        &mut self,
+        name: &str,
+        direction: FetchDirection,
+        only_move: bool,
+    ) -> Result<(Option<Arc<Vec<Field>>>, Vec<Batch>, u64)> {
+        let there = self.portals.get_mut(name).ok_or_else(|| undefined(name))?;
+        let Progress::Open(open) = &there.progress else { return Err(there.cannot_run()) };
+        if there.past.is_some() {
+            return Err(Error::unsupported("FETCH from a portal with AS OF SYSTEM TIME"));
+        }
+        let (columns, mut cursor, mut rows) = (open.bound.fields.clone(), there.take(), Vec::new());
+        let count = match only_move {
+            true => self.scan(&mut cursor, direction, true, &mut Skip).await?,
+            false => self.scan(&mut cursor, direction, false, &mut rows).await?,
+        };
+        cursor.suspend(self.tx.as_mut());
+        self.portals.insert(name.to_owned(), cursor);
+        Ok((columns, rows, count))
+    }
+
     /// Starts a portal that Bind has made and that FETCH reads first.
     async fn start_for_fetch(&mut self, cursor: &mut Portal) -> Result<()> {
         if cursor.kind() == Some(StatementKind::Execute) {
@@ -313,7 +335,7 @@ impl Session {
             let Some(mut cursor) = self.portals.get_mut(&name).map(Portal::take) else { continue };
             cursor.resume(self.tx.as_mut());
             if let Progress::Open(rows) = &mut cursor.progress {
-                let rest = Box::pin(rows.hold(self.tx.as_mut(), &self.node));
+                let rest = Box::pin(rows.hold(TxHandle::of(&mut self.tx, &mut self.portals), &self.node));
                 guard(&cancel, deadline, rest).await?;
             }
             self.portals.insert(name, cursor);
@@ -394,7 +416,10 @@ impl Scan<'_> {
         while given < count {
             let next = match back {
                 true => self.rows.prior(count - given, &self.session.node).await?,
-                false => self.rows.next(count - given, self.session.tx.as_mut(), &self.session.node).await?,
+                false => {
+                    let tx = TxHandle::of(&mut self.session.tx, &mut self.session.portals);
+                    self.rows.next(count - given, tx, &self.session.node).await?
+                }
             };
             let Some(batch) = next else { break };
             given += batch.len() as u64;

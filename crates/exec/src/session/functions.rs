@@ -62,6 +62,10 @@ impl datum::expr::Session for StatementSession {
         call(self, name, args)
     }
 
+    fn call_routine(&self, args: &[Datum], types: &[Type]) -> Result<std::sync::Arc<[Datum]>> {
+        self.routine(args, types)
+    }
+
     fn format_settings(&self) -> &FormatSettings {
         &self.format
     }

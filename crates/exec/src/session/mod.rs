@@ -17,10 +17,12 @@ mod audit;
 mod control;
 mod counted;
 mod cursor;
+mod frame;
 mod functions;
 pub(crate) mod identity;
 mod kept_rows;
 mod limits;
+mod nested;
 mod observe;
 mod output;
 mod plan;
@@ -29,6 +31,7 @@ mod portal_rows;
 mod privileges;
 mod ranges;
 pub(crate) mod replay;
+mod routine_settings;
 mod run;
 pub(crate) mod shared;
 mod single_row;
@@ -60,6 +63,8 @@ use crate::login::Login;
 use crate::node::Node;
 
 use as_of::SuspendedTx;
+pub(crate) use frame::{Frame, Outcome, Planned, Subtransaction};
+pub(crate) use nested::{Calls, TxHandle};
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
 pub(crate) use ranges::pretty as pretty_key;
@@ -113,6 +118,10 @@ pub struct Session {
     observer: observe::Observer,
     /// The reported settings that the client knows, and the settings' generation at that time.
     reported: (u64, Vec<(&'static str, String)>),
+    /// The routine that it is running.
+    nesting: nested::Nesting,
+    /// It runs routines for a statement of the client's session.
+    is_nested: bool,
 }
 
 impl Session {
@@ -164,6 +173,8 @@ impl Session {
             trail: audit::Trail::default(),
             observer,
             reported,
+            nesting: Default::default(),
+            is_nested: false,
         };
         // The session is listed before it counts, so two logins at once cannot both take the last place.
         if let Some(limit) = connection_limit {
@@ -696,6 +707,9 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        if self.is_nested {
+            return;
+        }
         self.audit_transaction(None, false);
         self.node.channels.unlisten_all(self.shared.pid);
         self.node.leave(&self.shared);

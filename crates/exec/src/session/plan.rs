@@ -68,10 +68,10 @@ impl Session {
         }
         let _span = trace::span(Kind::Plan);
         let hints = self.hints(prepared)?;
-        let mut bound = self.bind_with(parsed, &hints, versions).await;
+        let mut bound = self.bind_with(parsed, &hints, versions, None).await;
         if let Some(params) = prepared.earlier_params(&bound) {
             // The client sends values of the types that it was told, even if a column has another type now.
-            bound = self.bind_with(parsed, &params, versions).await;
+            bound = self.bind_with(parsed, &params, versions, None).await;
         }
         let bound = bound?;
         prepared.check_fields(&bound)?;
@@ -81,11 +81,12 @@ impl Session {
     }
 
     /// Binds a statement with these parameter types, as far as they are known.
-    async fn bind_with(
+    pub(super) async fn bind_with(
         &mut self,
         parsed: &sql::Parsed,
         hints: &[Option<Type>],
         versions: BoundVersions,
+        variables: Option<&(dyn sql::Variables + Sync)>,
     ) -> Result<Bound> {
         let session = self.statement_session();
         // The enum may have new values since the client named it.
@@ -93,7 +94,12 @@ impl Session {
         let hints: Vec<Option<Type>> =
             hints.iter().map(|hint| hint.map(|ty| snapshot.present_type(ty))).collect();
         let context = session.bind_context(&hints);
-        let (mut statement, uses) = sql::bind_with_uses(parsed, &session.catalog, &context)?;
+        let (mut statement, uses) = {
+            let tables =
+                self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
+            let names = sql::RoutineNames { variables, tables: tables.collect() };
+            sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
+        };
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
             && uses.tables.iter().any(|used| crate::virtual_tables::is_reported(used.table))
         {

@@ -15,8 +15,8 @@ use base::memory::Reservation;
 use datum::{Batch, Result};
 
 use super::kept_rows::{KeptRows, LastPage};
+use super::nested::TxHandle;
 use super::portal::Bound;
-use super::transaction::Tx;
 use crate::error::out_of_memory;
 use crate::node::Node;
 use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, batch_bytes, split};
@@ -150,7 +150,12 @@ impl PortalRows {
     }
 
     /// The next rows, at most `max`; `None` after the last one.
-    pub async fn next(&mut self, max: u64, tx: Option<&mut Tx>, node: &Arc<Node>) -> Result<Option<Batch>> {
+    pub async fn next(
+        &mut self,
+        max: u64,
+        tx: Option<TxHandle<'_>>,
+        node: &Arc<Node>,
+    ) -> Result<Option<Batch>> {
         if self.at_end {
             return Ok(None);
         }
@@ -192,9 +197,19 @@ impl PortalRows {
     }
 
     /// Produces all remaining rows: after this, the portal does not need its transaction.
-    pub async fn hold(&mut self, tx: Option<&mut Tx>, node: &Arc<Node>) -> Result<()> {
+    pub async fn hold(&mut self, tx: Option<TxHandle<'_>>, node: &Arc<Node>) -> Result<()> {
         self.keep();
         self.make_up_to(u64::MAX, u64::MAX, tx, node).await
+    }
+
+    /// Ends a query whose remaining rows are not needed. One that writes runs to its end.
+    pub async fn stop(&mut self, mut tx: TxHandle<'_>, node: &Arc<Node>) -> Result<()> {
+        let writes = self.bound.query.as_ref().is_some_and(|query| query.writes && !query.ctes.is_empty());
+        while writes && self.make(u64::MAX, Some(tx.reborrow()), node).await?.is_some() {}
+        if let Some(source) = self.source.take() {
+            tx.tx().notifications.append(&mut source.state.session.notifications.lock());
+        }
+        Ok(())
     }
 
     async fn read(&mut self, row: u64, backward: bool, max: u64, node: &Node) -> Result<Option<Batch>> {
@@ -209,13 +224,13 @@ impl PortalRows {
         &mut self,
         rows: u64,
         wanted: u64,
-        mut tx: Option<&mut Tx>,
+        mut tx: Option<TxHandle<'_>>,
         node: &Arc<Node>,
     ) -> Result<()> {
         while self.kept.as_ref().is_some_and(|kept| self.kept_from + kept.len() < rows) {
             let work_mem = self.source.as_ref().map_or(0, |source| source.state.work_mem);
             let made = match self.ahead.pop_front() {
-                None => self.make(wanted, tx.as_deref_mut(), node).await?,
+                None => self.make(wanted, tx.as_mut().map(TxHandle::reborrow), node).await?,
                 batch => batch,
             };
             let Some(batch) = made else { break };
@@ -227,15 +242,20 @@ impl PortalRows {
         Ok(())
     }
 
-    async fn make(&mut self, wanted: u64, tx: Option<&mut Tx>, node: &Arc<Node>) -> Result<Option<Batch>> {
+    async fn make(
+        &mut self,
+        wanted: u64,
+        tx: Option<TxHandle<'_>>,
+        node: &Arc<Node>,
+    ) -> Result<Option<Batch>> {
         let Some(Source { running, state }) = &mut self.source else { return Ok(None) };
-        let tx = tx.ok_or_else(|| datum::Error::internal("a query runs without a transaction"))?;
+        let mut tx = tx.ok_or_else(|| datum::Error::internal("a query runs without a transaction"))?;
         // Operators that lock rows lock only as many as are wanted.
         state.rows_wanted = wanted;
-        let mut cx = Cx { txn: &mut tx.txn, state, node };
+        let mut cx = Cx::new(tx.reborrow(), state, node);
         let batch = running.next(&mut cx).await?;
         if batch.is_none() {
-            tx.notifications.append(&mut state.session.notifications.lock());
+            cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
             self.source = None;
         }
         Ok(batch)

@@ -18,7 +18,7 @@ use super::portal::{Bound, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag, run_to_end};
 use super::replay::{Failure, Recorder, ReplayState};
 use super::transaction::{Block, ReadsAt, Tx};
-use super::{Session, StatementSession};
+use super::{Calls, Session, StatementSession, TxHandle};
 use crate::api::{Completion, Format, Sink};
 use crate::cancel::CancelHandle;
 use crate::error::{client_gone, is_retryable};
@@ -279,6 +279,18 @@ impl Session {
                 "AS OF SYSTEM TIME at a time when the result had other columns than described",
             ));
         }
+        self.open_bound(portal, kind, bound, run, output).await
+    }
+
+    /// The same for a statement that is bound, and has begun in the transaction.
+    pub(super) async fn open_bound<S: Sink>(
+        &mut self,
+        portal: &mut Portal,
+        kind: StatementKind,
+        bound: Arc<Bound>,
+        run: Run,
+        output: &mut Output<'_, S>,
+    ) -> Result<Option<Completion>> {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
         let Some(query) = bound.query.clone() else {
@@ -299,10 +311,11 @@ impl Session {
             return Ok(None);
         }
         // A statement that writes runs to its end; its rows wait in the portal.
-        let tx = self.tx.as_mut().ok_or_else(|| Error::internal("a query runs without a transaction"))?;
-        let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node: &self.node };
+        let tx = TxHandle::of(&mut self.tx, &mut self.portals);
+        let tx = tx.ok_or_else(|| Error::internal("a query runs without a transaction"))?;
+        let mut cx = Cx::new(tx, &mut state, &self.node);
         let (rows, memory) = run_to_end(&mut running, &mut cx).await?;
-        tx.notifications.append(&mut state.session.notifications.lock());
+        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
         if bound.fields.is_none() {
             output.no_columns();
             return Ok(Some(Completion::Done(format!("{} {}", kind.command_tag(), state.affected))));
@@ -328,7 +341,9 @@ impl Session {
         let may_send = rows.may_send();
         let max = if run.max_rows == 0 { u64::MAX } else { run.max_rows as u64 };
         let mut given = 0;
-        while let Some(batch) = rows.next(max - given, self.tx.as_mut(), &self.node).await? {
+        while let Some(batch) =
+            rows.next(max - given, TxHandle::of(&mut self.tx, &mut self.portals), &self.node).await?
+        {
             given += batch.len() as u64;
             output.push(batch, may_send).await?;
             if given == max {
@@ -482,7 +497,8 @@ impl Session {
             session,
             memory: self.memory.clone(),
             ctes: Default::default(),
-            work: Default::default(),
+            work: self.transition_rows(),
+            calls: Calls::new(&self.nesting),
             affected: 0,
             triggers: Default::default(),
             profile: None,

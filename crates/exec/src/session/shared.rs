@@ -70,6 +70,7 @@ pub struct SessionShared {
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
+    pub(crate) compiled: crate::routines::compiled::Compiled,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     temporary: OnceLock<DescriptorId>,
@@ -108,6 +109,7 @@ impl SessionShared {
             lastval: Mutex::default(),
             mailbox: Arc::default(),
             advisory,
+            compiled: Default::default(),
             txn: Mutex::default(),
             temporary: OnceLock::new(),
             on_commit: AtomicBool::new(false),

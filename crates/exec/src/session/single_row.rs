@@ -78,7 +78,7 @@ impl Session {
         bound.check_privileges()?;
         let mut state = self.statement_state(portal.params.clone())?;
         let Some(tx) = &mut self.tx else { return Ok(None) };
-        let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node: &self.node };
+        let mut cx = Cx::new(tx, &mut state, &self.node);
         let change = match &query.root.kind {
             PlanKind::Update { table, input, set, checks, returning } => {
                 let Some((eq, filter)) = one_row(input, table) else { return Ok(None) };

@@ -56,6 +56,8 @@ pub(crate) enum Wanted {
     Signal(i32, SessionSignal),
     /// pg_stat_statements_reset, at all nodes.
     ResetStatements(StatementKey),
+    /// A call of a user's function. The recorded values have its arguments.
+    Routine,
 }
 
 /// The session as the expressions of one statement see it.
@@ -141,6 +143,9 @@ impl StatementSession {
 
     fn want(&self, wanted: Wanted) -> Error {
         *self.wanted.lock() = Some(wanted);
+        if wanted == Wanted::Routine {
+            return Error::unsupported("a user-defined function in this place");
+        }
         Error::internal("an expression must wait where waiting is not supported")
     }
 
@@ -157,6 +162,11 @@ impl StatementSession {
     /// The state of a sequence. The row is evaluated again once it is known.
     pub fn sequence_state(&self, id: DescriptorId) -> Result<SequenceState> {
         self.recorded.looked(id).ok_or_else(|| self.want(Wanted::Look(id)))
+    }
+
+    /// Calls a user's function. The row is evaluated again when it has returned.
+    pub fn routine(&self, args: &[Datum], types: &[Type]) -> Result<Arc<[Datum]>> {
+        self.recorded.called(args, types).ok_or_else(|| self.want(Wanted::Routine))
     }
 
     /// pg_sleep: the row is evaluated again when the time has passed.

@@ -127,10 +127,20 @@ impl Tx {
         };
         let options = TxnOptions { first_attempt: first, read_at, stay_at, memory, ..TxnOptions::default() };
         let (txn, catalog) = begin(stored, options).await?;
+        Ok(Tx::new(txn, catalog, stored, read_at.is_some()))
+    }
+
+    /// A transaction that is never used: it takes the place of this one while that is lent to a routine.
+    pub fn vacant(&self) -> Result<Tx> {
+        let txn = self.stored.coordinator().begin(TxnOptions::default()).map_err(|error| from_txn(&error))?;
+        Ok(Tx::new(Txn::new(txn), self.catalog.clone(), &self.stored, false))
+    }
+
+    fn new(txn: Txn, catalog: Arc<Snapshot>, stored: &Arc<StoredCatalog>, in_past: bool) -> Tx {
         let catalog_ts = txn.read_ts();
-        Ok(Tx {
+        Tx {
             txn,
-            in_past: read_at.is_some(),
+            in_past,
             base_version: catalog.version,
             stored: stored.clone(),
             catalog_ts,
@@ -144,7 +154,7 @@ impl Tx {
             savepoints: Vec::new(),
             notifications: Vec::new(),
             statements: 0,
-        })
+        }
     }
 
     /// Whether it has done nothing yet that COMMIT or ROLLBACK would have to handle.

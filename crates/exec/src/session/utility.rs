@@ -153,7 +153,7 @@ impl Session {
             }
             Statement::DeclareCursor { name, binary, hold, query, scroll } => {
                 // Several statements of one query string are a block, too.
-                let in_block = self.block == Block::Explicit || run.describe && !run.commit;
+                let in_block = self.is_in_block() || run.describe && !run.commit;
                 if !hold && !in_block {
                     return Err(Error::new(
                         sqlstate::NO_ACTIVE_SQL_TRANSACTION,
@@ -217,7 +217,7 @@ impl Session {
                 }
             },
             Statement::Nothing(tag) => done(*tag),
-            Statement::LockTable { .. } if self.block != Block::Explicit => Err(Error::new(
+            Statement::LockTable { .. } if !self.is_in_block() => Err(Error::new(
                 sqlstate::NO_ACTIVE_SQL_TRANSACTION,
                 "LOCK TABLE can only be used in transaction blocks",
             )),
@@ -243,7 +243,7 @@ impl Session {
             _ => None,
         };
         if let Some(what) = outside_block
-            && self.block == Block::Explicit
+            && self.is_in_block()
         {
             return Err(Error::new(
                 sqlstate::ACTIVE_SQL_TRANSACTION,
@@ -258,7 +258,7 @@ impl Session {
 
     /// SET.
     async fn set(&mut self, name: &str, value: Option<&[String]>, local: bool) -> Result<()> {
-        if local && self.block != Block::Explicit {
+        if local && !self.is_in_block() {
             self.shared.notice(
                 Severity::Warning,
                 Error::new(
@@ -408,7 +408,7 @@ impl Session {
         let before = clock.monotonic();
         let mut running = Running::new(query.clone(), &state.memory);
         let Some(tx) = &mut self.tx else { return Err(Error::internal("EXPLAIN without a transaction")) };
-        let mut cx = Cx { txn: &mut tx.txn, state: &mut state, node: &self.node };
+        let mut cx = Cx::new(tx, &mut state, &self.node);
         while running.next(&mut cx).await?.is_some() {}
         let took = clock.monotonic().saturating_sub(before);
         let profile = state.profile.take().unwrap_or_default();

@@ -27,6 +27,8 @@ impl StatementSession {
                 self.recorded.note_set(id, last, called);
                 Ok(())
             }
+            // It needs the transaction: see `eval_rows`.
+            Wanted::Routine => Err(datum::Error::unsupported("a user-defined function in this place")),
             Wanted::Advisory(call) => self.do_advisory(call).await,
             Wanted::Signal(pid, signal) => {
                 let found = self.may_signal(pid, signal).await? && self.node.signal(pid, signal).await;

@@ -23,6 +23,7 @@ mod from;
 mod join;
 pub(crate) mod locking;
 mod merge;
+pub(crate) mod nested;
 mod prepare;
 mod query;
 mod ranges;

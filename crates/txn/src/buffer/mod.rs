@@ -152,6 +152,12 @@ impl WriteBuffer {
         self.statement = mark.0;
     }
 
+    /// Like [`WriteBuffer::resume_statement`], for a mark that is not needed again.
+    pub fn return_to(&mut self, mark: StatementMark) {
+        self.resume_statement(mark);
+        self.unpin(mark.0);
+    }
+
     /// The number up to which such a read sees writes.
     pub fn read_sequence(&self, own: OwnWrites) -> Sequence {
         match own {

@@ -229,7 +229,7 @@ impl Log {
 pub(in crate::session) fn bars(kind: StatementKind) -> Option<&'static str> {
     match kind {
         StatementKind::Ddl(_) => Some("a change of the catalog"),
-        StatementKind::Utility("LOCK TABLE") => None,
+        StatementKind::Utility("LOCK TABLE" | "CALL" | "DO") => None,
         StatementKind::Utility(_) => Some("a utility statement"),
         StatementKind::Session("LISTEN" | "UNLISTEN") => Some("LISTEN"),
         _ => None,

@@ -142,6 +142,9 @@ impl Session {
         if let Some(why) = kind.and_then(log::bars) {
             return self.log.bar(why);
         }
+        if self.tx.as_ref().is_some_and(|tx| tx.has_ddl()) {
+            return self.log.bar("a change of the catalog in a routine");
+        }
         if let Some(tx) = &self.tx {
             let version = tx.catalog.version;
             if *self.log.catalog.get_or_insert(version) != version {

@@ -5,10 +5,12 @@
 //! because a sequence had no cached value. A replay that needs more values than before gets new ones: the digest shows
 //! whether that changes the results.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::map::HashMap;
 use catalog::DescriptorId;
+use datum::{Datum, Type};
 use parking_lot::Mutex;
 use proto::SessionSignal;
 
@@ -116,6 +118,12 @@ struct Kept {
     reset: Series<StatementKey>,
     /// Calls of advisory lock functions in the current row. After the row, the session's locks remember them.
     advised: Series<(Call, bool)>,
+    /// The results of user functions in the current row. A replay calls the functions again.
+    called: Series<(Datum, Arc<[Datum]>)>,
+    /// The arguments of the call that the row waits for, and their types.
+    wanted_call: Option<(Vec<Datum>, Vec<Type>)>,
+    /// The values of the statements inside of these functions.
+    nested: Option<Arc<RecordedValues>>,
 }
 
 impl Kept {
@@ -143,9 +151,18 @@ pub(crate) struct RecordedValues {
 impl RecordedValues {
     /// The statement is executed again.
     pub fn rewind(&self) {
+        let mut nested = self.rewind_own();
+        while let Some(values) = nested {
+            nested = values.rewind_own();
+        }
+    }
+
+    fn rewind_own(&self) -> Option<Arc<RecordedValues>> {
         let mut kept = self.kept.lock();
         kept.each(|series, _| series.to_start());
         kept.advised = Series::default();
+        kept.called = Series::default();
+        kept.nested.clone()
     }
 
     /// The row is evaluated again from its beginning.
@@ -153,6 +170,7 @@ impl RecordedValues {
         let mut kept = self.kept.lock();
         kept.each(|series, _| series.to_row());
         kept.advised.to_start();
+        kept.called.to_start();
     }
 
     /// The row is done: its values are final.
@@ -161,6 +179,7 @@ impl RecordedValues {
         if std::mem::take(&mut kept.moved) {
             kept.each(|series, kept_max| series.row_done(kept_max));
             kept.advised = Series::default();
+            kept.called = Series::default();
         }
     }
 
@@ -168,7 +187,8 @@ impl RecordedValues {
     pub fn bytes(&self) -> usize {
         let kept = self.kept.lock();
         let next: usize = kept.next.values().map(|series| 64 + series.bytes()).sum();
-        kept.clock.bytes() + kept.random.bytes() + kept.uuids.bytes() + kept.rowids.bytes() + next
+        let nested = kept.nested.as_ref().map_or(0, |values| values.bytes());
+        nested + kept.clock.bytes() + kept.random.bytes() + kept.uuids.bytes() + kept.rowids.bytes() + next
     }
 
     fn kept(&self) -> parking_lot::MutexGuard<'_, Kept> {
@@ -253,6 +273,40 @@ impl RecordedValues {
     /// Records an advisory lock call that the row waited for.
     pub fn note_advised(&self, call: Call, done: bool) {
         self.kept().advised.note((call, done));
+    }
+
+    /// The result of the next call of a user's function in the current row, if it has been made. If not, the row waits
+    /// for this call.
+    pub fn called(&self, args: &[Datum], types: &[Type]) -> Option<Arc<[Datum]>> {
+        let mut kept = self.kept();
+        let known = kept.called.values.get(kept.called.next);
+        let rows = known.filter(|(id, _)| Some(id) == args.first()).map(|(_, rows)| rows.clone());
+        match rows {
+            Some(_) => kept.called.next += 1,
+            None => kept.wanted_call = Some((args.to_vec(), types.to_vec())),
+        }
+        rows
+    }
+
+    /// The call that the row waits for.
+    pub fn take_wanted_call(&self) -> Option<(Vec<Datum>, Vec<Type>)> {
+        self.kept().wanted_call.take()
+    }
+
+    /// Records the result of that call.
+    pub fn note_called(&self, id: Datum, rows: Arc<[Datum]>) {
+        let called = &mut self.kept().called;
+        called.values.truncate(called.next);
+        called.values.push((id, rows));
+    }
+
+    /// The values for statements inside of user functions. They are separate, because those statements have rows of
+    /// their own while a row of this one is under way.
+    pub fn nested(&self) -> Arc<RecordedValues> {
+        let mut kept = self.kept.lock();
+        let begun = kept.begun;
+        let new = || Arc::new(RecordedValues { kept: Mutex::new(Kept { begun, ..Kept::default() }) });
+        kept.nested.get_or_insert_with(new).clone()
     }
 
     /// Whether these statement statistics have been reset.

@@ -1,0 +1,304 @@
+//! [`RoutineDescriptor`]: a function or procedure that a user has created.
+
+use datum::Type;
+use datum::function::Volatility;
+
+use super::DescriptorId;
+
+/// A function or procedure.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RoutineDescriptor {
+    /// Its id, also its OID in pg_proc.
+    pub id: DescriptorId,
+    /// Its database.
+    pub database: DescriptorId,
+    /// Its schema.
+    pub schema: DescriptorId,
+    /// Its name. Overloads share it.
+    pub name: String,
+    /// Owning role.
+    pub owner: String,
+    /// Function or procedure.
+    pub kind: RoutineKind,
+    /// The language of its body.
+    pub language: Language,
+    /// All parameters, then the columns of RETURNS TABLE.
+    pub params: Vec<Parameter>,
+    /// The type of its result, or of each row of its result.
+    pub returns: RoutineType,
+    /// SETOF or TABLE.
+    pub set: bool,
+    /// Its source.
+    pub body: String,
+    /// The search path at its creation, if the body is `RETURN …` or `BEGIN ATOMIC … END` and not a string.
+    pub body_path: Option<Vec<String>>,
+    /// The relations and routines that its defaults, or a body that is not a string, refer to.
+    pub depends_on: Vec<DescriptorId>,
+    /// The declared volatility.
+    pub volatility: Volatility,
+    /// It is not called if an argument is NULL.
+    pub strict: bool,
+    /// It runs with the privileges of its owner.
+    pub security_definer: bool,
+    /// LEAKPROOF. The optimiser does not rely on it.
+    pub leakproof: bool,
+    /// PARALLEL, as the letter in pg_proc.
+    pub parallel: u8,
+    /// COST
+    pub cost: f32,
+    /// ROWS
+    pub rows: f32,
+    /// The SET clauses: name and value.
+    pub settings: Vec<(String, String)>,
+}
+
+/// How a routine is called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoutineKind {
+    /// In an expression.
+    Function,
+    /// By CALL.
+    Procedure,
+}
+
+/// The language of a routine's body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Language {
+    /// SQL statements.
+    Sql,
+    /// PL/pgSQL.
+    PlPgSql,
+}
+
+/// A parameter of a routine.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Parameter {
+    /// Its name; empty if it has none.
+    pub name: String,
+    /// Its direction.
+    pub mode: Mode,
+    /// Its type. That of a VARIADIC parameter is the array.
+    pub ty: RoutineType,
+    /// The text of its default.
+    pub default: Option<String>,
+}
+
+/// The direction of a parameter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// IN
+    In,
+    /// OUT
+    Out,
+    /// INOUT
+    InOut,
+    /// VARIADIC
+    Variadic,
+    /// A column of RETURNS TABLE.
+    Table,
+}
+
+/// The declared type of a parameter or result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoutineType {
+    /// This type.
+    Exact(Type),
+    /// The result of a trigger function.
+    Trigger,
+    /// It depends on the arguments of a call.
+    Polymorphic(Polymorphic),
+}
+
+/// A polymorphic type. The number is its OID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Polymorphic {
+    /// anyelement
+    Element = 2283,
+    /// anyarray
+    Array = 2277,
+    /// anynonarray
+    NonArray = 2776,
+    /// anyenum
+    Enum = 3500,
+    /// anycompatible
+    Compatible = 5077,
+    /// anycompatiblearray
+    CompatibleArray = 5078,
+    /// anycompatiblenonarray
+    CompatibleNonArray = 5079,
+}
+
+impl RoutineDescriptor {
+    /// A volatile function without parameters or result, which is not in the catalog.
+    pub fn new(name: impl Into<String>, language: Language, body: impl Into<String>) -> RoutineDescriptor {
+        RoutineDescriptor {
+            id: DescriptorId(0),
+            database: DescriptorId(0),
+            schema: DescriptorId(0),
+            name: name.into(),
+            owner: String::new(),
+            kind: RoutineKind::Function,
+            language,
+            params: Vec::new(),
+            returns: RoutineType::Exact(Type::Void),
+            set: false,
+            body: body.into(),
+            body_path: None,
+            depends_on: Vec::new(),
+            volatility: Volatility::Volatile,
+            strict: false,
+            security_definer: false,
+            leakproof: false,
+            parallel: b'u',
+            cost: 100.0,
+            rows: 0.0,
+            settings: Vec::new(),
+        }
+    }
+
+    /// The parameters that take a value. Their types distinguish overloads.
+    pub fn inputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.params.iter().filter(|param| param.mode.is_input())
+    }
+
+    /// The parameters that make up the result.
+    pub fn outputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.params.iter().filter(|param| param.mode.is_output())
+    }
+
+    /// Whether a call has an argument for this parameter. CALL has one for an OUT parameter too.
+    pub fn takes(&self, param: &Parameter) -> bool {
+        param.mode.is_input() || self.kind == RoutineKind::Procedure
+    }
+
+    /// What a declared type means in a call. `args` has the type of each parameter that the call passes.
+    pub fn resolve(&self, ty: RoutineType, args: &[Option<Type>]) -> Option<Type> {
+        let RoutineType::Polymorphic(wanted) = ty else { return ty.exact() };
+        let element = self.params.iter().zip(args).find_map(|(param, arg)| match param.ty {
+            RoutineType::Polymorphic(own) if own.is_compatible() == wanted.is_compatible() => {
+                if own.is_array() { arg.and_then(|ty| ty.element()) } else { *arg }
+            }
+            _ => None,
+        })?;
+        if wanted.is_array() { element.array_of() } else { Some(element) }
+    }
+
+    /// Whether both have the same input types.
+    pub fn has_inputs_of(&self, other: &RoutineDescriptor) -> bool {
+        self.inputs().map(|param| param.ty.oid()).eq(other.inputs().map(|param| param.ty.oid()))
+    }
+
+    /// Its name and input types, as messages show them: `f(integer,text)`.
+    pub fn signature(&self) -> String {
+        let types: Vec<String> = self.inputs().map(|param| param.ty.to_string()).collect();
+        format!("{}({})", datum::deparse::quote_name(&self.name), types.join(","))
+    }
+}
+
+impl RoutineKind {
+    /// What messages call it.
+    pub fn noun(self) -> &'static str {
+        match self {
+            RoutineKind::Function => "function",
+            RoutineKind::Procedure => "procedure",
+        }
+    }
+}
+
+impl Language {
+    /// The language of this name.
+    pub fn named(name: &str) -> Option<Language> {
+        [Language::Sql, Language::PlPgSql].into_iter().find(|language| language.name() == name)
+    }
+
+    /// Its name in pg_language.
+    pub fn name(self) -> &'static str {
+        match self {
+            Language::Sql => "sql",
+            Language::PlPgSql => "plpgsql",
+        }
+    }
+}
+
+impl Mode {
+    /// All modes, with their letters in pg_proc. The letters are stored.
+    pub const LETTERS: [(Mode, u8); 5] = [
+        (Mode::In, b'i'),
+        (Mode::Out, b'o'),
+        (Mode::InOut, b'b'),
+        (Mode::Variadic, b'v'),
+        (Mode::Table, b't'),
+    ];
+
+    /// Its letter.
+    pub fn letter(self) -> u8 {
+        Mode::LETTERS.iter().find(|(mode, _)| *mode == self).map_or(0, |(_, letter)| *letter)
+    }
+
+    /// Whether the parameter takes a value.
+    pub fn is_input(self) -> bool {
+        matches!(self, Mode::In | Mode::InOut | Mode::Variadic)
+    }
+
+    /// Whether the parameter is a part of the result.
+    pub fn is_output(self) -> bool {
+        matches!(self, Mode::Out | Mode::InOut | Mode::Table)
+    }
+}
+
+impl RoutineType {
+    /// The types that only routines have, with their names.
+    pub const PSEUDO: [(RoutineType, &str); 8] = [
+        (RoutineType::Trigger, "trigger"),
+        (RoutineType::Polymorphic(Polymorphic::Element), "anyelement"),
+        (RoutineType::Polymorphic(Polymorphic::Array), "anyarray"),
+        (RoutineType::Polymorphic(Polymorphic::NonArray), "anynonarray"),
+        (RoutineType::Polymorphic(Polymorphic::Enum), "anyenum"),
+        (RoutineType::Polymorphic(Polymorphic::Compatible), "anycompatible"),
+        (RoutineType::Polymorphic(Polymorphic::CompatibleArray), "anycompatiblearray"),
+        (RoutineType::Polymorphic(Polymorphic::CompatibleNonArray), "anycompatiblenonarray"),
+    ];
+
+    /// Its OID in pg_type.
+    pub fn oid(self) -> u32 {
+        match self {
+            RoutineType::Exact(ty) => ty.oid(),
+            RoutineType::Trigger => 2279,
+            RoutineType::Polymorphic(which) => which as u32,
+        }
+    }
+
+    /// The type, unless it is a pseudo-type.
+    pub fn exact(self) -> Option<Type> {
+        match self {
+            RoutineType::Exact(ty) => Some(ty),
+            _ => None,
+        }
+    }
+}
+
+impl std::fmt::Display for RoutineType {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            RoutineType::Exact(ty) => write!(f, "{ty}"),
+            _ => f.write_str(
+                RoutineType::PSEUDO.iter().find(|(ty, _)| ty == self).map_or("", |(_, name)| name),
+            ),
+        }
+    }
+}
+
+impl Polymorphic {
+    /// Whether it belongs to the family of anycompatible, whose arguments are converted to a common type.
+    pub fn is_compatible(self) -> bool {
+        matches!(
+            self,
+            Polymorphic::Compatible | Polymorphic::CompatibleArray | Polymorphic::CompatibleNonArray
+        )
+    }
+
+    /// Whether it is an array of its family's type.
+    pub fn is_array(self) -> bool {
+        matches!(self, Polymorphic::Array | Polymorphic::CompatibleArray)
+    }
+}

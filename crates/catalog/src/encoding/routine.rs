@@ -1,0 +1,149 @@
+//! The stored format of functions and procedures.
+
+use datum::function::Volatility;
+use datum::{ColumnType, Result};
+
+use super::reader::Reader;
+use super::writer::Writer;
+use crate::corrupt;
+use crate::descriptor::*;
+
+fn unknown(what: &str, tag: impl std::fmt::Display) -> datum::Error {
+    corrupt(format!("descriptor has unknown {what} {tag}"))
+}
+
+impl Writer {
+    pub fn routine(&mut self, d: &RoutineDescriptor) {
+        for id in [d.id, d.database, d.schema] {
+            self.id(id);
+        }
+        self.text(&d.name);
+        self.text(&d.owner);
+        self.byte(match d.kind {
+            RoutineKind::Function => b'f',
+            RoutineKind::Procedure => b'p',
+        });
+        self.text(d.language.name());
+        self.list(&d.params, |w, param| {
+            w.text(&param.name);
+            w.byte(param.mode.letter());
+            w.routine_type(param.ty);
+            w.option(param.default.as_ref(), |w, text| w.text(text));
+        });
+        self.routine_type(d.returns);
+        self.flag(d.set);
+        self.text(&d.body);
+        self.option(d.body_path.as_ref(), |w, path| w.list(path, |w, schema| w.text(schema)));
+        self.list(&d.depends_on, |w, id| w.id(*id));
+        self.byte(match d.volatility {
+            Volatility::Immutable => b'i',
+            Volatility::Stable => b's',
+            Volatility::Volatile => b'v',
+        });
+        for flag in [d.strict, d.security_definer, d.leakproof] {
+            self.flag(flag);
+        }
+        self.byte(d.parallel);
+        self.float(f64::from(d.cost));
+        self.float(f64::from(d.rows));
+        self.pairs(&d.settings);
+    }
+
+    /// The OID of a pseudo-type, or zero and a type.
+    fn routine_type(&mut self, ty: RoutineType) {
+        match ty {
+            RoutineType::Exact(ty) => {
+                self.uint(0);
+                self.column_type(ColumnType::plain(ty));
+            }
+            pseudo => self.uint(u64::from(pseudo.oid())),
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub fn routine(&mut self) -> Result<RoutineDescriptor> {
+        Ok(RoutineDescriptor {
+            id: self.id()?,
+            database: self.id()?,
+            schema: self.id()?,
+            name: self.text()?,
+            owner: self.text()?,
+            kind: match self.byte()? {
+                b'f' => RoutineKind::Function,
+                b'p' => RoutineKind::Procedure,
+                other => return Err(unknown("routine kind", other)),
+            },
+            language: {
+                let name = self.text()?;
+                Language::named(&name).ok_or_else(|| unknown("language", name))?
+            },
+            params: self.list(|r| r.parameter())?,
+            returns: self.routine_type()?,
+            set: self.flag()?,
+            body: self.text()?,
+            body_path: self.option(|r| r.list(|r| r.text()))?,
+            depends_on: self.list(|r| r.id())?,
+            volatility: match self.byte()? {
+                b'i' => Volatility::Immutable,
+                b's' => Volatility::Stable,
+                b'v' => Volatility::Volatile,
+                other => return Err(unknown("volatility", other)),
+            },
+            strict: self.flag()?,
+            security_definer: self.flag()?,
+            leakproof: self.flag()?,
+            parallel: self.byte()?,
+            cost: self.float()? as f32,
+            rows: self.float()? as f32,
+            settings: self.pairs()?,
+        })
+    }
+
+    fn parameter(&mut self) -> Result<Parameter> {
+        let (name, letter) = (self.text()?, self.byte()?);
+        let mode = Mode::LETTERS.iter().find(|(_, known)| *known == letter);
+        let mode = mode.ok_or_else(|| unknown("parameter mode", letter))?.0;
+        Ok(Parameter { name, mode, ty: self.routine_type()?, default: self.option(|r| r.text())? })
+    }
+
+    fn routine_type(&mut self) -> Result<RoutineType> {
+        match self.small()? {
+            0 => Ok(RoutineType::Exact(self.column_type()?.ty)),
+            oid => {
+                let mut pseudo = RoutineType::PSEUDO.iter().map(|(ty, _)| *ty);
+                pseudo.find(|ty| ty.oid() == oid).ok_or_else(|| unknown("type", oid))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datum::Type;
+
+    use super::super::{decode, encode};
+    use super::*;
+
+    #[test]
+    fn a_routine_round_trips_and_a_part_of_it_is_rejected() {
+        let param = |name: &str, mode, ty| Parameter { name: name.to_owned(), mode, ty, default: None };
+        let routine = RoutineDescriptor {
+            params: vec![
+                Parameter {
+                    default: Some("1".into()),
+                    ..param("a", Mode::InOut, RoutineType::Exact(Type::Int4))
+                },
+                param("", Mode::Variadic, RoutineType::Polymorphic(Polymorphic::Array)),
+            ],
+            body_path: Some(vec!["public".into()]),
+            depends_on: vec![DescriptorId(20_000)],
+            settings: vec![("search_path".into(), "app".into())],
+            security_definer: true,
+            ..RoutineDescriptor::new("f", Language::Sql, "RETURN a")
+        };
+        let bytes = encode(&Descriptor::Routine(routine.clone().into())).unwrap();
+        assert!(matches!(decode(&bytes), Ok(Descriptor::Routine(back)) if *back == routine));
+        assert!((0..bytes.len()).all(|end| decode(&bytes[..end]).is_err()));
+    }
+}

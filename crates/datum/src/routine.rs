@@ -1,0 +1,116 @@
+//! Calls of functions that users have created, as expressions.
+//!
+//! Such a call is an [`Expr::Call`] of one of three functions that pass it to the session. Its first [`HEADER`]
+//! arguments are constants:
+//!
+//! | | value | type |
+//! |---|---|---|
+//! | 0 | the id of the routine | oid |
+//! | 1 | its name, as stored expressions and EXPLAIN show it | text |
+//! | 2 | NULL, or a row of NULLs with the columns that the caller expects | that of the result |
+//!
+//! A call needs a transaction, so it is never immutable for [`Expr::volatility`]: it is not folded, and not sent to a
+//! leaseholder.
+
+use crate::error::Result;
+use crate::expr::{EvalContext, Expr};
+use crate::function::{ArgType, Function, ReturnType, Volatility};
+use crate::types::Type;
+use crate::value::Datum;
+
+/// The number of arguments that describe the call.
+pub const HEADER: usize = 3;
+
+/// The name of these calls in plans, where a set-returning function has only a name and arguments.
+pub const NAME: &str = "user function";
+
+static IMMUTABLE: Function = passed_on(Volatility::Stable, 1);
+static STABLE: Function = passed_on(Volatility::Stable, 2);
+static VOLATILE: Function = passed_on(Volatility::Volatile, 3);
+
+/// OIDs that no built-in function has.
+const FIRST_OID: u32 = 9990;
+
+const fn passed_on(volatility: Volatility, number: u32) -> Function {
+    Function {
+        name: NAME,
+        oid: FIRST_OID + number,
+        args: &[ArgType::Any],
+        variadic: true,
+        ret: ReturnType::Exact(Type::Unknown),
+        strict: false,
+        volatility,
+        eval: |_, _| {
+            Err(crate::Error::internal("a user function is called without the types of its arguments"))
+        },
+        typed: Some(first_row),
+        comparison: None,
+        operator: None,
+    }
+}
+
+fn first_row(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> {
+    Ok(ctx.session.call_routine(args, types)?.first().cloned().unwrap_or(Datum::Null))
+}
+
+/// The arguments of a call, with the header.
+pub fn arguments(id: u32, name: &str, result: (Datum, Type), args: Vec<Expr>) -> Vec<Expr> {
+    let header = [
+        Expr::Const(Datum::Oid(id), Type::Oid),
+        Expr::Const(Datum::text(name), Type::Text),
+        Expr::Const(result.0, result.1),
+    ];
+    header.into_iter().chain(args).collect()
+}
+
+/// A call that returns one value. `args` come from [`arguments`].
+pub fn call(declared: Volatility, args: Vec<Expr>) -> Expr {
+    let function = match declared {
+        Volatility::Immutable => &IMMUTABLE,
+        Volatility::Stable => &STABLE,
+        Volatility::Volatile => &VOLATILE,
+    };
+    let ty = args.get(HEADER - 1).map_or(Type::Void, Expr::ty);
+    Expr::Call { function, args, ty }
+}
+
+/// The id and the name of the routine, and its own arguments, from the result of [`arguments`].
+pub fn parts(args: &[Expr]) -> Option<(u32, &str, &[Expr])> {
+    match args {
+        [Expr::Const(Datum::Oid(id), _), Expr::Const(Datum::Text(name), _), _, rest @ ..] => {
+            Some((*id, name.as_str(), rest))
+        }
+        _ => None,
+    }
+}
+
+/// The id of the routine, if the expression itself is a call of one.
+pub fn called(expr: &Expr) -> Option<u32> {
+    match expr {
+        Expr::Call { function, args, .. } if function.name == NAME => parts(args).map(|(id, ..)| id),
+        _ => None,
+    }
+}
+
+impl Expr {
+    /// Whether any part of it calls a user's function.
+    pub fn calls_routine(&self) -> bool {
+        self.any(&|part| called(part).is_some())
+    }
+
+    /// Whether any part of it calls a user's function that may write.
+    pub fn calls_volatile_routine(&self) -> bool {
+        self.any(&|part| matches!(part, Expr::Call { function, .. } if std::ptr::eq(*function, &VOLATILE)))
+    }
+
+    /// [`Expr::volatility`], but a user's function that is declared IMMUTABLE counts as immutable.
+    pub fn declared_volatility(&self) -> Volatility {
+        let trusted = self.transform(&mut |part| match part {
+            Expr::Call { function, args, ty } if std::ptr::eq(function, &IMMUTABLE) => {
+                Expr::Coalesce(args, ty)
+            }
+            other => other,
+        });
+        trusted.volatility()
+    }
+}

@@ -1,0 +1,122 @@
+//! Calls a routine: checks the privilege, resolves its types, and passes it to its language.
+
+use std::sync::Arc;
+
+use catalog::access::Privileges;
+use catalog::{DescriptorId, Language, RoutineDescriptor, RoutineType};
+use datum::error::sqlstate;
+use datum::routine::HEADER;
+use datum::{ColumnType, Datum, Error, Result, Type};
+
+use super::stack::Deep;
+use super::{Invocation, TriggerData};
+use crate::operators::Cx;
+use crate::session::{Frame, Session, StatementSession};
+
+/// Makes the call that an expression waits for, and records its result for the next evaluation of the row.
+pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
+    Deep::new(async move {
+        let session = cx.session().clone();
+        let Some((args, types)) = session.recorded.take_wanted_call() else { return Ok(()) };
+        let call = invocation(&session, &args, &types)?;
+        let rows = match skips(&call) {
+            true => Vec::new(),
+            false => invoke(cx.nested()?.session(), &call).await?,
+        };
+        session.recorded.note_called(Datum::Oid(call.routine.id.0), rows.into());
+        Ok(())
+    })
+}
+
+/// Calls a trigger function. It sees the writes that the statement has made so far. Returns a record or NULL.
+pub(crate) async fn call_trigger(
+    cx: &mut Cx<'_>,
+    routine: DescriptorId,
+    data: &TriggerData,
+) -> Result<Datum> {
+    let call = Invocation {
+        routine: find(cx.session(), routine)?,
+        args: Vec::new(),
+        types: Vec::new(),
+        result: Type::Record,
+        columns: None,
+        trigger: Some(data),
+    };
+    let rows = invoke(cx.nested()?.session(), &call).await?;
+    Ok(rows.into_iter().next().unwrap_or(Datum::Null))
+}
+
+/// Runs a routine in a session that has a transaction. Returns one value for each row of its result.
+pub(crate) fn invoke<'a>(session: &'a mut Session, call: &'a Invocation<'a>) -> Deep<'a, Result<Vec<Datum>>> {
+    Deep::new(async move {
+        let mut frame = Frame::enter(session, call)?;
+        frame.yield_point().await?;
+        frame.follow_catalog().await?;
+        dispatch(&mut frame, call).await.map_err(|mut error| {
+            // It is a position in a statement of the routine, and the client would look for it in its own.
+            error.fields_mut().position = None;
+            error
+        })
+    })
+}
+
+async fn dispatch(_frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
+    match call.routine.language {
+        Language::Sql => Err(Error::unsupported("LANGUAGE sql")),
+        Language::PlPgSql => Err(Error::unsupported("LANGUAGE plpgsql")),
+    }
+}
+
+/// Whether a strict function has a NULL argument.
+fn skips(call: &Invocation<'_>) -> bool {
+    let mut params = call.routine.params.iter().zip(&call.args);
+    call.routine.strict && params.any(|(param, value)| param.mode.is_input() && value.is_null())
+}
+
+fn find(session: &StatementSession, id: DescriptorId) -> Result<Arc<RoutineDescriptor>> {
+    session.catalog.snapshot.routine_by_id(id).cloned().ok_or_else(|| {
+        Error::new(sqlstate::UNDEFINED_FUNCTION, format!("function with OID {} does not exist", id.0))
+    })
+}
+
+/// The call that these arguments describe (see [`datum::routine`]). Returns 42501 without the privilege EXECUTE.
+pub(crate) fn invocation(
+    session: &StatementSession,
+    args: &[Datum],
+    types: &[Type],
+) -> Result<Invocation<'static>> {
+    let ([Datum::Oid(id), _, expected, values @ ..], Some([result, types @ ..])) =
+        (args, types.get(HEADER - 1..))
+    else {
+        return Err(Error::internal("a call of a user function has no header"));
+    };
+    let routine = find(session, DescriptorId(*id))?;
+    session.rights.require(routine.id, Privileges::EXECUTE)?;
+    if routine.returns == RoutineType::Trigger {
+        let message = "trigger functions can only be called as triggers";
+        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+    }
+    let mut given = values.iter().zip(types);
+    let passed: Vec<Option<(&Datum, &Type)>> =
+        routine.params.iter().map(|param| if routine.takes(param) { given.next() } else { None }).collect();
+    let known: Vec<Option<Type>> = passed.iter().map(|arg| arg.map(|(_, ty)| *ty)).collect();
+    let snapshot = &session.catalog.snapshot;
+    let types: Vec<Type> = routine
+        .params
+        .iter()
+        .map(|param| snapshot.present_type(routine.resolve(param.ty, &known).unwrap_or(Type::Text)))
+        .collect();
+    let args = routine.params.iter().zip(&passed).map(|(param, arg)| match arg {
+        Some((value, _)) if param.mode.is_input() => (*value).clone(),
+        _ => Datum::Null,
+    });
+    let args = args.collect();
+    let columns = match expected {
+        Datum::Record(row) => {
+            let column = |(at, ty): (usize, &Type)| (row.name(at).to_string(), ColumnType::plain(*ty));
+            Some(row.types.iter().enumerate().map(column).collect())
+        }
+        _ => None,
+    };
+    Ok(Invocation { routine, args, types, result: *result, columns, trigger: None })
+}

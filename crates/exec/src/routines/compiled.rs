@@ -1,0 +1,77 @@
+//! [`Compiled`]: the parsed bodies and the plans of the routines that a session has called.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use base::map::HashMap;
+use catalog::{DescriptorId, RoutineDescriptor};
+use datum::{ColumnType, Result, Type};
+use parking_lot::Mutex;
+
+use super::Invocation;
+
+/// Beyond this number of routines, or of variants of one, the session starts again with none.
+const ROUTINES_MAX: usize = 256;
+const VARIANTS_MAX: usize = 64;
+
+/// See the module.
+#[derive(Default)]
+pub(crate) struct Compiled(Mutex<HashMap<DescriptorId, Vec<Variant>>>);
+
+/// What a language has made for calls of one kind.
+struct Variant {
+    routine: Arc<RoutineDescriptor>,
+    types: Vec<Type>,
+    result: Type,
+    columns: Option<Vec<(String, ColumnType)>>,
+    /// The table, its version, and the name of the trigger.
+    trigger: Option<(DescriptorId, u64, String)>,
+    value: Arc<dyn Any + Send + Sync>,
+}
+
+impl Variant {
+    fn serves(&self, call: &Invocation<'_>) -> bool {
+        let trigger = call.trigger.map(|data| (data.table.id, data.table.version, &data.name));
+        Arc::ptr_eq(&self.routine, &call.routine)
+            && (&self.types, self.result, &self.columns) == (&call.types, call.result, &call.columns)
+            && self.trigger.as_ref().map(|(table, version, name)| (*table, *version, name)) == trigger
+    }
+}
+
+impl Compiled {
+    /// The value for this call, which is made if there is none. That of a DO block is not kept.
+    pub fn get<T: Any + Send + Sync>(
+        &self,
+        call: &Invocation<'_>,
+        make: impl FnOnce() -> Result<T>,
+    ) -> Result<Arc<T>> {
+        let id = call.routine.id;
+        let known = self.0.lock().get(&id).and_then(|variants| {
+            let mut serving = variants.iter().filter(|variant| variant.serves(call));
+            serving.find_map(|variant| variant.value.clone().downcast::<T>().ok())
+        });
+        if let Some(known) = known {
+            return Ok(known);
+        }
+        let value = Arc::new(make()?);
+        if id.0 == 0 {
+            return Ok(value);
+        }
+        let mut all = self.0.lock();
+        if all.len() >= ROUTINES_MAX {
+            all.clear();
+        }
+        let variants = all.entry(id).or_default();
+        let is_full = variants.len() >= VARIANTS_MAX;
+        variants.retain(|variant| !is_full && Arc::ptr_eq(&variant.routine, &call.routine));
+        variants.push(Variant {
+            routine: call.routine.clone(),
+            types: call.types.clone(),
+            result: call.result,
+            columns: call.columns.clone(),
+            trigger: call.trigger.map(|data| (data.table.id, data.table.version, data.name.clone())),
+            value: value.clone(),
+        });
+        Ok(value)
+    }
+}

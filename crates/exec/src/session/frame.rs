@@ -1,0 +1,483 @@
+//! [`Frame`]: one call of a routine, and the statements that it runs.
+//!
+//! Each statement of a volatile routine sees all earlier writes of the transaction, including those that the calling
+//! statement has made so far. All statements of other routines see what the calling statement sees, and cannot write.
+//! The calling statement never sees the writes of a routine.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use base::TxnId;
+use base::memory::Account;
+use datum::error::sqlstate;
+use datum::function::Volatility;
+use datum::{Batch, Datum, Error, EvalContext, Expr, Result, Type};
+use sql::plan::PlanKind;
+use sql::statement::FetchDirection;
+use sql::{Parsed, Statement, StatementKind, Variables};
+use txn::StatementMark;
+
+use super::nested::{Nesting, TxHandle};
+use super::output::Output;
+use super::portal::{Bound, BoundVersions, Hold, Portal, Prepared, Progress};
+use super::replay::NullSink;
+use super::routine_settings::SavedSettings;
+use super::run::Run;
+use super::{Session, StatementSession};
+use crate::api::{Completion, Field, Severity};
+use crate::error::{is_retryable, out_of_memory};
+use crate::operators::{Cx, StatementState, batch_bytes, eval_rows};
+use crate::routines::Invocation;
+
+/// How deep routines can call each other.
+const DEPTH_MAX: u32 = 1000;
+/// Notices wait in memory until the client's statement ends. Further ones are dropped.
+const NOTICES_MAX: usize = 100_000;
+/// The name of the savepoints of subtransactions. No statement can name it.
+const UNNAMED: &str = "";
+const INVALID_TRANSACTION_TERMINATION: &str = "2D000";
+
+/// One call of a routine.
+pub(crate) struct Frame<'a> {
+    session: &'a mut Session,
+    /// What the calling statement sees. `None` after the transaction has ended.
+    caller: Option<StatementMark>,
+    volatile: bool,
+    outer: Nesting,
+    saved: Option<SavedSettings>,
+    /// The number of savepoints at the call.
+    savepoints: usize,
+    /// For expressions, as long as these versions stand.
+    state: Option<(BoundVersions, StatementState)>,
+}
+
+/// A statement of a routine, bound and planned.
+#[derive(Clone)]
+pub(crate) struct Planned {
+    prepared: Arc<Prepared>,
+    bound: Arc<Bound>,
+    kind: StatementKind,
+    /// Changes of the catalog that are not committed belong to this transaction.
+    txn: TxnId,
+}
+
+/// The result of a statement.
+pub(crate) struct Outcome {
+    /// `None` if it returns no rows.
+    pub columns: Option<Arc<Vec<Field>>>,
+    pub rows: Vec<Vec<Datum>>,
+    /// The number of rows that it has returned or changed.
+    pub count: u64,
+}
+
+/// A subtransaction: the position of its savepoint.
+pub(crate) struct Subtransaction(usize);
+
+impl Planned {
+    pub fn kind(&self) -> StatementKind {
+        self.kind
+    }
+
+    /// Its columns, unless it returns no rows.
+    pub fn columns(&self) -> Option<&[Field]> {
+        self.bound.fields.as_ref().map(|fields| fields.as_slice())
+    }
+
+    /// The expression of a SELECT that consists of nothing else.
+    pub fn expression(&self) -> Option<&Expr> {
+        let query = self.bound.query.as_ref()?;
+        if self.bound.denied.is_some() || !query.ctes.is_empty() || query.registers > 0 {
+            return None;
+        }
+        let exprs = match &query.root.kind {
+            PlanKind::Values(rows) if rows.len() == 1 => rows.first()?,
+            PlanKind::Project { input, exprs } => match &input.kind {
+                PlanKind::Values(rows) if rows.len() == 1 && rows.iter().all(Vec::is_empty) => exprs,
+                _ => return None,
+            },
+            _ => return None,
+        };
+        exprs.first().filter(|_| exprs.len() == 1)
+    }
+}
+
+impl<'a> Frame<'a> {
+    /// Begins a call: takes the routine's role and settings. Dropping the frame ends the call.
+    pub fn enter(session: &'a mut Session, call: &Invocation<'_>) -> Result<Frame<'a>> {
+        let routine = &call.routine;
+        if session.nesting.depth >= DEPTH_MAX {
+            return Err(Error::new(sqlstate::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+                .hint(format!("Functions and procedures can call each other to a depth of {DEPTH_MAX}.")));
+        }
+        let (tx, _) = session.parts()?;
+        if routine.id.0 != 0 {
+            tx.add_table_reads(&[(routine.id, 0)]);
+        }
+        let saved = session.take_settings_of(routine)?;
+        let (tx, _) = session.parts()?;
+        let (caller, savepoints) = (Some(tx.txn.mark_statement()), tx.savepoints.len());
+        let nesting = Nesting {
+            depth: session.nesting.depth + 1,
+            tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
+            may_commit: session.nesting.may_commit && saved.is_none(),
+            in_definer: session.nesting.in_definer || routine.security_definer,
+        };
+        let outer = std::mem::replace(&mut session.nesting, nesting);
+        let volatile = routine.volatility == Volatility::Volatile;
+        Ok(Frame { session, caller, volatile, outer, saved, savepoints, state: None })
+    }
+
+    /// The session as expressions see it now.
+    pub fn session(&mut self) -> Arc<StatementSession> {
+        match &self.state {
+            Some((versions, state)) if *versions == self.session.versions() => state.session.clone(),
+            _ => self.session.statement_session(),
+        }
+    }
+
+    /// Loads the catalog again if the snapshot has moved. Every method that can move the snapshot ends with this, so
+    /// that [`Frame::is_current`] need not wait.
+    pub async fn follow_catalog(&mut self) -> Result<()> {
+        self.session.parts()?.0.follow_catalog().await
+    }
+
+    async fn followed<T>(&mut self, result: Result<T>) -> Result<T> {
+        if result.as_ref().err().is_none_or(|error| self.may_catch(error)) {
+            self.follow_catalog().await?;
+        }
+        result
+    }
+
+    /// Binds and plans a statement.
+    pub async fn prepare(
+        &mut self,
+        parsed: &Parsed,
+        params: &[Option<Type>],
+        variables: Option<&(dyn Variables + Sync)>,
+    ) -> Result<Planned> {
+        let kind = parsed.kind();
+        if kind.is_transaction_control() {
+            return Err(Error::unsupported(format!("{} in a function", kind.command_tag())));
+        }
+        if parsed.has_system_time() {
+            return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
+        }
+        self.follow_catalog().await?;
+        let versions = self.session.versions();
+        let bound = Arc::new(self.session.bind_with(parsed, params, versions, variables).await?);
+        let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
+        Ok(Planned { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
+    }
+
+    /// Whether a statement would be bound to the same plan now.
+    pub fn is_current(&mut self, planned: &Planned) -> bool {
+        let versions = self.session.versions();
+        planned.bound.versions == versions
+            && planned.kind != StatementKind::Fetch
+            && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
+    }
+
+    /// Runs a statement. A query stops after `max_rows`; a statement that writes always runs to its end.
+    pub async fn run(&mut self, planned: &Planned, params: Arc<[Datum]>, max_rows: u64) -> Result<Outcome> {
+        let result = self.run_to(planned, params, max_rows).await;
+        self.followed(result).await
+    }
+
+    async fn run_to(&mut self, planned: &Planned, params: Arc<[Datum]>, max_rows: u64) -> Result<Outcome> {
+        let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
+        let mut outcome = Outcome { columns: planned.bound.fields.clone(), rows: Vec::new(), count: 0 };
+        if let Some(Completion::Done(tag)) = self.open(planned, &mut portal).await? {
+            outcome.count = tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0);
+        }
+        let Progress::Open(rows) = &mut portal.progress else { return Ok(outcome) };
+        let session = &mut *self.session;
+        let mut memory = session.memory.reservation();
+        // The rows of a statement that has ended are all counted.
+        let wanted = if rows.is_running() { max_rows } else { u64::MAX };
+        while outcome.count < wanted {
+            let tx = TxHandle::of(&mut session.tx, &mut session.portals);
+            let Some(batch) = rows.next(wanted - outcome.count, tx, &session.node).await? else { break };
+            memory.grow(batch_bytes(&batch)).map_err(out_of_memory)?;
+            let room = usize::try_from(max_rows.saturating_sub(outcome.count)).unwrap_or(usize::MAX);
+            outcome.count += batch.len() as u64;
+            outcome.rows.extend(batch.into_rows().take(room));
+        }
+        if let Some(tx) = TxHandle::of(&mut session.tx, &mut session.portals) {
+            rows.stop(tx, &session.node).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Starts a statement. Returns its completion, unless its rows wait in the portal.
+    async fn open(&mut self, planned: &Planned, portal: &mut Portal) -> Result<Option<Completion>> {
+        self.check_allowed(planned)?;
+        self.yield_point().await?;
+        self.begin_statement()?;
+        let may_commit = self.session.nesting.may_commit;
+        self.session.nesting.may_commit = may_commit && !self.is_in_subtransaction();
+        let mut null = NullSink;
+        let mut output = Output::new(&mut null, false, &self.session.memory);
+        let run = Run { commit: false, describe: false, max_rows: 0 };
+        let bound = planned.bound.clone();
+        let opened = self.session.open_bound(portal, planned.kind, bound, run, &mut output).await;
+        self.session.nesting.may_commit = may_commit;
+        if may_commit {
+            // A procedure may have ended the transaction.
+            self.state = None;
+        }
+        opened
+    }
+
+    fn check_allowed(&self, planned: &Planned) -> Result<()> {
+        let refused = |message: String| Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+        let tag = planned.kind.command_tag().trim_end_matches(" 0");
+        match &planned.bound.statement {
+            Some(Statement::Copy(_)) => {
+                return refused("cannot COPY to/from client in a function".to_owned());
+            }
+            Some(
+                Statement::Prepare { .. }
+                | Statement::Execute { .. }
+                | Statement::Deallocate(_)
+                | Statement::Discard(_)
+                | Statement::SetTransaction { .. },
+            ) => return refused(format!("{tag} in a function is not supported")),
+            Some(Statement::Set { name, .. } | Statement::Reset(Some(name)))
+                if self.session.nesting.in_definer
+                    && matches!(name.as_str(), "role" | "session_authorization") =>
+            {
+                let message = format!("cannot set parameter \"{name}\" within security-definer function");
+                return Err(crate::error::denied(message));
+            }
+            _ => {}
+        }
+        let reads = planned.bound.query.as_ref().is_some_and(|query| !query.writes);
+        if self.volatile || reads || matches!(planned.kind, StatementKind::Fetch | StatementKind::Move) {
+            return Ok(());
+        }
+        let what = if planned.kind == StatementKind::Select { "SELECT FOR UPDATE" } else { tag };
+        refused(format!("{what} is not allowed in a non-volatile function"))
+    }
+
+    fn begin_statement(&mut self) -> Result<()> {
+        let (tx, _) = self.session.parts()?;
+        match self.caller.filter(|_| !self.volatile) {
+            Some(mark) => tx.txn.resume_statement(mark),
+            None => tx.txn.begin_statement()?,
+        }
+        Ok(())
+    }
+
+    /// Evaluates an expression without columns.
+    pub async fn eval(&mut self, expr: &Expr, params: &[Datum]) -> Result<Datum> {
+        let versions = self.session.versions();
+        let mut state = match self.state.take() {
+            Some((known, state)) if known == versions => state,
+            _ => self.session.statement_state(Arc::from([]))?,
+        };
+        let session = state.session.clone();
+        session.row_done();
+        let mut result = expr.eval(&[], &EvalContext { params, registers: &[], session: &*session });
+        if result.is_err() && session.take_wanted().is_some() {
+            session.rewind();
+            result = Box::pin(self.eval_waiting(expr, params, &mut state)).await;
+        }
+        if let Some(tx) = &mut self.session.tx {
+            tx.notifications.append(&mut session.notifications.lock());
+        }
+        self.state = Some((versions, state));
+        result
+    }
+
+    async fn eval_waiting(
+        &mut self,
+        expr: &Expr,
+        params: &[Datum],
+        state: &mut StatementState,
+    ) -> Result<Datum> {
+        self.begin_statement()?;
+        let session = &mut *self.session;
+        let tx = TxHandle::of(&mut session.tx, &mut session.portals).ok_or_else(no_transaction)?;
+        let mut cx = Cx::new(tx, state, &session.node);
+        let result = eval_rows(&mut cx, |eval| expr.eval(&[], &EvalContext { params, ..*eval })).await;
+        self.followed(result).await
+    }
+
+    /// Opens a cursor over the rows of a statement. It stays open after the routine has returned.
+    pub async fn open_cursor(
+        &mut self,
+        name: &str,
+        planned: &Planned,
+        params: Arc<[Datum]>,
+        scroll: Option<bool>,
+    ) -> Result<()> {
+        if planned.columns().is_none() {
+            let tag = planned.kind.command_tag().trim_end_matches(" 0");
+            return Err(Error::new("42P11", format!("cannot open {tag} query as cursor")));
+        }
+        self.session.check_name_is_free(name)?;
+        let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
+        let opened = self.open(planned, &mut portal).await;
+        let locks = planned.bound.query.as_ref().is_some_and(|query| query.writes);
+        if let (Ok(_), Progress::Open(rows)) = (&opened, &mut portal.progress) {
+            portal.scroll = scroll != Some(false) && !locks && rows.is_running();
+            if portal.scroll {
+                rows.keep();
+            }
+            portal.suspend(self.session.tx.as_mut());
+            portal.savepoints = self.session.parts()?.0.savepoints.len();
+            (portal.name, portal.declared, portal.logged) = (Some(name.to_owned()), true, true);
+            portal.created = self.session.node.now();
+            self.session.portals.insert(name.to_owned(), portal);
+        }
+        self.followed(opened.map(drop)).await
+    }
+
+    pub fn has_cursor(&self, name: &str) -> bool {
+        self.session.portals.contains_key(name)
+    }
+
+    /// Keeps a cursor open when the transaction ends: for the query of a loop that commits.
+    pub fn hold_cursor(&mut self, name: &str) {
+        if let Some(portal) = self.session.portals.get_mut(name).filter(|portal| !portal.is_held()) {
+            portal.hold = Hold::AtCommit;
+        }
+    }
+
+    pub fn close_cursor(&mut self, name: &str) -> Result<()> {
+        self.session.close_cursor(Some(name))
+    }
+
+    /// FETCH and MOVE.
+    pub async fn fetch(&mut self, name: &str, direction: FetchDirection, only_move: bool) -> Result<Outcome> {
+        self.yield_point().await?;
+        let fetched = self.session.fetch_rows(name, direction, only_move).await;
+        let (columns, batches, count) = self.followed(fetched).await?;
+        Ok(Outcome { columns, rows: batches.into_iter().flat_map(Batch::into_rows).collect(), count })
+    }
+
+    /// Begins a subtransaction.
+    pub fn savepoint(&mut self) -> Result<Subtransaction> {
+        let tx = self.session.tx.as_mut().ok_or_else(no_transaction)?;
+        let at = tx.savepoints.len();
+        tx.set_savepoint(UNNAMED, &self.session.shared);
+        Ok(Subtransaction(at))
+    }
+
+    /// Ends a subtransaction and discards its changes.
+    pub fn rollback_to(&mut self, subtransaction: Subtransaction) -> Result<()> {
+        let tx = self.session.tx.as_mut().ok_or_else(no_transaction)?;
+        tx.savepoints.truncate(subtransaction.0 + 1);
+        let at = tx.rollback_to(UNNAMED, &self.session.shared)?;
+        self.session.end_savepoint(at, true);
+        self.release(subtransaction)
+    }
+
+    /// Ends a subtransaction and keeps its changes.
+    pub fn release(&mut self, subtransaction: Subtransaction) -> Result<()> {
+        let (tx, _) = self.session.parts()?;
+        while tx.savepoints.len() > subtransaction.0 {
+            tx.release(UNNAMED)?;
+        }
+        self.session.end_savepoint(subtransaction.0, false);
+        Ok(())
+    }
+
+    fn is_in_subtransaction(&self) -> bool {
+        self.session.tx.as_ref().is_some_and(|tx| tx.savepoints.len() > self.savepoints)
+    }
+
+    /// Whether the transaction can continue after this error. After a conflict it must be retried as a whole.
+    pub fn may_catch(&self, error: &Error) -> bool {
+        self.session.tx.is_some()
+            && !is_retryable(error)
+            && error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN
+            && self.session.shared.cancel.check().is_ok()
+    }
+
+    /// COMMIT or ROLLBACK in a procedure or DO block. The next transaction begins at once.
+    pub async fn end_transaction(&mut self, commit: bool, chain: bool) -> Result<()> {
+        if !self.session.nesting.may_commit {
+            return Err(Error::new(INVALID_TRANSACTION_TERMINATION, "invalid transaction termination"));
+        }
+        if self.is_in_subtransaction() {
+            let what = if commit { "commit" } else { "roll back" };
+            let message = format!("cannot {what} while a subtransaction is active");
+            return Err(Error::new(INVALID_TRANSACTION_TERMINATION, message));
+        }
+        (self.caller, self.state) = (None, None);
+        let session = &mut *self.session;
+        let (read_only, cursors) =
+            (session.read_only, session.portals.values().any(|p| p.hold == Hold::AtCommit));
+        if commit {
+            Box::pin(session.commit()).await.map_err(|(error, _)| error)?;
+        } else {
+            if cursors {
+                session.hold_cursors().await?;
+                session.end_portals(true);
+            }
+            session.rollback();
+        }
+        session.enter_block();
+        session.read_only |= chain && read_only;
+        // A retry of the client's statement would repeat what is committed.
+        session.log.bar("a procedure that has ended a transaction");
+        session.ensure_tx().await
+    }
+
+    pub fn notice(&self, severity: Severity, notice: Error) {
+        let shared = &self.session.shared;
+        let waiting = shared.notices.lock().len();
+        if waiting < NOTICES_MAX {
+            shared.notice(severity, notice);
+        } else if waiting == NOTICES_MAX {
+            let message = format!("a statement sends at most {NOTICES_MAX} notices; the others are dropped");
+            shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
+        }
+    }
+
+    /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.
+    pub fn yield_point(&self) -> impl Future<Output = Result<()>> + Send + use<> {
+        // Does not borrow the session, which is not `Sync`.
+        let checked = self.session.shared.cancel.check();
+        async move {
+            checked?;
+            tokio::task::consume_budget().await;
+            Ok(())
+        }
+    }
+
+    /// The session's memory.
+    pub fn memory(&self) -> &Account {
+        &self.session.memory
+    }
+
+    /// What a language keeps of a routine between calls. `make` runs again for another version of the routine, other
+    /// types, or another trigger.
+    pub fn cached<T: Any + Send + Sync>(
+        &mut self,
+        call: &Invocation<'_>,
+        make: impl FnOnce() -> Result<T>,
+    ) -> Result<Arc<T>> {
+        self.session.shared.compiled.get(call, make)
+    }
+}
+
+impl Drop for Frame<'_> {
+    fn drop(&mut self) {
+        self.session.nesting = std::mem::take(&mut self.outer);
+        if let Some(saved) = self.saved.take() {
+            saved.restore(&self.session.shared);
+        }
+        // After a procedure has committed, the mark is of another transaction. Its caller has ended then too.
+        if let (Some(mark), Some(tx)) = (self.caller, &mut self.session.tx)
+            && !self.session.nesting.may_commit
+        {
+            tx.txn.return_to(mark);
+        }
+    }
+}
+
+fn no_transaction() -> Error {
+    Error::internal("a routine runs without a transaction")
+}

@@ -1,0 +1,48 @@
+//! Binds a statement that is a part of a routine.
+
+use catalog::CatalogView;
+use datum::{ColumnType, Result};
+
+use super::uses::Uses;
+use super::variables::Variables;
+use super::{Binder, CteEntry, CteKind};
+use crate::parse::{Parsed, to_characters};
+use crate::{BindContext, Statement};
+
+/// The names that a routine adds to those of the catalog.
+#[derive(Default)]
+pub struct RoutineNames<'a> {
+    /// Its parameters and variables.
+    pub variables: Option<&'a (dyn Variables + Sync)>,
+    /// The transition tables of a trigger, with their columns.
+    pub tables: Vec<(&'a str, &'a [(String, ColumnType)])>,
+}
+
+/// The id under which a plan reads the transition table at this position, as it reads the rows of a recursive query.
+pub fn transition_table_id(position: usize) -> u32 {
+    u32::MAX - position as u32
+}
+
+/// [`crate::bind_with_uses`] with the names of a routine.
+///
+/// # Errors
+/// As [`crate::bind()`].
+pub fn bind_in_routine(
+    parsed: &Parsed,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+    names: &RoutineNames<'_>,
+) -> Result<(Statement, Uses)> {
+    let mut binder = Binder::new(catalog, context, parsed.source.clone());
+    if let Some(variables) = names.variables {
+        binder.variables = Some(variables);
+    }
+    for (at, (name, columns)) in names.tables.iter().enumerate() {
+        let kind = CteKind::Work(transition_table_id(at));
+        binder.cte_scope.push(CteEntry { name: (*name).into(), columns: columns.to_vec(), kind });
+    }
+    let statement = binder
+        .bind_statement(&parsed.statement, parsed)
+        .and_then(|bound| bound.complete(|query| crate::optimize::plan(query, catalog, context.session)));
+    Ok((statement.map_err(|error| to_characters(error, &parsed.source))?, binder.finish_uses()))
+}
