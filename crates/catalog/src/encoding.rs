@@ -5,6 +5,7 @@ mod access;
 mod reader;
 mod routine;
 mod sections;
+mod table_sections;
 mod writer;
 
 use datum::Result;

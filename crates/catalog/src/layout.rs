@@ -65,6 +65,9 @@ pub fn covered_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<
     if is_primary_index(table, index.id) {
         return (0..table.columns.len()).collect();
     }
+    if !index.is_ordered() {
+        return Vec::new();
+    }
     let mut out: Vec<usize> = key_columns(index)
         .into_iter()
         .chain(index.include.iter().copied())
@@ -87,7 +90,12 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
     let primary = is_primary_index(table, index);
     let mut width = table.columns.len() as u32;
     let mut key = Vec::with_capacity(descriptor.keys.len());
-    for part in &descriptor.keys {
+    if descriptor.is_inverted() {
+        // The term takes the place of all keys.
+        key.push(KeyColumn { ordinal: width, ty: datum::Type::Bytea, desc: false, nulls_first: false });
+        width += 1;
+    }
+    for part in descriptor.keys.iter().filter(|_| !descriptor.is_inverted()) {
         let (ordinal, ty) = match &part.what {
             IndexKeyKind::Column(id) => {
                 let ordinal = table.column_ordinal(*id)?;
@@ -123,7 +131,7 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
                 key.push(KeyColumn { ordinal: ordinal as u32, ty, desc: false, nulls_first: false });
             }
         }
-        for id in &descriptor.include {
+        for id in descriptor.include.iter().filter(|_| !descriptor.is_inverted()) {
             let ordinal = table.column_ordinal(*id)? as u32;
             if !key.iter().any(|k| k.ordinal == ordinal)
                 && !value.iter().any(|v: &ValueColumn| v.ordinal == ordinal)

@@ -13,6 +13,7 @@ pub mod access;
 mod catalog_view;
 mod descriptor;
 pub mod encoding;
+mod inverted_layout;
 pub mod keys;
 pub mod layout;
 pub mod names;
@@ -31,6 +32,7 @@ use datum::error::sqlstate;
 
 pub use catalog_view::CatalogView;
 pub use descriptor::*;
+pub use inverted_layout::{InvertedLayout, inverted_keys};
 pub use session_catalog::SessionCatalog;
 pub use snapshot::{Relation, Snapshot};
 pub use table_layout::{IndexExprs, IndexLayout, TableLayout};

@@ -74,6 +74,8 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         foreign_keys: Vec::new(),
         referenced_by: Vec::new(),
         storage_id: 0,
+        inheritance: Default::default(),
+        materialized: None,
         comments: Vec::new(),
         options: Vec::new(),
         on_commit: OnCommit::PreserveRows,

@@ -15,8 +15,10 @@ pub struct TableLayout {
     pub primary: Arc<RowLayout>,
     /// Positions of the primary key's columns in `table.columns`.
     pub key_ordinals: Vec<usize>,
-    /// The other indexes, in the table's order.
+    /// The other ordered indexes, in the table's order.
     pub secondary: Vec<IndexLayout>,
+    /// The inverted indexes.
+    pub inverted: Vec<crate::InvertedLayout>,
 }
 
 /// How the entries of a secondary index are encoded.
@@ -61,7 +63,14 @@ impl TableLayout {
         let first = table.indexes.first().ok_or_else(missing)?;
         let primary = layout::row_layout(table, first.id).ok_or_else(missing)?;
         let mut secondary = Vec::with_capacity(table.indexes.len() - 1);
+        let mut inverted = Vec::new();
         for (position, index) in table.indexes.iter().enumerate().skip(1) {
+            if index.is_inverted() {
+                inverted.push(crate::InvertedLayout::new(table, (position, index), bind(index)?)?);
+            }
+            if !index.is_ordered() {
+                continue;
+            }
             let mut row_layout = layout::row_layout(table, index.id).ok_or_else(|| {
                 corrupt(format!("index \"{}\" has a column that does not exist", index.name))
             })?;
@@ -93,6 +102,7 @@ impl TableLayout {
             primary: Arc::new(primary),
             key_ordinals: layout::primary_key_ordinals(table),
             secondary,
+            inverted,
         })
     }
 

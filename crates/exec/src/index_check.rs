@@ -25,7 +25,7 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use txn::{ScanOptions, ScanStream, TxnOptions};
 
 use crate::dml::RowWriter;
-use crate::dml::writer::Entry;
+
 use crate::error::{corrupt, from_txn};
 use crate::kv::Txn;
 use crate::node::Node;
@@ -135,8 +135,13 @@ impl Node {
         let found = IndexCheck::default();
         let mut check =
             Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
-        let indexes: Vec<_> =
-            layout.secondary.iter().filter(|index| index.state == IndexState::Public).collect();
+        let indexes: Vec<_> = layout
+            .secondary
+            .iter()
+            .filter(|index| index.state == IndexState::Public)
+            .map(Checked::Ordered)
+            .chain(layout.inverted.iter().map(Checked::Inverted))
+            .collect();
         let expected = check.expected_sums(&indexes).await?;
         for (index, expected) in indexes.into_iter().zip(expected) {
             if check.stored_sum(index).await? != expected {
@@ -171,7 +176,7 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     /// For each index, the sum of the hashes of the entries that the rows should have.
-    async fn expected_sums(&mut self, indexes: &[&IndexLayout]) -> Result<Vec<u128>> {
+    async fn expected_sums(&mut self, indexes: &[Checked<'_>]) -> Result<Vec<u128>> {
         let mut sums = vec![0_u128; indexes.len()];
         let mut scan = self.scan(self.table.indexes[0].id);
         while let Some(page) = self.next_page(&mut scan).await? {
@@ -182,16 +187,17 @@ impl Checker<'_> {
                     continue;
                 };
                 for (index, sum) in indexes.iter().zip(&mut sums) {
-                    *sum = sum
-                        .wrapping_add(entry(index, &row)?.map_or(0, |entry| hash(&entry.key, &entry.value)));
+                    for (key, value) in index.entries(&row)? {
+                        *sum = sum.wrapping_add(hash(&key, &value));
+                    }
                 }
             }
         }
         Ok(sums)
     }
 
-    async fn stored_sum(&mut self, index: &IndexLayout) -> Result<u128> {
-        let (mut sum, mut scan) = (0_u128, self.scan(index.id));
+    async fn stored_sum(&mut self, index: Checked<'_>) -> Result<u128> {
+        let (mut sum, mut scan) = (0_u128, self.scan(index.id()));
         while let Some(page) = self.next_page(&mut scan).await? {
             sum = page.iter().fold(sum, |sum, (key, value)| sum.wrapping_add(hash(key, value)));
         }
@@ -199,37 +205,39 @@ impl Checker<'_> {
     }
 
     /// Looks up the entry of each row.
-    async fn find_missing(&mut self, index: &IndexLayout) -> Result<()> {
-        let (entries, mut scan) = (index.layout.decoder(None), self.scan(self.table.indexes[0].id));
+    async fn find_missing(&mut self, index: Checked<'_>) -> Result<()> {
+        let (entries, mut scan) = (index.layout().decoder(None), self.scan(self.table.indexes[0].id));
         while let Some(page) = self.next_page(&mut scan).await? {
             let mut expected = Vec::with_capacity(page.len());
             for (key, value) in page {
                 let Some(row) = decode(&self.rows, &key, &value) else { continue };
-                expected.extend(entry(index, &row)?.map(|entry| (key, entry)));
+                expected.extend(index.entries(&row)?.into_iter().map(|entry| (key.clone(), entry)));
             }
-            let stored = self.get(expected.iter().map(|(_, entry)| entry.key.clone()).collect()).await?;
-            for ((row_key, Entry { key, value, .. }), stored) in expected.into_iter().zip(stored) {
+            let stored = self.get(expected.iter().map(|(_, (key, _))| key.clone()).collect()).await?;
+            for ((row_key, (key, value)), stored) in expected.into_iter().zip(stored) {
                 let kind = match stored.map(|stored| decode(&entries, &key, &stored)) {
                     None => ProblemKind::Missing,
-                    Some(Some(stored)) if index.layout.encode_value(&stored)? != value => ProblemKind::Wrong,
+                    Some(Some(stored)) if index.layout().encode_value(&stored)? != value => {
+                        ProblemKind::Wrong
+                    }
                     // `find_dangling` reports entries that cannot be decoded.
                     Some(_) => continue,
                 };
-                self.report(index.position, kind, key, Some(&row_key));
+                self.report(index.position(), kind, key, Some(&row_key));
             }
         }
         Ok(())
     }
 
     /// Looks up the row of each entry.
-    async fn find_dangling(&mut self, index: &IndexLayout) -> Result<()> {
-        let (entries, mut scan) = (index.layout.decoder(None), self.scan(index.id));
+    async fn find_dangling(&mut self, index: Checked<'_>) -> Result<()> {
+        let (entries, mut scan) = (index.layout().decoder(None), self.scan(index.id()));
         while let Some(page) = self.next_page(&mut scan).await? {
             let mut wanted = Vec::with_capacity(page.len());
             for (key, value) in page {
                 match decode(&entries, &key, &value).and_then(|entry| self.layout.row_key(&entry).ok()) {
                     Some(row_key) => wanted.push((key, row_key)),
-                    None => self.report(index.position, ProblemKind::Unreadable, key, None),
+                    None => self.report(index.position(), ProblemKind::Unreadable, key, None),
                 }
             }
             for wanted in wanted.chunks(LOOKUPS_MAX) {
@@ -237,12 +245,12 @@ impl Checker<'_> {
                 for ((key, row_key), row) in wanted.iter().zip(rows) {
                     let belongs = match row.map(|row| decode(&self.rows, row_key, &row)) {
                         None => false,
-                        Some(Some(row)) => entry(index, &row)?.is_some_and(|entry| entry.key == *key),
+                        Some(Some(row)) => index.entries(&row)?.iter().any(|(own, _)| own == key),
                         // `expected_sums` has reported the row.
                         Some(None) => true,
                     };
                     if !belongs {
-                        self.report(index.position, ProblemKind::Dangling, key.clone(), Some(row_key));
+                        self.report(index.position(), ProblemKind::Dangling, key.clone(), Some(row_key));
                     }
                 }
             }
@@ -288,9 +296,46 @@ impl Checker<'_> {
     }
 }
 
-/// The expressions of an index are immutable, so they need no session.
-fn entry(index: &IndexLayout, row: &[Datum]) -> Result<Option<Entry>> {
-    RowWriter::entry(index, row, &EvalContext::none())
+/// An index that stores entries.
+#[derive(Clone, Copy)]
+enum Checked<'a> {
+    Ordered(&'a IndexLayout),
+    Inverted(&'a catalog::InvertedLayout),
+}
+
+impl<'a> Checked<'a> {
+    fn id(self) -> IndexId {
+        match self {
+            Checked::Ordered(index) => index.id,
+            Checked::Inverted(index) => index.id,
+        }
+    }
+
+    fn position(self) -> usize {
+        match self {
+            Checked::Ordered(index) => index.position,
+            Checked::Inverted(index) => index.position,
+        }
+    }
+
+    fn layout(self) -> &'a datum::RowLayout {
+        match self {
+            Checked::Ordered(index) => &index.layout,
+            Checked::Inverted(index) => &index.layout,
+        }
+    }
+
+    /// The entries of a row. The expressions of an index are immutable, so they need no session.
+    fn entries(self, row: &[Datum]) -> Result<Vec<(Key, Bytes)>> {
+        let eval = EvalContext::none();
+        match self {
+            Checked::Ordered(index) => Ok(RowWriter::entry(index, row, &eval)?
+                .into_iter()
+                .map(|entry| (entry.key, entry.value))
+                .collect()),
+            Checked::Inverted(index) => crate::dml::inverted::entries(index, row, &eval),
+        }
+    }
 }
 
 fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {

@@ -43,7 +43,7 @@ impl<'c> TableKey<'c> {
     /// The text `(a, b)=(1, 2)` of an index's key, as PostgreSQL shows it. `None` for a prefix, and for the hidden key of
     /// a table without a primary key.
     pub fn text(&self, settings: &FormatSettings) -> Option<String> {
-        let index = self.index.filter(|index| !index.name.is_empty())?;
+        let index = self.index.filter(|index| !index.name.is_empty() && index.is_ordered())?;
         let values = self.values.get(..index.keys.len())?;
         Some(index_key(self.table, index, values.iter().map(|(value, ty)| show(value, *ty, settings))))
     }

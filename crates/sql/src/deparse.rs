@@ -149,12 +149,20 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
     let keys: Vec<String> = index
         .keys
         .iter()
-        .map(|key| index_key(table, key, style) + direction(key.desc, key.nulls_first))
+        .enumerate()
+        .map(|(at, key)| {
+            let class = match index.method.class(at) {
+                "" => String::new(),
+                class => format!(" {class}"),
+            };
+            index_key(table, key, style) + &class + direction(key.desc, key.nulls_first)
+        })
         .collect();
     let mut out = format!(
-        "CREATE {}INDEX {} ON {on} USING btree ({})",
+        "CREATE {}INDEX {} ON {on} USING {} ({})",
         if index.unique { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
+        index.method.shown(),
         keys.join(", ")
     );
     if !index.include.is_empty() {

@@ -26,6 +26,7 @@ pub mod parse;
 pub mod plan;
 mod stack;
 pub mod statement;
+mod term_search;
 
 use std::sync::Arc;
 
@@ -44,6 +45,7 @@ pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in
 use crate::parse::to_characters;
 pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
 pub use crate::statement::{Statement, StatementKind};
+pub use term_search::TermSearch;
 
 /// What binding depends on besides text and catalog.
 #[derive(Clone, Copy)]

@@ -1,13 +1,19 @@
 //! [`Descriptor`]: an object of the catalog. Descriptors are immutable values behind `Arc`; a change makes a new
 //! version.
 
+mod index_method;
+mod inheritance;
 mod objects;
+mod partition;
 mod routine;
 mod table;
 
 use std::sync::Arc;
 
+pub use index_method::*;
+pub use inheritance::*;
 pub use objects::*;
+pub use partition::*;
 pub use routine::*;
 pub use table::*;
 

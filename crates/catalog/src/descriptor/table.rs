@@ -58,6 +58,10 @@ pub struct TableDescriptor {
     pub referenced_by: Vec<DescriptorId>,
     /// Identifies its current rows: part of every key. TRUNCATE assigns a new one.
     pub storage_id: u32,
+    /// Its parents, children and partitions.
+    pub inheritance: super::Inheritance,
+    /// The query, if it is a materialized view.
+    pub materialized: Option<super::Materialized>,
     /// COMMENT ON, by column id (0 = the table).
     pub comments: Vec<(ColumnId, String)>,
     /// WITH (…) options. Most are only kept for display.
@@ -153,6 +157,8 @@ pub struct IndexDescriptor {
     pub keys: Vec<IndexKey>,
     /// USING HASH: the number of buckets over which its rows are spread.
     pub buckets: Option<u16>,
+    /// USING, and the operator classes.
+    pub method: super::IndexMethod,
     /// INCLUDE columns.
     pub include: Vec<ColumnId>,
     /// WHERE, as SQL text.

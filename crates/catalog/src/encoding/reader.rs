@@ -164,6 +164,8 @@ impl<'a> Reader<'a> {
             foreign_keys: self.list(|r| r.foreign_key())?,
             referenced_by: self.list(|r| r.id())?,
             storage_id: self.small()?,
+            inheritance: Default::default(),
+            materialized: None,
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,
             options: self.pairs()?,
             on_commit,
@@ -213,6 +215,7 @@ impl<'a> Reader<'a> {
             primary: self.flag()?,
             constraint: self.flag()?,
             buckets: None,
+            method: Default::default(),
             state: IndexState::Public,
         };
         let state = self.byte()?;

@@ -6,22 +6,25 @@
 use datum::Result;
 
 use super::reader::Reader;
+use super::table_sections::{INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
 use crate::corrupt;
 use crate::descriptor::TableDescriptor;
 
 impl Writer {
     /// Writes the sections that the table needs.
-    pub fn sections(&mut self, _table: &TableDescriptor) -> Result<()> {
+    pub fn sections(&mut self, table: &TableDescriptor) -> Result<()> {
+        self.table_sections(table)?;
         Ok(())
     }
 }
 
 impl Reader<'_> {
     /// Reads all sections into the table.
-    pub fn sections(&mut self, table: TableDescriptor) -> Result<TableDescriptor> {
+    pub fn sections(&mut self, mut table: TableDescriptor) -> Result<TableDescriptor> {
         while !self.is_at_end() {
             match self.byte()? {
+                tag @ INDEX_METHOD..=MATERIALIZED => self.table_section(tag, &mut table)?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }

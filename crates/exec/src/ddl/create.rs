@@ -90,6 +90,8 @@ impl Ddl<'_> {
             foreign_keys: Vec::new(),
             referenced_by: Vec::new(),
             storage_id: id.0,
+            inheritance: Default::default(),
+            materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
             on_commit: OnCommit::PreserveRows,
@@ -210,6 +212,7 @@ impl Ddl<'_> {
             unique: true,
             keys: vec![IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false }],
             buckets: None,
+            method: Default::default(),
             include: Vec::new(),
             predicate: None,
             primary: false,
@@ -249,6 +252,7 @@ impl Ddl<'_> {
             unique: true,
             keys,
             buckets: None,
+            method: Default::default(),
             include: Vec::new(),
             predicate: None,
             primary: true,
@@ -280,6 +284,7 @@ impl Ddl<'_> {
                         })
                         .collect(),
                     buckets: *buckets,
+                    method: Default::default(),
                     include: include.clone(),
                     predicate: None,
                 };

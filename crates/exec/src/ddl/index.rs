@@ -58,7 +58,8 @@ impl Ddl<'_> {
             let what = match &key.what {
                 IndexKeySpecKind::Column(name) => {
                     let column = column(table, name)?;
-                    if !datum::key::is_indexable(column.ty.ty) {
+                    if spec.method.entries == IndexEntries::Ordered && !datum::key::is_indexable(column.ty.ty)
+                    {
                         return Err(not_indexable(&column));
                     }
                     names.push(name.clone());
@@ -97,6 +98,7 @@ impl Ddl<'_> {
             unique: spec.unique,
             keys,
             buckets: spec.buckets,
+            method: spec.method.clone(),
             include,
             predicate: spec.predicate.as_ref().map(|predicate| predicate.text.clone()),
             primary: false,
@@ -122,6 +124,15 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
     while let Some(rows) = scan.next(cx).await? {
+        if let Some(inverted) = layout.inverted.iter().find(|i| i.id == index) {
+            crate::dml::inverted::write_index(
+                &layout,
+                inverted,
+                rows.rows().map(|row| (None, Some(row))),
+                cx,
+            )?;
+            continue;
+        }
         let Some(at) = layout.secondary.iter().position(|i| i.id == index) else { return Ok(()) };
         let mut entries: Vec<(Entry, usize)> = Vec::with_capacity(rows.len());
         {

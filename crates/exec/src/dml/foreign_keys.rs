@@ -458,6 +458,7 @@ async fn rows_where(
         let keys = layout::key_columns(index);
         index.state == IndexState::Public
             && index.predicate.is_none()
+            && index.is_ordered()
             && keys.len() == index.keys.len()
             && (keys.len() == columns.len() || (keys.len() > columns.len() && index.buckets.is_none()))
             && keys[..columns.len()].iter().all(|id| columns.contains(id))

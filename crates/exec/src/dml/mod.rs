@@ -12,6 +12,7 @@ pub(crate) mod deferred;
 pub(crate) mod delete;
 pub(crate) mod foreign_keys;
 pub(crate) mod insert;
+pub(crate) mod inverted;
 pub(crate) mod merge;
 pub(crate) mod update;
 pub(crate) mod violation;

@@ -168,6 +168,7 @@ impl RowWriter {
         if let Some((row, index)) = duplicate {
             return Err(self.unique_violation(rows[row], index, cx)?);
         }
+        super::inverted::write(&self.layout, rows.iter().map(|row| (None, Some(*row))), cx)?;
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
@@ -198,6 +199,7 @@ impl RowWriter {
                 }
             }
         }
+        super::inverted::write(&self.layout, std::iter::once((Some(row), None)), cx)?;
         keys.into_iter().try_for_each(|key| cx.txn.delete(key))
     }
 
@@ -244,6 +246,7 @@ impl RowWriter {
                 }
             }
         }
+        super::inverted::write(&self.layout, pairs.iter().map(|(old, new)| (Some(*old), Some(*new))), cx)?;
         for key in deletes {
             cx.txn.delete(key)?;
         }

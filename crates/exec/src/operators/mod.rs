@@ -14,6 +14,7 @@ mod filter;
 mod function_scan;
 mod get_rows;
 mod hash_join;
+mod inverted_scan;
 mod limit;
 mod lock_rows;
 mod lookup_join;

@@ -134,13 +134,24 @@ impl Open {
             }
             None => None,
         };
+        let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+        let (mut index_id, mut candidates) = (plan.index, None);
+        if let Some(inverted) = layout.inverted.iter().find(|index| index.id == plan.index) {
+            // Without candidates, the whole table is read.
+            index_id = plan.table.indexes[0].id;
+            if let Some(filter) = filter.as_ref().filter(|filter| !pushdown::is_never(filter, &cx.eval())) {
+                let search =
+                    super::inverted_scan::candidates(&layout, inverted, filter, plan.skips_locked, cx);
+                candidates = Box::pin(search).await?;
+            }
+        }
         let eval = cx.eval();
-        let primary = catalog::layout::is_primary_index(&plan.table, plan.index);
-        let index = layout.row_layout(plan.index)?;
-        let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &eval)).transpose()?;
+        let primary = catalog::layout::is_primary_index(&plan.table, index_id);
+        let index = layout.row_layout(index_id)?;
         // For the values of an outer query, the filter may exclude all rows.
         let points = match &filter {
             Some(filter) if pushdown::is_never(filter, &eval) => Some(Vec::new()),
+            _ if candidates.is_some() => candidates,
             _ if primary => crate::bounds::points(index, &plan.bounds, &eval)?,
             _ => None,
         };
@@ -171,7 +182,7 @@ impl Open {
             spans.reverse();
         }
         let source = Source::Spans { left: spans.into_iter(), stream: None };
-        let covered = |column: u32| match layout.index(plan.index) {
+        let covered = |column: u32| match layout.index(index_id) {
             None => true,
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
         };

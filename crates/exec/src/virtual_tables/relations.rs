@@ -20,7 +20,7 @@ pub static TABLES: &[VirtualTable] = &[
 ];
 
 const HEAP_AM: u32 = 2;
-const BTREE_AM: u32 = 403;
+
 /// OID of pg_class, the class of most objects in pg_depend and pg_description.
 const CLASS_OID: u32 = 1259;
 const TYPE_OID: u32 = 1247;
@@ -46,7 +46,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 (t.id, &t.name, t.schema, &t.owner, kind, am, last_column(t) as usize, tuples)
             }
             Relation::Index(t, i) => {
-                (i.oid, &i.name, t.schema, &t.owner, "i", BTREE_AM, i.keys.len() + i.include.len(), 0.0)
+                (i.oid, &i.name, t.schema, &t.owner, "i", i.method.oid(), i.keys.len() + i.include.len(), 0.0)
             }
             Relation::Sequence(s) => (s.id, &s.name, s.schema, &s.owner, "S", 0, 3, 1.0),
         };
@@ -230,8 +230,14 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 }
                 IndexKeyKind::Expression(_, ty) => ty.ty,
             });
-            let classes: Vec<Datum> =
-                types.clone().map(|ty| Datum::Oid(super::types::operator_class(ty))).collect();
+            let classes: Vec<Datum> = types
+                .clone()
+                .enumerate()
+                .map(|(at, ty)| {
+                    let named = catalog::OperatorClass::find(i.method.shown(), i.method.class(at), ty);
+                    Datum::Oid(named.map_or_else(|| super::types::operator_class(ty), |class| class.oid))
+                })
+                .collect();
             let collations: Vec<Datum> = types.map(|ty| Datum::Oid(ty.facts().collation)).collect();
             let expressions: Vec<&str> = i
                 .keys

@@ -114,7 +114,8 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn am(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AM);
-    for (oid, name, kind) in [(2, "heap", "t"), (403, "btree", "i")] {
+    let indexes = catalog::INDEX_METHODS.iter().map(|(name, oid)| (*oid, *name, "i"));
+    for (oid, name, kind) in [(2, "heap", "t")].into_iter().chain(indexes) {
         rows.push([("oid", Datum::Oid(oid)), ("amname", text(name)), ("amtype", text(kind))]);
     }
     Ok(rows.done())
@@ -200,6 +201,18 @@ fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
             ("opcfamily", Datum::Oid(family)),
             ("opcintype", Datum::Oid(ty)),
             ("opcdefault", Datum::Bool(true)),
+        ]);
+    }
+    for class in catalog::OPERATOR_CLASSES {
+        let method = catalog::INDEX_METHODS.iter().find(|(name, _)| *name == class.method);
+        rows.push([
+            ("oid", Datum::Oid(class.oid)),
+            ("opcmethod", Datum::Oid(method.map_or(0, |(_, oid)| *oid))),
+            ("opcname", text(class.name)),
+            ("opcnamespace", CATALOG),
+            ("opcowner", ROOT),
+            ("opcintype", Datum::Oid(class.input_oid)),
+            ("opcdefault", Datum::Bool(class.is_default)),
         ]);
     }
     Ok(rows.done())

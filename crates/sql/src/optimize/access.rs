@@ -88,6 +88,9 @@ pub(super) fn choose(planner: &Planner<'_>, wanted: &Wanted<'_>) -> Path {
     let public = wanted.table.indexes.iter().filter(|index| index.state == IndexState::Public);
     let paths = public.filter_map(|index| {
         let enforced = wanted.special.serves(index, wanted.conds)?;
+        if !index.is_ordered() {
+            return super::inverted::path(planner, wanted, index, rows);
+        }
         Some(path(planner, wanted, index, &sargs, rows, enforced))
     });
     let best = paths.min_by(|a, b| a.cost.total_cmp(&b.cost));
@@ -501,7 +504,7 @@ pub(super) fn implicit(expr: &Expr, to: Type) -> Expr {
 }
 
 /// The value as a value of the column's type, if the cast does not change it.
-pub(super) fn as_key(value: &Expr, ty: Type) -> Option<Expr> {
+pub(crate) fn as_key(value: &Expr, ty: Type) -> Option<Expr> {
     let value = strip(value);
     if ty == Type::Bpchar {
         return None; // Trailing blanks do not count in comparisons, and do in keys.

@@ -246,7 +246,7 @@ impl Lowering<'_, '_> {
                 wanted && theirs.touches(other) && !mine.touches(other) && access::as_key(other, ty).is_some()
             })
         };
-        let ordered = |i: &&IndexDescriptor| i.predicate.is_none() && i.buckets.is_none();
+        let ordered = |i: &&IndexDescriptor| i.predicate.is_none() && i.buckets.is_none() && i.is_ordered();
         table.indexes.iter().filter(|i| i.state == IndexState::Public).filter(ordered).any(|index| {
             let Some(IndexKeyKind::Column(id)) = index.keys.first().map(|key| &key.what) else {
                 return false;
@@ -287,7 +287,7 @@ impl Lowering<'_, '_> {
         let mut best: Option<(u32, Vec<usize>, f64)> = None;
         for index in table.indexes.iter().filter(|i| i.state == IndexState::Public && i.predicate.is_none()) {
             let mut used = Vec::new();
-            for key in &index.keys {
+            for key in index.keys.iter().filter(|_| index.is_ordered()) {
                 let IndexKeyKind::Column(id) = key.what else { break };
                 let Some(at) = table.column_ordinal(id) else { break };
                 let ty = table.columns[at].ty.ty;

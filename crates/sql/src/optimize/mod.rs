@@ -13,6 +13,7 @@ mod access;
 mod alternatives;
 mod estimate;
 mod inline;
+mod inverted;
 mod join_order;
 mod lower;
 mod lower_dml;
@@ -26,6 +27,7 @@ use catalog::CatalogView;
 use datum::expr::Session;
 use datum::{EvalContext, Expr, Result, Type};
 
+pub(crate) use self::access::as_key;
 use crate::logical::{BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
 use crate::plan::Query;
 use crate::stack::with_stack;

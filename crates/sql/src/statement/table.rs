@@ -168,6 +168,8 @@ pub struct IndexSpec {
     pub unique: bool,
     /// Keys.
     pub keys: Vec<IndexKeySpec>,
+    /// USING, and the operator classes.
+    pub method: catalog::IndexMethod,
     /// USING HASH: the number of buckets.
     pub buckets: Option<u16>,
     /// INCLUDE.

@@ -128,6 +128,8 @@ impl TestCatalog {
             foreign_keys: Vec::new(),
             referenced_by: Vec::new(),
             storage_id: id.0,
+            inheritance: Default::default(),
+            materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
             on_commit: OnCommit::PreserveRows,
@@ -218,6 +220,7 @@ impl TestCatalog {
             unique: spec.unique,
             keys,
             buckets: spec.buckets,
+            method: spec.method.clone(),
             include,
             predicate: spec.predicate.as_ref().map(|p| p.text.clone()),
             primary,
@@ -266,6 +269,7 @@ fn index_of(name: Option<String>, columns: &[String]) -> IndexSpec {
             })
             .collect(),
         buckets: None,
+        method: Default::default(),
         include: Vec::new(),
         predicate: None,
     }

@@ -256,6 +256,7 @@ impl Binder<'_> {
                 unique: index.unique,
                 keys,
                 buckets: index.buckets,
+                method: index.method.clone(),
                 include,
                 predicate,
             });

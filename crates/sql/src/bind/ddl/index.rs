@@ -20,32 +20,13 @@ impl Binder<'_> {
         let method = create.method.as_ref();
         // PostgreSQL writes `USING hash` before the keys, CockroachDB behind them.
         let hashed = method.is_some_and(|method| method.text == "hash").then_some(Buckets::DEFAULT);
-        if let Some(method) = method.filter(|method| !matches!(&*method.text, "btree" | "hash")) {
-            let error = if matches!(&*method.text, "gin" | "gist" | "brin" | "spgist") {
-                Error::unsupported(format!("access method \"{}\"", method.text))
-            } else {
-                Error::new(
-                    sqlstate::UNDEFINED_OBJECT,
-                    format!("access method \"{}\" does not exist", method.text),
-                )
-            };
-            return Err(error.at(method.pos as usize));
-        }
         if create.keys.len() > INDEX_KEYS_MAX {
             return Err(too_many_keys());
         }
         let known: Columns = table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
         let mut keys = Vec::with_capacity(create.keys.len());
+        let mut types: Vec<Type> = Vec::with_capacity(create.keys.len());
         for element in &create.keys {
-            if let Some(opclass) = &element.opclass {
-                let name = opclass.last().map_or("", |n| n.text.as_str());
-                if !name.ends_with("_ops") {
-                    return Err(Error::new(
-                        sqlstate::UNDEFINED_OBJECT,
-                        format!("operator class \"{name}\" does not exist for access method \"btree\""),
-                    ));
-                }
-            }
             let what = match &element.expr.kind {
                 ExprKind::Column(name) if name.len() == 1 => {
                     let Some(column) =
@@ -56,7 +37,7 @@ impl Binder<'_> {
                             format!("column \"{}\" does not exist", name[0].text),
                         ));
                     };
-                    indexable(column.ty.ty)?;
+                    types.push(column.ty.ty);
                     IndexKeySpecKind::Column(column.name.clone())
                 }
                 _ => {
@@ -66,7 +47,7 @@ impl Binder<'_> {
                         "functions in index expression must be marked IMMUTABLE",
                         ast::NO_POS,
                     )?;
-                    indexable(bound.ty())?;
+                    types.push(bound.ty());
                     let ty = self.column_type(&bound);
                     let text = self.bound_text(bound, &known);
                     IndexKeySpecKind::Expression(
@@ -108,6 +89,7 @@ impl Binder<'_> {
                 name: create.name.as_ref().map(|n| n.text.to_string()),
                 unique: create.unique,
                 keys,
+                method: self.index_method(create, &types)?,
                 buckets: create.buckets.or(hashed),
                 include: strings(&create.include),
                 predicate,
@@ -123,17 +105,6 @@ pub(super) fn too_many_keys() -> Error {
         sqlstate::TOO_MANY_COLUMNS,
         format!("cannot use more than {INDEX_KEYS_MAX} columns in an index"),
     )
-}
-
-fn indexable(ty: Type) -> Result<()> {
-    if datum::key::is_indexable(ty) {
-        return Ok(());
-    }
-    Err(Error::new(
-        sqlstate::UNDEFINED_OBJECT,
-        format!("data type {ty} has no default operator class for access method \"btree\""),
-    )
-    .hint("You must specify an operator class for the index or define a default operator class for the data type."))
 }
 
 /// PostgreSQL's name for an expression in a generated index name.

@@ -11,6 +11,7 @@ mod create_table;
 mod drop;
 mod grant;
 mod index;
+mod index_method;
 mod names;
 mod policy;
 mod role;

@@ -1,0 +1,159 @@
+//! [`IndexMethod`]: the access method and the operator classes of an index, and the entries that it stores.
+
+use datum::Type;
+use datum::inverted::TermClass;
+
+use super::IndexDescriptor;
+
+/// The access method of an index. The default is a B-tree with default operator classes.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct IndexMethod {
+    /// `gin`, `gist`, `spgist` or `brin`; empty for a B-tree.
+    pub name: String,
+    /// What the index stores.
+    pub entries: IndexEntries,
+    /// The operator class of each key; empty text for the default class. The list is empty if all have the default.
+    pub classes: Vec<String>,
+}
+
+/// What an index stores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum IndexEntries {
+    /// One entry for each row, in the order of the keys.
+    #[default]
+    Ordered,
+    /// One entry for each term of each row ([`datum::inverted`]).
+    Inverted,
+    /// Nothing. Queries do not use the index.
+    None,
+}
+
+/// An operator class that is not the default B-tree class of a type.
+#[derive(Debug)]
+pub struct OperatorClass {
+    /// Its access method.
+    pub method: &'static str,
+    /// Its name.
+    pub name: &'static str,
+    /// Its OID in pg_opclass.
+    pub oid: u32,
+    /// The type that it indexes, or `anyarray`, `anyrange`, `anymultirange`.
+    pub input: &'static str,
+    /// The OID of that type; 0 for a type of an extension.
+    pub input_oid: u32,
+    /// It applies if CREATE INDEX names no class.
+    pub is_default: bool,
+    /// The extension that it belongs to.
+    pub extension: Option<&'static str>,
+    /// The terms that it makes of a value, if it makes any.
+    pub terms: Option<TermClass>,
+}
+
+const fn class(
+    (method, name, oid): (&'static str, &'static str, u32),
+    (input, input_oid): (&'static str, u32),
+    is_default: bool,
+    extension: Option<&'static str>,
+    terms: Option<TermClass>,
+) -> OperatorClass {
+    OperatorClass { method, name, oid, input, input_oid, is_default, extension, terms }
+}
+
+/// All classes with a name of their own. Those of `btree_gin`, `btree_gist` and BRIN follow from the type.
+#[rustfmt::skip]
+pub const OPERATOR_CLASSES: &[OperatorClass] = &[
+    class(("btree", "text_pattern_ops", 4217), ("text", 25), false, None, None),
+    class(("btree", "varchar_pattern_ops", 4218), ("text", 25), false, None, None),
+    class(("btree", "bpchar_pattern_ops", 4219), ("character", 1042), false, None, None),
+    class(("gin", "array_ops", 10064), ("anyarray", 2277), true, None, Some(TermClass::Array)),
+    class(("gin", "jsonb_ops", 10090), ("jsonb", 3802), true, None, Some(TermClass::Jsonb)),
+    class(("gin", "jsonb_path_ops", 10091), ("jsonb", 3802), false, None, Some(TermClass::JsonbPath)),
+    class(("gin", "tsvector_ops", 10073), ("tsvector", 3614), true, None, None),
+    class(("gin", "gin_trgm_ops", 10200), ("text", 25), false, Some("pg_trgm"), None),
+    class(("gin", "gin_hstore_ops", 10201), ("hstore", 0), true, Some("hstore"), None),
+    class(("gist", "tsvector_ops", 10072), ("tsvector", 3614), true, None, None),
+    class(("gist", "tsquery_ops", 10075), ("tsquery", 3615), true, None, None),
+    class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, None),
+    class(("gist", "multirange_ops", 10082), ("anymultirange", 4537), true, None, None),
+    class(("gist", "inet_ops", 10019), ("inet", 869), false, None, None),
+    class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), None),
+    class(("gist", "gist_hstore_ops", 10203), ("hstore", 0), true, Some("hstore"), None),
+    class(("spgist", "text_ops", 10086), ("text", 25), true, None, None),
+    class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, None),
+    class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, None),
+    class(("brin", "range_inclusion_ops", 10170), ("anyrange", 3831), true, None, None),
+];
+
+/// The names and OIDs of the access methods of indexes.
+pub const INDEX_METHODS: &[(&str, u32)] =
+    &[("btree", 403), ("hash", 405), ("gist", 783), ("gin", 2742), ("spgist", 4000), ("brin", 3580)];
+
+impl OperatorClass {
+    /// The class of this name for a method. Without a name: the default class for the type.
+    pub fn find(method: &str, name: &str, ty: Type) -> Option<&'static OperatorClass> {
+        let mut classes = OPERATOR_CLASSES.iter().filter(|class| class.method == method);
+        classes.find(
+            |class| if name.is_empty() { class.is_default && class.accepts(ty) } else { class.name == name },
+        )
+    }
+
+    /// Whether it can index values of a type.
+    pub fn accepts(&self, ty: Type) -> bool {
+        if let Type::Array(element) = ty {
+            return self.input == "anyarray" && datum::key::is_indexable(*element);
+        }
+        let name = ty.to_string();
+        match self.input {
+            "text" => matches!(ty, Type::Text | Type::Varchar) || name == "citext",
+            "inet" => matches!(name.as_str(), "inet" | "cidr"),
+            _ if crate::is_users(ty) => false,
+            "anymultirange" => name.ends_with("multirange"),
+            "anyrange" => name.ends_with("range") && !name.ends_with("multirange"),
+            input => name == input,
+        }
+    }
+}
+
+/// Whether the classes of `btree_gin`, `btree_gist` and BRIN can index a type.
+pub fn is_scalar_key(ty: Type) -> bool {
+    let has_own_class =
+        |class: &OperatorClass| class.is_default && class.method != "spgist" && class.accepts(ty);
+    datum::key::is_indexable(ty) && !OPERATOR_CLASSES.iter().any(has_own_class)
+}
+
+impl IndexMethod {
+    /// The name of the method.
+    pub fn shown(&self) -> &str {
+        if self.name.is_empty() { "btree" } else { &self.name }
+    }
+
+    /// The OID of the method in pg_am.
+    pub fn oid(&self) -> u32 {
+        INDEX_METHODS.iter().find(|(name, _)| *name == self.shown()).map_or(0, |(_, oid)| *oid)
+    }
+
+    /// The operator class of a key; empty for the default.
+    pub fn class(&self, key: usize) -> &str {
+        self.classes.get(key).map_or("", String::as_str)
+    }
+
+    /// The terms that an inverted index makes of a key of this type. `None` if its class has no terms for the type.
+    pub fn terms(&self, key: usize, ty: Type) -> Option<TermClass> {
+        match OperatorClass::find(&self.name, self.class(key), ty) {
+            Some(class) => class.terms.filter(|_| class.accepts(ty)),
+            None => is_scalar_key(ty).then_some(TermClass::Scalar),
+        }
+    }
+}
+
+impl IndexDescriptor {
+    /// Whether it has one entry for each row, in the order of its keys.
+    pub fn is_ordered(&self) -> bool {
+        self.method.entries == IndexEntries::Ordered
+    }
+
+    /// Whether it has one entry for each term of each row.
+    pub fn is_inverted(&self) -> bool {
+        self.method.entries == IndexEntries::Inverted
+    }
+}

@@ -1,0 +1,155 @@
+//! The key of a partitioned table, and the bounds of its partitions.
+
+use std::cmp::Ordering;
+
+use datum::{ColumnType, Datum, Type};
+
+use super::{IndexKeyKind, TableDescriptor};
+
+/// PARTITION BY.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionKey {
+    /// RANGE, LIST or HASH.
+    pub strategy: PartitionStrategy,
+    /// Its columns and expressions.
+    pub parts: Vec<IndexKeyKind>,
+}
+
+/// How the key of a row selects its partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartitionStrategy {
+    /// By a range of keys.
+    Range,
+    /// By a list of keys.
+    List,
+    /// By the hash of the key.
+    Hash,
+}
+
+impl PartitionStrategy {
+    /// Its name in lower case.
+    pub fn name(self) -> &'static str {
+        match self {
+            PartitionStrategy::Range => "range",
+            PartitionStrategy::List => "list",
+            PartitionStrategy::Hash => "hash",
+        }
+    }
+}
+
+impl PartitionKey {
+    /// The types of its parts.
+    pub fn types(&self, table: &TableDescriptor) -> Vec<ColumnType> {
+        let ty = |part: &IndexKeyKind| match part {
+            IndexKeyKind::Column(id) => table
+                .columns
+                .iter()
+                .find(|column| column.id == *id)
+                .map_or(Type::Unknown.into(), |column| column.ty),
+            IndexKeyKind::Expression(_, ty) => *ty,
+        };
+        self.parts.iter().map(ty).collect()
+    }
+}
+
+/// The keys that belong to a partition.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionBound {
+    /// The types of the key, for the encoding of the values.
+    pub types: Vec<ColumnType>,
+    /// The keys.
+    pub values: PartitionValues,
+}
+
+/// FOR VALUES, or DEFAULT.
+#[derive(Clone, Debug, PartialEq)]
+pub enum PartitionValues {
+    /// All keys that no other partition has.
+    Default,
+    /// These values, which may include NULL.
+    List(Vec<Datum>),
+    /// From the first key, included, to the second, excluded. No part of the key is NULL.
+    Range(Vec<RangeEnd>, Vec<RangeEnd>),
+    /// The keys whose hash has this remainder.
+    Hash {
+        /// MODULUS, at least 1.
+        modulus: u32,
+        /// REMAINDER.
+        remainder: u32,
+    },
+}
+
+/// One column of one end of a range.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RangeEnd {
+    /// MINVALUE
+    Min,
+    /// A value other than NULL.
+    Value(Datum),
+    /// MAXVALUE
+    Max,
+}
+
+impl PartitionValues {
+    /// Whether the bound names a key. The default partition names none.
+    pub fn contains(&self, key: &[Datum]) -> bool {
+        match self {
+            PartitionValues::Default => false,
+            PartitionValues::List(values) => key.first().is_some_and(|key| values.contains(key)),
+            PartitionValues::Range(from, to) => {
+                !key.iter().any(Datum::is_null) && compare(from, key).is_le() && compare(to, key).is_gt()
+            }
+            PartitionValues::Hash { modulus, remainder } => {
+                datum::partition_hash::of_key(key).checked_rem(u64::from(*modulus))
+                    == Some(u64::from(*remainder))
+            }
+        }
+    }
+
+    /// Whether two partitions of one table would share a key.
+    pub fn overlaps(&self, other: &PartitionValues) -> bool {
+        use PartitionValues::{Default, Hash, List, Range};
+        match (self, other) {
+            (Default, Default) => true,
+            (List(own), List(other)) => own.iter().any(|value| other.contains(value)),
+            (Range(from, to), Range(other_from, other_to)) => from < other_to && other_from < to,
+            // One modulus is a multiple of the other.
+            (Hash { modulus: m, remainder: r }, Hash { modulus: n, remainder: s }) => {
+                r.checked_rem(*m.min(n)) == s.checked_rem(*m.min(n))
+            }
+            _ => false,
+        }
+    }
+
+    /// The order of partitions in scans: by their smallest key, the default partition last.
+    pub fn order(&self, other: &PartitionValues) -> Ordering {
+        use PartitionValues::{Default, Hash, List, Range};
+        match (self, other) {
+            (List(own), List(other)) => own.iter().min().cmp(&other.iter().min()),
+            (Range(own, _), Range(other, _)) => own.cmp(other),
+            (Hash { modulus: m, remainder: r }, Hash { modulus: n, remainder: s }) => (m, r).cmp(&(n, s)),
+            _ => matches!(self, Default).cmp(&matches!(other, Default)),
+        }
+    }
+}
+
+fn compare(end: &[RangeEnd], key: &[Datum]) -> Ordering {
+    let mut orders = end.iter().zip(key).map(|(end, value)| match end {
+        RangeEnd::Min => Ordering::Less,
+        RangeEnd::Value(end) => end.compare(value),
+        RangeEnd::Max => Ordering::Greater,
+    });
+    orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+}
+
+impl TableDescriptor {
+    /// The keys of a partition.
+    pub fn partition_values(&self) -> Option<&PartitionValues> {
+        self.inheritance.bound.as_ref().map(|bound| &bound.values)
+    }
+
+    /// Whether it is the default partition of a table.
+    pub fn is_default_partition(&self) -> bool {
+        matches!(self.partition_values(), Some(PartitionValues::Default))
+    }
+}

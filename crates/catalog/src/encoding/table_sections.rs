@@ -1,0 +1,183 @@
+//! The sections of a table's descriptor for index methods, inheritance, partitions and materialized views.
+
+use datum::{Datum, Result};
+
+use super::reader::Reader;
+use super::writer::Writer;
+use crate::corrupt;
+use crate::descriptor::*;
+
+/// One section for each index whose method is not the default.
+pub(super) const INDEX_METHOD: u8 = 10;
+const INHERITANCE: u8 = 11;
+const PARTITION_KEY: u8 = 12;
+const PARTITION_BOUND: u8 = 13;
+pub(super) const MATERIALIZED: u8 = 14;
+
+impl Writer {
+    /// Writes those of the sections that the table needs.
+    pub fn table_sections(&mut self, table: &TableDescriptor) -> Result<()> {
+        for index in table.indexes.iter().filter(|index| index.method != IndexMethod::default()) {
+            self.byte(INDEX_METHOD);
+            self.uint(u64::from(index.id));
+            self.text(&index.method.name);
+            self.byte(match index.method.entries {
+                IndexEntries::Ordered => 0,
+                IndexEntries::Inverted => 1,
+                IndexEntries::None => 2,
+            });
+            self.list(&index.method.classes, |w, class| w.text(class));
+        }
+        let family = &table.inheritance;
+        if *family != Inheritance::default() {
+            self.byte(INHERITANCE);
+            for ids in [&family.parents, &family.children, &family.inherited_checks, &family.private_checks] {
+                self.list(ids, |w, id| w.id(*id));
+            }
+            self.list(&family.inherited_columns, |w, id| w.uint(u64::from(*id)));
+            self.list(&family.links, |w, (own, parent)| {
+                w.id(*own);
+                w.id(*parent);
+            });
+        }
+        if let Some(key) = &family.key {
+            self.partition_key(key);
+        }
+        if let Some(bound) = &family.bound {
+            self.partition_bound(bound)?;
+        }
+        if let Some(view) = &table.materialized {
+            self.byte(MATERIALIZED);
+            self.text(&view.query);
+            self.list(&view.search_path, |w, schema| w.text(schema));
+            self.flag(view.is_populated);
+        }
+        Ok(())
+    }
+
+    fn partition_key(&mut self, key: &PartitionKey) {
+        self.byte(PARTITION_KEY);
+        self.byte(match key.strategy {
+            PartitionStrategy::Range => 0,
+            PartitionStrategy::List => 1,
+            PartitionStrategy::Hash => 2,
+        });
+        self.list(&key.parts, |w, part| match part {
+            IndexKeyKind::Column(id) => {
+                w.flag(false);
+                w.uint(u64::from(*id));
+            }
+            IndexKeyKind::Expression(text, ty) => {
+                w.flag(true);
+                w.text(text);
+                w.column_type(*ty);
+            }
+        });
+    }
+
+    fn partition_bound(&mut self, bound: &PartitionBound) -> Result<()> {
+        self.byte(PARTITION_BOUND);
+        self.list(&bound.types, |w, ty| w.column_type(*ty));
+        match &bound.values {
+            PartitionValues::Default => self.byte(0),
+            PartitionValues::List(values) => {
+                self.byte(1);
+                self.uint(values.len() as u64);
+                for (value, ty) in values.iter().zip(bound.types.iter().cycle()) {
+                    self.datum(value, ty.ty)?;
+                }
+            }
+            PartitionValues::Range(from, to) => {
+                self.byte(2);
+                for (end, ty) in from.iter().chain(to).zip(bound.types.iter().cycle()) {
+                    match end {
+                        RangeEnd::Value(value) => self.datum(value, ty.ty)?,
+                        unbounded => {
+                            self.datum(&Datum::Null, ty.ty)?;
+                            self.flag(*unbounded == RangeEnd::Max);
+                        }
+                    }
+                }
+            }
+            PartitionValues::Hash { modulus, remainder } => {
+                self.byte(3);
+                self.uint(u64::from(*modulus));
+                self.uint(u64::from(*remainder));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Reader<'_> {
+    /// Reads the section with this tag into the table.
+    pub fn table_section(&mut self, tag: u8, table: &mut TableDescriptor) -> Result<()> {
+        let family = &mut table.inheritance;
+        match tag {
+            INDEX_METHOD => {
+                let id = self.small()?;
+                let index = table.indexes.iter_mut().find(|index| index.id == id);
+                index.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?.method =
+                    IndexMethod {
+                        name: self.text()?,
+                        entries: self.choice(&[
+                            IndexEntries::Ordered,
+                            IndexEntries::Inverted,
+                            IndexEntries::None,
+                        ])?,
+                        classes: self.list(|r| r.text())?,
+                    };
+            }
+            INHERITANCE => {
+                family.parents = self.list(|r| r.id())?;
+                family.children = self.list(|r| r.id())?;
+                family.inherited_checks = self.list(|r| r.id())?;
+                family.private_checks = self.list(|r| r.id())?;
+                family.inherited_columns = self.list(|r| r.small())?;
+                family.links = self.list(|r| Ok((r.id()?, r.id()?)))?;
+            }
+            PARTITION_KEY => {
+                use PartitionStrategy::{Hash, List, Range};
+                let strategy = self.choice(&[Range, List, Hash])?;
+                let parts = self.list(|r| match r.flag()? {
+                    false => Ok(IndexKeyKind::Column(r.small()?)),
+                    true => Ok(IndexKeyKind::Expression(r.text()?, r.column_type()?)),
+                })?;
+                family.key = Some(PartitionKey { strategy, parts });
+            }
+            PARTITION_BOUND => family.bound = Some(self.partition_bound()?),
+            _ => {
+                let (query, search_path) = (self.text()?, self.list(|r| r.text())?);
+                table.materialized = Some(Materialized { query, search_path, is_populated: self.flag()? });
+            }
+        }
+        Ok(())
+    }
+
+    fn choice<T: Copy>(&mut self, all: &[T]) -> Result<T> {
+        let at = self.byte()?;
+        all.get(usize::from(at))
+            .copied()
+            .ok_or_else(|| corrupt(format!("descriptor has unknown variant {at}")))
+    }
+
+    fn partition_bound(&mut self) -> Result<PartitionBound> {
+        let types = self.list(|r| r.column_type())?;
+        let first = types.first().ok_or_else(|| corrupt("descriptor has a bound without a key"))?.ty;
+        let ends = |r: &mut Self| {
+            let end = |ty: &datum::ColumnType| match r.datum(ty.ty)? {
+                Datum::Null => Ok(if r.flag()? { RangeEnd::Max } else { RangeEnd::Min }),
+                value => Ok(RangeEnd::Value(value)),
+            };
+            types.iter().map(end).collect::<Result<Vec<RangeEnd>>>()
+        };
+        let values = match self.byte()? {
+            0 => PartitionValues::Default,
+            1 => PartitionValues::List(self.list(|r| r.datum(first))?),
+            2 => PartitionValues::Range(ends(self)?, ends(self)?),
+            3 => PartitionValues::Hash { modulus: self.small()?, remainder: self.small()? },
+            other => return Err(corrupt(format!("descriptor has unknown partition bound {other}"))),
+        };
+        Ok(PartitionBound { types, values })
+    }
+}

@@ -1,0 +1,119 @@
+//! USING and the operator classes of CREATE INDEX.
+
+use catalog::{INDEX_METHODS, IndexEntries, IndexMethod, OperatorClass, is_scalar_key};
+use datum::error::sqlstate;
+use datum::inverted::TermClass;
+use datum::{Error, Result, Type};
+
+use crate::bind::Binder;
+use crate::parse::ast;
+
+impl Binder<'_> {
+    /// The method of an index whose keys have these types.
+    pub(super) fn index_method(&self, create: &ast::CreateIndex, types: &[Type]) -> Result<IndexMethod> {
+        let name = create.method.as_ref().map_or("btree", |method| method.text.as_str());
+        if !INDEX_METHODS.iter().any(|(known, _)| *known == name) {
+            let message = format!("access method \"{name}\" does not exist");
+            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
+        }
+        // USING hash makes a B-tree with buckets.
+        let name = if name == "hash" { "btree" } else { name };
+        check_features(name, create)?;
+        let mut method = IndexMethod::default();
+        for (key, ty) in create.keys.iter().zip(types) {
+            let written =
+                key.opclass.as_ref().and_then(|class| class.last()).map_or("", |class| class.text.as_str());
+            method.classes.push(self.operator_class(name, written, *ty)?.to_owned());
+        }
+        if method.classes.iter().all(String::is_empty) {
+            method.classes.clear();
+        }
+        if name == "btree" {
+            return Ok(method);
+        }
+        method.name = name.to_owned();
+        let terms: Option<Vec<TermClass>> =
+            types.iter().enumerate().map(|(at, ty)| method.terms(at, *ty)).collect();
+        method.entries = match terms {
+            Some(terms) if name == "gin" || terms.iter().any(|class| *class != TermClass::Scalar) => {
+                IndexEntries::Inverted
+            }
+            // A B-tree cannot hold long values, which these methods accept.
+            Some(_) if types.iter().all(|ty| ty.len() > 0) => IndexEntries::Ordered,
+            _ => IndexEntries::None,
+        };
+        Ok(method)
+    }
+
+    /// The class to store for a key: as it is written, or empty for the default.
+    fn operator_class<'n>(&self, method: &str, written: &'n str, ty: Type) -> Result<&'n str> {
+        // All B-tree classes of a type have the same order here, so one that does not fit is ignored.
+        let applies = |class: &&OperatorClass| {
+            self.has_classes(class.extension) && (method != "btree" || class.accepts(ty))
+        };
+        if let Some(class) = OperatorClass::find(method, written, ty).filter(applies) {
+            if !class.accepts(ty) {
+                let message = format!("operator class \"{written}\" does not accept data type {ty}");
+                return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
+            }
+            return Ok(if class.is_default { "" } else { class.name });
+        }
+        let is_special =
+            catalog::OPERATOR_CLASSES.iter().any(|class| class.name == written && class.method != "spgist");
+        let (has_default, is_known) = match method {
+            "btree" => {
+                let is_inverted = written.starts_with("gin_")
+                    || written.starts_with("gist_")
+                    || written == "jsonb_path_ops";
+                (datum::key::is_indexable(ty), written.ends_with("_ops") && !is_inverted)
+            }
+            "gin" => (
+                is_scalar_key(ty) && self.has_classes(Some("btree_gin")),
+                written.ends_with("_ops") && !is_special,
+            ),
+            "gist" => (
+                is_scalar_key(ty) && self.has_classes(Some("btree_gist")),
+                written.starts_with("gist_") && !is_special,
+            ),
+            "brin" => {
+                let kinds = ["_minmax_ops", "_minmax_multi_ops", "_bloom_ops", "_inclusion_ops"];
+                (is_scalar_key(ty), kinds.iter().any(|kind| written.ends_with(kind)))
+            }
+            _ => (false, false),
+        };
+        if has_default && (written.is_empty() || is_known) {
+            let is_kept = method == "brin" && !written.ends_with("_minmax_ops");
+            return Ok(if is_kept { written } else { "" });
+        }
+        if !written.is_empty() {
+            let message =
+                format!("operator class \"{written}\" does not exist for access method \"{method}\"");
+            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
+        }
+        let message = format!("data type {ty} has no default operator class for access method \"{method}\"");
+        Err(Error::new(sqlstate::UNDEFINED_OBJECT, message).hint(
+            "You must specify an operator class for the index or define a default operator class for the data type.",
+        ))
+    }
+
+    /// Whether the operator classes of an extension exist.
+    fn has_classes(&self, extension: Option<&str>) -> bool {
+        extension.is_none()
+    }
+}
+
+/// Returns 0A000 for a clause that only B-trees support.
+fn check_features(method: &str, create: &ast::CreateIndex) -> Result<()> {
+    let missing = match method {
+        "btree" => return Ok(()),
+        _ if create.unique => "unique indexes",
+        "gin" | "brin" if !create.include.is_empty() => "included columns",
+        "spgist" if create.keys.len() > 1 => "multicolumn indexes",
+        _ if create.keys.iter().any(|key| key.desc) => "ASC/DESC options",
+        _ if create.keys.iter().any(|key| key.nulls_first.is_some()) => "NULLS FIRST/LAST options",
+        _ if create.buckets.is_some() => "buckets",
+        _ => return Ok(()),
+    };
+    let message = format!("access method \"{method}\" does not support {missing}");
+    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message))
+}
