@@ -16,6 +16,12 @@ pub(crate) struct LayoutCache(Mutex<HashMap<(DescriptorId, u64), Arc<TableLayout
 impl LayoutCache {
     /// The layout of this version of a table.
     pub fn get(&self, table: &Arc<TableDescriptor>, catalog: &SessionCatalog) -> Result<Arc<TableLayout>> {
+        if table.is_tree() {
+            return Err(datum::Error::unsupported(format!(
+                "this use of table \"{}\" with its partitions or children",
+                table.name
+            )));
+        }
         let key = (table.id, table.version);
         if let Some(layout) = self.0.lock().get(&key) {
             return Ok(layout.clone());

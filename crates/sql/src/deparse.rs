@@ -8,6 +8,7 @@
 //! `expression.rs` prints bound trees, `tree.rs` syntax trees, `query.rs` queries.
 
 mod expression;
+pub mod partition;
 mod query;
 mod tree;
 
@@ -120,6 +121,12 @@ fn index_key(table: &TableDescriptor, key: &IndexKey, style: Style<'_>) -> Strin
     }
 }
 
+/// The name of an expression in the generated name of an index.
+pub fn index_key_name(text: &str) -> String {
+    crate::parse::parse_expr(text)
+        .map_or_else(|_| "expr".to_owned(), |parsed| crate::bind::expression_name(&parsed))
+}
+
 /// What `pg_get_indexdef(oid, n, pretty)` says of its n-th column, from 1; `None` beyond the last.
 pub fn index_column(
     table: &TableDescriptor,
@@ -158,8 +165,9 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
             index_key(table, key, style) + &class + direction(key.desc, key.nulls_first)
         })
         .collect();
+    let only = if table.is_partitioned() { "ONLY " } else { "" };
     let mut out = format!(
-        "CREATE {}INDEX {} ON {on} USING {} ({})",
+        "CREATE {}INDEX {} ON {only}{on} USING {} ({})",
         if index.unique { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         index.method.shown(),

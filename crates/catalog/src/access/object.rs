@@ -161,6 +161,7 @@ impl Snapshot {
         let (kind, noun, name, owner, schema, database) = if let Some(t) = self.table_by_id(id) {
             let noun = match t.kind {
                 RelationKind::View { .. } => "view",
+                _ if t.materialized.is_some() => "materialized view",
                 RelationKind::Virtual if id.0 >= FIRST_SYSTEM_VIEW => "view",
                 _ => "table",
             };

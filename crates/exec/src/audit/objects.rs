@@ -89,6 +89,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::CreateTableAs(create) => new(&create.name),
         S::CreateView(create) => new(&create.name),
         S::CreateSequence { name, .. } | S::CreateType { name, .. } => new(name),
+        S::Refresh(refresh) => one(refresh.view.id),
         S::AlterTable(alter) => one(alter.table.id),
         S::CreateIndex(create) => one(create.table.id),
         S::RenameIndex { table, .. } => one(table.id),

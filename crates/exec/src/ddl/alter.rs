@@ -21,13 +21,13 @@ impl Ddl<'_> {
     /// ALTER TABLE.
     pub(super) async fn alter_table(&mut self, alter: &AlterTable) -> Result<()> {
         for action in &alter.actions {
-            self.alter_action(&alter.table, action).await?;
+            self.alter_with_descendants(alter, action).await?;
         }
         Ok(())
     }
 
     /// `bound` is the table as it was when the statement was bound. Expressions refer to its columns by position.
-    async fn alter_action(&mut self, bound: &TableDescriptor, action: &AlterAction) -> Result<()> {
+    pub(super) async fn alter_action(&mut self, bound: &TableDescriptor, action: &AlterAction) -> Result<()> {
         let id = bound.id;
         let old = self.table(id)?;
         match action {
@@ -121,7 +121,10 @@ impl Ddl<'_> {
                         sqlstate::FEATURE_NOT_SUPPORTED,
                         "cannot alter type of a column used by a view or rule",
                     )
-                    .detail(format!("rule _RETURN on view {} depends on column \"{name}\"", view.name)));
+                    .detail(format!(
+                        "rule _RETURN on {} depends on column \"{name}\"",
+                        self.describe(view.id)
+                    )));
                 }
                 if old.columns[at].ty != *ty
                     && let Some((table, policy)) = self.policies_over(old.id, Some(column)).first()
@@ -353,6 +356,7 @@ impl Ddl<'_> {
             AlterAction::ForceRowSecurity(on) => {
                 self.put_access(id, Access { force_row_security: *on, ..self.access(id) })
             }
+            AlterAction::Inheritance(change) => Box::pin(self.change_inheritance(id, change)).await,
             AlterAction::Nothing => Ok(()),
         }
     }
@@ -409,7 +413,11 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn alter_add_column(&mut self, old: &Arc<TableDescriptor>, spec: &ColumnSpec) -> Result<()> {
+    pub(super) async fn alter_add_column(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        spec: &ColumnSpec,
+    ) -> Result<()> {
         let mut new = (**old).clone();
         self.add_column(&mut new, spec).await?;
         self.check_generated_columns(&new)?;
@@ -587,7 +595,11 @@ impl Ddl<'_> {
     }
 
     /// ADD CONSTRAINT: checks the existing rows.
-    async fn alter_add_constraint(&mut self, id: DescriptorId, spec: &ConstraintSpec) -> Result<()> {
+    pub(super) async fn alter_add_constraint(
+        &mut self,
+        id: DescriptorId,
+        spec: &ConstraintSpec,
+    ) -> Result<()> {
         let old = self.table(id)?;
         let mut new = (*old).clone();
         match &spec.kind {
@@ -684,7 +696,7 @@ impl Ddl<'_> {
     }
 
     /// Checks that all rows of a table satisfy a condition. Otherwise returns 23514.
-    async fn check_rows(
+    pub(super) async fn check_rows(
         &mut self,
         table: &Arc<TableDescriptor>,
         name: &str,
@@ -713,7 +725,11 @@ impl Ddl<'_> {
     }
 
     /// Checks that all rows of a table satisfy a foreign key. Otherwise returns 23503.
-    async fn check_key(&mut self, table: &Arc<TableDescriptor>, key: ForeignKeyDescriptor) -> Result<()> {
+    pub(super) async fn check_key(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        key: ForeignKeyDescriptor,
+    ) -> Result<()> {
         let mut only = (**table).clone();
         only.foreign_keys = vec![key];
         only.version = self.node.catalog.next_version();
@@ -761,7 +777,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    async fn alter_drop_constraint(
+    pub(super) async fn alter_drop_constraint(
         &mut self,
         old: &Arc<TableDescriptor>,
         name: &str,

@@ -11,8 +11,6 @@ use sql::statement::*;
 use super::Ddl;
 use super::names::{choose, joined};
 use crate::audit::Classes;
-use crate::dml::RowWriter;
-use crate::operators::Running;
 
 /// The name of the hidden key column of tables without a primary key.
 pub(super) const ROWID: &str = "rowid";
@@ -32,6 +30,7 @@ impl Ddl<'_> {
             self.add_column(&mut table, spec).await?;
         }
         self.check_generated_columns(&table)?;
+        super::inheritance::describe_new(&mut table, &create.inheritance);
         let keyed = create.constraints.iter().find(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
         match keyed {
             Some(ConstraintSpec {
@@ -50,7 +49,9 @@ impl Ddl<'_> {
             let index = self.make_index(&mut table, spec, None, false).await?;
             table.indexes.push(index);
         }
-        self.finish_table(table).await
+        let id = table.id;
+        self.finish_table(table).await?;
+        Box::pin(self.join_parents(id, &create.inheritance)).await
     }
 
     fn set_on_commit(&self, table: &mut TableDescriptor, on_commit: OnCommit) {
@@ -292,13 +293,14 @@ impl Ddl<'_> {
                 table.indexes.push(index);
                 Ok(())
             }
-            ConstraintKind::Check { expr, columns } => {
+            ConstraintKind::Check { expr, columns, no_inherit } => {
                 let second = match columns.as_slice() {
                     [one] => Some(one.as_str()),
                     _ => None,
                 };
                 let name = self.constraint_name(table, spec.name.as_deref(), second, "check")?;
                 let oid = self.next_id().await?;
+                table.inheritance.private_checks.extend(no_inherit.then_some(oid));
                 table.checks.push(CheckDescriptor { oid, name, expr: expr.text.clone() });
                 Ok(())
             }
@@ -364,6 +366,7 @@ impl Ddl<'_> {
         let unique = parent_ref.indexes.iter().any(|index| {
             let keys = layout::key_columns(index);
             index.unique
+                && self.catalog().is_complete_index(parent_ref, index.oid)
                 && index.predicate.is_none()
                 && keys.len() == index.keys.len()
                 && keys.len() == there.len()
@@ -416,7 +419,11 @@ impl Ddl<'_> {
     }
 
     /// CREATE TABLE AS. Returns the number of rows, or `None` if the table already exists.
-    pub(super) async fn create_table_as(&mut self, create: &CreateTableAs) -> Result<Option<u64>> {
+    pub(super) async fn create_table_as(
+        &mut self,
+        create: &CreateTableAs,
+        query: Arc<sql::plan::Query>,
+    ) -> Result<Option<u64>> {
         let schema = self.schema_for(&create.name).await?;
         if self.is_taken(schema, &create.name.name, create.if_not_exists)? {
             return Ok(None);
@@ -426,32 +433,13 @@ impl Ddl<'_> {
         for spec in &create.columns {
             self.add_column(&mut table, spec).await?;
         }
+        table.materialized = create.materialized.clone();
         self.add_rowid(&mut table).await?;
         let table = self.put_table(table)?;
         if !create.with_data {
             return Ok(Some(0));
         }
-        self.refresh();
-        let query = Arc::new(create.query.clone());
-        self.tx.add_table_reads(&query.depends_on);
-        let mut running = Running::new(query, &self.state.memory);
-        let mut cx = self.cx();
-        let writer = RowWriter::new(&table, &cx)?;
-        let mut count = 0;
-        while let Some(batch) = running.next(&mut cx).await? {
-            let rows: Vec<Vec<Datum>> = batch
-                .into_rows()
-                .map(|mut row| {
-                    row.push(Datum::Null);
-                    writer.complete(&mut row, &cx);
-                    row
-                })
-                .collect();
-            let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
-            writer.insert(&all, &mut cx).await?;
-            count += all.len() as u64;
-        }
-        Ok(Some(count))
+        self.fill(&table, query).await.map(Some)
     }
 
     /// CREATE VIEW.

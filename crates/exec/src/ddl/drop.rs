@@ -108,7 +108,7 @@ impl Ddl<'_> {
         };
         match self.catalog().get(id) {
             Some(Descriptor::Table(table)) => {
-                let kind = if matches!(table.kind, RelationKind::View { .. }) { "view" } else { "table" };
+                let kind = self.catalog().object(id).map_or("table", |object| object.noun);
                 format!("{kind} {}", name(table.schema, &table.name))
             }
             Some(Descriptor::Sequence(sequence)) => {
@@ -146,10 +146,34 @@ impl Ddl<'_> {
                         continue;
                     }
                     let Ok(child) = self.table(*child) else { continue };
-                    for key in child.foreign_keys.iter().filter(|key| key.target == id) {
+                    for key in child
+                        .foreign_keys
+                        .iter()
+                        .filter(|key| key.target == id && child.inheritance.parent_of(key.oid).is_none())
+                    {
                         out.push(Dependent::ForeignKey(child.id, key.name.clone()));
                     }
                 }
+                // A partition that is dropped with its parent takes no rows from the tables above.
+                if table.inheritance.parents.iter().any(|parent| !named.contains(parent)) {
+                    for (from, key) in self.keys_over_ancestors(table) {
+                        if !named.contains(&from)
+                            && self
+                                .table(from)
+                                .is_ok_and(|from| from.inheritance.parent_of(key.oid).is_none())
+                        {
+                            out.push(Dependent::ForeignKey(from, key.name));
+                        }
+                    }
+                }
+                out.extend(
+                    table
+                        .inheritance
+                        .children
+                        .iter()
+                        .filter(|child| !named.contains(child))
+                        .map(|child| Dependent::Relation(*child)),
+                );
                 for view in self.views_over(id) {
                     if !named.contains(&view) {
                         out.push(Dependent::View(view));
@@ -273,6 +297,11 @@ impl Ddl<'_> {
         named: &mut BTreeSet<DescriptorId>,
         along: &mut Vec<String>,
     ) -> Result<()> {
+        let partitions: Vec<DescriptorId> =
+            self.descendants(id).iter().filter(|table| table.is_partition()).map(|table| table.id).collect();
+        if !partitions.is_empty() {
+            named.extend(partitions.iter().chain([&id]));
+        }
         let dependents = self.dependents(id, named);
         if !dependents.is_empty() {
             if !cascade {
@@ -302,6 +331,9 @@ impl Ddl<'_> {
                 along.push(what);
             }
         }
+        for partition in partitions.into_iter().rev() {
+            self.drop_relation(partition, cascade, named, along)?;
+        }
         self.remove_relation(id)
     }
 
@@ -310,6 +342,7 @@ impl Ddl<'_> {
         let Some(descriptor) = self.catalog().get(id).cloned() else { return Ok(()) };
         match descriptor {
             Descriptor::Table(table) => {
+                self.leave_parents(&table)?;
                 let targets: BTreeSet<DescriptorId> =
                     table.foreign_keys.iter().map(|key| key.target).filter(|target| *target != id).collect();
                 for target in targets {
@@ -352,6 +385,13 @@ impl Ddl<'_> {
 
     /// Removes a foreign key.
     pub(super) fn remove_foreign_key(&mut self, table: DescriptorId, name: &str) -> Result<()> {
+        let whole = self.table(table)?;
+        if let Some(key) = whole.foreign_keys.iter().find(|key| key.name == name) {
+            for (partition, oid) in self.release_parts(&whole, key.oid)? {
+                let part = partition.foreign_keys.iter().find(|key| key.oid == oid);
+                part.map_or(Ok(()), |part| self.remove_foreign_key(partition.id, &part.name))?;
+            }
+        }
         let mut table = (*self.table(table)?).clone();
         let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) else { return Ok(()) };
         let key = table.foreign_keys.remove(at);
@@ -404,6 +444,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let table = self.table(table)?;
         let Some(descriptor) = table.index(index).cloned() else { return Ok(()) };
+        self.refuse_to_drop_part(&table, &descriptor)?;
         if descriptor.constraint {
             let name = &descriptor.name;
             return Err(Error::new(
@@ -425,6 +466,11 @@ impl Ddl<'_> {
             for ((table, name), dependent) in keys.iter().zip(&dependents) {
                 along.push(self.describe_dependent(dependent));
                 self.remove_foreign_key(*table, name)?;
+            }
+        }
+        for (partition, oid) in self.release_parts(&table, descriptor.oid)? {
+            if let Some(part) = partition.indexes.iter().find(|part| part.oid == oid && !part.constraint) {
+                self.drop_index(partition.id, part.id, cascade, along)?;
             }
         }
         self.remove_index(table.id, index)

@@ -25,12 +25,21 @@ impl Ddl<'_> {
         {
             return Ok(());
         }
+        if create.concurrently && table.is_partitioned() {
+            return Err(Error::new(
+                sqlstate::FEATURE_NOT_SUPPORTED,
+                format!("cannot create index on partitioned table \"{}\" concurrently", table.name),
+            ));
+        }
         let mut next = (*table).clone();
         let index = self.make_index(&mut next, &create.index, None, false).await?;
-        let id = index.id;
+        let (id, oid) = (index.id, index.oid);
         next.indexes.push(index);
         let table = self.put_table(next)?;
         self.refresh();
+        if table.is_partitioned() && !create.only {
+            return self.spread(table.id, oid).await;
+        }
         backfill(&table, id, &mut self.cx()).await
     }
 

@@ -6,16 +6,20 @@
 
 mod access;
 mod alter;
+mod alter_descendants;
 mod analyze;
 mod authorize;
 mod create;
 mod drop;
 mod grants;
 mod index;
+mod inheritance;
+mod materialized;
 mod misc;
 mod mistyped;
 mod names;
 mod owned;
+mod partitions;
 mod policies;
 mod rewrite;
 mod roles;
@@ -67,12 +71,14 @@ impl Ddl<'_> {
         match statement {
             Statement::CreateTable(create) => self.create_table(create).await?,
             Statement::CreateTableAs(create) => {
-                let made = self.create_table_as(create).await?;
+                let made = self.create_table_as(create, Arc::new(create.query.clone())).await?;
                 return Ok(match made {
                     Some(count) if create.with_data => format!("SELECT {count}"),
+                    _ if create.materialized.is_some() => "CREATE MATERIALIZED VIEW".to_owned(),
                     _ => "CREATE TABLE AS".to_owned(),
                 });
             }
+            Statement::Refresh(refresh) => self.refresh_view(refresh).await?,
             Statement::AlterTable(alter) => self.alter_table(alter).await?,
             Statement::Drop(drop) => self.drop(drop).await?,
             Statement::CreateIndex(create) => self.create_index(create).await?,
@@ -126,6 +132,15 @@ impl Ddl<'_> {
         Ok(tag.to_owned())
     }
 
+    /// CREATE TABLE AS under EXPLAIN ANALYZE, which measures this copy of its plan.
+    pub async fn run_explained(&mut self, statement: &Statement, query: Arc<sql::plan::Query>) -> Result<()> {
+        self.authorize(statement)?;
+        match statement {
+            Statement::CreateTableAs(create) => self.create_table_as(create, query).await.map(|_| ()),
+            _ => Err(Error::unsupported("EXPLAIN of this statement")),
+        }
+    }
+
     /// The context for reading and writing rows.
     pub fn cx(&mut self) -> Cx<'_> {
         Cx::new(&mut *self.tx, &mut self.state, self.node)
@@ -176,7 +191,8 @@ impl Ddl<'_> {
     }
 
     /// Writes a table's next version.
-    pub fn put_table(&mut self, table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
+    pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
+        inheritance::settle(&mut table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }
@@ -217,6 +233,9 @@ impl Ddl<'_> {
         let Ok(table) = self.table(target) else { return Ok(()) };
         if table.referenced_by.contains(&from) == refers {
             return Ok(());
+        }
+        if refers && table.is_partitioned() {
+            self.touch_descendants(target)?;
         }
         let mut table = (*table).clone();
         if refers {

@@ -98,19 +98,7 @@ impl Ddl<'_> {
                 }
             }
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
-            if let Err(mut error) = writer.insert(&all, &mut cx).await {
-                if error.code() == sqlstate::UNIQUE_VIOLATION {
-                    // The duplicate is an existing row, not a new one.
-                    let fields = error.fields_mut();
-                    let name = fields.constraint.clone().unwrap_or_default();
-                    fields.message = format!("could not create unique index \"{name}\"");
-                    fields.detail = fields
-                        .detail
-                        .take()
-                        .map(|detail| detail.replace(" already exists.", " is duplicated."));
-                }
-                return Err(error);
-            }
+            writer.insert(&all, &mut cx).await.map_err(as_existing_duplicate)?;
         }
         self.discard(keys::storage_span(old.storage_id));
         Ok(new)
@@ -136,4 +124,16 @@ pub(super) fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>)
     )
     .table(schema.unwrap_or_default(), &table.name)
     .column(column)
+}
+
+/// Rewords the error 23505 for a duplicate that is an existing row, not a new one.
+pub(super) fn as_existing_duplicate(mut error: datum::Error) -> datum::Error {
+    if error.code() == sqlstate::UNIQUE_VIOLATION {
+        let fields = error.fields_mut();
+        let name = fields.constraint.clone().unwrap_or_default();
+        fields.message = format!("could not create unique index \"{name}\"");
+        fields.detail =
+            fields.detail.take().map(|detail| detail.replace(" already exists.", " is duplicated."));
+    }
+    error
 }

@@ -20,7 +20,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let mut wanted: Vec<DescriptorId> = Vec::new();
         for table in tables {
-            if !matches!(table.kind, RelationKind::Table) {
+            if !matches!(table.kind, RelationKind::Table) || table.materialized.is_some() {
                 return Err(Error::new(
                     sqlstate::WRONG_OBJECT_TYPE,
                     format!("\"{}\" is not a table", table.name),
@@ -32,15 +32,22 @@ impl Ddl<'_> {
             }
         }
         let mut seen: BTreeSet<DescriptorId> = wanted.iter().copied().collect();
+        // The privilege on a table covers its descendants.
+        let below =
+            tables.iter().filter(|table| table.is_tree()).flat_map(|table| self.descendants(table.id));
+        let covered: BTreeSet<DescriptorId> =
+            below.map(|table| table.id).filter(|id| seen.insert(*id)).collect();
+        wanted.extend(&covered);
         let mut at = 0;
         while at < wanted.len() {
             let table = self.table(wanted[at])?;
             at += 1;
-            for child in &table.referenced_by {
-                if seen.contains(child) {
+            let above = self.keys_over_ancestors(&table).into_iter().map(|(from, _)| from);
+            for child in table.referenced_by.iter().copied().chain(above) {
+                if seen.contains(&child) {
                     continue;
                 }
-                let child = self.table(*child)?;
+                let child = self.table(child)?;
                 if !cascade {
                     return Err(Error::new(
                         sqlstate::FEATURE_NOT_SUPPORTED,
@@ -62,7 +69,9 @@ impl Ddl<'_> {
         }
         let rights = self.rights();
         for id in &wanted {
-            rights.require(*id, access::Privileges::TRUNCATE)?;
+            if !covered.contains(id) {
+                rights.require(*id, access::Privileges::TRUNCATE)?;
+            }
             let sequences =
                 self.table(*id)?.columns.iter().filter_map(|c| c.owned_sequence).collect::<Vec<_>>();
             sequences.into_iter().filter(|_| restart_identity).try_for_each(|id| rights.require_owner(id))?;

@@ -24,7 +24,7 @@ impl Ddl<'_> {
 
     /// Binds a view's query. `None` if it is not a view, or cannot be bound.
     pub(super) fn view_query(&self, view: &TableDescriptor) -> Option<Box<sql::plan::Query>> {
-        let RelationKind::View { query, search_path } = &view.kind else { return None };
+        let (query, search_path) = view.query()?;
         let catalog = self.view_catalog(view, search_path);
         let parsed = sql::parse(query).ok()?.into_iter().next()?;
         match sql::bind(&parsed, &catalog, &self.state.session.bind_context(&[])).ok()? {
@@ -74,7 +74,7 @@ impl Ddl<'_> {
         let mut out = Vec::new();
         for id in views {
             let view = self.table(id)?;
-            let RelationKind::View { query, search_path } = &view.kind else { continue };
+            let Some((query, search_path)) = view.query() else { continue };
             let catalog = self.view_catalog(&view, search_path);
             let text = sql::rename_in_view(query, &catalog, &self.state.session.bind_context(&[]), change);
             out.push((id, text.map_err(|_| cannot_rename(&view))?));
@@ -96,7 +96,7 @@ impl Ddl<'_> {
             RenamedViews(Vec::new(), self.rename_in_policies(Renaming::Object { id, name: &qualified })?);
         for view in self.views_over(id) {
             let descriptor = self.table(view)?;
-            let RelationKind::View { search_path, .. } = &descriptor.kind else { continue };
+            let Some((_, search_path)) = descriptor.query() else { continue };
             let catalog = self.view_catalog(&descriptor, search_path);
             // Any other schema may get an object of this name later.
             let holds = |s: &&Arc<SchemaDescriptor>| {
@@ -116,7 +116,7 @@ impl Ddl<'_> {
     pub(super) fn put_views(&mut self, views: RenamedViews) -> Result<()> {
         for (id, text) in views.0 {
             let mut view = (*self.table(id)?).clone();
-            let RelationKind::View { query, .. } = &mut view.kind else { continue };
+            let Some((query, _)) = view.query_mut() else { continue };
             if *query != text {
                 *query = text;
                 self.put_table(view)?;
@@ -132,10 +132,8 @@ impl Ddl<'_> {
     /// The queries of views that name a schema, with its new name. Call it before the name changes.
     pub(super) fn rename_schema_in_views(&self, old: &str, new: &str) -> Result<RenamedViews> {
         let prefix = format!("{}.", quote(old));
-        let names = |view: &Arc<TableDescriptor>| match &view.kind {
-            RelationKind::View { query, .. } => query.contains(&prefix),
-            _ => false,
-        };
+        let names =
+            |view: &Arc<TableDescriptor>| view.query().is_some_and(|(query, _)| query.contains(&prefix));
         let views = self.catalog().tables(self.database()).filter(|view| names(view)).map(|view| view.id);
         self.rename_in_views(views.collect(), Renaming::Schema { old, name: new })
     }
@@ -144,11 +142,14 @@ impl Ddl<'_> {
     pub(super) fn rename_in_search_paths(&mut self, old: &str, new: &str) -> Result<()> {
         let views: Vec<Arc<TableDescriptor>> = self.catalog().tables(self.database()).cloned().collect();
         for view in views {
-            let RelationKind::View { query, search_path } = &view.kind else { continue };
+            let Some((_, search_path)) = view.query() else { continue };
             if search_path.iter().any(|name| name == old) {
                 let path = search_path.iter().map(|name| if name == old { new } else { name }.to_owned());
-                let kind = RelationKind::View { query: query.clone(), search_path: path.collect() };
-                self.put_table(TableDescriptor { kind, ..(*view).clone() })?;
+                self.change_table(view.id, |view| {
+                    if let Some((_, own)) = view.query_mut() {
+                        *own = path.collect();
+                    }
+                })?;
             }
         }
         Ok(())

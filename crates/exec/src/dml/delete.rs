@@ -22,7 +22,7 @@ pub(crate) struct Delete<'p> {
 
 impl<'p> Delete<'p> {
     pub fn new(table: &'p Arc<TableDescriptor>, input: &'p Plan, returning: &'p [Expr]) -> Delete<'p> {
-        let (input, found) = build_target(input, table.id, RowLock::Update);
+        let (input, found) = build_target(input, table, RowLock::Update);
         Delete { table, input, found, returning, writer: None, seen: HashSet::default() }
     }
 }

@@ -19,7 +19,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
 
 use super::deferred::*;
-use super::{RowWriter, violation};
+use super::{RowWriter, routing, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
@@ -96,7 +96,9 @@ async fn refers(
     let deferred = cx.session().deferred.clone();
     if deferred.lock().is_deferred(key) {
         deferred.lock().checks.extend(checks);
-    } else if key.target == table.id {
+    } else if key.target == table.id
+        || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|above| above.id == key.target)
+    {
         cx.state.triggers.checks.extend(checks);
     } else {
         check_present(&checks, cx).await?;
@@ -119,6 +121,9 @@ pub(crate) async fn updated(
             refers(table, key, &changed, cx).await?;
         }
     }
+    if table.is_partition() && !table.is_tree() {
+        pairs.iter().try_for_each(|(old, new)| routing::note_change(table, old, Some((table, new)), cx))?;
+    }
     if !table.referenced_by.is_empty() {
         let keys = referenced_columns(table, cx)?;
         for (old, new) in pairs {
@@ -136,6 +141,9 @@ pub(crate) async fn updated(
 
 /// Call this after deleting rows.
 pub(crate) async fn deleted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+    if table.is_partition() && !table.is_tree() {
+        rows.iter().try_for_each(|row| routing::note_change(table, row, None, cx))?;
+    }
     if !table.referenced_by.is_empty() {
         let gone = rows.iter().map(|row| Gone { table: table.clone(), old: row.to_vec(), new: None });
         cx.state.triggers.gone.extend(gone);
@@ -158,7 +166,7 @@ fn children(table: &TableDescriptor, cx: &Cx<'_>) -> Result<Vec<Arc<TableDescrip
         .collect()
 }
 
-fn referenced_columns(table: &TableDescriptor, cx: &Cx<'_>) -> Result<Vec<Vec<ColumnId>>> {
+pub(super) fn referenced_columns(table: &TableDescriptor, cx: &Cx<'_>) -> Result<Vec<Vec<ColumnId>>> {
     Ok(children(table, cx)?
         .iter()
         .flat_map(|child| child.foreign_keys.iter())
@@ -214,6 +222,20 @@ async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
     Ok(out)
 }
 
+/// The key of the index entry that a foreign key refers to, in its target or in one of the target's partitions.
+fn target_key(
+    target: &Arc<TableDescriptor>,
+    columns: &[ColumnId],
+    values: &[Datum],
+    cx: &Cx<'_>,
+) -> Result<Option<Key>> {
+    if !target.is_partitioned() {
+        return unique_key(&*cx.layout(target)?, columns, values);
+    }
+    let (holder, columns) = routing::holder_of_key(target, columns, values, cx)?;
+    unique_key(&*cx.layout(&holder)?, &columns, values)
+}
+
 /// The key of the index entry for these values, in a unique index over exactly these columns.
 fn unique_key(layout: &TableLayout, columns: &[ColumnId], values: &[Datum]) -> Result<Option<Key>> {
     let table = &layout.table;
@@ -240,10 +262,10 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
             let key = foreign_key(&check.table, check.constraint)
                 .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
             let target = target_of(key, cx)?;
-            let layout = cx.layout(&target)?;
+
             let values =
                 convert(&check.values, (&check.table, &key.columns), (&target, &key.target_columns), cx)?;
-            let found = unique_key(&layout, &key.target_columns, &values)?;
+            let found = target_key(&target, &key.target_columns, &values, cx)?;
             keys.push(found.ok_or_else(|| corrupt("a foreign key's target has no unique index"))?);
         }
         let found = find_targets(&keys, cx).await?;
@@ -294,8 +316,8 @@ async fn check_unreferenced(keys: &[Unreferenced], cx: &mut Cx<'_>) -> Result<()
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
         let target = target_of(key, cx)?;
-        let layout = cx.layout(&target)?;
-        if let Some(entry) = unique_key(&layout, &key.target_columns, &gone.values)?
+
+        if let Some(entry) = target_key(&target, &key.target_columns, &gone.values, cx)?
             && cx.txn.get_now(&[entry]).await?.iter().any(Option::is_some)
         {
             continue;

@@ -161,7 +161,7 @@ fn arbiter_keys(
 
 /// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
 /// row that it has replaced, or by NULLs.
-async fn upsert(
+pub(super) async fn upsert(
     writer: &RowWriter,
     row: &[Datum],
     conflict: &OnConflict,
@@ -169,6 +169,9 @@ async fn upsert(
     touched: &mut HashSet<Key>,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
+    if let Some(tree) = &writer.tree {
+        return Box::pin(tree.upsert(row, conflict, checks, touched, cx)).await;
+    }
     let table = writer.table().clone();
     let arbiter = match conflict {
         OnConflict::Nothing(index) => *index,

@@ -60,7 +60,7 @@ impl<'p> Merge<'p> {
                 Change::Update(new) => writer.check(new, self.checks, cx)?,
                 Change::Delete => {}
             }
-            let key = writer.layout.row_key(&row[..width])?;
+            let key = writer.key(&row[..width], cx)?;
             if !self.touched.insert(key.clone()) {
                 return Err(Error::new(
                     sqlstate::CARDINALITY_VIOLATION,

@@ -14,6 +14,9 @@ pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
+pub(crate) mod routing;
+mod tree_target;
+pub(crate) mod tree_writer;
 pub(crate) mod update;
 pub(crate) mod violation;
 pub(crate) mod writer;
@@ -59,11 +62,14 @@ fn gives_once(plan: &Plan) -> bool {
 /// Builds the input of a statement that changes rows. If the plan scans the table directly, the scan locks the rows.
 pub(crate) fn build_target<'p>(
     input: &'p Plan,
-    table: catalog::DescriptorId,
+    table: &catalog::TableDescriptor,
     lock: RowLock,
 ) -> (BoxOperator<'p>, Found) {
+    if table.is_tree() {
+        return tree_target::scans(input, lock).unwrap_or_else(|| (build(input), Found::Joined));
+    }
     match &input.kind {
-        PlanKind::Scan(plan) if plan.table.id == table && is_narrow(plan) => {
+        PlanKind::Scan(plan) if plan.table.id == table.id && is_narrow(plan) => {
             (Box::new(scan::Scan::locking(plan, lock, LockWaitPolicy::Block)), Found::Locked)
         }
         _ => (build(input), if gives_once(input) { Found::Once } else { Found::Joined }),

@@ -37,7 +37,7 @@ impl<'p> Update<'p> {
         } else {
             RowLock::NoKeyUpdate
         };
-        let (input, found) = build_target(input, table.id, lock);
+        let (input, found) = build_target(input, table, lock);
         Update { table, input, found, set, checks, returning, writer: None, seen: HashSet::default() }
     }
 }
@@ -59,7 +59,7 @@ pub(super) async fn targets(
     let mut keys = Vec::with_capacity(batch.len());
     let mut out = Batch::with_capacity(batch.width(), batch.len());
     for row in batch.into_rows() {
-        let key = writer.layout.row_key(&row[..writer.table().columns.len()])?;
+        let key = writer.key(&row[..writer.table().columns.len()], cx)?;
         if joined && !seen.insert(key.clone()) {
             continue;
         }
@@ -104,6 +104,10 @@ impl Operator for Update<'_> {
                     Ok(())
                 })
                 .await?;
+                if self.table.is_tree() {
+                    // RETURNING shows the partition of the new row.
+                    (0..after.len()).for_each(|i| writer.complete(after.row_mut(i), cx));
+                }
                 let pairs: Vec<(&[Datum], &[Datum])> =
                     batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();
                 for (_, new) in &pairs {

@@ -11,12 +11,13 @@ use crate::table_key::{self, show};
 /// Longer values are cut in the description of a failing row.
 const VALUE_CHARS_MAX: usize = 64;
 
-fn schema_name(table: &TableDescriptor, cx: &Cx<'_>) -> String {
+/// The name of the schema of a table.
+pub(crate) fn schema_name(table: &TableDescriptor, cx: &Cx<'_>) -> String {
     let catalog = &cx.session().catalog.snapshot;
     catalog.schema_by_id(table.schema).map(|s| s.name.clone()).unwrap_or_default()
 }
 
-fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx: &Cx<'_>) -> Error {
+pub(super) fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx: &Cx<'_>) -> Error {
     let all: Vec<_> = table.columns.iter().zip(row).filter(|(column, _)| !column.hidden).collect();
     let (mut names, mut values) = (Vec::new(), Vec::new());
     for (column, datum) in
@@ -169,6 +170,12 @@ pub(crate) fn foreign_key_referenced(
     cx: &Cx<'_>,
 ) -> Error {
     let key = columns_key(target, columns, values, cx);
+    // The foreign key of a partition is named by the table that it was added to.
+    let above = cx.session().catalog.snapshot.partitioned_ancestors(table);
+    let table = above
+        .take_while(|above| above.foreign_keys.iter().any(|key| key.name == constraint))
+        .last()
+        .map_or(table, |top| &**top);
     Error::new(
         sqlstate::FOREIGN_KEY_VIOLATION,
         format!(

@@ -9,6 +9,8 @@ use catalog::{IndexLayout, IndexState, TableDescriptor, TableLayout};
 use datum::{Datum, EvalContext, Expr, Result};
 use parking_lot::Mutex;
 
+use super::routing::PartitionConstraint;
+use super::tree_writer::TreeWriter;
 use super::violation;
 use crate::operators::Cx;
 
@@ -21,6 +23,10 @@ pub(crate) struct RowWriter {
     hidden_key: Option<usize>,
     /// If only this writer has filled the storage so far: the greatest key in it. Larger keys need no check.
     greatest: Mutex<Option<Key>>,
+    /// The keys that the table may have, if it is a partition.
+    constraint: PartitionConstraint,
+    /// For a table with its descendants: writes the rows in place of this writer.
+    pub tree: Option<Box<TreeWriter>>,
 }
 
 /// An entry of a secondary index.
@@ -33,13 +39,19 @@ pub(crate) struct Entry {
 
 impl RowWriter {
     pub fn new(table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> Result<RowWriter> {
+        let catalog = &cx.session().catalog;
+        let (tree, table) = match table.is_tree().then(|| catalog.snapshot.table_by_id(table.id)).flatten() {
+            Some(parent) => (Some(Box::new(TreeWriter::new(table, cx)?)), parent),
+            None => (None, table),
+        };
+        let constraint = PartitionConstraint::new(table, catalog)?;
         let layout = cx.layout(table)?;
         let not_null = (0..table.columns.len()).filter(|i| !table.columns[*i].nullable).collect();
         let hidden_key = match layout.key_ordinals.as_slice() {
             [one] if table.columns[*one].hidden => Some(*one),
             _ => None,
         };
-        Ok(RowWriter { layout, not_null, hidden_key, greatest: Mutex::new(None) })
+        Ok(RowWriter { layout, not_null, hidden_key, greatest: Mutex::new(None), constraint, tree })
     }
 
     /// A writer for a new storage that no other writer uses.
@@ -61,11 +73,19 @@ impl RowWriter {
     }
 
     pub fn table(&self) -> &Arc<TableDescriptor> {
-        &self.layout.table
+        self.tree.as_ref().map_or(&self.layout.table, |tree| &tree.tree)
+    }
+
+    /// The primary key of an existing row.
+    pub fn key(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Key> {
+        self.tree.as_ref().map_or_else(|| self.layout.row_key(row), |tree| tree.key(row, cx))
     }
 
     /// Sets the hidden key of a row without a primary key.
     pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) {
+        if let Some(tree) = &self.tree {
+            return tree.complete(row, cx);
+        }
         if let Some(ordinal) = self.hidden_key
             && row[ordinal].is_null()
         {
@@ -76,7 +96,9 @@ impl RowWriter {
     /// Checks NOT NULL and CHECK constraints.
     pub fn check(&self, row: &[Datum], checks: &[(String, Expr)], cx: &Cx<'_>) -> Result<()> {
         let table = self.table();
-        if let Some(ordinal) = self.not_null.iter().find(|i| row[**i].is_null()) {
+        if let Some(ordinal) =
+            self.not_null.iter().find(|i| row[**i].is_null()).filter(|_| self.tree.is_none())
+        {
             return Err(violation::not_null(table, *ordinal, row, cx));
         }
         let eval = cx.eval();
@@ -85,7 +107,7 @@ impl RowWriter {
                 return Err(violation::check(table, name, row, cx));
             }
         }
-        Ok(())
+        self.tree.as_ref().map_or_else(|| self.constraint.check(table, row, cx), |tree| tree.check(row, cx))
     }
 
     /// The values of an index's expression keys.
@@ -125,6 +147,9 @@ impl RowWriter {
     /// Inserts rows. Unique keys are checked for all of them at once. The caller has called [`RowWriter::complete`]
     /// and [`RowWriter::check`] for each row.
     pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return Box::pin(tree.insert(rows, cx)).await;
+        }
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
         let mut seen: HashSet<Key> = HashSet::default();
@@ -190,6 +215,9 @@ impl RowWriter {
 
     /// Deletes a row and its index entries.
     pub fn delete(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return tree.delete(row, cx);
+        }
         let mut keys = vec![self.layout.row_key(row)?];
         {
             let eval = cx.eval();
@@ -206,6 +234,9 @@ impl RowWriter {
     /// Updates rows; each pair is an old and a new row. Old keys are deleted before new ones are checked, so that rows
     /// can swap their keys.
     pub async fn update(&self, pairs: &[(&[Datum], &[Datum])], cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(tree) = &self.tree {
+            return Box::pin(tree.update(pairs, cx)).await;
+        }
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();

@@ -73,7 +73,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
             let input = locking(input, target, wanted, cx)?;
             Some(Box::new(Watched::new(plan, Box::new(Project::new(input, exprs)))))
         }
-        PlanKind::Scan(scan) if scan.table.id == target.table.id => {
+        PlanKind::Scan(scan) if scan.table.id == target.table.id && !target.table.is_tree() => {
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
             // then drops.
             let all = wanted == u64::MAX && scan.limit.is_none() && !scan.reverse && !cx.txn.has_writes();
@@ -140,11 +140,21 @@ impl Operator for LockRows<'_> {
     }
 }
 
+/// The key of a row of a partition or child, from the OID of that table and a record of the primary key.
+fn member_key(values: &[Datum], cx: &Cx<'_>) -> Result<Key> {
+    if let [Datum::Oid(table), Datum::Record(key)] = values
+        && let Some(table) = cx.session().catalog.snapshot.table_by_id(catalog::DescriptorId(*table))
+    {
+        return cx.layout(table)?.key_of(&key.fields);
+    }
+    Err(datum::Error::internal("a row to be locked does not come from a table"))
+}
+
 /// Locks the rows of a batch. Returns those that were not skipped.
 async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut Cx<'_>) -> Result<Batch> {
     let mut keep = vec![true; batch.len()];
     for target in targets {
-        let layout = cx.layout(&target.table)?;
+        let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
         let lock = lock_options(target.lock, target.wait, cx);
         let mut keys: Vec<Key> = Vec::with_capacity(batch.len());
         let mut of_row = Vec::with_capacity(batch.len());
@@ -155,7 +165,11 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
                 of_row.push(None);
             } else {
                 of_row.push(Some(keys.len()));
-                keys.push(layout.key_of(&values)?);
+                keys.push(
+                    layout
+                        .as_ref()
+                        .map_or_else(|| member_key(&values, cx), |layout| layout.key_of(&values))?,
+                );
             }
         }
         if keys.is_empty() {

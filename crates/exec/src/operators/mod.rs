@@ -19,7 +19,7 @@ mod limit;
 mod lock_rows;
 mod lookup_join;
 mod nested_loop_join;
-mod project;
+pub(crate) mod project;
 mod project_set;
 mod recursive;
 mod running;

@@ -9,7 +9,7 @@ use datum::{Batch, Datum, EvalContext, Expr, Result};
 use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator, eval_rows};
 use crate::error::out_of_memory;
 
-pub(super) struct Project<'p> {
+pub(crate) struct Project<'p> {
     input: BoxOperator<'p>,
     exprs: &'p [Expr],
     /// It contains volatile functions such as nextval, which run only for rows that are needed.

@@ -125,6 +125,11 @@ impl Open {
             }
             None => None,
         };
+        if plan.table.is_unpopulated() {
+            let message = format!("materialized view \"{}\" has not been populated", plan.table.name);
+            return Err(datum::Error::new(datum::error::sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .hint("Use the REFRESH MATERIALIZED VIEW command."));
+        }
         let layout = cx.layout(&plan.table)?;
         let lock = match lock {
             Some((lock, wait)) => Some(lock_options(lock, wait, cx)),

@@ -141,6 +141,7 @@ impl Bound {
             Statement::Query(query) => Some(query),
             Statement::DeclareCursor { query, .. } => Some(query),
             Statement::CreateTableAs(create) => Some(&create.query),
+            Statement::Refresh(refresh) => Some(&refresh.query),
             Statement::Copy(copy) => match &copy.what {
                 CopyWhat::To(query) => Some(query),
                 CopyWhat::From { .. } => None,

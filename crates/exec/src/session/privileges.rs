@@ -20,6 +20,7 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
         // They only store a query. It is checked when it runs.
         Statement::CreateView(_) | Statement::Policy(_) => return Ok(()),
         Statement::CreateTableAs(create) if !create.with_data => return Ok(()),
+        Statement::Refresh(refresh) if !refresh.with_data => return Ok(()),
         Statement::Nothing("CHECKPOINT") => operator(system::CHECKPOINT, "pg_checkpoint", "do CHECKPOINT")?,
         // The bounds of ranges are keys of rows.
         Statement::ShowRanges { .. } | Statement::ShowRangeLog => {

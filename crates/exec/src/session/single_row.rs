@@ -33,7 +33,11 @@ pub(super) struct SingleRow {
 /// Whether a row consists of its primary key entry only: no secondary indexes, no foreign keys.
 fn has_only_primary_key(table: &TableDescriptor) -> bool {
     // Rows that COMMIT deletes must be among the transaction's writes.
-    table.indexes.len() == 1 && table.foreign_keys.is_empty() && table.on_commit == OnCommit::PreserveRows
+    !table.is_partition()
+        && !table.is_tree()
+        && table.indexes.len() == 1
+        && table.foreign_keys.is_empty()
+        && table.on_commit == OnCommit::PreserveRows
 }
 
 fn keeps_key(table: &TableDescriptor, set: &[(usize, Expr)]) -> bool {

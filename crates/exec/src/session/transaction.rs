@@ -268,6 +268,12 @@ impl Tx {
             // System tables never change.
             if catalog::system::table_by_id(*table).is_none() && self.planned.insert(*table) {
                 self.txn.add_read_with(stored_catalog::read_span(*table), &self.stored.version);
+                if let Some(parent) =
+                    self.catalog.table_by_id(*table).filter(|table| !table.inheritance.children.is_empty())
+                {
+                    let children: Vec<_> = parent.inheritance.children.iter().map(|id| (*id, 0)).collect();
+                    self.add_table_reads(&children);
+                }
             }
         }
     }
@@ -281,9 +287,17 @@ impl Tx {
         while let Some(id) = written.pop() {
             let Some(table) = catalog.table_by_id(id) else { continue };
             let is_linked = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
-            if !is_linked || !self.linked.insert(id) {
+            let has_family = table.is_partition() || !table.inheritance.children.is_empty();
+            if !(is_linked || has_family) || !self.linked.insert(id) {
                 continue;
             }
+            written.extend(&table.inheritance.children);
+            written.extend(
+                catalog
+                    .partitioned_ancestors(table)
+                    .filter(|above| !above.referenced_by.is_empty())
+                    .map(|above| above.id),
+            );
             let targets = table.foreign_keys.iter().map(|key| key.target);
             let others: Vec<_> =
                 targets.chain(table.referenced_by.iter().copied()).map(|id| (id, 0)).collect();

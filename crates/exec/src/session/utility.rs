@@ -234,6 +234,19 @@ impl Session {
         let outside_block = match statement {
             Statement::CreateDatabase { .. } => Some("CREATE DATABASE"),
             Statement::Vacuum { .. } => Some("VACUUM"),
+            Statement::AlterTable(alter)
+                if alter.actions.iter().any(|action| {
+                    matches!(
+                        action,
+                        sql::statement::AlterAction::Inheritance(sql::statement::InheritanceChange::Detach {
+                            concurrently: true,
+                            ..
+                        })
+                    )
+                }) =>
+            {
+                Some("ALTER TABLE ... DETACH CONCURRENTLY")
+            }
             Statement::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             Statement::Drop(drop)
                 if drop.objects.iter().any(|o| matches!(o, sql::statement::DropObject::Database(_))) =>
@@ -398,6 +411,16 @@ impl Session {
         };
         if !explain.analyze {
             return crate::explain::render(explain, &query, None);
+        }
+        if matches!(explain.statement, Statement::CreateTableAs(_)) {
+            let clock = self.node.env.clock().clone();
+            let mut ddl = self.ddl_context(&explain.statement, params).await?;
+            ddl.state.profile = Some(Default::default());
+            let before = clock.monotonic();
+            Box::pin(ddl.run_explained(&explain.statement, query.clone())).await?;
+            let (profile, took) =
+                (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
+            return crate::explain::render(explain, &query, Some((&profile, took)));
         }
         let mut state = self.statement_state(params)?;
         state.profile = Some(Default::default());

@@ -70,15 +70,16 @@ impl<'a> Reader<'a> {
 
     /// The query of a view; `None` for other relations.
     pub fn view(&self, table: &TableDescriptor, pretty: bool) -> Option<String> {
-        let RelationKind::View { query, .. } = &table.kind else { return None };
-        let columns: Vec<&str> = table.columns.iter().map(|c| c.name.as_str()).collect();
+        let (query, _) = table.query()?;
+        let columns: Vec<&str> =
+            table.columns.iter().filter(|c| !c.hidden).map(|c| c.name.as_str()).collect();
         let shown = self.view_text(table).and_then(|text| text.explained(&|id| self.object(id)).ok());
         Some(deparse::view(shown.as_ref().unwrap_or(query), &columns, Style::of(pretty)))
     }
 
     /// The parsed query of a view with the objects that it names; `None` if it cannot be bound.
     pub fn view_text(&self, view: &'a TableDescriptor) -> Option<ViewText<'a>> {
-        let RelationKind::View { query, search_path } = &view.kind else { return None };
+        let (query, search_path) = view.query()?;
         let catalog = self.catalog.of_view(view, search_path, self.user);
         let settings = self.session.format_settings();
         let context = BindContext { params: &[], settings, session: self.session, user: self.user };
@@ -101,7 +102,8 @@ impl<'a> Reader<'a> {
         }
         for table in snapshot.tables(self.catalog.database) {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {
-                return Some(deparse::check_constraint(check, self.style(pretty)));
+                let suffix = if table.inheritance.private_checks.contains(&id) { " NO INHERIT" } else { "" };
+                return Some(deparse::check_constraint(check, self.style(pretty)) + suffix);
             }
             if let Some(key) = table.foreign_keys.iter().find(|key| key.oid == id) {
                 let target = snapshot.table_by_id(key.target)?;

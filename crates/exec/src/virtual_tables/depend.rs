@@ -91,7 +91,14 @@ impl Edges<'_> {
         for key in &table.foreign_keys {
             self.foreign_key(table, key);
         }
-        if matches!(table.kind, RelationKind::View { .. }) {
+        for parent in &table.inheritance.parents {
+            self.push(
+                Object(CLASS, table.id, 0),
+                Object(CLASS, *parent, 0),
+                if table.is_partition() { AUTO } else { NORMAL },
+            );
+        }
+        if table.query().is_some() {
             self.view(table);
         }
     }

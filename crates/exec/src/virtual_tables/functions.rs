@@ -296,9 +296,15 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             port.map_or(Datum::Null, Datum::Int4)
         }
         ("pg_stat_reset" | "pg_stat_clear_snapshot", _) => Datum::Null,
-        ("pg_partition_ancestors" | "pg_partition_tree" | "ts_token_type", _) => {
-            Datum::array(Type::Record, Vec::new())
-        }
+        (
+            "pg_get_partkeydef"
+            | "pg_get_partition_constraintdef"
+            | "pg_partition_root"
+            | "pg_partition_ancestors"
+            | "pg_partition_tree",
+            _,
+        ) => super::inheritance::call(reader, name, oid(first)),
+        ("ts_token_type", _) => Datum::array(Type::Record, Vec::new()),
         ("pg_options_to_table", [options]) => {
             let options = options.as_array().map_or(&[][..], |array| &array.items);
             rows_of(
@@ -318,12 +324,9 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             &[Type::Text, Type::Interval, Type::Bool],
             super::cluster::zone_abbreviations().into_iter().map(Vec::from),
         ),
-        // Features that do not exist here: partitions, triggers, extended statistics, collation versions, replicas …
+        // Features that do not exist here:  triggers, extended statistics, collation versions, replicas …
         (
-            "pg_get_partkeydef"
-            | "pg_get_partition_constraintdef"
-            | "pg_partition_root"
-            | "pg_get_triggerdef"
+            "pg_get_triggerdef"
             | "pg_get_statisticsobjdef"
             | "pg_get_statisticsobjdef_columns"
             | "pg_get_statisticsobjdef_expressions"

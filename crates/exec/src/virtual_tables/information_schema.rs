@@ -70,7 +70,7 @@ fn schemata(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TABLES);
     let viewer = ctx.viewer()?;
-    for table in ctx.tables().filter(|table| viewer.sees(table.id)) {
+    for table in ctx.tables().filter(|table| viewer.sees(table.id) && table.materialized.is_none()) {
         let stored = table.kind == RelationKind::Table;
         let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
         row.extend([
@@ -241,7 +241,7 @@ fn views(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_VIEWS);
     let viewer = ctx.viewer()?;
     let reader = ctx.reader();
-    for table in ctx.tables().filter(|table| viewer.sees(table.id)) {
+    for table in ctx.tables().filter(|table| viewer.sees(table.id) && table.materialized.is_none()) {
         let Some(definition) = reader.view(table, false) else { continue };
         let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
         row.extend([

@@ -15,6 +15,7 @@ mod enums;
 mod functions;
 mod grants;
 mod information_schema;
+mod inheritance;
 mod locks;
 mod policies;
 mod privileges;
@@ -99,6 +100,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     enums::TABLES,
     grants::TABLES,
     information_schema::TABLES,
+    inheritance::TABLES,
     locks::TABLES,
     policies::TABLES,
     procs::TABLES,

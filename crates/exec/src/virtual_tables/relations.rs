@@ -39,15 +39,24 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Relation::Table(t) => {
                 let kind = match t.kind {
                     RelationKind::View { .. } => "v",
+                    _ if t.materialized.is_some() => "m",
+                    _ if t.is_partitioned() => "p",
                     RelationKind::Table | RelationKind::Virtual => "r",
                 };
-                let am = if kind == "r" { HEAP_AM } else { 0 };
+                let am = if matches!(kind, "r" | "m") { HEAP_AM } else { 0 };
                 let tuples = ctx.catalog.snapshot.statistics(t.id).map_or(-1.0, |s| s.rows as f32);
                 (t.id, &t.name, t.schema, &t.owner, kind, am, last_column(t) as usize, tuples)
             }
-            Relation::Index(t, i) => {
-                (i.oid, &i.name, t.schema, &t.owner, "i", i.method.oid(), i.keys.len() + i.include.len(), 0.0)
-            }
+            Relation::Index(t, i) => (
+                i.oid,
+                &i.name,
+                t.schema,
+                &t.owner,
+                if t.is_partitioned() { "I" } else { "i" },
+                i.method.oid(),
+                i.keys.len() + i.include.len(),
+                0.0,
+            ),
             Relation::Sequence(s) => (s.id, &s.name, s.schema, &s.owner, "S", 0, 3, 1.0),
         };
         let table = match &relation {
@@ -61,6 +70,14 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
         };
         let options: Vec<Datum> = options.iter().map(|(k, v)| text(format!("{k}={v}"))).collect();
         let access = ctx.catalog.snapshot.access(id);
+        let (is_partition, has_children) = match &relation {
+            Relation::Table(t) => (t.is_partition(), !t.inheritance.children.is_empty()),
+            Relation::Index(t, _) => (
+                t.inheritance.parent_of(id).is_some(),
+                ctx.catalog.snapshot.children(t).any(|child| child.inheritance.part_of(id).is_some()),
+            ),
+            _ => (false, false),
+        };
         rows.push([
             ("oid", oid(id)),
             ("relname", text(name)),
@@ -76,7 +93,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relkind", text(kind)),
             ("relnatts", Datum::Int2(natts as i16)),
             ("relchecks", Datum::Int2(table.map_or(0, |t| t.checks.len() as i16))),
-            ("relhasrules", Datum::Bool(kind == "v")),
+            ("relhasrules", Datum::Bool(matches!(kind, "v" | "m"))),
             (
                 "relhastriggers",
                 Datum::Bool(table.is_some_and(|t| !t.foreign_keys.is_empty() || !t.referenced_by.is_empty())),
@@ -84,8 +101,11 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relrowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
             ("relforcerowsecurity", Datum::Bool(access.is_some_and(|access| access.force_row_security))),
             ("relacl", super::acl::of_object(&ctx.catalog.snapshot, id)),
-            ("relispopulated", Datum::Bool(true)),
-            ("relreplident", text(if kind == "r" { "d" } else { "n" })),
+            ("relispopulated", Datum::Bool(!table.is_some_and(TableDescriptor::is_unpopulated))),
+            ("relispartition", Datum::Bool(is_partition)),
+            ("relhassubclass", Datum::Bool(has_children)),
+            ("relpartbound", super::rows::optional(table.and_then(|t| super::inheritance::bound(ctx, t)))),
+            ("relreplident", text(if matches!(kind, "r" | "p" | "m") { "d" } else { "n" })),
             ("reloptions", if options.is_empty() { Datum::Null } else { Datum::array(Type::Text, options) }),
         ]);
     }
@@ -97,6 +117,8 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut push =
         |id, name: &str, ty: datum::ColumnType, number: u32, not_null, has_default, identity, generated| {
             let facts = ty.ty.facts();
+            let (is_local, parents) =
+                super::inheritance::column_origin(&ctx.catalog.snapshot, id, number, name);
             let array = matches!(ty.ty, Type::Array(_));
             rows.push([
                 ("attrelid", oid(id)),
@@ -116,7 +138,8 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("atthasdef", Datum::Bool(has_default)),
                 ("attidentity", text(identity)),
                 ("attgenerated", text(generated)),
-                ("attislocal", Datum::Bool(true)),
+                ("attislocal", Datum::Bool(is_local)),
+                ("attinhcount", Datum::Int4(parents)),
                 ("attcollation", Datum::Oid(facts.collation)),
                 ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
             ]);
@@ -256,7 +279,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("indisunique", Datum::Bool(i.unique)),
                 ("indisprimary", Datum::Bool(i.primary)),
                 ("indimmediate", Datum::Bool(true)),
-                ("indisvalid", Datum::Bool(public)),
+                ("indisvalid", Datum::Bool(public && ctx.catalog.snapshot.is_complete_index(table, i.oid))),
                 ("indisready", Datum::Bool(public)),
                 ("indislive", Datum::Bool(true)),
                 ("indkey", vector(Type::Int2, keys)),
@@ -275,7 +298,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// The lower bound of int2vector and oidvector is 0.
-fn vector(element: Type, items: Vec<Datum>) -> Datum {
+pub fn vector(element: Type, items: Vec<Datum>) -> Datum {
     let mut array = datum::value::Array::new(element, items);
     array.lower = 0;
     Datum::Array(std::sync::Arc::new(array))
@@ -297,6 +320,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
         Datum::array(Type::Int2, ids.map(|id| Datum::Int2(id as i16)).collect())
     };
     for table in ctx.tables() {
+        let origin = |id| super::inheritance::constraint_origin(&ctx.catalog.snapshot, table, id);
         let common = |name: &str, kind: &str| {
             vec![
                 ("conname", text(name)),
@@ -304,8 +328,6 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("contype", text(kind)),
                 ("convalidated", Datum::Bool(true)),
                 ("conrelid", oid(table.id)),
-                ("conislocal", Datum::Bool(true)),
-                ("connoinherit", Datum::Bool(kind != "c")),
                 ("confupdtype", text(" ")),
                 ("confdeltype", text(" ")),
                 ("confmatchtype", text(" ")),
@@ -317,11 +339,13 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 IndexKeyKind::Column(id) => Some(id),
                 IndexKeyKind::Expression(..) => None,
             });
+            row.extend(origin(i.oid));
             row.extend([("oid", oid(i.oid)), ("conindid", oid(i.oid)), ("conkey", columns(&mut keys))]);
             rows.push(row);
         }
         for check in &table.checks {
             let mut row = common(&check.name, "c");
+            row.extend(origin(check.oid));
             let mentioned = mentioned_columns(table, &check.expr);
             row.extend([
                 ("oid", oid(check.oid)),
@@ -332,6 +356,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
         }
         for key in &table.foreign_keys {
             let mut row = common(&key.name, "f");
+            row.extend(origin(key.oid));
             let target = ctx.catalog.snapshot.table_by_id(key.target);
             let index = target.and_then(|t| target_index(t, &key.target_columns));
             row.extend([
@@ -438,7 +463,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn rewrite(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_REWRITE);
-    for table in ctx.tables().filter(|t| matches!(t.kind, RelationKind::View { .. })) {
+    for table in ctx.tables().filter(|t| t.query().is_some()) {
         rows.push([
             ("oid", Datum::Oid(super::functions::rule_oid(table))),
             ("rulename", text("_RETURN")),

@@ -18,7 +18,7 @@ pub static TABLES: &[VirtualTable] = &[
 
 /// Whether it is a stored or virtual table, not a view.
 pub fn is_table(table: &TableDescriptor) -> bool {
-    !matches!(table.kind, RelationKind::View { .. })
+    !matches!(table.kind, RelationKind::View { .. }) && table.materialized.is_none()
 }
 
 fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
@@ -41,7 +41,7 @@ fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn views(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_VIEWS);
     let reader = ctx.reader();
-    for table in ctx.tables() {
+    for table in ctx.tables().filter(|table| table.materialized.is_none()) {
         let Some(definition) = reader.view(table, false) else { continue };
         rows.push([
             ("schemaname", ctx.schema_name(table.schema)),

@@ -44,6 +44,21 @@ impl Binder<'_> {
             return Ok(copy_to(self.finish(rel)?, options));
         };
         let table = self.table(name)?;
+        if table.materialized.is_some() || (table.is_partitioned() && !copy.from) {
+            let what = if table.is_partitioned() { "partitioned table" } else { "materialized view" };
+            let error = |direction| {
+                Error::new(
+                    sqlstate::WRONG_OBJECT_TYPE,
+                    format!("cannot copy {direction} {what} \"{}\"", table.name),
+                )
+            };
+            return Err(if copy.from {
+                error("to")
+            } else {
+                error("from").hint("Try the COPY (SELECT ...) TO variant.")
+            });
+        }
+        let table = if table.is_partitioned() { table.tree() } else { table };
         let is_view = matches!(table.kind, RelationKind::View { .. });
         if is_view || (copy.from && !matches!(table.kind, RelationKind::Table)) {
             let direction = if copy.from { "to" } else { "from" };

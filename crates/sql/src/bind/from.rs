@@ -69,7 +69,7 @@ impl Binder<'_> {
 
     pub(super) fn table_ref(&mut self, item: &TableRef) -> Result<(Rel, Vec<ScopeItem>)> {
         with_stack(|| match item {
-            TableRef::Relation { name, alias, .. } => self.relation(name, alias.as_ref()),
+            TableRef::Relation { name, alias, only } => self.relation(name, alias.as_ref(), *only),
             TableRef::Query { lateral, query, alias, .. } => self.derived(*lateral, query, alias.as_ref()),
             TableRef::Functions { calls, ordinality, alias, rows_from, pos, .. } => {
                 self.functions(calls, *ordinality, alias.as_ref(), *rows_from, *pos)
@@ -80,7 +80,12 @@ impl Binder<'_> {
         })
     }
 
-    fn relation(&mut self, name: &[Name], alias: Option<&Alias>) -> Result<(Rel, Vec<ScopeItem>)> {
+    fn relation(
+        &mut self,
+        name: &[Name],
+        alias: Option<&Alias>,
+        only: bool,
+    ) -> Result<(Rel, Vec<ScopeItem>)> {
         if let [only] = name
             && let Some(entry) = self.cte_scope.iter().rev().find(|c| c.name == only.text).cloned()
         {
@@ -130,6 +135,7 @@ impl Binder<'_> {
             self.note_table(&table, &item, renamed);
             return Ok((rel, vec![item]));
         }
+        let table = if only { table } else { table.tree() };
         let (rel, cols) = self.read(&table)?;
         let mut item = self.item(Some(&SmolStr::new(&table.name)), cols, alias, pos)?;
         for (col, column) in item.cols.iter_mut().zip(&table.columns) {
@@ -204,7 +210,7 @@ impl Binder<'_> {
     }
 
     /// Replaces a view by its query. Names of the outer query are not visible in it.
-    fn view(
+    pub(super) fn view(
         &mut self,
         table: &Arc<TableDescriptor>,
         text: &str,

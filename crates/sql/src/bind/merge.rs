@@ -37,7 +37,7 @@ impl Binder<'_> {
             )
             .detail("This operation is not supported for views."));
         }
-        let target = self.target_table(&merge.table, "merge into")?;
+        let target = self.target_table(&merge.table, "merge into", merge.only)?;
         let table = target.table.clone();
         let (scan, old) = self.scan(&table);
         self.may_read(&target, &old);

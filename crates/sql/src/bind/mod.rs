@@ -41,6 +41,7 @@ mod writable;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
+pub(crate) use ddl::expression_name;
 pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
 
 use std::sync::Arc;

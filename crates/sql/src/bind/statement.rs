@@ -74,8 +74,12 @@ impl Binder<'_> {
             Ast::Explain(explain) => return self.explain(explain, parsed),
             Ast::CreateTable(create) => self.create_table(create),
             Ast::CreateTableAs(create) => return self.create_table_as(create),
-            Ast::AlterTable { kind, name, if_exists, actions } => {
-                self.alter_relation(*kind, name, *if_exists, actions)
+            Ast::CreateMaterializedView(create) => return self.create_materialized_view(create),
+            Ast::Refresh { name, concurrently, with_data } => {
+                return self.refresh(name, *concurrently, *with_data);
+            }
+            Ast::AlterTable { kind, name, if_exists, actions, only } => {
+                self.alter_relation(*kind, name, *if_exists, actions, *only)
             }
             Ast::Drop { kind, names, if_exists, cascade } => {
                 self.drop_objects(*kind, names, *if_exists, *cascade)
@@ -101,7 +105,10 @@ impl Binder<'_> {
                 Ok(Statement::AlterDatabase { name: name.text.to_string(), change: change.clone() })
             }
             Ast::Truncate { tables, restart_identity, cascade } => Ok(Statement::Truncate {
-                tables: self.stored_tables(tables)?,
+                tables: tables
+                    .iter()
+                    .map(|(name, only)| self.truncated(name, *only))
+                    .collect::<Result<_>>()?,
                 restart_identity: *restart_identity,
                 cascade: *cascade,
             }),

@@ -67,9 +67,29 @@ impl Writable {
 
 impl Binder<'_> {
     /// What a statement writes to, if it can be written.
-    pub(super) fn writable(&mut self, table: Arc<TableDescriptor>, verb: &str) -> Result<Writable> {
+    pub(super) fn writable(
+        &mut self,
+        table: Arc<TableDescriptor>,
+        verb: &str,
+        only: bool,
+    ) -> Result<Writable> {
         match &table.kind {
+            RelationKind::Table if table.materialized.is_some() => Err(Error::new(
+                sqlstate::WRONG_OBJECT_TYPE,
+                format!("cannot change materialized view \"{}\"", table.name),
+            )),
             RelationKind::Table => {
+                // New rows go to partitions, but not to other children.
+                let inserts = verb == "insert into";
+                let is_alone = if table.is_partitioned() {
+                    only && !inserts && verb != "merge into"
+                } else {
+                    only || inserts
+                };
+                if only && table.is_partitioned() && !is_alone && !inserts {
+                    return Err(Error::unsupported("MERGE INTO ONLY a partitioned table"));
+                }
+                let table = if is_alone { table.clone() } else { table.tree() };
                 let order = (0..table.columns.len()).filter(|i| !table.columns[*i].hidden).collect();
                 let schema = self.schema_name(&table);
                 let uses = vec![(self.uses.tables.len(), table.columns.iter().map(|c| Some(c.id)).collect())];
@@ -120,7 +140,8 @@ impl Binder<'_> {
         let (used, owner) = (self.uses.tables.len(), self.owner_inside(view));
         self.note_use(view.id, Privileges::NONE);
         let before = std::mem::replace(&mut self.view_owner, owner);
-        let target = self.writable(base, verb);
+        let only = matches!(select.from.as_slice(), [TableRef::Relation { only: true, .. }]);
+        let target = self.writable(base, verb, only);
         self.view_owner = before;
         let mut target = target?;
         let columns: Vec<(SmolStr, usize)> =

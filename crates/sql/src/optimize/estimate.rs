@@ -24,6 +24,14 @@ const OTHER: f64 = 0.25;
 impl Planner<'_> {
     /// Rows of a table.
     pub(super) fn table_rows(&self, table: &TableDescriptor) -> f64 {
+        if table.is_tree() {
+            return self
+                .stored_members(table)
+                .iter()
+                .map(|member| self.table_rows(member))
+                .sum::<f64>()
+                .max(1.0);
+        }
         self.catalog.statistics(table.id).map_or(ROWS_UNKNOWN, |s| s.rows.max(1.0))
     }
 

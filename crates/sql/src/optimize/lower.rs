@@ -36,7 +36,7 @@ pub(super) struct Lowering<'p, 'a> {
     outer: HashMap<ColId, u32>,
     next_register: u32,
     /// The limit on rows only helps to choose an index. It does not stop the scan.
-    bound_is_hint: bool,
+    pub(super) bound_is_hint: bool,
     /// Special indexes of each scan, by its first column.
     special: HashMap<ColId, Arc<SpecialIndexes>>,
 }
@@ -318,7 +318,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         Lowered { plan: self.plan(kind, &cols, rows, cost), cols }
     }
 
-    fn project(&self, input: Lowered, exprs: &[&(ColId, Expr)], rows: f64) -> Result<Lowered> {
+    pub(super) fn project(&self, input: Lowered, exprs: &[&(ColId, Expr)], rows: f64) -> Result<Lowered> {
         let map = positions(&input.cols);
         let cols: Vec<ColId> = exprs.iter().map(|(id, _)| *id).collect();
         let exprs: Vec<Expr> = exprs.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?;
@@ -354,6 +354,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let Rel::Scan { table, cols, skips_locked } = rel else { return Err(Error::internal("not a scan")) };
         let mut parts = Vec::new();
         conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
+        if table.is_tree() {
+            return self.tree_scan(rel, &parts, needed, order, limit);
+        }
         let read = with_exprs(needed, &parts);
         let needed_at: Vec<usize> = (0..cols.len()).filter(|i| read.contains(&cols[*i])).collect();
         let limit_rows = limit.map(|l| match l {
@@ -531,7 +534,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             .collect();
         let Some(order) = order else { return Ok(None) };
         let lowered = self.scan(scan, conds, needed, Some(&order), limit)?;
-        let ordered = matches!(&lowered.plan.kind, PlanKind::Scan(scan) if scan.ordered);
+        let ordered = super::tree_scan::gives_order(&lowered.plan);
         Ok(ordered.then_some(lowered))
     }
 

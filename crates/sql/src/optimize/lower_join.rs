@@ -52,6 +52,9 @@ impl Lowering<'_, '_> {
         {
             return self.join(rel, &wanted, left, JoinKind::Inner, on, needed);
         }
+        if let Some(lowered) = self.tree_join(left, right, kind, on, needed)? {
+            return Ok(lowered);
+        }
         let below = with_exprs(needed, on);
         if let Some(lowered) = self.lookup_join(left, right, kind, &pairs, &residual, &below, rows)? {
             return Ok(lowered);
@@ -260,7 +263,11 @@ impl Lowering<'_, '_> {
     /// `id IN (SELECT …)` with few results: removes duplicates from them, so that an inner join can look them up in
     /// the left table.
     fn few_wanted(&self, left: &Rel, right: &Rel, pairs: &[Pair]) -> Option<Rel> {
-        let (_, _, matched) = self.lookup_index(left, pairs, true)?;
+        let matched = if super::tree_scan::is_tree_scan(left) && !pairs.is_empty() {
+            1.0
+        } else {
+            self.lookup_index(left, pairs, true)?.2
+        };
         if self.planner.rows(right) * (LOOKUP + matched) > scan_cost(self, left) {
             return None;
         }
@@ -283,6 +290,9 @@ impl Lowering<'_, '_> {
             other => other,
         };
         let Rel::Scan { table, cols, .. } = scan else { return None };
+        if table.is_tree() || table.is_unpopulated() {
+            return None;
+        }
         let rows = self.planner.table_rows(table);
         let mut best: Option<(u32, Vec<usize>, f64)> = None;
         for index in table.indexes.iter().filter(|i| i.state == IndexState::Public && i.predicate.is_none()) {

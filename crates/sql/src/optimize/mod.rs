@@ -18,9 +18,11 @@ mod join_order;
 mod lower;
 mod lower_dml;
 mod lower_join;
+mod pruning;
 mod rewrite;
 mod special_indexes;
 mod subquery;
+mod tree_scan;
 
 use base::map::{HashMap, HashSet};
 use catalog::CatalogView;
@@ -48,6 +50,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) next_cte: usize,
     /// The statement has had a [`Rel::Barrier`], so filters may hide rows.
     pub(crate) has_barriers: bool,
+    /// The columns of the partitions and children that scans may read.
+    members: tree_scan::Members,
 }
 
 impl Planner<'_> {
@@ -106,6 +110,7 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
         cte_rows: Vec::new(),
         next_cte: 0,
         has_barriers: false,
+        members: HashMap::default(),
     };
     let eval = EvalContext::of(session);
     root.map_exprs(&mut |e| e.fold(&eval));
@@ -128,6 +133,12 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
     }
     let outputs = root.cols();
     let root = rewrite::rewrite(&mut planner, root);
+    if depends
+        .iter()
+        .any(|(id, _)| catalog.table_by_id(*id).is_some_and(|table| !table.inheritance.children.is_empty()))
+    {
+        ctes.iter().map(|cte| &cte.rel).chain([&root]).for_each(|rel| planner.add_members(rel));
+    }
     let mut lowering = lower::Lowering::new(&planner);
     let mut lowered = Vec::with_capacity(ctes.len());
     for (cte, cols) in ctes.into_iter().zip(cte_cols) {

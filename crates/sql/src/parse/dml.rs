@@ -138,14 +138,14 @@ impl Parser<'_> {
     pub(crate) fn update(&mut self, with: Option<Box<With>>) -> Result<Update> {
         let pos = self.pos();
         self.expect(K::UPDATE)?;
-        let (table, _) = self.relation_name()?;
+        let (table, only) = self.relation_name()?;
         let alias = self.target_alias()?;
         self.expect(K::SET)?;
         let set = self.set_clauses()?;
         let from = if self.eat(K::FROM) { self.from_list()? } else { Vec::new() };
         let filter = self.where_or_current_of()?;
         let returning = self.returning()?;
-        Ok(Update { with, table, alias, set, from, filter, returning, pos })
+        Ok(Update { with, table, only, alias, set, from, filter, returning, pos })
     }
 
     /// DELETE.
@@ -153,11 +153,11 @@ impl Parser<'_> {
         let pos = self.pos();
         self.expect(K::DELETE)?;
         self.expect(K::FROM)?;
-        let (table, _) = self.relation_name()?;
+        let (table, only) = self.relation_name()?;
         let alias = self.target_alias()?;
         let using = if self.eat(K::USING) { self.from_list()? } else { Vec::new() };
         let filter = self.where_or_current_of()?;
         let returning = self.returning()?;
-        Ok(Delete { with, table, alias, using, filter, returning, pos })
+        Ok(Delete { with, table, only, alias, using, filter, returning, pos })
     }
 }

@@ -11,7 +11,7 @@ impl Parser<'_> {
     pub(crate) fn merge(&mut self, with: Option<Box<With>>) -> Result<Merge> {
         self.expect(K::MERGE)?;
         self.expect(K::INTO)?;
-        let (table, _) = self.relation_name()?;
+        let (table, only) = self.relation_name()?;
         let alias = self.target_alias()?;
         self.expect(K::USING)?;
         let source = self.table_ref()?;
@@ -21,7 +21,7 @@ impl Parser<'_> {
         while self.is(K::WHEN) {
             steps.push(self.merge_step()?);
         }
-        Ok(Merge { with, table, alias, source, on, steps })
+        Ok(Merge { with, table, only, alias, source, on, steps })
     }
 
     fn merge_step(&mut self) -> Result<MergeStep> {

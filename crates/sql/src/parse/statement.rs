@@ -177,7 +177,7 @@ impl Parser<'_> {
             }
             K::DO => self.refuse("DO"),
             K::CALL => self.refuse("CALL"),
-            K::REFRESH => self.refuse("REFRESH MATERIALIZED VIEW"),
+            K::REFRESH => self.refresh(),
             K::IMPORT => self.refuse("IMPORT FOREIGN SCHEMA"),
             K::SECURITY => self.refuse("SECURITY LABEL"),
             K::REASSIGN => {

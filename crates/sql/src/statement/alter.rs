@@ -14,6 +14,8 @@ pub struct AlterTable {
     pub table: Arc<TableDescriptor>,
     /// What, in order.
     pub actions: Vec<AlterAction>,
+    /// ONLY: the descendants stay as they are.
+    pub only: bool,
 }
 
 /// One action of ALTER TABLE.
@@ -127,6 +129,8 @@ pub enum AlterAction {
     RowSecurity(bool),
     /// \[NO\] FORCE ROW LEVEL SECURITY.
     ForceRowSecurity(bool),
+    /// ATTACH, DETACH, INHERIT, NO INHERIT.
+    Inheritance(super::InheritanceChange),
     /// SET STATISTICS, CLUSTER ON, REPLICA IDENTITY, SET STORAGE …: accepted.
     Nothing,
 }

@@ -6,6 +6,7 @@
 
 mod alter;
 mod copy;
+mod inheritance;
 mod kind;
 mod objects;
 mod role;
@@ -14,6 +15,7 @@ mod table;
 
 pub use alter::*;
 pub use copy::*;
+pub use inheritance::*;
 pub use kind::*;
 pub use objects::*;
 pub use role::*;
@@ -38,6 +40,8 @@ pub enum Statement {
     CreateTable(Box<CreateTable>),
     /// CREATE TABLE … AS, SELECT … INTO.
     CreateTableAs(Box<CreateTableAs>),
+    /// REFRESH MATERIALIZED VIEW.
+    Refresh(Box<Refresh>),
     /// ALTER TABLE (also of the forms that PostgreSQL accepts for views, indexes and sequences: RENAME, OWNER, SET SCHEMA).
     AlterTable(Box<AlterTable>),
     /// DROP TABLE, VIEW, INDEX, SEQUENCE, SCHEMA, DATABASE, ROLE.
@@ -124,7 +128,7 @@ pub enum Statement {
     },
     /// TRUNCATE.
     Truncate {
-        /// The tables.
+        /// The tables. A [tree](TableDescriptor::tree) includes the descendants.
         tables: Vec<Arc<TableDescriptor>>,
         /// RESTART IDENTITY.
         restart_identity: bool,

@@ -23,6 +23,8 @@ pub struct CreateTable {
     pub constraints: Vec<ConstraintSpec>,
     /// Further indexes (LIKE … INCLUDING INDEXES).
     pub indexes: Vec<IndexSpec>,
+    /// INHERITS, PARTITION OF, PARTITION BY.
+    pub inheritance: super::NewInheritance,
     /// WITH (…).
     pub options: Vec<(String, String)>,
 }
@@ -109,6 +111,8 @@ pub enum ConstraintKind {
     Check {
         /// Condition over the table's row.
         expr: BoundText,
+        /// NO INHERIT.
+        no_inherit: bool,
         /// The column that it mentions if it is exactly one (for the generated name).
         columns: Vec<String>,
     },
@@ -142,6 +146,8 @@ pub struct CreateTableAs {
     pub columns: Vec<ColumnSpec>,
     /// Rows.
     pub query: Query,
+    /// The text of the query, for CREATE MATERIALIZED VIEW.
+    pub materialized: Option<catalog::Materialized>,
     /// WITH NO DATA if false.
     pub with_data: bool,
 }
@@ -153,6 +159,8 @@ pub struct CreateIndex {
     pub table: Arc<TableDescriptor>,
     /// The index.
     pub index: IndexSpec,
+    /// ON ONLY: the partitions get no index.
+    pub only: bool,
     /// IF NOT EXISTS.
     pub if_not_exists: bool,
     /// CONCURRENTLY: not in a transaction block.

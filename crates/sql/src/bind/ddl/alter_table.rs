@@ -18,7 +18,9 @@ use crate::bind::errors::system_catalog;
 use crate::bind::from::without_position;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, missing_relation};
-use crate::parse::ast::{AlterAction as Alter, ExprKind, Name, ObjectKind, TableConstraintKind};
+use crate::parse::ast::{
+    AlterAction as Alter, ExprKind, InheritanceChange, Name, ObjectKind, TableConstraintKind,
+};
 use crate::statement::{AlterAction, AlterTable, ConstraintKind, Drop, Statement};
 
 impl Binder<'_> {
@@ -28,6 +30,7 @@ impl Binder<'_> {
         name: &[Name],
         if_exists: bool,
         actions: &[Alter],
+        only: bool,
     ) -> Result<Statement> {
         if kind == ObjectKind::Sequence {
             let sequence = match self.sequence(name) {
@@ -50,6 +53,9 @@ impl Binder<'_> {
             return match actions {
                 [Alter::RenameTo(new)] => {
                     Ok(Statement::RenameIndex { table, index, new_name: new.text.to_string() })
+                }
+                [Alter::Inheritance(InheritanceChange::Attach(part, None))] => {
+                    self.attach_index(table, index, part)
                 }
                 [Alter::Nothing | Alter::SetOptions(_)] => Ok(Statement::Nothing("ALTER INDEX")),
                 _ => Err(Error::unsupported("this form of ALTER INDEX")),
@@ -75,11 +81,17 @@ impl Binder<'_> {
                 format!("\"{}\" is not an index", full(name)),
             ));
         }
+        if kind == ObjectKind::MaterializedView && table.materialized.is_none() {
+            return Err(Error::new(
+                sqlstate::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not a materialized view", full(name)),
+            ));
+        }
         match table.kind {
             RelationKind::Virtual => {
                 return Err(system_catalog(&table.name));
             }
-            RelationKind::View { .. } => {
+            _ if table.query().is_some() && (kind != ObjectKind::View || table.materialized.is_none()) => {
                 let fine = actions.iter().all(|a| {
                     matches!(
                         a,
@@ -96,10 +108,13 @@ impl Binder<'_> {
                         sqlstate::WRONG_OBJECT_TYPE,
                         format!("ALTER action cannot be performed on relation \"{}\"", table.name),
                     )
-                    .detail("This operation is not supported for views."));
+                    .detail(format!(
+                        "This operation is not supported for {}views.",
+                        if table.materialized.is_some() { "materialized " } else { "" }
+                    )));
                 }
             }
-            RelationKind::Table => {
+            _ => {
                 if kind == ObjectKind::View {
                     return Err(Error::new(
                         sqlstate::WRONG_OBJECT_TYPE,
@@ -117,7 +132,7 @@ impl Binder<'_> {
             let bound = self.alter_action(&table, action, &mut known, &mut primary)?;
             out.push(bound);
         }
-        Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out })))
+        Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out, only })))
     }
 
     fn alter_action(
@@ -162,6 +177,7 @@ impl Binder<'_> {
                     table.kind != RelationKind::Table,
                 )?)
             }
+            Alter::Inheritance(change) => AlterAction::Inheritance(self.inheritance_change(table, change)?),
             Alter::RowSecurity(on) => AlterAction::RowSecurity(*on),
             Alter::ForceRowSecurity(on) => AlterAction::ForceRowSecurity(*on),
             Alter::DropColumn(name, if_exists, cascade) => {

@@ -29,7 +29,10 @@ impl Binder<'_> {
         primary: bool,
     ) -> Result<(ColumnSpec, Vec<ConstraintSpec>)> {
         let name = def.name.text.to_string();
-        let (ty, serial) = self.column_type_of(&def.ty)?;
+        let (ty, serial) = match known.iter().find(|c| c.0 == def.name.text) {
+            Some((_, inherited)) if def.ty.name.is_empty() => (*inherited, false),
+            _ => self.column_type_of(&def.ty)?,
+        };
         let mut spec = ColumnSpec {
             name: name.clone(),
             ty,
@@ -125,7 +128,11 @@ impl Binder<'_> {
                 ColumnConstraintKind::Check(e) => {
                     let expr = self.check_text(table, known, e, Clause::Check, "CHECK")?;
                     let columns = read_columns(&expr, known);
-                    push(ConstraintKind::Check { expr, columns });
+                    push(ConstraintKind::Check {
+                        expr,
+                        columns,
+                        no_inherit: constraint.attributes.no_inherit,
+                    });
                 }
                 ColumnConstraintKind::References(references) => {
                     let given = constraint.name.as_ref();

@@ -13,7 +13,7 @@ impl Binder<'_> {
     pub(crate) fn comment_object(&mut self, on: &ast::CommentOn) -> Result<CommentObject> {
         use ast::CommentOn;
         Ok(match on {
-            CommentOn::Object(ObjectKind::Table | ObjectKind::View, name) => {
+            CommentOn::Object(ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView, name) => {
                 CommentObject::Table(self.table(name)?, None)
             }
             CommentOn::Object(ObjectKind::Index, name) => match self.find_index(name)? {

@@ -105,7 +105,7 @@ impl Binder<'_> {
             TableConstraintKind::Check(e) => {
                 let expr = self.check_text(table, known, e, Clause::Check, "CHECK")?;
                 let columns = read_columns(&expr, known);
-                ConstraintKind::Check { expr, columns }
+                ConstraintKind::Check { expr, columns, no_inherit: constraint.attributes.no_inherit }
             }
             TableConstraintKind::ForeignKey(columns, references) => {
                 self.foreign_key(table, constraint.name.as_ref(), columns, references, known, this)?
@@ -160,6 +160,12 @@ impl Binder<'_> {
             Some(self.stored_table(&references.table).map_err(without_position)?)
         };
         if let Some(found) = &target {
+            if found.materialized.is_some() {
+                return Err(Error::new(
+                    sqlstate::WRONG_OBJECT_TYPE,
+                    format!("referenced relation \"{}\" is not a table", found.name),
+                ));
+            }
             let by_id = |id| found.columns.iter().find(|c| c.id == id).map(|c| c.name.clone());
             if target_columns.is_empty() {
                 let primary =

@@ -22,14 +22,17 @@ use crate::statement::{
 
 impl Binder<'_> {
     pub(crate) fn create_table(&mut self, create: &ast::CreateTable) -> Result<Statement> {
-        if let Some((what, pos)) = create.unsupported {
-            return Err(Error::unsupported(what).at(pos as usize));
-        }
         let name = self.new_name(&create.name, create.temporary)?;
         // All columns first: constraints may name any of them.
-        let mut known: Columns = Vec::new();
+        let inherited = self.inherited(create)?;
+        let mut known: Columns = inherited.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
+        let mut unmerged = known.clone();
         let mut likes = Vec::new();
         let mut add = |name: &str, ty: ColumnType| -> Result<()> {
+            if let Some(at) = unmerged.iter().position(|c| c.0 == name) {
+                unmerged.remove(at);
+                return Ok(());
+            }
             if known.iter().any(|c| c.0 == name) {
                 return Err(duplicate_column(name));
             }
@@ -44,6 +47,10 @@ impl Binder<'_> {
         };
         for element in &create.elements {
             match element {
+                // Options for a column of a partition.
+                TableElement::Column(def) if def.ty.name.is_empty() => {
+                    add(&def.name.text, Type::Unknown.into())?
+                }
                 TableElement::Column(def) => {
                     let (ty, _) = self.column_type_of(&def.ty)?;
                     add(&def.name.text, ty)?;
@@ -65,6 +72,7 @@ impl Binder<'_> {
             columns: Vec::with_capacity(known.len()),
             constraints: Vec::new(),
             indexes: Vec::new(),
+            inheritance: Default::default(),
             options: create.options.clone(),
         };
         if create.on_commit != OnCommit::PreserveRows && name.schema != SESSION_SCHEMA {
@@ -108,6 +116,7 @@ impl Binder<'_> {
                 }
             }
         }
+        self.inherit(create, inherited, &known, &mut out)?;
         // A primary key's columns are NOT NULL.
         let keys: Vec<String> = out
             .constraints
@@ -187,7 +196,11 @@ impl Binder<'_> {
                 let columns = read_columns(&expr, known);
                 out.constraints.push(ConstraintSpec {
                     name: Some(check.name.clone()),
-                    kind: ConstraintKind::Check { expr, columns },
+                    kind: ConstraintKind::Check {
+                        expr,
+                        columns,
+                        no_inherit: source.inheritance.private_checks.contains(&check.oid),
+                    },
                     deferrable: false,
                     initially_deferred: false,
                     not_valid: false,
@@ -300,7 +313,15 @@ impl Binder<'_> {
         let (if_not_exists, on_commit, with_data) =
             (create.if_not_exists, create.on_commit, create.with_data);
         Ok(Bound::query(self.finish(rel)?, move |query| {
-            let create = CreateTableAs { name, if_not_exists, on_commit, columns, query, with_data };
+            let create = CreateTableAs {
+                name,
+                if_not_exists,
+                on_commit,
+                columns,
+                query,
+                with_data,
+                materialized: None,
+            };
             Statement::CreateTableAs(Box::new(create))
         }))
     }

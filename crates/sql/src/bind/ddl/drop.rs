@@ -33,9 +33,10 @@ impl Binder<'_> {
                 None => {
                     let what = object_word(kind);
                     let (code, word) = match kind {
-                        ObjectKind::Table | ObjectKind::View | ObjectKind::Sequence => {
-                            (sqlstate::UNDEFINED_TABLE, what)
-                        }
+                        ObjectKind::Table
+                        | ObjectKind::View
+                        | ObjectKind::Sequence
+                        | ObjectKind::MaterializedView => (sqlstate::UNDEFINED_TABLE, what),
                         _ => (sqlstate::UNDEFINED_OBJECT, what),
                     };
                     if let Some(schema) = self.missing_schema(name) {
@@ -64,18 +65,26 @@ impl Binder<'_> {
             ObjectKind::Schema => Some(DropObject::Schema(full(name))),
             ObjectKind::Database => Some(DropObject::Database(full(name))),
             ObjectKind::Role => Some(DropObject::Role(full(name))),
-            ObjectKind::Table | ObjectKind::View => {
-                let is_table = kind == ObjectKind::Table;
-                let (is, other) = if is_table { ("a table", "VIEW") } else { ("a view", "TABLE") };
+            ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView => {
+                let is = &format!("a {}", object_word(kind));
                 match self.find_table(name)? {
-                    Some(table) => match (&table.kind, is_table) {
-                        (RelationKind::Table, true) => Some(DropObject::Table(table)),
-                        (RelationKind::View { .. }, false) => Some(DropObject::View(table)),
-                        (RelationKind::Virtual, _) => {
-                            return Err(system_catalog(&table.name));
+                    Some(table) => {
+                        let found = match (&table.kind, &table.materialized) {
+                            (RelationKind::Virtual, _) => return Err(system_catalog(&table.name)),
+                            (RelationKind::View { .. }, _) => ObjectKind::View,
+                            (_, Some(_)) => ObjectKind::MaterializedView,
+                            _ => ObjectKind::Table,
+                        };
+                        if found != kind {
+                            let word = object_word(found);
+                            return wrong(is, &format!("{} to remove a {word}", word.to_uppercase()));
                         }
-                        _ => return wrong(is, &format!("{other} to remove a {}", other.to_lowercase())),
-                    },
+                        Some(if kind == ObjectKind::View {
+                            DropObject::View(table)
+                        } else {
+                            DropObject::Table(table)
+                        })
+                    }
                     None if self.find_sequence(name)?.is_some() => {
                         return wrong(is, "SEQUENCE to remove a sequence");
                     }
@@ -106,6 +115,7 @@ fn object_word(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::Table => "table",
         ObjectKind::View => "view",
+        ObjectKind::MaterializedView => "materialized view",
         ObjectKind::Index => "index",
         ObjectKind::Sequence => "sequence",
         ObjectKind::Type => "type",

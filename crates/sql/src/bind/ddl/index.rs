@@ -94,6 +94,7 @@ impl Binder<'_> {
                 include: strings(&create.include),
                 predicate,
             },
+            only: create.only,
             if_not_exists: create.if_not_exists,
             concurrently: create.concurrently,
         })))
@@ -108,7 +109,7 @@ pub(super) fn too_many_keys() -> Error {
 }
 
 /// PostgreSQL's name for an expression in a generated index name.
-pub(super) fn expression_name(e: &ast::Expr) -> String {
+pub(crate) fn expression_name(e: &ast::Expr) -> String {
     match crate::bind::query::column_name(e) {
         name if name == "?column?" => "expr".to_owned(),
         name => name,

@@ -12,7 +12,10 @@ mod drop;
 mod grant;
 mod index;
 mod index_method;
+mod inheritance;
+mod materialized;
 mod names;
+mod partition;
 mod policy;
 mod role;
 mod schema;
@@ -22,6 +25,8 @@ mod view;
 
 pub use constraint::comparable;
 pub(crate) use names::full;
+
+pub(crate) use index::expression_name;
 
 use datum::ColumnType;
 use smol_str::SmolStr;

@@ -130,7 +130,17 @@ impl Binder<'_> {
         }
     }
 
-    /// Tables of TRUNCATE, LOCK and the like.
+    /// A table of TRUNCATE, with its descendants unless `only` is set.
+    pub(crate) fn truncated(&mut self, name: &[Name], only: bool) -> Result<Arc<TableDescriptor>> {
+        let table = self.stored_table(name)?;
+        if only && table.is_partitioned() {
+            return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, "cannot truncate only a partitioned table")
+                .hint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly."));
+        }
+        Ok(if only { table } else { table.tree() })
+    }
+
+    /// Tables of LOCK.
     pub(crate) fn stored_tables(&mut self, names: &[ast::QName]) -> Result<Vec<Arc<TableDescriptor>>> {
         let mut out: Vec<Arc<TableDescriptor>> = Vec::with_capacity(names.len());
         for name in names {
@@ -147,7 +157,9 @@ impl Binder<'_> {
         let mut out = Vec::with_capacity(names.len());
         for name in names {
             let table = self.table(name)?;
-            if matches!(table.kind, RelationKind::Table) {
+            if table.is_partitioned() {
+                out.extend(catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id)));
+            } else if matches!(table.kind, RelationKind::Table) {
                 out.push(table);
             }
         }

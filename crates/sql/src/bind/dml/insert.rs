@@ -43,7 +43,7 @@ impl Binder<'_> {
     }
 
     fn insert_inner(&mut self, insert: &ast::Insert) -> Result<Rel> {
-        let target = self.target_table(&insert.table, "insert into")?;
+        let target = self.target_table(&insert.table, "insert into", false)?;
         let table = target.table.clone();
         let targets = self.insert_targets(&target, &insert.columns)?;
         let explicit = !insert.columns.is_empty();

@@ -38,7 +38,7 @@ impl Binder<'_> {
     }
 
     /// A table that can be written.
-    pub(super) fn target_table(&mut self, name: &[Name], verb: &str) -> Result<Writable> {
+    pub(super) fn target_table(&mut self, name: &[Name], verb: &str, only: bool) -> Result<Writable> {
         if let [only] = name
             && self.cte_scope.iter().any(|c| c.name == only.text)
             && self.find_table(name)?.is_none()
@@ -51,7 +51,7 @@ impl Binder<'_> {
         }
         let table = self.table(name)?;
         self.writes = true;
-        self.writable(table, verb)
+        self.writable(table, verb, only)
     }
 
     fn target_column(&self, table: &TableDescriptor, target: &Target) -> Result<usize> {
@@ -168,7 +168,7 @@ impl Binder<'_> {
     }
 
     fn delete_inner(&mut self, delete: &ast::Delete) -> Result<Rel> {
-        let target = self.target_table(&delete.table, "delete from")?;
+        let target = self.target_table(&delete.table, "delete from", delete.only)?;
         let table = target.table.clone();
         let (rel, old, _) = self.target_and_from(&target, delete.alias.as_ref(), &delete.using)?;
         let mut input = self.filtered(rel, delete.filter.as_ref())?;

@@ -19,7 +19,7 @@ impl Binder<'_> {
     }
 
     fn update_inner(&mut self, update: &ast::Update) -> Result<Rel> {
-        let target = self.target_table(&update.table, "update")?;
+        let target = self.target_table(&update.table, "update", update.only)?;
         let table = target.table.clone();
         let (rel, old, from_items) = self.target_and_from(&target, update.alias.as_ref(), &update.from)?;
         let rel = self.filtered(rel, update.filter.as_ref())?;

@@ -19,8 +19,8 @@ pub struct CreateTable {
     pub options: Vec<(String, String)>,
     /// ON COMMIT
     pub on_commit: catalog::OnCommit,
-    /// A clause that is not supported (INHERITS, PARTITION BY …), with its position.
-    pub unsupported: Option<(&'static str, Pos)>,
+    /// INHERITS, PARTITION OF, PARTITION BY
+    pub inheritance: super::Inheritance,
 }
 
 /// An element of CREATE TABLE.
@@ -101,6 +101,8 @@ pub struct ConstraintAttributes {
     pub initially_deferred: bool,
     /// NOT VALID
     pub not_valid: bool,
+    /// NO INHERIT
+    pub no_inherit: bool,
 }
 
 /// REFERENCES.
@@ -220,6 +222,8 @@ pub struct CreateIndex {
     pub if_not_exists: bool,
     /// ON
     pub table: QName,
+    /// ON ONLY
+    pub only: bool,
     /// USING
     pub method: Option<Name>,
     /// Keys.
@@ -307,6 +311,8 @@ pub enum AlterAction {
     RowSecurity(bool),
     /// \[NO\] FORCE ROW LEVEL SECURITY.
     ForceRowSecurity(bool),
+    /// ATTACH, DETACH, INHERIT, NO INHERIT
+    Inheritance(super::InheritanceChange),
     /// Accepted without effect.
     Nothing,
     /// Refused.
@@ -338,6 +344,8 @@ pub enum ObjectKind {
     Table,
     /// VIEW
     View,
+    /// MATERIALIZED VIEW
+    MaterializedView,
     /// INDEX
     Index,
     /// SEQUENCE

@@ -74,6 +74,8 @@ pub struct Update {
     pub with: Option<Box<With>>,
     /// Table.
     pub table: QName,
+    /// ONLY
+    pub only: bool,
     /// AS
     pub alias: Option<Name>,
     /// SET
@@ -95,6 +97,8 @@ pub struct Delete {
     pub with: Option<Box<With>>,
     /// Table.
     pub table: QName,
+    /// ONLY
+    pub only: bool,
     /// AS
     pub alias: Option<Name>,
     /// USING
@@ -114,6 +118,8 @@ pub struct Merge {
     pub with: Option<Box<With>>,
     /// INTO
     pub table: QName,
+    /// ONLY
+    pub only: bool,
     /// AS
     pub alias: Option<Name>,
     /// USING

@@ -4,11 +4,13 @@
 mod ddl;
 mod dml;
 mod expr;
+mod inheritance;
 mod query;
 
 pub use ddl::*;
 pub use dml::*;
 pub use expr::*;
+pub use inheritance::*;
 pub use query::*;
 
 use smol_str::SmolStr;
@@ -84,6 +86,7 @@ pub enum Statement {
         name: QName,
         if_exists: bool,
         actions: Vec<AlterAction>,
+        only: bool,
     },
     Drop {
         kind: ObjectKind,
@@ -92,6 +95,12 @@ pub enum Statement {
         cascade: bool,
     },
     CreateIndex(Box<CreateIndex>),
+    CreateMaterializedView(Box<CreateTableAs>),
+    Refresh {
+        name: QName,
+        concurrently: bool,
+        with_data: bool,
+    },
     CreateSequence {
         name: QName,
         if_not_exists: bool,
@@ -131,7 +140,8 @@ pub enum Statement {
         change: crate::statement::AlterDatabase,
     },
     Truncate {
-        tables: Vec<QName>,
+        /// Each with its ONLY.
+        tables: Vec<(QName, bool)>,
         restart_identity: bool,
         cascade: bool,
     },

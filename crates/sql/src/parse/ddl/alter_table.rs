@@ -128,14 +128,7 @@ impl Parser<'_> {
                 // There are no triggers and rules to enable or disable.
                 Ok(AlterAction::Nothing)
             }
-            K::ATTACH | K::DETACH => {
-                self.refuse("partition")?;
-                Ok(AlterAction::Unsupported("table partitioning"))
-            }
-            K::INHERIT | K::NO => {
-                self.refuse("inherit")?;
-                Ok(AlterAction::Unsupported("table inheritance"))
-            }
+            K::ATTACH | K::DETACH | K::INHERIT | K::NO => self.inheritance_change(t.kw),
             _ => Err(self.error_at(t)),
         }
     }

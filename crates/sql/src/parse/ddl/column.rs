@@ -11,6 +11,11 @@ impl Parser<'_> {
     pub(crate) fn column_def(&mut self) -> Result<ColumnDef> {
         let name = self.col_id()?;
         let ty = self.type_name()?;
+        self.column_constraints(name, ty)
+    }
+
+    /// The rest of a column's definition.
+    pub(super) fn column_constraints(&mut self, name: Name, ty: TypeName) -> Result<ColumnDef> {
         let mut constraints: Vec<ColumnConstraint> = Vec::new();
         loop {
             if self.eat(K::STORAGE) || (self.is(K::COMPRESSION) && self.eat(K::COMPRESSION)) {

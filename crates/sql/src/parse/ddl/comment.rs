@@ -14,6 +14,9 @@ impl Parser<'_> {
         let on = match t.kw {
             K::TABLE => CommentOn::Object(ObjectKind::Table, self.qname()?),
             K::VIEW => CommentOn::Object(ObjectKind::View, self.qname()?),
+            K::MATERIALIZED if self.eat(K::VIEW) => {
+                CommentOn::Object(ObjectKind::MaterializedView, self.qname()?)
+            }
             K::INDEX => CommentOn::Object(ObjectKind::Index, self.qname()?),
             K::SEQUENCE => CommentOn::Object(ObjectKind::Sequence, self.qname()?),
             K::TYPE => CommentOn::Object(ObjectKind::Type, self.qname()?),

@@ -149,7 +149,7 @@ impl Parser<'_> {
             } else if self.eat_all(&[K::NOT, K::VALID]) {
                 found.get_or_insert_default().not_valid = true;
             } else if self.eat_all(&[K::NO, K::INHERIT]) {
-                found.get_or_insert_default();
+                found.get_or_insert_default().no_inherit = true;
             } else {
                 return Ok(found);
             }

@@ -12,7 +12,7 @@ impl Parser<'_> {
     pub(super) fn create_table(&mut self, temporary: bool) -> Result<Statement> {
         let if_not_exists = self.if_not_exists();
         let name = self.qname()?;
-        let mut unsupported = None;
+
         // CREATE TABLE t (a, b) AS …: a list of bare names.
         let as_columns = self.is_punct(b'(') && {
             let mut n = 1;
@@ -64,26 +64,20 @@ impl Parser<'_> {
         if self.is(K::OF) {
             return self.refuse("CREATE TABLE OF");
         }
-        if self.is(K::PARTITION) {
-            return self.refuse("PARTITION OF");
-        }
-        self.expect_punct(b'(')?;
-        let mut elements = Vec::new();
-        if !self.is_punct(b')') {
-            elements = self.list(Self::table_element)?;
-        }
-        self.expect_punct(b')')?;
-        if self.is(K::INHERITS) {
-            unsupported = Some(("table inheritance", self.pos()));
-            self.next();
-            self.paren_list(Self::qname)?;
-        }
-        if self.is(K::PARTITION) {
-            unsupported = Some(("table partitioning", self.pos()));
-            while !matches!(self.peek().tok, Tok::End | Tok::Punct(b';')) {
-                self.next();
+        let (mut elements, mut inheritance) = (Vec::new(), Inheritance::default());
+        if self.eat_all(&[K::PARTITION, K::OF]) {
+            (elements, inheritance) = self.partition_of()?;
+        } else {
+            self.expect_punct(b'(')?;
+            if !self.is_punct(b')') {
+                elements = self.list(Self::table_element)?;
+            }
+            self.expect_punct(b')')?;
+            if self.eat(K::INHERITS) {
+                inheritance.parents = self.paren_list(Self::qname)?;
             }
         }
+        inheritance.key = self.partition_by()?;
         if self.eat(K::USING) {
             self.col_id()?;
         }
@@ -104,7 +98,7 @@ impl Parser<'_> {
             elements,
             options,
             on_commit,
-            unsupported,
+            inheritance,
         })))
     }
 

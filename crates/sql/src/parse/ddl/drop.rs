@@ -18,7 +18,10 @@ impl Parser<'_> {
             K::SCHEMA => ObjectKind::Schema,
             K::DATABASE => ObjectKind::Database,
             K::ROLE | K::USER | K::GROUP => ObjectKind::Role,
-            K::MATERIALIZED => return self.refuse("DROP MATERIALIZED VIEW"),
+            K::MATERIALIZED if self.kw_at(1) == K::VIEW => {
+                self.next();
+                ObjectKind::MaterializedView
+            }
             K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.refuse("DROP FUNCTION"),
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => return self.refuse("DROP DOMAIN"),

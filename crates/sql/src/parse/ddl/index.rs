@@ -19,7 +19,7 @@ impl Parser<'_> {
             return Err(self.error());
         }
         self.expect(K::ON)?;
-        let (table, _) = self.relation_name()?;
+        let (table, only) = self.relation_name()?;
         let method = if self.eat(K::USING) { Some(self.col_id()?) } else { None };
         let keys = self.paren_list(Self::index_element)?;
         let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
@@ -35,6 +35,7 @@ impl Parser<'_> {
             concurrently,
             if_not_exists,
             table,
+            only,
             method,
             keys,
             buckets,

@@ -10,6 +10,8 @@ mod database;
 mod drop;
 mod grant;
 mod index;
+mod inheritance;
+mod materialized;
 mod policy;
 mod role;
 mod schema;
@@ -78,7 +80,7 @@ impl Parser<'_> {
                 self.next();
                 self.create_role(t.kw)
             }
-            K::MATERIALIZED => self.refuse("CREATE MATERIALIZED VIEW"),
+            K::MATERIALIZED => self.create_materialized_view(),
             K::TYPE => {
                 self.next();
                 self.create_type()
@@ -115,17 +117,18 @@ impl Parser<'_> {
         self.expect(K::ALTER)?;
         let t = self.next();
         match t.kw {
-            K::TABLE | K::INDEX | K::VIEW => {
+            K::TABLE | K::INDEX | K::VIEW | K::MATERIALIZED => {
                 let kind = match t.kw {
                     K::TABLE => ObjectKind::Table,
                     K::INDEX => ObjectKind::Index,
+                    K::MATERIALIZED => self.expect(K::VIEW).map(|_| ObjectKind::MaterializedView)?,
                     _ => ObjectKind::View,
                 };
                 if self.is(K::ALL) {
                     return self.refuse("ALTER … ALL IN TABLESPACE");
                 }
                 let if_exists = self.if_exists();
-                let (name, _) = self.relation_name()?;
+                let (name, only) = self.relation_name()?;
                 if kind != ObjectKind::View
                     && !if_exists
                     && let Some(statement) = self.alter_ranges(kind == ObjectKind::Index, &name)?
@@ -133,7 +136,7 @@ impl Parser<'_> {
                     return Ok(statement);
                 }
                 let actions = self.alter_actions()?;
-                Ok(Statement::AlterTable { kind, name, if_exists, actions })
+                Ok(Statement::AlterTable { kind, name, if_exists, actions, only })
             }
             K::SEQUENCE => {
                 let if_exists = self.if_exists();
@@ -147,6 +150,7 @@ impl Parser<'_> {
                         name,
                         if_exists,
                         actions,
+                        only: false,
                     });
                 }
                 let options = self.sequence_options()?;
@@ -213,7 +217,6 @@ impl Parser<'_> {
             | K::EXTENSION
             | K::LANGUAGE
             | K::LARGE
-            | K::MATERIALIZED
             | K::PUBLICATION
             | K::RULE
             | K::SERVER

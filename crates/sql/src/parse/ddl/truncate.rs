@@ -10,7 +10,7 @@ impl Parser<'_> {
     pub(crate) fn truncate(&mut self) -> Result<Statement> {
         self.expect(K::TRUNCATE)?;
         self.eat(K::TABLE);
-        let tables = self.list(|p| Ok(p.relation_name()?.0))?;
+        let tables = self.list(Self::relation_name)?;
         let restart_identity = self.eat_all(&[K::RESTART, K::IDENTITY]);
         if !restart_identity {
             self.eat_all(&[K::CONTINUE, K::IDENTITY]);

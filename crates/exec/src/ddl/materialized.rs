@@ -1,0 +1,86 @@
+//! REFRESH MATERIALIZED VIEW: the result of the query goes to a new storage, which replaces the old one.
+
+use std::sync::Arc;
+
+use catalog::*;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
+use sql::plan::Query;
+use sql::statement::Refresh;
+
+use super::Ddl;
+use crate::dml::RowWriter;
+use crate::operators::Running;
+
+impl Ddl<'_> {
+    /// REFRESH MATERIALIZED VIEW. Other sessions read the old rows until the commit, with or without CONCURRENTLY.
+    pub(super) async fn refresh_view(&mut self, refresh: &Refresh) -> Result<()> {
+        let old = self.table(refresh.view.id)?;
+        if refresh.concurrently {
+            self.check_concurrently(&old, refresh.with_data)?;
+        }
+        let mut new = (*old).clone();
+        new.storage_id = self.next_id().await?.0;
+        if let Some(view) = &mut new.materialized {
+            view.is_populated = refresh.with_data;
+        }
+        let new = self.put_table(new)?;
+        self.discard(keys::storage_span(old.storage_id));
+        if refresh.with_data {
+            self.fill(&new, Arc::new(refresh.query.clone()))
+                .await
+                .map_err(super::rewrite::as_existing_duplicate)?;
+        }
+        Ok(())
+    }
+
+    /// PostgreSQL's conditions for CONCURRENTLY.
+    fn check_concurrently(&self, view: &TableDescriptor, with_data: bool) -> Result<()> {
+        if view.is_unpopulated() {
+            let message = "CONCURRENTLY cannot be used when the materialized view is not populated";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+        }
+        if !with_data {
+            return Err(Error::new(
+                sqlstate::SYNTAX_ERROR,
+                "CONCURRENTLY and WITH NO DATA options cannot be used together",
+            ));
+        }
+        let is_key = |index: &IndexDescriptor| {
+            index.unique && index.predicate.is_none() && layout::key_columns(index).len() == index.keys.len()
+        };
+        if view.indexes.iter().skip(1).any(is_key) {
+            return Ok(());
+        }
+        let schema = self.catalog().schema_by_id(view.schema).map_or("", |schema| &schema.name);
+        let message = format!(
+            "cannot refresh materialized view \"{}\" concurrently",
+            sql::deparse::qualified(schema, &view.name)
+        );
+        Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint(
+            "Create a unique index with no WHERE clause on one or more columns of the materialized view.",
+        ))
+    }
+
+    /// Inserts the result of a query into a table with a hidden key. Returns the number of rows.
+    pub(super) async fn fill(&mut self, table: &Arc<TableDescriptor>, query: Arc<Query>) -> Result<u64> {
+        self.refresh();
+        self.tx.add_table_reads(&query.depends_on);
+        let mut running = Running::new(query, &self.state.memory);
+        let mut cx = self.cx();
+        let writer = RowWriter::new(table, &cx)?;
+        let mut count = 0;
+        while let Some(batch) = running.next(&mut cx).await? {
+            let complete = |mut row: Vec<Datum>| {
+                row.push(Datum::Null);
+                writer.complete(&mut row, &cx);
+                row
+            };
+            let rows: Vec<Vec<Datum>> = batch.into_rows().map(complete).collect();
+            let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+            writer.insert(&all, &mut cx).await?;
+            count += all.len() as u64;
+        }
+        Ok(count)
+    }
+}
