@@ -50,6 +50,18 @@ pub trait CatalogView: Send + Sync {
     fn type_of(&self, descriptor: &TypeDescriptor) -> datum::Type {
         descriptor.ty(datum::deparse::quote_name(&descriptor.name))
     }
+    /// A type made by CREATE TYPE or CREATE DOMAIN, by id.
+    fn type_by_id(&self, _id: DescriptorId) -> Option<Arc<TypeDescriptor>> {
+        None
+    }
+    /// The row type of a table or view.
+    fn row_type(&self, table: &TableDescriptor) -> datum::Type {
+        crate::user_types::row_type(table, datum::deparse::quote_name(&table.name), |ty| ty)
+    }
+    /// What SQL calls a type, without a length or a precision. A domain has its own name.
+    fn type_name(&self, ty: datum::ColumnType) -> String {
+        ty.ty.to_string()
+    }
     /// What the session may do; `None` if the system itself binds a text.
     fn rights(&self) -> Option<&Rights> {
         None

@@ -6,6 +6,7 @@ mod reader;
 mod routine;
 mod sections;
 mod table_sections;
+mod types;
 mod writer;
 
 use datum::Result;
@@ -48,6 +49,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             }
             w.table(d)?;
         }
+        Descriptor::Type(d) if d.kind != TypeKind::Enum => w.type_with_parts(d),
         Descriptor::Type(d) => {
             w.byte(11);
             w.id(d.id);
@@ -150,8 +152,12 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         3 => Descriptor::Table(r.table(OnCommit::PreserveRows)?.into()),
         9 => Descriptor::Table(r.table(OnCommit::DeleteRows)?.into()),
         10 => Descriptor::Table(r.table(OnCommit::Drop)?.into()),
+        kind @ (types::COMPOSITE_KIND | types::DOMAIN_KIND) => {
+            Descriptor::Type(r.type_with_parts(kind)?.into())
+        }
         11 => Descriptor::Type(
             TypeDescriptor {
+                kind: TypeKind::Enum,
                 id: r.id()?,
                 array_id: r.id()?,
                 database: r.id()?,
@@ -265,6 +271,7 @@ mod tests {
     #[test]
     fn types_and_columns_of_them_survive_encoding() {
         let mood = TypeDescriptor {
+            kind: TypeKind::Enum,
             id: DescriptorId(20_000),
             array_id: DescriptorId(20_001),
             database: DescriptorId(6),

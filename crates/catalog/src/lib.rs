@@ -25,6 +25,7 @@ pub mod system_tables;
 mod table_layout;
 #[doc(hidden)]
 pub mod testing;
+pub mod user_types;
 pub mod zone;
 
 use datum::Error;

@@ -68,7 +68,9 @@ pub fn regclass(catalog: &SessionCatalog, name: &str) -> Option<DescriptorId> {
         Some(Relation::Index(table, index)) => {
             snapshot.table_by_id(table)?.index(index).map(|index| index.oid)
         }
-        None => system::table(schema, name).map(|table| table.id),
+        None => system::table(schema, name)
+            .map(|table| table.id)
+            .or_else(|| Some(snapshot.user_type(schema, name)?.composite()?.relation)),
     };
     let parts = name_parts(name);
     match parts.as_slice() {
@@ -85,8 +87,10 @@ pub fn regclass_name(catalog: &SessionCatalog, id: DescriptorId) -> String {
         Some((table.schema, table.name.clone()))
     } else if let Some(sequence) = snapshot.sequence_by_id(id) {
         Some((sequence.schema, sequence.name.clone()))
+    } else if let Some((table, index)) = snapshot.index_by_oid(id) {
+        Some((table.schema, index.name.clone()))
     } else {
-        snapshot.index_by_oid(id).map(|(table, index)| (table.schema, index.name.clone()))
+        snapshot.type_by_relation(catalog.database, id).map(|ty| (ty.schema, ty.name.clone()))
     };
     let Some((schema, name)) = found else {
         return if id.0 == 0 { "-".into() } else { id.0.to_string() };

@@ -126,6 +126,18 @@ impl CatalogView for SessionCatalog {
         self.snapshot.user_type(schema, name).cloned()
     }
 
+    fn type_by_id(&self, id: DescriptorId) -> Option<Arc<TypeDescriptor>> {
+        self.snapshot.type_by_id(id).cloned()
+    }
+
+    fn row_type(&self, table: &TableDescriptor) -> Type {
+        self.snapshot.row_type(table)
+    }
+
+    fn type_name(&self, ty: datum::ColumnType) -> String {
+        self.snapshot.type_name(ty)
+    }
+
     fn type_of(&self, descriptor: &TypeDescriptor) -> Type {
         self.snapshot.type_of(descriptor)
     }

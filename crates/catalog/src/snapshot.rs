@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use datum::deparse::quote_name;
-use datum::{ColumnType, Type};
+use datum::ColumnType;
 use imbl::{OrdMap, OrdSet};
 
 use crate::access::{Access, DefaultPrivileges};
@@ -114,6 +113,11 @@ impl Snapshot {
         let is_type = |(_, descriptor): &(DescriptorId, Descriptor)| {
             matches!(descriptor, Descriptor::Type(_) | Descriptor::Schema(_))
         };
+        // A column can have the row type of a table that comes later.
+        for (id, descriptor) in descriptors.iter().filter(|(_, d)| matches!(d, Descriptor::Table(_))) {
+            self.remove(*id);
+            self.descriptors.insert(*id, descriptor.clone());
+        }
         let (types, others): (Vec<_>, Vec<_>) = descriptors.into_iter().partition(is_type);
         for (id, descriptor) in types.into_iter().chain(others) {
             self.put(id, descriptor);
@@ -397,40 +401,9 @@ impl Snapshot {
         self.type_by_id(*self.types.get(&(schema, name.to_owned()))?)
     }
 
-    /// The type of a descriptor. Its name includes the schema unless that is `public`, because stored expressions are
-    /// parsed under any search path.
-    pub fn type_of(&self, descriptor: &TypeDescriptor) -> Type {
-        let name = quote_name(&descriptor.name);
-        descriptor.ty(match self.schema_by_id(descriptor.schema) {
-            Some(schema) if schema.name != "public" => format!("{}.{name}", quote_name(&schema.name)),
-            _ => name,
-        })
-    }
-
-    /// Any type by its OID: a built-in one, a user's, or an array type.
-    pub fn type_by_oid(&self, oid: u32) -> Option<Type> {
-        if let Some(found) = Type::from_oid(oid) {
-            return Some(found);
-        }
-        let id = DescriptorId(oid);
-        if let Some(found) = self.type_by_id(id) {
-            return Some(self.type_of(found));
-        }
-        self.type_of(self.type_by_id(*self.array_types.get(&id)?)?).array_of()
-    }
-
-    /// A type as the catalog has it now: an enum may have new values.
-    pub fn present_type(&self, ty: Type) -> Type {
-        match ty {
-            Type::Enum(found) => {
-                let present = self.type_by_id(DescriptorId(found.definition().oid));
-                present.map_or(ty, |present| self.type_of(present))
-            }
-            Type::Array(element) if matches!(element, Type::Enum(_)) => {
-                self.present_type(*element).array_of().unwrap_or(ty)
-            }
-            other => other,
-        }
+    /// A type that CREATE TYPE has made, by the OID of its array type.
+    pub fn type_by_array_id(&self, id: DescriptorId) -> Option<&Arc<TypeDescriptor>> {
+        self.type_by_id(*self.array_types.get(&id)?)
     }
 
     /// Replaces the user-defined types of a table's columns by their current versions.
@@ -447,6 +420,11 @@ impl Snapshot {
         let table = Arc::make_mut(table);
         for column in &mut table.columns {
             column.ty.ty = self.present_type(column.ty.ty);
+            if column.ty.ty.innermost().is_row()
+                && let Ok(missing) = crate::user_types::renewed_value(&column.missing, column.ty.ty)
+            {
+                column.missing = missing;
+            }
         }
         for key in table.indexes.iter_mut().flat_map(|index| &mut index.keys) {
             if let IndexKeyKind::Expression(_, ty) = &mut key.what {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use crate::composite::CompositeType;
 use crate::datetime::{MICROS_PER_DAY, is_date, is_infinite, is_timestamp};
 use crate::error::{Error, Result, sqlstate};
 use crate::numeric::Groups;
@@ -178,6 +179,7 @@ fn receive(reader: &mut Reader<'_>, ty: Type) -> Result<Datum> {
                 "input of anonymous composite types is not implemented",
             ));
         }
+        Type::Composite(found) => composite(reader, found)?,
         Type::Void => {
             reader.rest();
             Datum::text("")
@@ -190,6 +192,33 @@ fn receive(reader: &mut Reader<'_>, ty: Type) -> Result<Datum> {
             ));
         }
     })
+}
+
+fn composite(reader: &mut Reader<'_>, ty: &'static CompositeType) -> Result<Datum> {
+    let (count, expected) = (reader.i32()?, ty.fields().len());
+    if usize::try_from(count) != Ok(expected) {
+        let message = format!("wrong number of columns: {count}, expected {expected}");
+        return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
+    }
+    let mut fields = Vec::with_capacity(expected);
+    for (field, number) in ty.fields().iter().zip(1..) {
+        let (oid, wanted) = (reader.i32()? as u32, field.ty.ty);
+        // As in PostgreSQL, only the OIDs of built-in types are compared.
+        if let (Some(sent), Some(_)) = (Type::from_oid(oid), Type::from_oid(wanted.oid()))
+            && sent != wanted
+        {
+            let message = format!(
+                "binary data has type {oid} ({sent}) instead of expected {} ({wanted}) in record column {number}",
+                wanted.oid()
+            );
+            return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
+        }
+        fields.push(match sized(reader)? {
+            Some(bytes) => crate::cast::apply_typmod(from_binary(bytes, wanted)?, field.ty, false)?,
+            None => Datum::Null,
+        });
+    }
+    Ok(ty.value(fields))
 }
 
 fn time(reader: &mut Reader<'_>) -> Result<i64> {
@@ -399,8 +428,9 @@ fn send_array(array: &Array, vector: bool, out: &mut Vec<u8>) -> Result<()> {
 
 fn send_record(record: &Record, out: &mut Vec<u8>) -> Result<()> {
     out.extend_from_slice(&(record.fields.len() as i32).to_be_bytes());
-    for (field, ty) in record.fields.iter().zip(&record.types) {
-        out.extend_from_slice(&ty.oid().to_be_bytes());
+    for (at, (field, ty)) in record.fields.iter().zip(&record.types).enumerate() {
+        let domain = record.composite.and_then(|of| of.fields().get(at)?.ty.domain());
+        out.extend_from_slice(&domain.unwrap_or_else(|| ty.oid()).to_be_bytes());
         send_sized(field, *ty, out)?;
     }
     Ok(())

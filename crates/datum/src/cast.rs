@@ -234,6 +234,16 @@ pub fn find(from: Type, to: Type) -> Option<CastInfo> {
             through_text: false,
         });
     }
+    if let (Type::Record, Type::Composite(found)) | (Type::Composite(found), Type::Record) = (from, to) {
+        // Any ALTER TABLE can change the row type of a table.
+        let volatility = if found.is_row_type() { STABLE } else { IMMUTABLE };
+        return Some(CastInfo {
+            context: IMPLICIT,
+            volatility,
+            binary_coercible: false,
+            through_text: false,
+        });
+    }
     let through_text = |context, ty| {
         Some(CastInfo {
             context,
@@ -271,6 +281,7 @@ fn text_volatility(ty: Type) -> Volatility {
         | Type::TimestampTz
         | Type::Interval
         | Type::Enum(_)
+        | Type::Composite(_)
         | Type::Record => STABLE,
         object if object.is_object() => STABLE,
         _ => IMMUTABLE,
@@ -455,6 +466,10 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
         (D::Interval(i), Type::Time) => D::Time(i.micros.rem_euclid(datetime::MICROS_PER_DAY)),
         (D::Json(text), Type::Jsonb) => D::Jsonb(Arc::new(Jsonb::parse(&text)?)),
         (D::Jsonb(j), _) if target.is_numeric() || target == Type::Bool => jsonb_to_scalar(&j, to, s)?,
+        (D::Record(row), Type::Composite(composite)) => composite.cast(&row, explicit, s)?,
+        (D::Record(row), Type::Record) => {
+            D::named_record(row.fields.clone(), row.types.clone(), row.names.clone())
+        }
         (D::Array(array), Type::Array(element)) => {
             let element = ColumnType { ty: *element, typmod: to.typmod };
             let items =

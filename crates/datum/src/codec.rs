@@ -17,6 +17,7 @@ use base::encoding::{DecodeError, take};
 use num_bigint::BigInt;
 use smol_str::SmolStr;
 
+use crate::composite::Field;
 use crate::error::Result;
 use crate::numeric::SCALE_MAX;
 use crate::value::Array;
@@ -168,6 +169,14 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
         Datum::Record(record) => {
             head(out, BYTES);
             let mut body = Vec::new();
+            if let Some(composite) = record.composite {
+                // A count of 0, then the fields that are not NULL, each with its id.
+                put_varint(&mut body, 0);
+                let fields =
+                    record.fields.iter().zip(composite.fields()).filter(|(value, _)| !value.is_null());
+                fields.for_each(|(value, field)| put_entry(&mut body, u64::from(field.id), value));
+                return put_bytes(out, &body);
+            }
             put_varint(&mut body, record.fields.len() as u64);
             for (field, ty) in record.fields.iter().zip(&record.types) {
                 put_entry(&mut body, u64::from(ty.oid()), field);
@@ -322,6 +331,25 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
                 items.push(take_body(input, header & 7, element, depth + 1)?);
             }
             Datum::Array(Arc::new(Array { element, lower, items }))
+        }
+        Type::Composite(composite) => {
+            let by_position = take_varint(input)?;
+            let mut fields = vec![Datum::Null; composite.fields().len()];
+            let mut next = 0;
+            while !input.is_empty() && (by_position == 0 || (next as u64) < by_position) {
+                let header = take_varint(input)?;
+                // A row without a type has the OIDs of its fields' types in place of ids.
+                let is_meant = |field: &Field| by_position > 0 || u64::from(field.id) == header >> 3;
+                match composite.fields().iter().enumerate().skip(next).find(|(_, field)| is_meant(field)) {
+                    Some((at, field)) => {
+                        fields[at] = take_body(input, header & 7, field.ty.ty, depth + 1)?;
+                        next = at + 1;
+                    }
+                    // The field was dropped.
+                    None => skip_body(input, header & 7)?,
+                }
+            }
+            composite.value(fields)
         }
         Type::Record => {
             let count = take_varint(input)?;

@@ -379,6 +379,7 @@ pub fn window_function(name: &str, args: &[Type]) -> Option<&'static WindowFunct
 pub fn comparison(wanted: Comparison, ty: Type) -> Option<&'static Function> {
     let ty = match ty {
         Type::Varchar | Type::Unknown | Type::NodeTree => Type::Text,
+        Type::Composite(_) => Type::Record,
         Type::Int2Vector => Type::Array(&Type::Int2),
         Type::OidVector => Type::Array(&Type::Oid),
         object if object.is_object() => Type::Oid,

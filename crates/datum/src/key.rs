@@ -40,6 +40,7 @@ pub fn is_indexable(ty: Type) -> bool {
         Type::Array(element) => is_indexable(*element),
         Type::Json
         | Type::Record
+        | Type::Composite(_)
         | Type::Void
         | Type::Unknown
         | Type::NodeTree

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::composite::CompositeType;
 use crate::enums::EnumType;
 
 /// A type. `Array` holds its element type; there are no arrays of arrays.
@@ -93,6 +94,8 @@ pub enum Type {
     Array(&'static Type),
     /// An enum type; its values are held as [`crate::Datum::Int8`].
     Enum(&'static EnumType),
+    /// A composite type; its values are held as [`crate::Datum::Record`].
+    Composite(&'static CompositeType),
 }
 
 /// The row of pg_type for a type that is not an array.
@@ -212,6 +215,9 @@ impl Type {
             Type::Array(element) => *element,
             other => other,
         };
+        if let Type::Composite(found) = base {
+            return found.facts();
+        }
         if let Type::Enum(found) = base {
             return found.facts();
         }
@@ -396,7 +402,7 @@ impl fmt::Display for Type {
 pub struct ColumnType {
     /// The type.
     pub ty: Type,
-    /// Its modifier, -1 if none.
+    /// Its modifier, -1 if none. A smaller number names a domain: see [`crate::domains`].
     pub typmod: i32,
 }
 
@@ -439,7 +445,8 @@ impl ColumnType {
 
     /// The element's type and modifier (PostgreSQL keeps an array's modifier for its elements).
     pub fn element(self) -> Option<ColumnType> {
-        self.ty.element().map(|ty| ColumnType { ty, typmod: self.typmod })
+        let typmod = if self.is_domain_over_array() { -1 } else { self.typmod };
+        self.ty.element().map(|ty| ColumnType { ty, typmod })
     }
 }
 

@@ -85,6 +85,8 @@ pub struct Record {
     pub types: Vec<crate::Type>,
     /// Their names, which JSON shows; without them they are `f1`, `f2` …
     pub names: FieldNames,
+    /// Its type, unless that is `record`.
+    pub composite: Option<&'static crate::composite::CompositeType>,
     /// The number of nested levels, this row included.
     depth: usize,
     /// See [`Datum::memory_size`]; kept, because rows share their fields: one that holds another twice, which holds
@@ -96,6 +98,12 @@ pub struct Record {
 pub type FieldNames = Option<Arc<[SmolStr]>>;
 
 impl Record {
+    pub(crate) fn new(fields: Vec<Datum>, types: Vec<crate::Type>, names: FieldNames) -> Record {
+        let depth = 1 + fields.iter().map(Datum::row_depth).max().unwrap_or(0);
+        let bytes = fields.iter().fold(64usize, |sum, field| sum.saturating_add(field.memory_size() + 16));
+        Record { fields, types, names, composite: None, depth, bytes }
+    }
+
     /// The name of a field.
     pub fn name(&self, i: usize) -> SmolStr {
         match self.names.as_ref().and_then(|names| names.get(i)) {
@@ -120,6 +128,11 @@ impl Array {
     /// An array with the usual lower bound.
     pub fn new(element: crate::Type, items: Vec<Datum>) -> Array {
         Array { element, lower: 1, items }
+    }
+
+    /// An array with the same bounds and other elements, as many.
+    pub fn with_items(&self, element: crate::Type, items: Vec<Datum>) -> Array {
+        Array { element, lower: self.lower, items }
     }
 
     /// The element of this subscript, if there is one.
@@ -151,9 +164,7 @@ impl Datum {
 
     /// A row value whose fields have names, which JSON shows.
     pub fn named_record(fields: Vec<Datum>, types: Vec<crate::Type>, names: FieldNames) -> Datum {
-        let depth = 1 + fields.iter().map(Datum::row_depth).max().unwrap_or(0);
-        let bytes = fields.iter().fold(64usize, |sum, field| sum.saturating_add(field.memory_size() + 16));
-        Datum::Record(Arc::new(Record { fields, types, names, depth, bytes }))
+        Datum::Record(Arc::new(Record::new(fields, types, names)))
     }
 
     /// jsonb
@@ -188,7 +199,9 @@ impl Datum {
             Datum::Array(array) => {
                 ty.element().is_some_and(|element| array.items.iter().all(|item| item.is_of(element)))
             }
-            Datum::Record(_) => ty == Type::Record,
+            Datum::Record(record) => {
+                ty == Type::Record || record.composite.is_some_and(|of| ty == Type::Composite(of))
+            }
         }
     }
 
@@ -357,7 +370,7 @@ impl Datum {
     fn row_depth(&self) -> usize {
         match self {
             Datum::Record(record) => record.depth,
-            Datum::Array(array) if array.element == crate::Type::Record => {
+            Datum::Array(array) if array.element.is_row() => {
                 array.items.iter().map(Datum::row_depth).max().unwrap_or(0)
             }
             _ => 0,

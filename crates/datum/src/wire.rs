@@ -6,6 +6,7 @@
 //!
 //! Decoding never panics: any bytes give a value or an error.
 
+mod composite;
 mod expr;
 mod program;
 mod value;

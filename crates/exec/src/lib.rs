@@ -24,6 +24,7 @@ mod conflict;
 mod copy;
 mod ddl;
 mod dml;
+mod domains;
 mod dropped_data;
 mod error;
 mod explain;

@@ -215,6 +215,20 @@ pub fn check_constraint(check: &CheckDescriptor, style: Style<'_>) -> String {
     format!("CHECK ({})", reprint(&check.expr, style))
 }
 
+/// `CHECK ((VALUE > 0))`, a constraint of a domain.
+pub fn domain_constraint(check: &CheckDescriptor, style: Style<'_>) -> String {
+    let mut text = check_constraint(check, style);
+    let mut after_dot = false;
+    for token in crate::parse::lexer::tokens(&text).unwrap_or_default() {
+        let Some(word) = text.get_mut(token.pos as usize..token.end as usize) else { continue };
+        if word == crate::DOMAIN_VALUE && !after_dot {
+            word.make_ascii_uppercase();
+        }
+        after_dot = word == "." || word == "::";
+    }
+    text
+}
+
 /// `FOREIGN KEY (a) REFERENCES b(c) ON DELETE CASCADE`. `name` is the target's name as it is to be shown.
 pub fn foreign_key(
     table: &TableDescriptor,

@@ -38,12 +38,15 @@ use datum::{Error, Expr, FormatSettings, Result, Type};
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::system_time::{SystemTime, TimeBound};
-pub use crate::bind::table::{bind_default, bind_index, bind_table_expr};
+pub use crate::bind::table::{
+    DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_table_expr,
+};
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 use crate::parse::to_characters;
 pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
+pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};
 pub use term_search::TermSearch;
 

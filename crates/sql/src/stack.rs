@@ -7,7 +7,7 @@ use datum::error::sqlstate;
 pub(crate) const DEPTH_MAX: u32 = 2500;
 
 /// Calls `f` with enough stack for one more level of a recursive walk.
-pub(crate) fn with_stack<T>(f: impl FnOnce() -> T) -> T {
+pub fn with_stack<T>(f: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(128 << 10, 2 << 20, f)
 }
 

@@ -7,6 +7,7 @@ mod objects;
 mod partition;
 mod routine;
 mod table;
+mod types;
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ pub use objects::*;
 pub use partition::*;
 pub use routine::*;
 pub use table::*;
+pub use types::*;
 
 use crate::access::{Access, DefaultPrivileges};
 use crate::zone::ZoneConfig;

@@ -1,9 +1,10 @@
 //! Descriptors of databases, schemas, sequences and types.
 
 use datum::Type;
+use datum::composite::CompositeDefinition;
 use datum::enums::{EnumDefinition, EnumLabel};
 
-use super::{ColumnId, DescriptorId};
+use super::{ColumnId, DescriptorId, TypeKind};
 
 /// A database.
 #[derive(Clone, Debug, PartialEq)]
@@ -76,7 +77,7 @@ pub struct SequenceDescriptor {
     pub owned_by: Option<(DescriptorId, ColumnId)>,
 }
 
-/// A type made by CREATE TYPE … AS ENUM.
+/// A type made by CREATE TYPE or CREATE DOMAIN.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TypeDescriptor {
     /// Its id, also its OID in pg_type.
@@ -91,8 +92,10 @@ pub struct TypeDescriptor {
     pub name: String,
     /// Owning role.
     pub owner: String,
-    /// Its values in their order.
+    /// The values of an enum in their order.
     pub labels: Vec<LabelDescriptor>,
+    /// What it is.
+    pub kind: TypeKind,
 }
 
 /// A value of an enum type.
@@ -109,8 +112,23 @@ pub struct LabelDescriptor {
 }
 
 impl TypeDescriptor {
-    /// The type, with the name that SQL shows.
+    /// The type of its values, with the name that SQL shows. That of a domain is its base type.
     pub fn ty(&self, shown: String) -> Type {
+        match &self.kind {
+            TypeKind::Enum => {}
+            TypeKind::Domain(domain) => return domain.base.ty,
+            TypeKind::Composite(composite) => {
+                let (name, fields) = (self.name.clone(), composite.fields.clone());
+                return CompositeDefinition {
+                    oid: self.id.0,
+                    array_oid: self.array_id.0,
+                    name,
+                    shown,
+                    fields,
+                }
+                .intern();
+            }
+        }
         let labels = self.labels.iter().map(|l| EnumLabel { rank: l.rank, name: l.name.as_str().into() });
         let definition = EnumDefinition {
             oid: self.id.0,
@@ -123,7 +141,7 @@ impl TypeDescriptor {
     }
 }
 
-/// Whether CREATE TYPE has made a type, or its element type.
+/// Whether a type, or its element type, is an enum or a composite type.
 pub fn is_users(ty: Type) -> bool {
-    matches!(ty, Type::Enum(_) | Type::Array(Type::Enum(_)))
+    matches!(ty.innermost(), Type::Enum(_) | Type::Composite(_))
 }

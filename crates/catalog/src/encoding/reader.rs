@@ -3,6 +3,7 @@
 use datum::enums::EnumDefinition;
 use datum::{Buckets, ColumnType, Datum, Result, Type};
 
+use super::types::{COMPOSITE, COMPOSITE_ARRAY};
 use super::writer::{ENUM, ENUM_ARRAY};
 use crate::corrupt;
 use crate::descriptor::*;
@@ -109,6 +110,9 @@ impl<'a> Reader<'a> {
     pub fn ty(&mut self) -> Result<Type> {
         let unknown = |oid: u32| corrupt(format!("descriptor has unknown type {oid}"));
         let oid = self.small()?;
+        if matches!(oid, COMPOSITE | COMPOSITE_ARRAY) {
+            return self.composite_type(oid);
+        }
         if !matches!(u64::from(oid), ENUM | ENUM_ARRAY) {
             return Type::from_oid(oid).ok_or_else(|| unknown(oid));
         }
@@ -135,6 +139,10 @@ impl<'a> Reader<'a> {
             return Ok(Datum::Null);
         }
         let mut bytes = self.bytes()?;
+        if ty.innermost().composite().is_some() {
+            // The snapshot decodes it, because it has the fields of the type.
+            return Ok(Datum::bytea(bytes));
+        }
         if !is_users(ty) {
             return datum::binary::from_binary(bytes, ty);
         }

@@ -2,6 +2,7 @@
 
 use datum::{ColumnType, Datum, Result, Type};
 
+use super::types::{COMPOSITE, COMPOSITE_ARRAY};
 use crate::descriptor::*;
 
 /// Markers in place of a type's OID: an enum, and an array of enums. The OIDs of the enum and of its array type
@@ -82,6 +83,12 @@ impl Writer {
     }
 
     pub fn column_type(&mut self, ty: ColumnType) {
+        if let Some(composite) = ty.ty.innermost().composite() {
+            self.uint(u64::from(if ty.ty.is_row() { COMPOSITE } else { COMPOSITE_ARRAY }));
+            self.uint(u64::from(composite.definition().oid));
+            self.uint(u64::from(composite.definition().array_oid));
+            return self.int(i64::from(ty.typmod));
+        }
         let found = ty.ty.enum_type();
         self.uint(match ty.ty {
             Type::Enum(_) => ENUM,
@@ -99,7 +106,9 @@ impl Writer {
         self.flag(!datum.is_null());
         if !datum.is_null() {
             let mut bytes = Vec::new();
-            if is_users(ty) {
+            if let (Datum::Bytea(undecoded), true) = (datum, is_users(ty)) {
+                bytes.extend_from_slice(undecoded);
+            } else if is_users(ty) {
                 // Without the names of the enum's values, which may change.
                 datum::codec::put_datum(&mut bytes, datum);
             } else {

@@ -269,6 +269,10 @@ fn convert_binary<'b>(ty: Type, bytes: &'b [u8], convert: Convert<'_>) -> Result
             reader.take(8 + dimensions.checked_mul(8)?)?;
             Some(Parts::Of(*element))
         }),
+        Type::Composite(composite) => convert_parts(bytes, convert, |reader| {
+            reader.i32()?;
+            Some(Parts::Fields(composite.fields()))
+        }),
         Type::Record => convert_parts(bytes, convert, |reader| {
             reader.i32()?;
             Some(Parts::Typed)
@@ -283,6 +287,8 @@ enum Parts {
     Of(Type),
     /// Values, each behind the OID of its type.
     Typed,
+    /// Values of these fields, each behind the OID of its type.
+    Fields(&'static [crate::composite::Field]),
 }
 
 struct Reader<'b> {
@@ -308,13 +314,17 @@ fn convert_parts<'b>(
     head: impl FnOnce(&mut Reader<'b>) -> Option<Parts>,
 ) -> Result<Cow<'b, [u8]>> {
     let mut reader = Reader { bytes, at: 0 };
-    let Some(parts) = head(&mut reader) else { return Ok(Cow::Borrowed(bytes)) };
+    let Some(mut parts) = head(&mut reader) else { return Ok(Cow::Borrowed(bytes)) };
     let mut out = bytes[..reader.at].to_vec();
     while reader.at < bytes.len() {
         let start = reader.at;
         let ty = match parts {
             Parts::Of(ty) => Some(ty),
             Parts::Typed => reader.i32().and_then(|oid| Type::from_oid(oid as u32)),
+            Parts::Fields(fields) => {
+                parts = Parts::Fields(fields.get(1..).unwrap_or_default());
+                reader.i32().and(fields.first()).map(|field| field.ty.ty)
+            }
         };
         let Some(length) = reader.i32() else { return Ok(Cow::Borrowed(bytes)) };
         let value = match usize::try_from(length) {
@@ -330,7 +340,7 @@ fn convert_parts<'b>(
             Some(ty) => convert_binary(ty, value, convert)?,
             None => Cow::Borrowed(value),
         };
-        if matches!(parts, Parts::Typed) {
+        if !matches!(parts, Parts::Of(_)) {
             out.extend_from_slice(&bytes[start..start + 4]);
         }
         out.extend_from_slice(&(value.len() as i32).to_be_bytes());

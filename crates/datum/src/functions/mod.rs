@@ -284,7 +284,7 @@ pub(crate) fn natural_type(value: &Datum) -> Type {
         Datum::Jsonb(_) => Type::Jsonb,
         Datum::Oid(_) => Type::Oid,
         Datum::Array(a) => a.element.array_of().unwrap_or(Type::Text),
-        Datum::Record(_) => Type::Record,
+        Datum::Record(record) => record.composite.map_or(Type::Record, Type::Composite),
     }
 }
 

@@ -5,6 +5,7 @@
 //! each value.
 
 pub mod array;
+mod composite;
 mod float;
 mod scalar;
 
@@ -83,6 +84,7 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
                 "input of anonymous composite types is not implemented",
             ));
         }
+        Type::Composite(found) => composite::parse(text, found, settings)?,
         Type::Void => Datum::text(""),
         Type::Enum(found) => Datum::Int8(found.rank_of(text)?),
         Type::NodeTree => {

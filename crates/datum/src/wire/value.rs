@@ -17,6 +17,7 @@ const DEPTH_MAX: usize = 400;
 const SCALAR: u8 = 0;
 const ENUM: u8 = 1;
 const ARRAY: u8 = 2;
+const COMPOSITE: u8 = 3;
 
 impl Wire for Type {
     fn put(&self, out: &mut Vec<u8>) {
@@ -29,6 +30,10 @@ impl Wire for Type {
                 out.push(ENUM);
                 found.definition().put(out);
             }
+            Type::Composite(found) => {
+                out.push(COMPOSITE);
+                super::composite::put(found.definition(), out);
+            }
             scalar => {
                 out.push(SCALAR);
                 scalar.oid().put(out);
@@ -37,16 +42,21 @@ impl Wire for Type {
     }
 
     fn take(input: &mut &[u8]) -> Decoded<Type> {
-        match take_u8(input)? {
-            SCALAR => Type::from_oid(u32::take(input)?).ok_or(DecodeError("unknown type")),
-            ENUM => Ok(EnumDefinition::take(input)?.intern()),
-            ARRAY => match Type::take(input)? {
-                // There are no arrays of arrays, so this does not recurse.
-                Type::Array(_) => Err(DecodeError("array of arrays")),
-                element => Ok(Type::Array(&element.facts().ty)),
-            },
-            _ => Err(DecodeError("unknown kind of type")),
-        }
+        take_type(input, 0)
+    }
+}
+
+pub(super) fn take_type(input: &mut &[u8], depth: usize) -> Decoded<Type> {
+    match take_u8(input)? {
+        SCALAR => Type::from_oid(u32::take(input)?).ok_or(DecodeError("unknown type")),
+        ENUM => Ok(EnumDefinition::take(input)?.intern()),
+        COMPOSITE => Ok(super::composite::take(input, depth)?.intern()),
+        ARRAY if input.first() == Some(&ARRAY) => Err(DecodeError("array of arrays")),
+        ARRAY => match take_type(input, depth + 1)? {
+            Type::Array(_) => Err(DecodeError("array of arrays")),
+            element => Ok(Type::Array(&element.facts().ty)),
+        },
+        _ => Err(DecodeError("unknown kind of type")),
     }
 }
 
@@ -88,6 +98,7 @@ impl Wire for ColumnType {
 const NULL: u8 = 0;
 const ITEMS: u8 = 200;
 const RECORD: u8 = 201;
+const COMPOSITE_VALUE: u8 = 202;
 
 /// The kind of a value that is neither an array nor a row, and a type that reads it back.
 fn kind(datum: &Datum) -> Option<u8> {
@@ -153,6 +164,11 @@ impl Wire for Datum {
                 put_list(&array.items, out);
             }
             (None, Datum::Record(record)) => {
+                if let Some(composite) = record.composite {
+                    out.push(COMPOSITE_VALUE);
+                    Type::Composite(composite).put(out);
+                    return put_list(&record.fields, out);
+                }
                 out.push(RECORD);
                 put_list(&record.fields, out);
                 record.types.iter().for_each(|ty| ty.put(out));
@@ -177,6 +193,10 @@ fn take_datum(input: &mut &[u8], depth: usize) -> Decoded<Datum> {
         ITEMS => {
             let (element, lower) = (Type::take(input)?, i32::take(input)?);
             Ok(Datum::Array(Arc::new(Array { element, lower, items: take_data(input, depth + 1)? })))
+        }
+        COMPOSITE_VALUE => {
+            let composite = Type::take(input)?.composite().ok_or(DecodeError("not a composite type"))?;
+            Ok(composite.value(take_data(input, depth + 1)?))
         }
         RECORD => {
             let fields = take_data(input, depth + 1)?;

@@ -124,7 +124,9 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => one(table.id),
             CommentObject::Sequence(sequence) => one(sequence.id),
-            CommentObject::Type(ty) => one(ty.id),
+            CommentObject::Type(ty)
+            | CommentObject::Attribute(ty, _)
+            | CommentObject::DomainConstraint(ty, _) => one(ty.id),
             CommentObject::Schema(name) | CommentObject::Database(name) | CommentObject::Role(name) => {
                 plain(name)
             }

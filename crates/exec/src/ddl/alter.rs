@@ -439,10 +439,23 @@ impl Ddl<'_> {
                 Some(Expr::Cast { expr: Box::new(value), to: spec.ty, explicit: false })
             }
             (GeneratedSpec::No, Some(default)) => Some(default.expr.clone()),
+            (GeneratedSpec::No, None) if spec.ty.domain().is_some() => {
+                Some(sql::bind_column_default(&new.columns[at], &self.state.session.catalog)?)
+            }
             (GeneratedSpec::No, None) => None,
         };
+        let fill = match (fill, &spec.generated) {
+            (Some(value), GeneratedSpec::Stored(_)) if spec.ty.has_domains() => {
+                let value = Expr::Cast { expr: Box::new(value), to: spec.ty.ty.into(), explicit: false };
+                Some(datum::domains::check_call(value, spec.ty, false, ""))
+            }
+            (fill, _) => fill,
+        };
+        // The constraints of a domain apply to the value of each row, so an empty table does not violate them.
         let constant = fill.as_ref().filter(|expr| {
-            matches!(spec.generated, GeneratedSpec::No) && expr.volatility() != Volatility::Volatile
+            matches!(spec.generated, GeneratedSpec::No)
+                && expr.volatility() != Volatility::Volatile
+                && spec.ty.domain().is_none()
         });
         match (constant, &fill) {
             (Some(expr), _) => {

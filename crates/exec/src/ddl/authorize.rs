@@ -71,7 +71,15 @@ impl Rules<'_> {
                     .map_or(Ok(()), |view| rights.require_owner(view.id))?;
                 self.use_types(create.columns.iter().map(|(_, ty)| *ty))
             }
-            S::CreateType { name, .. } => self.create_in(name.schema),
+            S::CreateType { name, kind, .. } => {
+                self.create_in(name.schema)?;
+                self.use_types(kind.parts())
+            }
+            S::AlterType { ty, change: AlterType::Attributes { result, .. } } => {
+                rights.require_owner(ty.id)?;
+                let known = ty.kind.parts();
+                self.use_types(result.fields.iter().map(|field| field.ty).filter(|ty| !known.contains(ty)))
+            }
             S::CreateSequence { name, options, .. } => {
                 self.create_in(name.schema)?;
                 self.link(rights.user.role.id, options)
@@ -164,8 +172,9 @@ impl Rules<'_> {
     }
 
     fn use_types(&self, types: impl IntoIterator<Item = ColumnType>) -> Result<()> {
-        let mut enums = types.into_iter().filter_map(|ty| ty.ty.enum_type());
-        enums.try_for_each(|ty| self.rights.require(DescriptorId(ty.definition().oid), Privileges::USAGE))
+        let mut ids =
+            types.into_iter().filter_map(user_type_id).filter(|id| self.catalog.type_by_id(*id).is_some());
+        ids.try_for_each(|id| self.rights.require(id, Privileges::USAGE))
     }
 
     fn member_of(&self, role: &str) -> Result<()> {
@@ -303,7 +312,9 @@ impl Rules<'_> {
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => Some(table.id),
             CommentObject::Sequence(sequence) => Some(sequence.id),
-            CommentObject::Type(ty) => Some(ty.id),
+            CommentObject::Type(ty)
+            | CommentObject::Attribute(ty, _)
+            | CommentObject::DomainConstraint(ty, _) => Some(ty.id),
             CommentObject::Schema(name) => self.schema(name),
             CommentObject::Database(name) => self.catalog.database(name).map(|database| database.id),
             CommentObject::Role(name) if self.catalog.role(name).is_some_and(|role| role.superuser) => {

@@ -46,6 +46,9 @@ impl Ddl<'_> {
                 DropObject::Sequence(sequence) => {
                     named.insert(sequence.id);
                 }
+                DropObject::Type(ty) => {
+                    named.insert(ty.id);
+                }
                 _ => {}
             }
         }
@@ -115,7 +118,7 @@ impl Ddl<'_> {
                 format!("sequence {}", name(sequence.schema, &sequence.name))
             }
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
-            Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().type_of(ty)),
+            Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
             _ => format!("object {}", id.0),
         }
     }

@@ -255,11 +255,14 @@ impl Ddl<'_> {
         {
             self.pin_schema_acl(schema.id, self.catalog().acl(&object).into_owned())?;
         }
+        let before = self.state.session.catalog.clone();
         let views = self.rename_schema_in_views(&schema.name, &new_name)?;
         self.put(next.id, Descriptor::Schema(Arc::new(next)))?;
         self.rename_in_search_paths(&schema.name, &new_name)?;
-        for ty in types {
-            self.renew_users(&ty)?;
+        let tables: Vec<DescriptorId> =
+            self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id).collect();
+        for id in types.iter().map(|ty| ty.id).chain(tables) {
+            self.renew_users(&before, id)?;
         }
         self.put_views(views)
     }
@@ -390,6 +393,15 @@ impl Ddl<'_> {
             }
             CommentObject::Sequence(sequence) => sequence.id,
             CommentObject::Type(ty) => ty.id,
+            CommentObject::DomainConstraint(_, oid) => *oid,
+            CommentObject::Attribute(ty, field) => {
+                let mut next = (**ty).clone();
+                if let TypeKind::Composite(composite) = &mut next.kind {
+                    composite.comments.retain(|(id, _)| id != field);
+                    composite.comments.extend(text.map(|text| (*field, text.to_owned())));
+                }
+                return self.put_type(next);
+            }
             CommentObject::Schema(name) => {
                 let schema = self.catalog().schema(self.database(), name);
                 schema.map(|s| s.id).ok_or_else(|| {

@@ -10,6 +10,7 @@ mod alter_descendants;
 mod analyze;
 mod authorize;
 mod create;
+mod domains;
 mod drop;
 mod grants;
 mod index;
@@ -25,6 +26,8 @@ mod rewrite;
 mod roles;
 mod temporary;
 mod truncate;
+mod type_drop;
+mod type_users;
 mod types;
 mod views;
 mod zones;
@@ -68,6 +71,7 @@ impl Session {
 impl Ddl<'_> {
     async fn run(&mut self, statement: &Statement, tag: &str) -> Result<String> {
         self.authorize(statement)?;
+        let before = self.state.session.catalog.clone();
         match statement {
             Statement::CreateTable(create) => self.create_table(create).await?,
             Statement::CreateTableAs(create) => {
@@ -91,7 +95,7 @@ impl Ddl<'_> {
             Statement::AlterSequence { sequence, options } => self.alter_sequence(sequence, options).await?,
             Statement::AlterSequenceName { sequence, change } => self.change_sequence(sequence, change)?,
             Statement::CreateView(create) => self.create_view(create).await?,
-            Statement::CreateType { name, labels } => self.create_type(name, labels).await?,
+            Statement::CreateType { name, labels, kind } => self.create_type(name, labels, kind).await?,
             Statement::AlterType { ty, change } => self.alter_type(ty, change).await?,
             Statement::CreateSchema { name, if_not_exists, owner } => {
                 self.create_schema(name, *if_not_exists, owner.as_deref()).await?;
@@ -129,6 +133,7 @@ impl Ddl<'_> {
             Statement::LockTable { tables, mode, wait } => self.lock_tables(tables, *mode, *wait).await?,
             _ => return Err(Error::unsupported(tag)),
         }
+        self.follow_row_types(&before, statement).await?;
         Ok(tag.to_owned())
     }
 
@@ -199,6 +204,7 @@ impl Ddl<'_> {
         let before = self.owner_of(table.id);
         let table = self.tx.put_table(table)?;
         self.follow_owner(table.id, before)?;
+        self.check_row_type(&table)?;
         Ok(table)
     }
 

@@ -390,6 +390,8 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                         (ReferentialAction::SetNull, _) => vec![Datum::Null; key.columns.len()],
                         _ => defaults(&child, &key.columns, cx).await?,
                     };
+                    let replacement =
+                        crate::domains::checked_columns(&child, &key.columns, replacement, cx).await?;
                     set_columns(&child, &key.columns, &replacement, &rows, cx).await?;
                     if action == ReferentialAction::SetDefault {
                         // The default may be the key that was deleted.
@@ -416,9 +418,9 @@ async fn defaults(table: &Arc<TableDescriptor>, columns: &[ColumnId], cx: &mut C
     let mut out = Vec::with_capacity(columns.len());
     for id in columns {
         let column = table.columns.iter().find(|c| c.id == *id);
-        let value = match column.and_then(|c| c.default.as_ref().map(|text| (c.ty, text))) {
-            Some((ty, text)) => {
-                let expr = crate::expressions::default_value(text, ty, &cx.session().catalog)?;
+        let value = match column.filter(|c| c.default.is_some() || c.ty.domain().is_some()) {
+            Some(column) => {
+                let expr = sql::bind_column_default(column, &cx.session().catalog)?;
                 eval_rows(cx, |eval| expr.eval(&[], eval)).await?
             }
             None => Datum::Null,

@@ -76,6 +76,9 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
     let (shared, rights) = (&session.shared, &session.rights);
     Ok(match (name, args) {
         ("current_user" | "user" | "current_role", _) => Datum::text(&session.user),
+        (datum::domains::SESSION_FUNCTION, [value, Datum::Oid(domain), Datum::Bool(explicit)]) => {
+            crate::domains::value(session, *domain, value, *explicit)?
+        }
         ("session_user", _) => Datum::text(shared.session_user()),
         ("current_database" | "current_catalog", _) => Datum::text(&shared.database_name),
         ("current_schema", _) => match session.catalog.current_schema() {

@@ -67,6 +67,8 @@ pub struct SessionShared {
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub(crate) frame: Mutex<Option<SettingsFrame>>,
     pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
+    /// The constraints of domains.
+    pub domains: crate::domains::DomainCache,
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
@@ -106,6 +108,7 @@ impl SessionShared {
             notices: Mutex::default(),
             frame: Mutex::default(),
             currval: Mutex::default(),
+            domains: crate::domains::DomainCache::default(),
             lastval: Mutex::default(),
             mailbox: Arc::default(),
             advisory,

@@ -172,6 +172,11 @@ impl Tx {
         !self.changed.is_empty()
     }
 
+    /// The descriptors that it has changed.
+    pub fn changed(&self) -> impl Iterator<Item = DescriptorId> {
+        self.changed.iter().copied()
+    }
+
     /// Whether it has changed a part of the catalog that other sessions see.
     fn has_shared_ddl(&self) -> bool {
         self.changed.len() > self.private.len()
@@ -239,8 +244,8 @@ impl Tx {
             Descriptor::Sequence(sequence) => temporary(sequence.schema),
             Descriptor::Table(table) if table.kind == RelationKind::Table && temporary(table.schema) => {
                 for column in &table.columns {
-                    if let Some(ty) = column.ty.ty.enum_type() {
-                        self.txn.add_read(stored_catalog::read_span(DescriptorId(ty.definition().oid)));
+                    if let Some(ty) = catalog::user_type_id(column.ty) {
+                        self.txn.add_read(stored_catalog::read_span(ty));
                     }
                 }
                 true

@@ -51,8 +51,8 @@ impl ShownNames for Reader<'_> {
             [schema, name] => (schema.text.as_str(), name),
             _ => return None,
         };
-        let found = self.catalog.snapshot.user_type(self.catalog.schema(schema)?.id, name)?;
-        super::enums::type_name(self.catalog, found.id.0)
+        let found = super::user_types::oid_in(self.catalog, self.catalog.schema(schema)?.id, name)?;
+        super::user_types::type_name(self.catalog, found)
     }
 }
 
@@ -90,7 +90,7 @@ impl<'a> Reader<'a> {
     fn object(&self, id: DescriptorId) -> Option<String> {
         match self.catalog.table_by_id(id) {
             Some(table) => Some(relation_name(self.catalog, table.schema, &table.name)),
-            None => super::enums::type_name(self.catalog, id.0),
+            None => super::user_types::type_name(self.catalog, id.0),
         }
     }
 
@@ -99,6 +99,12 @@ impl<'a> Reader<'a> {
         let snapshot = &self.catalog.snapshot;
         if let Some((table, index)) = snapshot.index_by_oid(id) {
             return (index.constraint || index.primary).then(|| deparse::key_constraint(table, index));
+        }
+        for domain in snapshot.types(self.catalog.database).filter_map(|ty| ty.domain()) {
+            if let Some(check) = domain.checks.iter().find(|check| check.oid == id) {
+                let suffix = if domain.not_valid.contains(&id) { " NOT VALID" } else { "" };
+                return Some(deparse::domain_constraint(check, self.style(pretty)) + suffix);
+            }
         }
         for table in snapshot.tables(self.catalog.database) {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use catalog::system_tables::pg_catalog::PG_DEPEND;
 use catalog::*;
+use datum::composite::{ROW_ARRAY_BITS, ROW_TYPE_BIT};
 use datum::{Batch, Datum, Expr, Result, Type};
 
 use super::relations::{attrdef_oid, mentioned_columns, target_index};
@@ -66,16 +67,42 @@ impl Edges<'_> {
     }
 
     /// Built-in types always exist, and need no entry.
-    fn user_type(&mut self, from: Object, ty: Type) {
-        if ty.oid() >= FIRST_USER_ID {
-            self.push(from, Object(TYPE, DescriptorId(ty.oid()), 0), NORMAL);
+    fn user_type(&mut self, from: Object, ty: datum::ColumnType) {
+        let id = self.catalog.snapshot.type_oid(ty);
+        if catalog::user_type_id(ty).is_some() {
+            self.push(from, Object(TYPE, DescriptorId(id), 0), NORMAL);
+        }
+    }
+
+    fn parts_of_type(&mut self, ty: &TypeDescriptor) {
+        let own = Object(TYPE, ty.id, 0);
+        if let Some(composite) = ty.composite() {
+            self.push(Object(CLASS, composite.relation, 0), own, INTERNAL);
+            for field in &composite.fields {
+                self.user_type(Object(CLASS, composite.relation, field.id), field.ty);
+            }
+        }
+        let Some(domain) = ty.domain() else { return };
+        self.user_type(own, domain.base);
+        let base = datum::ColumnType { ty: self.catalog.snapshot.type_of(ty), ..domain.base };
+        let checks = domain.checks.iter().map(|check| (Object(CONSTRAINT, check.oid, 0), &check.expr));
+        for (from, text) in checks.chain(domain.default.iter().map(|default| (own, default))) {
+            if from.0 == CONSTRAINT {
+                self.push(from, own, AUTO);
+            }
+            if let Ok(expr) = sql::bind_domain_expr(text, base, &self.catalog) {
+                self.named_objects(from, &expr);
+            }
         }
     }
 
     fn table(&mut self, table: &TableDescriptor) {
         self.push(Object(CLASS, table.id, 0), Object(NAMESPACE, table.schema, 0), NORMAL);
+        let row_type = Object(TYPE, DescriptorId(ROW_TYPE_BIT | table.id.0), 0);
+        self.push(row_type, Object(CLASS, table.id, 0), INTERNAL);
+        self.push(Object(TYPE, DescriptorId(ROW_ARRAY_BITS | table.id.0), 0), row_type, INTERNAL);
         for column in shown_columns(table) {
-            self.user_type(Object(CLASS, table.id, column.id), column.ty.ty);
+            self.user_type(Object(CLASS, table.id, column.id), column.ty);
             self.default(table, column);
         }
         for index in shown_indexes(table) {
@@ -123,13 +150,19 @@ impl Edges<'_> {
     fn expression(&mut self, from: Object, table: &TableDescriptor, expr: Option<&Expr>) {
         let Some(expr) = expr else { return };
         self.columns(from, table.id, columns_of(expr, table), NORMAL);
+        self.named_objects(from, expr);
+    }
+
+    fn named_objects(&mut self, from: Object, expr: &Expr) {
         let mut needed = BTreeSet::new();
         let mut pending = vec![expr];
         while let Some(part) = pending.pop() {
             match part {
                 Expr::Const(Datum::Oid(id), Type::RegClass) => needed.insert((CLASS, *id)),
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
-                _ => false,
+                Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
+                other => datum::domains::as_check_call(other)
+                    .is_some_and(|call| needed.insert((TYPE, self.catalog.snapshot.type_oid(call.to)))),
             };
             pending.extend(part.children());
         }
@@ -214,6 +247,7 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for ty in snapshot.types(database) {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
         edges.push(Object(TYPE, ty.array_id, 0), Object(TYPE, ty.id, 0), INTERNAL);
+        edges.parts_of_type(ty);
     }
     for sequence in snapshot.sequences(database) {
         edges.sequence(sequence);

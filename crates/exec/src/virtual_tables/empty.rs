@@ -14,14 +14,9 @@ fn none(_: &VirtualContext<'_>) -> Result<Batch> {
 /// The tables of this file.
 #[rustfmt::skip]
 pub static TABLES: &[VirtualTable] = &[
-    virtual_table(&IS_ATTRIBUTES, none),
     virtual_table(&IS_CHECK_CONSTRAINT_ROUTINE_USAGE, none),
     virtual_table(&IS_COLUMN_COLUMN_USAGE, none),
-    virtual_table(&IS_COLUMN_DOMAIN_USAGE, none),
     virtual_table(&IS_COLUMN_OPTIONS, none),
-    virtual_table(&IS_DOMAINS, none),
-    virtual_table(&IS_DOMAIN_CONSTRAINTS, none),
-    virtual_table(&IS_DOMAIN_UDT_USAGE, none),
     virtual_table(&IS_FOREIGN_DATA_WRAPPERS, none),
     virtual_table(&IS_FOREIGN_DATA_WRAPPER_OPTIONS, none),
     virtual_table(&IS_FOREIGN_SERVERS, none),
@@ -41,7 +36,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_TRIGGERED_UPDATE_COLUMNS, none),
     virtual_table(&IS_TRIGGERS, none),
     virtual_table(&IS_UDT_PRIVILEGES, none),
-    virtual_table(&IS_USER_DEFINED_TYPES, none),
     virtual_table(&IS_USER_MAPPINGS, none),
     virtual_table(&IS_USER_MAPPING_OPTIONS, none),
     virtual_table(&IS_VIEW_COLUMN_USAGE, none),

@@ -112,9 +112,13 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
         }
         ("obj_description", [id, class]) => optional(description(snapshot, oid(id), class.as_str())),
         ("obj_description", [id]) => optional(description(snapshot, oid(id), None)),
-        ("col_description", [id, column]) => optional(snapshot.table_by_id(oid(id)).and_then(|table| {
-            let column = column.as_i64().and_then(|n| u32::try_from(n).ok()).filter(|n| *n > 0)?;
-            table.comments.iter().find(|(on, _)| *on == column).map(|(_, text)| text)
+        ("col_description", [id, column]) => optional(column.as_i64().and_then(|column| {
+            let column = u32::try_from(column).ok().filter(|n| *n > 0)?;
+            let comments = match snapshot.table_by_id(oid(id)) {
+                Some(table) => &table.comments,
+                None => &snapshot.type_by_relation(catalog.database, oid(id))?.composite()?.comments,
+            };
+            comments.iter().find(|(on, _)| *on == column).map(|(_, text)| text)
         })),
         ("shobj_description", [id, class]) => match class.as_str() {
             Some("pg_database") if snapshot.database_by_id(oid(id)).is_some() => {
@@ -418,17 +422,21 @@ fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
                 Some((table.schema, table.name.as_str()))
             } else if let Some((table, index)) = snapshot.index_by_oid(id) {
                 Some((table.schema, index.name.as_str()))
+            } else if let Some(sequence) = snapshot.sequence_by_id(id) {
+                Some((sequence.schema, sequence.name.as_str()))
             } else {
-                snapshot.sequence_by_id(id).map(|s| (s.schema, s.name.as_str()))
+                snapshot.type_by_relation(catalog.database, id).map(|ty| (ty.schema, ty.name.as_str()))
             };
             let Some((schema, name)) = found else { return Datum::Null };
             let holds = |schema: DescriptorId| {
-                snapshot.relation(schema, name).is_some() || system::table(schema, name).is_some()
+                snapshot.relation(schema, name).is_some()
+                    || system::table(schema, name).is_some()
+                    || snapshot.user_type(schema, name).is_some_and(|ty| ty.composite().is_some())
             };
             Datum::Bool(catalog.path.iter().find(|s| holds(s.id)).is_some_and(|s| s.id == schema))
         }
         "pg_type" => {
-            if let Some(visible) = super::enums::is_visible(catalog, id) {
+            if let Some(visible) = super::user_types::is_visible(catalog, id) {
                 Datum::Bool(visible)
             } else if system_type_name(id.0).is_some() {
                 Datum::Bool(true)
@@ -450,7 +458,7 @@ fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
 
 /// The name of a type, built-in or user-defined.
 pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
-    system_type_name(id).or_else(|| super::enums::type_name(catalog, id))
+    system_type_name(id).or_else(|| super::user_types::type_name(catalog, id))
 }
 
 fn system_type_name(id: u32) -> Option<String> {
@@ -500,7 +508,7 @@ fn named_type(name: &Datum) -> Option<Type> {
 
 /// The OID of a type by name, including pseudo-types and user-defined types.
 pub fn type_oid(catalog: &SessionCatalog, name: &Datum) -> Option<u32> {
-    system_type_oid(name).or_else(|| super::enums::type_oid(catalog, name.as_str()?))
+    system_type_oid(name).or_else(|| super::user_types::type_oid(catalog, name.as_str()?))
 }
 
 fn system_type_oid(name: &Datum) -> Option<u32> {

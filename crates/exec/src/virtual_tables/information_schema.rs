@@ -143,24 +143,35 @@ fn measures(ty: ColumnType) -> Measures {
     out
 }
 
-/// The column data_type. Arrays are `ARRAY`, and enums `USER-DEFINED`.
+/// The column data_type. Arrays are `ARRAY`, and user-defined types `USER-DEFINED`.
 fn data_type(ty: Type) -> String {
     match ty {
         Type::Array(_) => "ARRAY".to_owned(),
-        Type::Enum(_) => "USER-DEFINED".to_owned(),
+        Type::Enum(_) | Type::Composite(_) => "USER-DEFINED".to_owned(),
         other => other.to_string(),
     }
 }
 
-/// The schema of a type, or of its element type.
-fn type_schema(ctx: &VirtualContext<'_>, ty: Type) -> Datum {
-    match ty.enum_type() {
-        Some(found) => {
-            let ty = ctx.catalog.snapshot.type_by_id(DescriptorId(found.definition().oid));
-            ty.map_or(Datum::Null, |ty| ctx.schema_name(ty.schema))
-        }
-        None => text(CATALOG),
+/// The schema and the name of a type in pg_type.
+pub(super) fn udt(ctx: &VirtualContext<'_>, ty: ColumnType) -> (Datum, Datum) {
+    match super::user_types::schema_and_name(ctx.catalog, ctx.catalog.snapshot.type_oid(ty)) {
+        Some((schema, name)) => (ctx.schema_name(schema), text(name)),
+        None => (text(CATALOG), text(ty.ty.pg_name())),
     }
+}
+
+/// The columns that describe a type, without its name.
+pub(super) fn type_columns(ty: ColumnType) -> [(&'static str, Datum); 7] {
+    let m = measures(ty);
+    [
+        ("data_type", text(if ty.domain().is_some() { "USER-DEFINED".to_owned() } else { data_type(ty.ty) })),
+        ("character_maximum_length", number(m.characters)),
+        ("character_octet_length", number(m.octets)),
+        ("numeric_precision", number(m.precision)),
+        ("numeric_precision_radix", number(m.radix)),
+        ("numeric_scale", number(m.scale)),
+        ("datetime_precision", number(m.datetime)),
+    ]
 }
 
 fn number(n: Option<i32>) -> Datum {
@@ -168,7 +179,7 @@ fn number(n: Option<i32>) -> Datum {
 }
 
 /// A stored expression, in the format of pg_get_expr.
-fn shown(ctx: &VirtualContext<'_>, expr: Option<&str>) -> Result<Datum> {
+pub(super) fn shown(ctx: &VirtualContext<'_>, expr: Option<&str>) -> Result<Datum> {
     match expr {
         Some(expr) => ctx.session.call("pg_get_expr", &[text(expr), Datum::Oid(0)]),
         None => Ok(Datum::Null),
@@ -181,7 +192,10 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for table in ctx.tables() {
         let stored = table.kind == RelationKind::Table;
         for c in shown_columns(table).filter(|c| viewer.sees_column(table.id, c.id)) {
-            let m = measures(c.ty);
+            let domain = c.ty.domain().and_then(|oid| ctx.catalog.snapshot.type_by_id(DescriptorId(oid)));
+            let rules = domain.and_then(|ty| ty.domain());
+            let base = ColumnType { typmod: rules.map_or(c.ty.typmod, |rules| rules.base.typmod), ..c.ty };
+            let (udt_schema, udt_name) = udt(ctx, base);
             let sequence = match &c.generated {
                 Generated::Identity { sequence, .. } => ctx.catalog.snapshot.sequence_by_id(*sequence),
                 _ => None,
@@ -198,25 +212,27 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
             let collation =
                 (c.ty.ty.facts().collation == 950 && !matches!(c.ty.ty, Type::Array(_))).then_some("C");
             let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
+            row.extend(type_columns(base));
+            if let Some(domain) = domain {
+                row.extend(names(
+                    ctx,
+                    ["domain_catalog", "domain_schema", "domain_name"],
+                    domain.schema,
+                    &domain.name,
+                ));
+            }
             row.extend([
                 ("column_name", text(&c.name)),
                 ("ordinal_position", Datum::Int4(c.id as i32)),
                 ("column_default", shown(ctx, c.default.as_deref())?),
-                ("is_nullable", yes(c.nullable)),
-                ("data_type", text(data_type(c.ty.ty))),
-                ("character_maximum_length", number(m.characters)),
-                ("character_octet_length", number(m.octets)),
-                ("numeric_precision", number(m.precision)),
-                ("numeric_precision_radix", number(m.radix)),
-                ("numeric_scale", number(m.scale)),
-                ("datetime_precision", number(m.datetime)),
+                ("is_nullable", yes(c.nullable && !rules.is_some_and(|rules| rules.not_null))),
                 ("interval_precision", Datum::Null),
                 ("collation_catalog", if collation.is_some() { ctx.database_name() } else { Datum::Null }),
                 ("collation_schema", optional(collation.map(|_| CATALOG))),
                 ("collation_name", optional(collation)),
                 ("udt_catalog", ctx.database_name()),
-                ("udt_schema", type_schema(ctx, c.ty.ty)),
-                ("udt_name", text(c.ty.ty.pg_name())),
+                ("udt_schema", udt_schema),
+                ("udt_name", udt_name),
                 ("maximum_cardinality", Datum::Null),
                 ("dtd_identifier", text(c.id.to_string())),
                 ("is_self_referencing", yes(false)),
@@ -587,7 +603,7 @@ fn element_types(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("collection_type_identifier", text(column.id.to_string())),
                 ("data_type", text(data_type(*element))),
                 ("udt_catalog", ctx.database_name()),
-                ("udt_schema", type_schema(ctx, *element)),
+                ("udt_schema", udt(ctx, (*element).into()).0),
                 ("udt_name", text(element.pg_name())),
                 ("dtd_identifier", text(format!("a{}", column.id))),
             ]);
@@ -628,7 +644,7 @@ fn column_udt_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
             let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
             row.extend([
                 ("udt_catalog", ctx.database_name()),
-                ("udt_schema", type_schema(ctx, column.ty.ty)),
+                ("udt_schema", udt(ctx, column.ty.ty.into()).0),
                 ("udt_name", text(column.ty.ty.pg_name())),
                 ("column_name", text(&column.name)),
             ]);

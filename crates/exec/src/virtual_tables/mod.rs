@@ -24,7 +24,9 @@ mod relations;
 mod rows;
 mod statements;
 mod statistics;
+mod type_views;
 mod types;
+mod user_types;
 mod viewer;
 mod views;
 
@@ -107,12 +109,13 @@ pub static TABLES: &[&[VirtualTable]] = &[
     relations::TABLES,
     statements::TABLES,
     statistics::TABLES,
+    type_views::TABLES,
     types::TABLES,
     views::TABLES,
 ];
 
 pub(crate) use cursors::PG_CURSORS_ID;
-pub(crate) use functions::{call, named_object};
+pub(crate) use functions::{call, named_object, type_name};
 pub(crate) use procs::{function_name, functions_named};
 pub use statements::Reported;
 pub(crate) use statements::is_reported;

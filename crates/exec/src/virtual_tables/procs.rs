@@ -39,7 +39,7 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("bpcharin", 1044), ("bpcharout", 1045), ("bpcharrecv", 2430), ("bpcharsend", 2431), ("bpchartypmodin", 2913),
     ("bpchartypmodout", 2914), ("byteain", 1244), ("byteaout", 31), ("bytearecv", 2412), ("byteasend", 2413),
     ("charin", 1245), ("charout", 33), ("charrecv", 2434), ("charsend", 2435), ("date_in", 1084), ("date_out",
-    1085), ("date_recv", 2468), ("date_send", 2469), ("enum_in", 3506), ("enum_out", 3507), ("enum_recv", 3532),
+    1085), ("date_recv", 2468), ("date_send", 2469), ("domain_in", 2597), ("domain_recv", 2598), ("enum_in", 3506), ("enum_out", 3507), ("enum_recv", 3532),
     ("enum_send", 3533), ("float4in", 200), ("float4out", 201), ("float4recv", 2424),
     ("float4send", 2425), ("float8in", 214), ("float8out", 215), ("float8recv", 2426), ("float8send", 2427),
     ("int2in", 38), ("int2out", 39), ("int2recv", 2404), ("int2send", 2405), ("int2vectorin", 40), ("int2vectorout",

@@ -82,8 +82,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oid", oid(id)),
             ("relname", text(name)),
             ("relnamespace", oid(schema)),
-            // The OID of the table's row type. It is not in pg_type, but clients check that it is not 0.
-            ("reltype", Datum::Oid(table.map_or(0, |t| 0x2000_0000 | t.id.0))),
+            ("reltype", Datum::Oid(table.map_or(0, |t| datum::composite::ROW_TYPE_BIT | t.id.0))),
             ("relowner", ctx.role(owner)),
             ("relam", Datum::Oid(am)),
             ("relfilenode", oid(id)),
@@ -109,6 +108,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("reloptions", if options.is_empty() { Datum::Null } else { Datum::array(Type::Text, options) }),
         ]);
     }
+    super::user_types::class_rows(ctx, &mut rows);
     Ok(rows.done())
 }
 
@@ -123,13 +123,13 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
             rows.push([
                 ("attrelid", oid(id)),
                 ("attname", text(name)),
-                ("atttypid", Datum::Oid(ty.ty.oid())),
+                ("atttypid", Datum::Oid(ctx.catalog.snapshot.type_oid(ty))),
                 ("attstattarget", Datum::Int4(-1)),
                 ("attlen", Datum::Int2(ty.ty.len())),
                 ("attnum", Datum::Int2(number as i16)),
-                ("attndims", Datum::Int4(i32::from(array))),
+                ("attndims", Datum::Int4(i32::from(array && ty.domain().is_none()))),
                 ("attcacheoff", Datum::Int4(-1)),
-                ("atttypmod", Datum::Int4(ty.typmod)),
+                ("atttypmod", Datum::Int4(ty.shown_typmod())),
                 ("attbyval", Datum::Bool(!array && facts.by_value)),
                 ("attalign", text(facts.align.to_string())),
                 ("attstorage", text(if array { 'x' } else { facts.storage }.to_string())),
@@ -177,6 +177,12 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     push(s.id, name, ty.into(), number, true, false, "", "");
                 }
             }
+        }
+    }
+    let composites = ctx.catalog.snapshot.types(ctx.catalog.database).filter_map(|ty| ty.composite());
+    for composite in composites.filter(|composite| wanted(composite.relation)) {
+        for field in &composite.fields {
+            push(composite.relation, &field.name, field.ty, field.id, false, false, "", "");
         }
     }
     for table in ctx.tables().filter(|table| wanted(table.id)) {
@@ -319,6 +325,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let columns = |ids: &mut dyn Iterator<Item = u32>| {
         Datum::array(Type::Int2, ids.map(|id| Datum::Int2(id as i16)).collect())
     };
+    super::user_types::constraint_rows(ctx, &mut rows);
     for table in ctx.tables() {
         let origin = |id| super::inheritance::constraint_origin(&ctx.catalog.snapshot, table, id);
         let common = |name: &str, kind: &str| {
@@ -434,6 +441,19 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         }
     }
     let snapshot = &ctx.catalog.snapshot;
+    for ty in snapshot.types(ctx.catalog.database) {
+        if let Some(composite) = ty.composite() {
+            composite
+                .comments
+                .iter()
+                .for_each(|(id, comment)| push(composite.relation, CLASS_OID, *id, comment));
+        }
+        for check in ty.domain().iter().flat_map(|domain| &domain.checks) {
+            if let Some((_, comment)) = snapshot.comment(check.oid) {
+                push(check.oid, CONSTRAINT_OID, 0, comment);
+            }
+        }
+    }
     let stored = || snapshot.tables(ctx.catalog.database);
     let schemas = ctx.schemas().map(|schema| (schema.id, schema.id, NAMESPACE_OID));
     let types = snapshot.types(ctx.catalog.database).map(|ty| (ty.id, ty.id, TYPE_OID));

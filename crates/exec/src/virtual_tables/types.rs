@@ -108,7 +108,7 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("typtypmod", Datum::Int4(-1)),
         ]);
     }
-    super::enums::type_rows(ctx, &mut rows);
+    super::user_types::type_rows(ctx, &mut rows);
     Ok(rows.done())
 }
 
@@ -177,6 +177,7 @@ const BTREE: Datum = Datum::Oid(403);
 pub fn operator_class(ty: Type) -> u32 {
     let ty = match ty {
         Type::Varchar => Type::Text,
+        Type::Composite(_) => Type::Record,
         Type::Enum(_) => return ENUM_OPERATORS.0,
         other => other,
     };

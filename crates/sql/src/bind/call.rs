@@ -198,6 +198,11 @@ impl Binder<'_> {
                 args.push((self.expr(&arg.value)?, arg.value.pos));
             }
             let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();
+            if let ("pg_typeof", [(value, _)]) = (name, args.as_slice())
+                && let Some(oid) = self.domain_oid(value)
+            {
+                return Ok(Expr::Const(Datum::Oid(oid), Type::RegType));
+            }
             let exists = !function::functions(name).is_empty();
             if exists {
                 if call.star {

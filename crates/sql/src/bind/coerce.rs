@@ -291,6 +291,9 @@ pub(crate) fn common(types: &[Type]) -> Option<Type> {
         match found {
             None => found = Some(ty),
             Some(old) if old == ty => {}
+            Some(old) if old.is_row() && ty.is_row() && (old == Type::Record || ty == Type::Record) => {
+                found = Some(if old == Type::Record { ty } else { old });
+            }
             Some(old) if old.category() != ty.category() => return None,
             Some(old) => {
                 if !old.is_preferred()
@@ -347,8 +350,14 @@ impl Binder<'_> {
                 Some(e) => self.same_typmod(whens.iter().map(|w| &w.1).chain(std::iter::once(&**e)), *ty),
                 None => -1,
             },
-            Expr::Subscript { array, .. } | Expr::Slice { array, .. } => self.typmod(array),
-            _ => -1,
+            Expr::Subscript { array, .. } | Expr::Slice { array, .. } => {
+                self.column_type(array).element().map_or(-1, |element| element.typmod)
+            }
+            Expr::Field(row, at, _) => {
+                let field = row.ty().composite().and_then(|found| found.fields().get(*at as usize));
+                field.map_or(-1, |field| field.ty.typmod)
+            }
+            other => datum::domains::as_check_call(other).map_or(-1, |call| call.to.typmod),
         }
     }
 
@@ -371,8 +380,27 @@ impl Binder<'_> {
         to: ColumnType,
         how: Coercion,
     ) -> Result<Option<Expr>> {
+        if to.has_domains() {
+            return self.coerce_to_domains(expr, pos, to, how);
+        }
+        self.coerce_to_base(expr, pos, to, how)
+    }
+
+    /// [`Binder::try_coerce`] without the checks of domains.
+    pub(super) fn coerce_to_base(
+        &mut self,
+        expr: Expr,
+        pos: Pos,
+        to: ColumnType,
+        how: Coercion,
+    ) -> Result<Option<Expr>> {
         let explicit = how == Coercion::Explicit;
+        let expr =
+            if to.ty.is_row() && expr.ty() != to.ty { super::composite::untyped_row(expr) } else { expr };
         let from = expr.ty();
+        if let (Expr::Row(items, _), Some(composite)) = (&expr, to.ty.composite()) {
+            return self.row_to_composite(items.clone(), pos, composite, how).map(Some);
+        }
         match expr {
             Expr::Const(Datum::Null, Type::Unknown) => return Ok(Some(Expr::Const(Datum::Null, to.ty))),
             Expr::Const(Datum::Text(text), Type::Unknown) => {
@@ -507,7 +535,10 @@ impl Binder<'_> {
             Some(found) => Ok(found),
             None => Err(Error::new(
                 sqlstate::DATATYPE_MISMATCH,
-                format!("column \"{column}\" is of type {} but expression is of type {from}", to.ty),
+                format!(
+                    "column \"{column}\" is of type {} but expression is of type {from}",
+                    self.catalog.type_name(to)
+                ),
             )
             .hint("You will need to rewrite or cast the expression.")
             .at(pos as usize)),

@@ -118,6 +118,10 @@ impl Binder<'_> {
         let mut row: Vec<Expr> = Vec::with_capacity(table.columns.len());
         for (i, column) in table.columns.iter().enumerate() {
             row.push(match columns.iter().position(|c| *c == i) {
+                Some(at) if column.ty.has_domains() => {
+                    let value = Expr::Column(at as u32, column.ty.ty);
+                    datum::domains::check_call(value, column.ty, false, &self.catalog.type_name(column.ty))
+                }
                 Some(at) => Expr::Column(at as u32, column.ty.ty),
                 None if generated(i) || (column.hidden && column.default.is_none()) => {
                     crate::bind::call::null_of(column.ty.ty)

@@ -11,6 +11,7 @@ mod aggregate;
 mod bound;
 mod call;
 mod coerce;
+mod composite;
 mod conditional_subqueries;
 mod copy;
 mod ddl;
@@ -86,6 +87,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) params: Vec<Option<Type>>,
     /// The variables of the routine that the statement is part of.
     pub(crate) variables: Option<&'a dyn variables::Variables>,
+    /// Parameters that are text only because they are fields of ROW(…).
+    pub(crate) row_params: Vec<u32>,
     pub(crate) levels: Vec<Level>,
     /// Column references with their places, for messages.
     pub(crate) seen: Vec<(ColId, Pos)>,
@@ -137,6 +140,7 @@ impl<'a> Binder<'a> {
             cols: Vec::new(),
             params: ctx.params.to_vec(),
             variables: None,
+            row_params: Vec::new(),
             levels: Vec::new(),
             seen: Vec::new(),
             lateral: false,

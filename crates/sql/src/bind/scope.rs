@@ -258,6 +258,8 @@ pub(crate) struct WholeRow {
     pub(crate) cols: Vec<ScopeCol>,
     /// If all of these columns are NULL, the outer join has no row here. Empty if there always is a row.
     pub(crate) absent: Vec<ColId>,
+    /// The table or view, if it is a row of one.
+    pub(crate) table: Option<DescriptorId>,
 }
 
 /// What a name refers to.
@@ -411,7 +413,6 @@ impl Binder<'_> {
                 break;
             }
         }
-        // `a.b` could also be a field of a column `a`. No column has a record type, so the table is missing.
         Err(self.missing_from(&table.text, invisible, pos))
     }
 
@@ -519,7 +520,7 @@ impl Binder<'_> {
     fn whole_row(&self, item: &ScopeItem) -> WholeRow {
         let cols: Vec<ScopeCol> = item.cols.iter().filter(|c| !c.hidden).cloned().collect();
         if !item.optional {
-            return WholeRow { cols, absent: Vec::new() };
+            return WholeRow { cols, absent: Vec::new(), table: item.table };
         }
         let table = item.table.and_then(|id| self.catalog.table_by_id(id));
         let key = table.as_ref().and_then(|table| match table.indexes.first()?.keys.first()?.what {
@@ -530,14 +531,31 @@ impl Binder<'_> {
             Some(key) => vec![key.id],
             None => cols.iter().map(|c| c.id).collect(),
         };
-        WholeRow { cols, absent }
+        WholeRow { cols, absent, table: item.table }
     }
 
     /// A whole row as a value, with the names of its columns.
     pub(crate) fn row_value(&self, row: &WholeRow) -> Expr {
         let fields = row.cols.iter().map(|c| self.column(c.id)).collect();
         let names = row.cols.iter().map(|c| c.name.clone()).collect();
-        self.unless_absent(Expr::Row(fields, Some(names)), &row.absent)
+        let value = self.unless_absent(Expr::Row(fields, Some(names)), &row.absent);
+        // The row has the type of its table, unless an alias renames columns. The text of a stored expression does not
+        // name the table.
+        let is_stored =
+            self.stored_text || self.levels.last().is_some_and(|l| l.clause.no_subquery().is_some());
+        let table = row.table.filter(|_| !is_stored).and_then(|id| self.catalog.table_by_id(id));
+        let table = table.filter(|table| {
+            let names = table.columns.iter().filter(|c| !c.hidden).map(|c| c.name.as_str());
+            table.kind != RelationKind::Virtual && names.eq(row.cols.iter().map(|c| c.name.as_str()))
+        });
+        match table {
+            Some(table) => Expr::Cast {
+                expr: Box::new(value),
+                to: self.catalog.row_type(&table).into(),
+                explicit: false,
+            },
+            None => value,
+        }
     }
 
     /// A value that is NULL if there is no row. There is none if all of these columns are NULL.
@@ -556,8 +574,15 @@ impl Binder<'_> {
 
     /// Names and types of a record's fields, as far as they are known.
     pub(crate) fn fields_of(&self, value: &Expr) -> Option<Arc<[(SmolStr, Type)]>> {
+        if let Some(composite) = value.ty().composite() {
+            return Some(composite.fields().iter().map(|field| (field.name.clone(), field.ty.ty)).collect());
+        }
         match value {
             Expr::Column(id, _) => self.cols.get(*id as usize)?.fields.clone(),
+            Expr::Row(items, None) => {
+                Some(items.iter().zip(1..).map(|(item, n)| (format!("f{n}").into(), item.ty())).collect())
+            }
+            Expr::Cast { expr, to, .. } if to.ty == Type::Record => self.fields_of(expr),
             Expr::Row(items, Some(names)) => {
                 Some(names.iter().cloned().zip(items.iter().map(Expr::ty)).collect())
             }

@@ -90,9 +90,13 @@ impl Binder<'_> {
             }
             Ast::AlterSequence { name, if_exists, options } => self.alter_sequence(name, *if_exists, options),
             Ast::CreateView(create) => self.create_view(create),
-            Ast::CreateType { name, labels } => {
-                Ok(Statement::CreateType { name: self.new_name(name, false)?, labels: labels.clone() })
-            }
+            Ast::CreateType { name, labels } => Ok(Statement::CreateType {
+                name: self.new_name(name, false)?,
+                labels: labels.clone(),
+                kind: catalog::TypeKind::Enum,
+            }),
+            Ast::DefineType { name, definition } => self.define_type(name, definition),
+            Ast::AlterDomain { name, change } => self.alter_domain(name, change),
             Ast::AlterType { name, change } => self.alter_type(name, change),
             Ast::CreateSchema { name, if_not_exists, owner, elements } => {
                 self.create_schema(name.as_ref(), *if_not_exists, owner.as_ref(), elements)

@@ -50,6 +50,25 @@ pub fn bind_default(text: &str, ty: ColumnType, catalog: &dyn CatalogView) -> Re
     })
 }
 
+/// What the constraints of a domain call the value.
+pub const DOMAIN_VALUE: &str = "value";
+
+/// Binds a stored expression of a domain. Its only column is the value, which has the base type.
+///
+/// # Errors
+/// Those of binding.
+pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView) -> Result<Expr> {
+    alone(catalog, |b| b.over_row("", &[(DOMAIN_VALUE.into(), base)], &parse_expr(text)?, Clause::Check))
+}
+
+/// Binds the value of a column that a statement does not set.
+///
+/// # Errors
+/// Those of binding.
+pub fn bind_column_default(column: &ColumnDescriptor, catalog: &dyn CatalogView) -> Result<Expr> {
+    alone(catalog, |b| b.default_of(column))
+}
+
 /// Binds the expressions of an index.
 ///
 /// # Errors
@@ -122,7 +141,8 @@ impl Binder<'_> {
         self.levels.push(level);
         let bound = self.expr(e);
         self.levels.pop();
-        let bound = self.resolve_unknown(bound?)?;
+        // A literal in USING gets the new type of the column.
+        let bound = if clause == Clause::Using { bound? } else { self.resolve_unknown(bound?)? };
         Ok(bound.remap_columns(&|id| id.wrapping_sub(first)))
     }
 
@@ -145,8 +165,15 @@ impl Binder<'_> {
             };
             return self.coerce_assignment(call, 0, column.ty, &column.name);
         }
-        let Some(text) = &column.default else {
-            return Ok(Expr::Const(Datum::Null, column.ty.ty));
+        let domain = column.ty.domain().and_then(|oid| self.catalog.type_by_id(catalog::DescriptorId(oid)));
+        let of_domain = || domain.as_ref()?.domain()?.default.as_ref();
+        let Some(text) = column.default.as_ref().or_else(of_domain) else {
+            let null = Expr::Const(Datum::Null, column.ty.ty);
+            return if domain.is_some() {
+                self.coerce_assignment(null, 0, column.ty, &column.name)
+            } else {
+                Ok(null)
+            };
         };
         let parsed = parse_expr(text).map_err(without_position)?;
         let mut level = Level::new();

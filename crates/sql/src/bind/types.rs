@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, TypeDescriptor};
 use datum::error::sqlstate;
-use datum::{Error, Result, Type};
+use datum::{ColumnType, Error, Result, Type};
 
 use super::Binder;
 use super::ddl::full;
@@ -26,24 +26,39 @@ impl Binder<'_> {
         }
     }
 
-    /// The type of an expression or column by name. `_name` means its array type.
-    pub(super) fn user_type(&mut self, name: &[Name]) -> Result<Option<Type>> {
-        let (mut found, mut array) = (self.find_type(name)?, false);
-        if let (None, [path @ .., last]) = (&found, name)
-            && let Some(element) = last.text.strip_prefix('_')
-        {
-            let mut name = path.to_vec();
-            name.push(Name { text: element.into(), ..last.clone() });
-            found = self.find_type(&name)?;
-            array = true;
+    /// The type of an expression or column by name: a type, a domain, or the row type of a table. `_name` means its
+    /// array type.
+    pub(super) fn user_type(&mut self, name: &[Name]) -> Result<Option<ColumnType>> {
+        if let Some((id, found)) = self.type_or_table(name)? {
+            self.note_object(id, name, false);
+            return Ok(Some(found));
         }
-        let Some(found) = found else { return Ok(None) };
-        if !array {
-            self.note_object(found.id, name, false);
+        let [path @ .., last] = name else { return Ok(None) };
+        let Some(element) = last.text.strip_prefix('_') else { return Ok(None) };
+        let name = [path, &[Name { text: element.into(), ..last.clone() }][..]].concat();
+        let found = self.type_or_table(&name)?;
+        Ok(found.and_then(|(_, found)| Some(ColumnType { ty: found.ty.array_of()?, ..found })))
+    }
+
+    fn type_or_table(&mut self, name: &[Name]) -> Result<Option<(DescriptorId, ColumnType)>> {
+        let find = |schema: DescriptorId, name: &str| match self.catalog.user_type(schema, name) {
+            Some(found) => Some((found.id, found.column_type(self.catalog.type_of(&found)))),
+            None => {
+                self.catalog.table(schema, name).map(|table| (table.id, self.catalog.row_type(&table).into()))
+            }
+        };
+        let in_public = match (name, self.stored_text) {
+            ([name], true) => self.catalog.schema("public").and_then(|public| find(public.id, name)),
+            _ => None,
+        };
+        let found = match in_public.map_or_else(|| self.look_up(name, find), |found| Ok(Some(found))) {
+            Err(e) if e.code() == sqlstate::INVALID_SCHEMA_NAME => None,
+            other => other?,
+        };
+        if let Some((id, _)) = found {
+            self.depend_on_type(id);
         }
-        self.depend_on_type(found.id);
-        let ty = self.catalog.type_of(&found);
-        Ok(if array { ty.array_of() } else { Some(ty) })
+        Ok(found)
     }
 
     /// Records that the statement uses a type, so that DROP TYPE and ALTER TYPE find it.

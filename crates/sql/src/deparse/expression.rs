@@ -104,6 +104,14 @@ impl Show<'_> {
     }
 
     fn show_here(&mut self, expr: &Expr, implicit: bool) {
+        if let Some(check) = datum::domains::as_check_call(expr) {
+            if check.to.named_domain().is_none() || !(check.explicit || implicit) {
+                return self.show(check.value, implicit);
+            }
+            self.push("(");
+            self.show(check.value, false);
+            return self.push(&format!(")::{}", check.shown));
+        }
         match expr {
             Expr::Const(value, ty) => self.constant(value, *ty),
             Expr::Column(i, _) => {
@@ -188,6 +196,13 @@ impl Show<'_> {
                 self.call(if *greatest { "GREATEST" } else { "LEAST" }, args)
             }
             Expr::Cast { expr, to, explicit } => {
+                if to.ty == Type::Record {
+                    return self.show(expr, implicit);
+                }
+                if matches!(**expr, Expr::Row(..)) && to.ty.is_row() {
+                    self.show(expr, false);
+                    return self.push(&format!("::{to}"));
+                }
                 if !explicit && !implicit {
                     return self.show(expr, false);
                 }
@@ -245,7 +260,10 @@ impl Show<'_> {
             Expr::Field(inner, i, _) => {
                 self.push("(");
                 self.show(inner, true);
-                self.push(&format!(").f{}", i + 1));
+                match inner.ty().composite().and_then(|found| found.fields().get(*i as usize)) {
+                    Some(field) => self.push(&format!(").{}", quote_identifier(&field.name))),
+                    None => self.push(&format!(").f{}", i + 1)),
+                }
             }
         }
     }

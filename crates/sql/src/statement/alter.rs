@@ -146,7 +146,7 @@ pub enum NameChange {
     Owner(String),
 }
 
-/// ALTER TYPE of an enum.
+/// ALTER TYPE and ALTER DOMAIN.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AlterType {
     /// ADD VALUE.
@@ -165,8 +165,34 @@ pub enum AlterType {
         /// New name.
         new_name: String,
     },
+    /// ADD, DROP, ALTER and RENAME ATTRIBUTE.
+    Attributes {
+        /// The composite type after the changes.
+        result: catalog::CompositeDescriptor,
+        /// Notices about attributes that do not exist.
+        skipped: Vec<String>,
+    },
+    /// A change of a domain's default or constraints.
+    Domain(AlterDomain),
     /// RENAME TO, SET SCHEMA, OWNER TO.
     Name(NameChange),
+}
+
+/// A change of a domain's default or constraints. Expressions are SQL text.
+#[derive(Clone, Debug, PartialEq)]
+pub enum AlterDomain {
+    /// SET DEFAULT, DROP DEFAULT.
+    SetDefault(Option<String>),
+    /// SET NOT NULL, DROP NOT NULL.
+    SetNotNull(bool),
+    /// ADD CHECK, and whether it is NOT VALID. The name is empty if the statement gives none.
+    AddCheck(catalog::CheckDescriptor, bool),
+    /// DROP CONSTRAINT, and whether it has IF EXISTS.
+    DropConstraint(String, bool),
+    /// RENAME CONSTRAINT, with the new name.
+    RenameConstraint(String, String),
+    /// VALIDATE CONSTRAINT.
+    Validate(String),
 }
 
 /// ALTER DATABASE.

@@ -88,6 +88,8 @@ pub enum Statement {
         name: NewName,
         /// Its values in their order.
         labels: Vec<String>,
+        /// What it is. The OIDs of its parts are not assigned yet, and constraints may have no names.
+        kind: catalog::TypeKind,
     },
     /// ALTER TYPE.
     AlterType {

@@ -90,6 +90,10 @@ pub enum DropObject {
 /// The object of a comment.
 #[derive(Clone, Debug)]
 pub enum CommentObject {
+    /// An attribute of a composite type, by its id.
+    Attribute(Arc<TypeDescriptor>, ColumnId),
+    /// A constraint of a domain, by its OID.
+    DomainConstraint(Arc<TypeDescriptor>, DescriptorId),
     /// A table or view, or one of its columns.
     Table(Arc<TableDescriptor>, Option<ColumnId>),
     /// An index.

@@ -357,6 +357,10 @@ impl Binder<'_> {
 
     /// A column's value under its new type.
     fn assignment_cast(&self, old: Expr, from: ColumnType, to: ColumnType) -> Option<Expr> {
+        if to.typmod < -1 {
+            let value = self.assignment_cast(old, from, to.ty.into())?;
+            return Some(datum::domains::check_call(value, to, false, &self.catalog.type_name(to)));
+        }
         if from.ty == to.ty {
             if from.typmod == to.typmod || to.typmod < 0 {
                 return Some(old);

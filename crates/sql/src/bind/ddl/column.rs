@@ -79,9 +79,9 @@ impl Binder<'_> {
                             "multiple default values specified for column \"{name}\" of table \"{table}\""
                         ));
                     }
-                    // DEFAULT NULL is the same as no default.
+                    // DEFAULT NULL is the same as no default, unless it overrides that of a domain.
                     let text = self.default_text(e, ty, &name)?;
-                    if !matches!(e.kind, ExprKind::Null) {
+                    if !matches!(e.kind, ExprKind::Null) || ty.domain().is_some() {
                         spec.default = Some(text);
                     }
                 }
@@ -173,7 +173,7 @@ impl Binder<'_> {
         Ok((spec, constraints))
     }
 
-    fn check_collation(&mut self, collation: &[Name], ty: ColumnType) -> Result<()> {
+    pub(super) fn check_collation(&mut self, collation: &[Name], ty: ColumnType) -> Result<()> {
         if ty.ty.facts().collation == 0 {
             return Err(Error::new(
                 sqlstate::DATATYPE_MISMATCH,

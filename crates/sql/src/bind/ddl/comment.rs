@@ -22,6 +22,8 @@ impl Binder<'_> {
             },
             CommentOn::Object(ObjectKind::Sequence, name) => CommentObject::Sequence(self.sequence(name)?),
             CommentOn::Object(ObjectKind::Type, name) => CommentObject::Type(self.named_type(name)?),
+            CommentOn::Object(ObjectKind::Domain, name) => CommentObject::Type(self.named_domain(name)?.0),
+            CommentOn::DomainConstraint(name, domain) => self.domain_constraint(name, domain)?,
             CommentOn::Object(ObjectKind::Schema, name) => CommentObject::Schema(full(name)),
             CommentOn::Object(ObjectKind::Database, name) => CommentObject::Database(full(name)),
             CommentOn::Object(ObjectKind::Role, name) => CommentObject::Role(full(name)),
@@ -33,6 +35,13 @@ impl Binder<'_> {
                     return Err(
                         Error::new(sqlstate::SYNTAX_ERROR, "column name must be qualified").at(at(name))
                     );
+                }
+                if let (None, Some(ty)) = (self.find_table(table)?, self.find_type(table)?)
+                    && let Some(composite) = ty.composite()
+                {
+                    let field = composite.fields.iter().find(|field| field.name == column.text);
+                    let id = field.ok_or_else(|| no_column(column, Some(&ty.name)))?.id;
+                    return Ok(CommentObject::Attribute(ty, id));
                 }
                 let table = self.table(table)?;
                 let id = table

@@ -106,7 +106,7 @@ impl Binder<'_> {
                 }
                 None => None,
             },
-            ObjectKind::Type => self.find_type(name)?.map(DropObject::Type),
+            ObjectKind::Type | ObjectKind::Domain => self.type_to_drop(name, kind)?.map(DropObject::Type),
         })
     }
 }
@@ -118,7 +118,7 @@ fn object_word(kind: ObjectKind) -> &'static str {
         ObjectKind::MaterializedView => "materialized view",
         ObjectKind::Index => "index",
         ObjectKind::Sequence => "sequence",
-        ObjectKind::Type => "type",
+        ObjectKind::Type | ObjectKind::Domain => "type",
         ObjectKind::Schema => "schema",
         ObjectKind::Database => "database",
         ObjectKind::Role => "role",

@@ -8,6 +8,7 @@ mod column;
 mod comment;
 mod constraint;
 mod create_table;
+mod domain;
 mod drop;
 mod grant;
 mod index;

@@ -22,6 +22,7 @@ impl Binder<'_> {
         }
         let l = self.expr(left)?;
         let r = self.expr(right)?;
+        let (l, r) = self.comparable_rows((l, left.pos), (r, right.pos))?;
         if let (Expr::Row(a, _), Expr::Row(b, _)) = (&l, &r)
             && matches!(op.symbol.as_str(), "=" | "<>" | "<" | "<=" | ">" | ">=")
         {
@@ -131,6 +132,7 @@ impl Binder<'_> {
                 return Ok(self.is_null(other, !negated));
             }
         }
+        let (l, r) = self.comparable_rows((l, left.pos), (r, right.pos))?;
         if let (Expr::Row(a, _), Expr::Row(b, _)) = (&l, &r) {
             if a.len() != b.len() {
                 return Err(Error::new(
@@ -249,7 +251,7 @@ impl Binder<'_> {
 
 /// The fields of a row, without the test whether an outer join has the row.
 pub(super) fn present_row(value: Expr) -> Expr {
-    match value {
+    match crate::bind::composite::untyped_row(value) {
         Expr::Case { whens, otherwise: Some(row), .. }
             if matches!(whens.as_slice(), [(Expr::And(_), Expr::Const(Datum::Null, Type::Record))])
                 && matches!(*row, Expr::Row(_, Some(_))) =>

@@ -191,10 +191,20 @@ impl Binder<'_> {
             ExprKind::Row(items) => {
                 let mut out = Vec::with_capacity(items.len());
                 for item in self.with_variable_fields(items)?.iter() {
-                    match (&item.kind, present_row(self.expr(item)?)) {
+                    if let ExprKind::FieldStar(inner) = &item.kind {
+                        let whole = self.expr(inner)?;
+                        out.extend(self.all_fields(whole, item.pos)?.into_iter().map(|(_, field)| field));
+                        continue;
+                    }
+                    let bound = self.expr(item)?;
+                    if let Expr::Param(i, Type::Unknown) = bound {
+                        self.row_params.push(i);
+                    }
+                    let is_star = matches!(item.kind, ExprKind::Star(_));
+                    match if is_star { present_row(bound) } else { bound } {
                         // ROW(t.*) has the fields of t.
-                        (ExprKind::Star(_), Expr::Row(fields, _)) => out.extend(fields),
-                        (_, bound) => out.push(self.resolve_unknown(bound)?),
+                        Expr::Row(fields, _) if is_star => out.extend(fields),
+                        bound => out.push(self.resolve_unknown(bound)?),
                     }
                 }
                 Ok(Expr::Row(out, None))
@@ -253,16 +263,7 @@ impl Binder<'_> {
                     }
                 }
                 let whole = self.expr(inner)?;
-                if let Some(fields) = self.fields_of(&whole)
-                    && let Some(at) = fields.iter().position(|(field, _)| *field == name.text)
-                {
-                    return Ok(Expr::Field(Box::new(whole), at as u32, fields[at].1));
-                }
-                Err(Error::new(
-                    sqlstate::UNDEFINED_COLUMN,
-                    format!("could not identify column \"{}\" in record data type", name.text),
-                )
-                .at(name.pos as usize))
+                self.field(whole, name, pos)
             }
             ExprKind::FieldStar(_) => Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
@@ -315,6 +316,16 @@ impl Binder<'_> {
     /// IS NULL of a value or, field by field, of a row.
     fn is_null(&mut self, value: Expr, negated: bool) -> Expr {
         let value = present_row(value);
+        if let (true, Some(composite)) = (negated, value.ty().composite()) {
+            // IS NOT NULL is true if no field is NULL.
+            let field = |(at, field): (u32, &datum::composite::Field)| {
+                let ty = field.ty.ty;
+                let (left, right) =
+                    (Expr::Field(Box::new(value.clone()), at, ty), Expr::Const(Datum::Null, ty));
+                Expr::IsDistinct { left: Box::new(left), right: Box::new(right), negated: false }
+            };
+            return Expr::And((0..).zip(composite.fields()).map(field).collect());
+        }
         if let Expr::Row(items, _) = value {
             let tests = items
                 .into_iter()
@@ -366,6 +377,9 @@ impl Binder<'_> {
         // ARRAY[…]::type[]: the elements are cast one by one.
         if let (ExprKind::Array(items), Some(element)) = (&inner.kind, to.element()) {
             let array = self.array(items, inner.pos, Some(element))?;
+            if to.typmod < -1 {
+                return Ok(datum::domains::check_call(array, to, true, &self.catalog.type_name(to)));
+            }
             return Ok(array);
         }
         let bound = self.expr(inner)?;
@@ -374,8 +388,11 @@ impl Binder<'_> {
         let at = if matches!(bound, Expr::Const(_, Type::Unknown)) { inner.pos } else { pos };
         match self.try_coerce(bound, at, to, Coercion::Explicit)? {
             Some(found) => Ok(found),
-            None => Err(Error::new(sqlstate::CANNOT_COERCE, format!("cannot cast type {from} to {}", to.ty))
-                .at(pos as usize)),
+            None => Err(Error::new(
+                sqlstate::CANNOT_COERCE,
+                format!("cannot cast type {from} to {}", self.catalog.type_name(to)),
+            )
+            .at(pos as usize)),
         }
     }
 

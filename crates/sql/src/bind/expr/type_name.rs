@@ -27,10 +27,21 @@ impl Binder<'_> {
             }
             _ => None,
         };
-        let base = match base {
-            Some(base) => base,
+        let named = match base {
+            Some(base) => ColumnType::plain(base),
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };
+        let base = named.ty;
+        if named.named_domain().is_some() {
+            if !ty.modifiers.is_empty() {
+                let message =
+                    format!("type modifier is not allowed for type \"{}\"", self.catalog.type_name(named));
+                return Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(at));
+            }
+            let full = if ty.array { base.array_of() } else { Some(base) };
+            let full = full.ok_or_else(|| Error::unsupported("an array of a domain over an array").at(at))?;
+            return Ok(ColumnType { ty: full, ..named });
+        }
         if base == Type::Unknown || base == Type::Void {
             return Err(Error::new(
                 sqlstate::INVALID_TABLE_DEFINITION,

@@ -315,16 +315,8 @@ impl Binder<'_> {
                         continue;
                     }
                     let whole = self.in_clause(clause, |b| b.expr(inner))?;
-                    let Some(fields) = self.fields_of(&whole) else {
-                        return Err(Error::new(
-                            sqlstate::FEATURE_NOT_SUPPORTED,
-                            "row expansion via \"*\" is not supported here",
-                        )
-                        .at(pos as usize));
-                    };
-                    for (i, (name, ty)) in fields.iter().enumerate() {
-                        let expr = Expr::Field(Box::new(whole.clone()), i as u32, *ty);
-                        out.push(Item { expr, name: name.clone(), pos, hidden: false });
+                    for (name, expr) in self.all_fields(whole, pos)? {
+                        out.push(Item { expr, name, pos, hidden: false });
                     }
                 }
                 kind => {

@@ -333,6 +333,8 @@ pub enum AlterType {
     },
     /// RENAME VALUE … TO …
     RenameValue(String, String),
+    /// ADD, DROP, ALTER or RENAME ATTRIBUTE
+    Attributes(Vec<super::AlterAttribute>),
     /// RENAME TO, SET SCHEMA, OWNER TO
     Name(AlterAction),
 }
@@ -340,6 +342,8 @@ pub enum AlterType {
 /// Kinds of objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectKind {
+    /// DOMAIN
+    Domain,
     /// TABLE
     Table,
     /// VIEW
@@ -363,6 +367,8 @@ pub enum ObjectKind {
 /// Object of COMMENT ON.
 #[derive(Clone, Debug)]
 pub enum CommentOn {
+    /// CONSTRAINT name ON DOMAIN
+    DomainConstraint(Name, QName),
     /// A table, view, index, sequence, schema, database or role.
     Object(ObjectKind, QName),
     /// COLUMN

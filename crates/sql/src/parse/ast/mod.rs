@@ -6,12 +6,14 @@ mod dml;
 mod expr;
 mod inheritance;
 mod query;
+mod types;
 
 pub use ddl::*;
 pub use dml::*;
 pub use expr::*;
 pub use inheritance::*;
 pub use query::*;
+pub use types::*;
 
 use smol_str::SmolStr;
 
@@ -116,6 +118,14 @@ pub enum Statement {
     CreateType {
         name: QName,
         labels: Vec<String>,
+    },
+    DefineType {
+        name: QName,
+        definition: Box<TypeDefinition>,
+    },
+    AlterDomain {
+        name: QName,
+        change: Box<AlterDomain>,
     },
     AlterType {
         name: QName,

@@ -10,6 +10,11 @@ use crate::parse::parser::Parser;
 impl Parser<'_> {
     pub(crate) fn column_def(&mut self) -> Result<ColumnDef> {
         let name = self.col_id()?;
+        self.column_def_after(name)
+    }
+
+    /// The type and the constraints of a column or a domain.
+    pub(super) fn column_def_after(&mut self, name: Name) -> Result<ColumnDef> {
         let ty = self.type_name()?;
         self.column_constraints(name, ty)
     }

@@ -20,6 +20,7 @@ impl Parser<'_> {
             K::INDEX => CommentOn::Object(ObjectKind::Index, self.qname()?),
             K::SEQUENCE => CommentOn::Object(ObjectKind::Sequence, self.qname()?),
             K::TYPE => CommentOn::Object(ObjectKind::Type, self.qname()?),
+            K::DOMAIN => CommentOn::Object(ObjectKind::Domain, self.qname()?),
             K::SCHEMA => CommentOn::Object(ObjectKind::Schema, vec![self.col_id()?]),
             K::DATABASE => CommentOn::Object(ObjectKind::Database, vec![self.col_id()?]),
             K::ROLE => CommentOn::Object(ObjectKind::Role, vec![self.col_id()?]),
@@ -27,10 +28,12 @@ impl Parser<'_> {
             K::CONSTRAINT => {
                 let name = self.col_id()?;
                 self.expect(K::ON)?;
-                if self.is(K::DOMAIN) {
-                    return self.refuse("COMMENT ON CONSTRAINT of a domain");
+                if self.is(K::DOMAIN) && self.kw_at(1) != K::IS {
+                    self.next();
+                    CommentOn::DomainConstraint(name, self.qname()?)
+                } else {
+                    CommentOn::Constraint(name, self.qname()?)
                 }
-                CommentOn::Constraint(name, self.qname()?)
             }
             K::IDENT => return Err(self.error_at(t)),
             _ => {

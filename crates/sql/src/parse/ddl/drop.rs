@@ -24,7 +24,7 @@ impl Parser<'_> {
             }
             K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.refuse("DROP FUNCTION"),
             K::TYPE => ObjectKind::Type,
-            K::DOMAIN => return self.refuse("DROP DOMAIN"),
+            K::DOMAIN => ObjectKind::Domain,
             K::TRIGGER => return self.refuse("DROP TRIGGER"),
             K::EXTENSION => return self.refuse("DROP EXTENSION"),
             K::POLICY => {

@@ -95,13 +95,13 @@ impl Parser<'_> {
             K::SEQUENCE => ObjectKind::Sequence,
             K::SCHEMA => ObjectKind::Schema,
             K::DATABASE => ObjectKind::Database,
-            K::TYPE => {
+            K::TYPE | K::DOMAIN => {
                 return Ok(self.objects_or_skip(|p| Ok(GrantOn::Named(ObjectKind::Type, p.qname_list()?))));
             }
             K::FUNCTION | K::PROCEDURE | K::ROUTINE => {
                 return Ok(self.objects_or_skip(|p| Ok(GrantOn::Functions(p.list(Self::signature)?))));
             }
-            other @ (K::DOMAIN | K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::LARGE | K::PARAMETER) => {
+            other @ (K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::LARGE | K::PARAMETER) => {
                 let what = format!("a privilege ON {}", other.text().to_uppercase());
                 return Ok(self.skip_objects(Error::unsupported(what)));
             }

@@ -7,6 +7,7 @@ mod comment;
 mod constraint;
 mod create_table;
 mod database;
+mod domain;
 mod drop;
 mod grant;
 mod index;
@@ -85,7 +86,7 @@ impl Parser<'_> {
                 self.next();
                 self.create_type()
             }
-            K::DOMAIN => self.refuse("CREATE DOMAIN"),
+            K::DOMAIN => self.create_domain(),
             K::EXTENSION => {
                 self.next();
                 self.create_extension()
@@ -206,7 +207,7 @@ impl Parser<'_> {
             K::POLICY => self.alter_policy(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
-            K::DOMAIN => self.refuse("ALTER DOMAIN"),
+            K::DOMAIN => self.alter_domain(),
             K::FUNCTION
             | K::PROCEDURE
             | K::ROUTINE

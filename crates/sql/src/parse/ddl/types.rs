@@ -10,8 +10,17 @@ impl Parser<'_> {
     /// After CREATE TYPE.
     pub(super) fn create_type(&mut self) -> Result<Statement> {
         let name = self.qname()?;
+        if self.is(K::AS) && self.is_punct_at(1, b'(') {
+            self.i += 2;
+            let attributes = if self.is_punct(b')') { Vec::new() } else { self.list(Self::attribute)? };
+            self.expect_punct(b')')?;
+            return Ok(Statement::DefineType {
+                name,
+                definition: Box::new(TypeDefinition::Composite(attributes)),
+            });
+        }
         if !(self.is(K::AS) && self.kw_at(1) == K::ENUM) {
-            return self.refuse("CREATE TYPE of other types than enums");
+            return self.refuse("CREATE TYPE of other types than enums and composite types");
         }
         self.i += 2;
         self.expect_punct(b'(')?;
@@ -33,17 +42,66 @@ impl Parser<'_> {
             let value = self.string()?;
             self.expect(K::TO)?;
             AlterType::RenameValue(value, self.string()?)
-        } else if self.eat_all(&[K::RENAME, K::TO]) {
-            AlterType::Name(AlterAction::RenameTo(self.col_id()?))
-        } else if self.eat_all(&[K::SET, K::SCHEMA]) {
-            AlterType::Name(AlterAction::SetSchema(self.col_id()?))
-        } else if self.eat_all(&[K::OWNER, K::TO]) {
-            AlterType::Name(AlterAction::OwnerTo(self.role()?))
+        } else if let Some(action) = self.type_name_change()? {
+            AlterType::Name(action)
+        } else if self.kw_at(1) == K::ATTRIBUTE {
+            AlterType::Attributes(self.list(Self::alter_attribute)?)
         } else if matches!(self.kw(), K::ADD | K::DROP | K::ALTER | K::RENAME | K::SET) {
             return self.refuse("this form of ALTER TYPE");
         } else {
             return Err(self.error());
         };
         Ok(Statement::AlterType { name, change })
+    }
+
+    /// RENAME TO, SET SCHEMA or OWNER TO of a type or a domain.
+    pub(super) fn type_name_change(&mut self) -> Result<Option<AlterAction>> {
+        Ok(if self.eat_all(&[K::RENAME, K::TO]) {
+            Some(AlterAction::RenameTo(self.col_id()?))
+        } else if self.eat_all(&[K::SET, K::SCHEMA]) {
+            Some(AlterAction::SetSchema(self.col_id()?))
+        } else if self.eat_all(&[K::OWNER, K::TO]) {
+            Some(AlterAction::OwnerTo(self.role()?))
+        } else {
+            None
+        })
+    }
+
+    fn attribute(&mut self) -> Result<ColumnDef> {
+        let (name, ty, pos) = (self.col_id()?, self.type_name()?, self.pos());
+        let mut constraints = Vec::new();
+        if self.eat(K::COLLATE) {
+            let kind = ColumnConstraintKind::Collate(self.qname()?);
+            constraints.push(ColumnConstraint {
+                name: None,
+                kind,
+                attributes: ConstraintAttributes::default(),
+                pos,
+            });
+        }
+        Ok(ColumnDef { name, ty, constraints })
+    }
+
+    fn alter_attribute(&mut self) -> Result<AlterAttribute> {
+        let action = if self.eat_all(&[K::ADD, K::ATTRIBUTE]) {
+            AlterAttribute::Add(self.attribute()?)
+        } else if self.eat_all(&[K::DROP, K::ATTRIBUTE]) {
+            let if_exists = self.if_exists();
+            AlterAttribute::Drop(self.col_id()?, if_exists)
+        } else if self.eat_all(&[K::ALTER, K::ATTRIBUTE]) {
+            let name = self.col_id()?;
+            self.eat_all(&[K::SET, K::DATA]);
+            self.expect(K::TYPE)?;
+            AlterAttribute::SetType(name, self.type_name()?)
+        } else if self.eat_all(&[K::RENAME, K::ATTRIBUTE]) {
+            let name = self.col_id()?;
+            self.expect(K::TO)?;
+            AlterAttribute::Rename(name, self.col_id()?)
+        } else {
+            return Err(self.error());
+        };
+        // CASCADE is about typed tables, which do not exist.
+        self.cascade();
+        Ok(action)
     }
 }

@@ -1,0 +1,204 @@
+//! DROP TYPE and DROP DOMAIN, and the end of a table's row type.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use catalog::*;
+use datum::error::sqlstate;
+use datum::{ColumnType, Error, Expr, Result, Type};
+
+use super::Ddl;
+use super::type_users::{texts, texts_name, type_id};
+
+/// An object that depends on a type.
+enum Dependent {
+    Column(DescriptorId, ColumnId),
+    Attribute(DescriptorId, ColumnId),
+    Domain(Arc<TypeDescriptor>),
+    View(DescriptorId),
+    Policy(DescriptorId, String),
+}
+
+/// A type that is being dropped.
+struct Dropped<'a> {
+    id: DescriptorId,
+    name: &'a str,
+    /// What SQL calls the type.
+    shown: String,
+    /// The object of the statement, for messages.
+    what: String,
+    /// A catalog that still has it.
+    catalog: &'a SessionCatalog,
+}
+
+impl Ddl<'_> {
+    /// Removes a type. With `cascade`, also the columns, attributes and domains of this type, and the views that name
+    /// it.
+    pub(super) async fn drop_type(
+        &mut self,
+        ty: &Arc<TypeDescriptor>,
+        cascade: bool,
+        named: &mut BTreeSet<DescriptorId>,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        if self.catalog().get(ty.id).is_none() {
+            return Ok(());
+        }
+        let catalog = self.state.session.catalog.clone();
+        let shown = self.catalog().shown_name(ty.schema, &ty.name);
+        let dropped =
+            Dropped { id: ty.id, name: &ty.name, what: format!("type {shown}"), shown, catalog: &catalog };
+        self.drop_dependents_of_type(&dropped, cascade, named, along).await?;
+        for check in ty.domain().iter().flat_map(|domain| &domain.checks) {
+            self.remove_attachments(check.oid)?;
+        }
+        self.remove(ty.id)
+    }
+
+    /// Handles the users of the row type of a table or view that the statement has dropped.
+    pub(super) async fn drop_row_type(
+        &mut self,
+        before: &SessionCatalog,
+        table: &TableDescriptor,
+        cascade: bool,
+    ) -> Result<()> {
+        let shown = before.snapshot.shown_name(table.schema, &table.name);
+        let kind = if table.kind == RelationKind::Table { "table" } else { "view" };
+        let dropped = Dropped {
+            id: table.id,
+            name: &table.name,
+            what: format!("{kind} {shown}"),
+            shown,
+            catalog: before,
+        };
+        let mut along = Vec::new();
+        self.drop_dependents_of_type(&dropped, cascade, &mut BTreeSet::new(), &mut along).await?;
+        self.report_cascade(&along);
+        Ok(())
+    }
+
+    async fn drop_dependents_of_type(
+        &mut self,
+        ty: &Dropped<'_>,
+        cascade: bool,
+        named: &mut BTreeSet<DescriptorId>,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        let dependents = self.dependents_of_type(ty, named);
+        if !dependents.is_empty() && !cascade {
+            return Err(still_needed(&ty.what, dependents.iter().map(|(_, what, on)| (what, on))));
+        }
+        named.extend(dependents.iter().filter_map(|(dependent, ..)| match dependent {
+            Dependent::View(view) => Some(*view),
+            _ => None,
+        }));
+        let mut columns = Vec::new();
+        for (dependent, what, _) in dependents {
+            along.push(what);
+            match dependent {
+                Dependent::Policy(table, name) => self.remove_policy(table, &name)?,
+                Dependent::View(view) if self.catalog().get(view).is_none() => {}
+                Dependent::View(view) => self.drop_relation(view, true, named, along)?,
+                Dependent::Domain(domain) => Box::pin(self.drop_type(&domain, true, named, along)).await?,
+                Dependent::Attribute(owner, id) => {
+                    let Some(mut new) = self.catalog().type_by_id(owner).map(|ty| (**ty).clone()) else {
+                        continue;
+                    };
+                    if let TypeKind::Composite(composite) = &mut new.kind {
+                        composite.fields.retain(|field| field.id != id);
+                        composite.comments.retain(|(on, _)| *on != id);
+                    }
+                    self.put_type(new)?;
+                    self.follow_fields(ty.catalog, owner)?;
+                }
+                Dependent::Column(table, id) => columns.push((table, id)),
+            }
+        }
+        for (table, column) in columns {
+            if let Some(table) = self.table(table).ok().filter(|table| table.column_ordinal(column).is_some())
+            {
+                self.alter_drop_column(&table, column, true).await?;
+            }
+        }
+        self.refuse_if_named(ty, named)
+    }
+
+    /// The dependents with their descriptions and the names of the types that they have.
+    fn dependents_of_type(
+        &self,
+        ty: &Dropped<'_>,
+        named: &BTreeSet<DescriptorId>,
+    ) -> Vec<(Dependent, String, String)> {
+        let catalog = self.catalog();
+        let is_it = |part: ColumnType| user_type_id(part) == Some(ty.id);
+        let mut found = Vec::new();
+        let mut push = |dependent, what, part: ColumnType| {
+            let is_array = matches!(part.ty, Type::Array(_)) && part.domain().is_none();
+            found.push((dependent, what, format!("{}{}", ty.shown, if is_array { "[]" } else { "" })));
+        };
+        for other in catalog.types(self.database()).filter(|other| !named.contains(&other.id)) {
+            if let Some(domain) = other.domain().filter(|domain| is_it(domain.base)) {
+                push(Dependent::Domain(other.clone()), self.describe(other.id), domain.base);
+            }
+            for field in
+                other.composite().iter().flat_map(|found| &found.fields).filter(|field| is_it(field.ty))
+            {
+                let what = format!("column {} of composite {}", field.name, self.describe(other.id));
+                push(Dependent::Attribute(other.id, field.id), what, field.ty);
+            }
+        }
+        for table in catalog.tables(self.database()).filter(|table| table.kind == RelationKind::Table) {
+            for column in table.columns.iter().filter(|column| is_it(column.ty)) {
+                let what = format!("column {} of table {}", column.name, table.name);
+                push(Dependent::Column(table.id, column.id), what, column.ty);
+            }
+        }
+        // The users of its array type come first, as in PostgreSQL's messages.
+        found.sort_by_key(|(_, _, on)| *on == ty.shown);
+        // DROP TABLE has handled the views and policies of a row type.
+        if catalog.get(ty.id).is_some() {
+            let views = self.views_over(ty.id).into_iter().filter(|view| !named.contains(view));
+            found.extend(views.map(|view| (Dependent::View(view), self.describe(view), ty.shown.clone())));
+            for (table, name) in self.policies_over(ty.id, None) {
+                let what = format!("policy {name} on {}", self.describe(table));
+                found.push((Dependent::Policy(table, name), what, ty.name.to_owned()));
+            }
+        }
+        found
+    }
+
+    /// Returns 2BP01 if a stored expression still names the type.
+    fn refuse_if_named(&self, ty: &Dropped<'_>, named: &BTreeSet<DescriptorId>) -> Result<()> {
+        let has_it =
+            |bound: Result<Expr>| bound.is_ok_and(|expr| expr.any(&|part| type_id(part) == Some(ty.id)));
+        let in_table = |table: &&Arc<TableDescriptor>| {
+            let binds = |text: &mut String| has_it(crate::expressions::over_table(text, table, ty.catalog));
+            texts_name(table, ty.name) && texts(&mut (***table).clone()).into_iter().any(binds)
+        };
+        let in_domain = |other: &&Arc<TypeDescriptor>| {
+            other.domain().filter(|_| other.id != ty.id && !named.contains(&other.id)).is_some_and(|domain| {
+                let base = ColumnType { ty: self.catalog().type_of(other), ..domain.base };
+                let mut texts = domain.checks.iter().map(|check| &check.expr).chain(&domain.default);
+                texts.any(|text| {
+                    text.contains(ty.name) && has_it(sql::bind_domain_expr(text, base, ty.catalog))
+                })
+            })
+        };
+        let table = self.catalog().tables(self.database()).find(in_table).map(|table| table.id);
+        match table.or_else(|| self.catalog().types(self.database()).find(in_domain).map(|domain| domain.id))
+        {
+            Some(user) => Err(still_needed(&ty.what, [(&self.describe(user), &ty.shown)])),
+            None => Ok(()),
+        }
+    }
+}
+
+fn still_needed<'a>(what: &str, dependents: impl IntoIterator<Item = (&'a String, &'a String)>) -> Error {
+    let lines = dependents.into_iter().map(|(dependent, ty)| format!("{dependent} depends on type {ty}"));
+    Error::new(
+        sqlstate::DEPENDENT_OBJECTS_STILL_EXIST,
+        format!("cannot drop {what} because other objects depend on it"),
+    )
+    .detail(lines.collect::<Vec<_>>().join("\n"))
+    .hint("Use DROP ... CASCADE to drop the dependent objects too.")
+}

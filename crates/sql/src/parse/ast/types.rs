@@ -1,0 +1,44 @@
+//! Composite types and domains.
+
+use super::{AlterAction, ColumnDef, Expr, Name, TypeName};
+
+/// The definition in CREATE TYPE … AS (…) or CREATE DOMAIN.
+#[derive(Clone, Debug)]
+pub enum TypeDefinition {
+    /// The attributes of a composite type. Their only constraint is COLLATE.
+    Composite(Vec<ColumnDef>),
+    /// The base type and the constraints of a domain, written like those of a column.
+    Domain(ColumnDef),
+}
+
+/// An action of ALTER TYPE on a composite type.
+#[derive(Clone, Debug)]
+pub enum AlterAttribute {
+    /// ADD ATTRIBUTE
+    Add(ColumnDef),
+    /// DROP ATTRIBUTE, and whether it has IF EXISTS.
+    Drop(Name, bool),
+    /// ALTER ATTRIBUTE … TYPE
+    SetType(Name, TypeName),
+    /// RENAME ATTRIBUTE … TO …
+    Rename(Name, Name),
+}
+
+/// ALTER DOMAIN.
+#[derive(Clone, Debug)]
+pub enum AlterDomain {
+    /// SET DEFAULT, DROP DEFAULT
+    SetDefault(Option<Expr>),
+    /// SET NOT NULL, DROP NOT NULL
+    SetNotNull(bool),
+    /// ADD [CONSTRAINT name] CHECK, and whether it is NOT VALID.
+    AddCheck(Option<Name>, Expr, bool),
+    /// DROP CONSTRAINT, and whether it has IF EXISTS.
+    DropConstraint(Name, bool),
+    /// RENAME CONSTRAINT … TO …
+    RenameConstraint(Name, Name),
+    /// VALIDATE CONSTRAINT
+    Validate(Name),
+    /// RENAME TO, SET SCHEMA, OWNER TO
+    Name(AlterAction),
+}
