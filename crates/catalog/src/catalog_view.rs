@@ -40,6 +40,14 @@ pub trait CatalogView: Send + Sync {
     fn routines(&self, _schema: DescriptorId, _name: &str) -> Vec<Arc<crate::RoutineDescriptor>> {
         Vec::new()
     }
+    /// One of them by id.
+    fn routine_by_id(&self, _id: DescriptorId) -> Option<Arc<crate::RoutineDescriptor>> {
+        None
+    }
+    /// Whether users may have created any.
+    fn has_routines(&self) -> bool {
+        false
+    }
     /// An index by its name: the table it is on, and which.
     fn index(&self, schema: DescriptorId, name: &str) -> Option<(Arc<TableDescriptor>, IndexId)>;
     /// A type made by CREATE TYPE.

@@ -170,6 +170,14 @@ impl CatalogView for SessionCatalog {
         found
     }
 
+    fn routine_by_id(&self, id: DescriptorId) -> Option<Arc<RoutineDescriptor>> {
+        self.snapshot.present_routine(id).filter(|routine| routine.database == self.database)
+    }
+
+    fn has_routines(&self) -> bool {
+        self.snapshot.has_routines()
+    }
+
     fn index(&self, schema: DescriptorId, name: &str) -> Option<(Arc<TableDescriptor>, IndexId)> {
         match self.snapshot.relation(schema, name)? {
             Relation::Index(table, index) => Some((self.snapshot.table_by_id(table)?.clone(), index)),

@@ -348,6 +348,11 @@ impl Snapshot {
         }
     }
 
+    /// Whether any database has a function or procedure.
+    pub fn has_routines(&self) -> bool {
+        !self.routines.is_empty()
+    }
+
     /// The functions and procedures of this name, with their types as the catalog has them now.
     pub fn routines_named(&self, schema: DescriptorId, name: &str) -> Vec<Arc<RoutineDescriptor>> {
         if self.routines.is_empty() {

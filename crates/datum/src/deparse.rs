@@ -92,6 +92,12 @@ fn show_inner(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
             // Registers have their own numbers; EXPLAIN shows both alike, as PostgreSQL does.
             out.push_str(&if matches!(expr, Expr::Param(..)) { i + 1 } else { *i }.to_string());
         }
+        Expr::Call { function, args, .. } if function.name == crate::routine::NAME => {
+            let (_, name, args) = crate::routine::parts(args).unwrap_or_default();
+            out.push_str(&format!("{}(", quote_identifier(name)));
+            list(args, names, out);
+            out.push(')');
+        }
         Expr::Call { function, args, .. } => match (function.operator, args.as_slice()) {
             (Some(symbol), [left, right]) => {
                 out.push('(');

@@ -33,6 +33,7 @@ pub mod text;
 pub mod types;
 pub mod value;
 pub mod value_limit;
+pub mod variadic;
 pub mod window;
 pub mod wire;
 

@@ -6,7 +6,7 @@
 //! | | value | type |
 //! |---|---|---|
 //! | 0 | the id of the routine | oid |
-//! | 1 | its name, as stored expressions and EXPLAIN show it | text |
+//! | 1 | its name, for EXPLAIN | text |
 //! | 2 | NULL, or a row of NULLs with the columns that the caller expects | that of the result |
 //!
 //! A call needs a transaction, so it is never immutable for [`Expr::volatility`]: it is not folded, and not sent to a
@@ -82,6 +82,16 @@ pub fn parts(args: &[Expr]) -> Option<(u32, &str, &[Expr])> {
         }
         _ => None,
     }
+}
+
+/// The name and the arguments of a set-returning function in a plan, as the user has written them.
+pub fn shown<'a>(name: &'a str, args: &'a [Expr]) -> (&'a str, &'a [Expr]) {
+    parts(args).filter(|_| name == NAME).map_or((name, args), |(_, name, args)| (name, args))
+}
+
+/// Whether a set-returning function in a plan is a user's, and returns rows of known columns.
+pub fn returns_row(name: &str, args: &[Expr]) -> bool {
+    name == NAME && matches!(args.get(HEADER - 1), Some(Expr::Const(Datum::Record(_), _)))
 }
 
 /// The id of the routine, if the expression itself is a call of one.

@@ -81,7 +81,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("backslash_quote", "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), "Sets whether \"\\'\" is allowed in string literals."),
     s("block_size", "8192", Kind::Fixed, "Shows the size of a disk block."),
     s("bytea_output", "hex", Kind::Enum(&["hex", "escape"]), "Sets the output format for bytea."),
-    s("check_function_bodies", "on", Kind::Bool, "Accepted and ignored."),
+    s("check_function_bodies", "on", Kind::Bool, "CREATE FUNCTION and CREATE PROCEDURE check the body."),
     r("client_encoding", "UTF8", Kind::Special, "Sets the client's character set encoding."),
     s("client_min_messages", "notice", Kind::Enum(MESSAGE_LEVELS), "Sets the message levels that are sent to the client."),
     s("commit_delay", "0", Kind::Int(0, 100_000), "Accepted and ignored."),

@@ -133,6 +133,7 @@ pub(crate) fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
                     rows.push(keys::storage_span(table.storage_id));
                 }
             }
+            Descriptor::Routine(routine) if routine.schema == schema => {}
             Descriptor::Sequence(sequence) if sequence.schema == schema => {
                 rows.push(Span::point(keys::sequence(id)));
             }

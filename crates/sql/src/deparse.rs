@@ -32,6 +32,10 @@ pub fn qualified(schema: &str, name: &str) -> String {
 pub trait ShownNames {
     /// A relation in `'name'::regclass`.
     fn relation(&self, name: &str) -> Option<String>;
+    /// A user's function, and whether its last parameter is VARIADIC.
+    fn routine(&self, _id: catalog::DescriptorId) -> Option<(String, bool)> {
+        None
+    }
     /// A user's type, by the parts of its name.
     fn user_type(&self, name: &[ast::Name]) -> Option<String>;
 }

@@ -37,6 +37,11 @@ use datum::{Error, Expr, FormatSettings, Result, Type};
 
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
+pub use crate::bind::routine_body::{
+    ExpectedResult, RoutineParameters, bind_result, parse_body, result_columns,
+};
+pub use crate::bind::routine_call::stored_routine_name;
+pub use crate::bind::routine_of_text;
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{
     DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_table_expr,

@@ -30,9 +30,9 @@ pub struct RoutineDescriptor {
     pub set: bool,
     /// Its source.
     pub body: String,
-    /// The search path at its creation, if the body is `RETURN …` or `BEGIN ATOMIC … END` and not a string.
-    pub body_path: Option<Vec<String>>,
-    /// The relations and routines that its defaults, or a body that is not a string, refer to.
+    /// The body is `RETURN …` or `BEGIN ATOMIC … END` as in the SQL standard, and not a string.
+    pub has_standard_body: bool,
+    /// The objects that its signature, its defaults and a standard body refer to.
     pub depends_on: Vec<DescriptorId>,
     /// The declared volatility.
     pub volatility: Volatility,
@@ -143,7 +143,7 @@ impl RoutineDescriptor {
             returns: RoutineType::Exact(Type::Void),
             set: false,
             body: body.into(),
-            body_path: None,
+            has_standard_body: false,
             depends_on: Vec::new(),
             volatility: Volatility::Volatile,
             strict: false,
@@ -181,6 +181,18 @@ impl RoutineDescriptor {
             _ => None,
         })?;
         if wanted.is_array() { element.array_of() } else { Some(element) }
+    }
+
+    /// The objects that cannot be dropped without it.
+    pub fn dependencies(&self) -> Vec<DescriptorId> {
+        let types =
+            self.params.iter().map(|param| param.ty).chain([self.returns]).filter_map(RoutineType::exact);
+        let types = types.map(|ty| DescriptorId(ty.element().unwrap_or(ty).oid()));
+        let mut all: Vec<DescriptorId> = types.chain(self.depends_on.iter().copied()).collect();
+        all.retain(|id| id.0 >= super::FIRST_USER_ID);
+        all.sort_unstable();
+        all.dedup();
+        all
     }
 
     /// Whether both have the same input types.

@@ -33,7 +33,7 @@ impl Writer {
         self.routine_type(d.returns);
         self.flag(d.set);
         self.text(&d.body);
-        self.option(d.body_path.as_ref(), |w, path| w.list(path, |w, schema| w.text(schema)));
+        self.flag(d.has_standard_body);
         self.list(&d.depends_on, |w, id| w.id(*id));
         self.byte(match d.volatility {
             Volatility::Immutable => b'i',
@@ -82,7 +82,7 @@ impl Reader<'_> {
             returns: self.routine_type()?,
             set: self.flag()?,
             body: self.text()?,
-            body_path: self.option(|r| r.list(|r| r.text()))?,
+            has_standard_body: self.flag()?,
             depends_on: self.list(|r| r.id())?,
             volatility: match self.byte()? {
                 b'i' => Volatility::Immutable,
@@ -136,7 +136,7 @@ mod tests {
                 },
                 param("", Mode::Variadic, RoutineType::Polymorphic(Polymorphic::Array)),
             ],
-            body_path: Some(vec!["public".into()]),
+            has_standard_body: true,
             depends_on: vec![DescriptorId(20_000)],
             settings: vec![("search_path".into(), "app".into())],
             security_definer: true,

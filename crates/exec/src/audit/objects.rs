@@ -90,6 +90,9 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::CreateView(create) => new(&create.name),
         S::CreateSequence { name, .. } | S::CreateType { name, .. } => new(name),
         S::Refresh(refresh) => one(refresh.view.id),
+        S::CreateRoutine(create) => new(&create.name),
+        S::AlterRoutine(routine) => one(routine.id),
+        S::AlterRoutineName { routine, .. } => one(routine.id),
         S::AlterTable(alter) => one(alter.table.id),
         S::CreateIndex(create) => one(create.table.id),
         S::RenameIndex { table, .. } => one(table.id),
@@ -111,7 +114,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::Owned { roles, .. } => (Vec::new(), roles.iter().map(|role| quote(role)).collect()),
         S::Grant(grant) => match &grant.objects {
             GrantObjects::Named(_, ids)
-            | GrantObjects::All(_, ids)
+            | GrantObjects::All(_, _, ids)
             | GrantObjects::Defaults { schemas: ids, .. } => (ids.clone(), Vec::new()),
             GrantObjects::Roles => {
                 (Vec::new(), grant.change.privileges.iter().map(|(role, _)| quote(role)).collect())
@@ -123,6 +126,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
             CommentObject::Table(table, _)
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => one(table.id),
+            CommentObject::Routine(routine) => one(routine.id),
             CommentObject::Sequence(sequence) => one(sequence.id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)
@@ -138,6 +142,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
                     DropObject::Table(table) | DropObject::View(table) | DropObject::Index(table, _) => {
                         ids.push(table.id)
                     }
+                    DropObject::Routine(routine) => ids.push(routine.id),
                     DropObject::Sequence(sequence) => ids.push(sequence.id),
                     DropObject::Type(ty) => ids.push(ty.id),
                     DropObject::Schema(name) | DropObject::Database(name) | DropObject::Role(name) => {

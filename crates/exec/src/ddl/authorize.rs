@@ -80,6 +80,14 @@ impl Rules<'_> {
                 let known = ty.kind.parts();
                 self.use_types(result.fields.iter().map(|field| field.ty).filter(|ty| !known.contains(ty)))
             }
+            S::CreateRoutine(create) => {
+                self.create_in(create.name.schema)?;
+                let types =
+                    create.routine.params.iter().map(|param| param.ty).chain([create.routine.returns]);
+                self.use_types(types.filter_map(|ty| ty.exact()).map(ColumnType::plain))
+            }
+            S::AlterRoutine(routine) => rights.require_owner(routine.id),
+            S::AlterRoutineName { routine, change } => self.change_name(routine.id, change),
             S::CreateSequence { name, options, .. } => {
                 self.create_in(name.schema)?;
                 self.link(rights.user.role.id, options)
@@ -283,6 +291,7 @@ impl Rules<'_> {
             DropObject::Table(table) | DropObject::View(table) | DropObject::Index(table, _) => {
                 Some(table.id)
             }
+            DropObject::Routine(routine) => Some(routine.id),
             DropObject::Sequence(sequence) => Some(sequence.id),
             DropObject::Type(ty) => Some(ty.id),
             DropObject::Schema(name) => self.schema(name),
@@ -311,6 +320,7 @@ impl Rules<'_> {
             CommentObject::Table(table, _)
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => Some(table.id),
+            CommentObject::Routine(routine) => Some(routine.id),
             CommentObject::Sequence(sequence) => Some(sequence.id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)

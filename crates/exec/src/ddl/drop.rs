@@ -28,6 +28,8 @@ enum Dependent {
     Relation(DescriptorId),
     /// A policy: its table, and its name.
     Policy(DescriptorId, String),
+    /// A part of this table that calls a routine.
+    Caller(DescriptorId, super::routine_dependencies::Caller),
 }
 
 impl Ddl<'_> {
@@ -42,6 +44,9 @@ impl Ddl<'_> {
             match object {
                 DropObject::Table(table) | DropObject::View(table) => {
                     named.insert(table.id);
+                }
+                DropObject::Routine(routine) => {
+                    named.insert(routine.id);
                 }
                 DropObject::Sequence(sequence) => {
                     named.insert(sequence.id);
@@ -62,6 +67,12 @@ impl Ddl<'_> {
                 }
                 DropObject::Index(table, index) => {
                     self.drop_index(table.id, *index, drop.cascade, &mut along)?
+                }
+                DropObject::Routine(routine) => {
+                    if drop.cascade {
+                        self.drop_generated_callers(routine.id, &mut along).await?;
+                    }
+                    self.drop_relation(routine.id, drop.cascade, &mut named, &mut along)?;
                 }
                 DropObject::Sequence(sequence) => {
                     if self.catalog().get(sequence.id).is_some() {
@@ -117,6 +128,7 @@ impl Ddl<'_> {
             Some(Descriptor::Sequence(sequence)) => {
                 format!("sequence {}", name(sequence.schema, &sequence.name))
             }
+            Some(Descriptor::Routine(routine)) => self.describe_routine(routine),
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
             Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
             _ => format!("object {}", id.0),
@@ -129,6 +141,7 @@ impl Ddl<'_> {
                 format!("constraint {name} on {}", self.describe(*table))
             }
             Dependent::Policy(table, name) => format!("policy {name} on {}", self.describe(*table)),
+            Dependent::Caller(table, caller) => self.describe_caller(*table, caller),
             Dependent::View(id) | Dependent::Relation(id) => self.describe(*id),
             Dependent::Default(table, column) => {
                 let found = self.catalog().table_by_id(*table);
@@ -199,8 +212,20 @@ impl Ddl<'_> {
                     }
                 }
             }
+            Some(Descriptor::Routine(_)) => {
+                let callers = self.callers_of(id).into_iter().filter(|(table, _)| !named.contains(table));
+                out.extend(callers.map(|(table, caller)| Dependent::Caller(table, caller)));
+                out.extend(
+                    self.views_over(id).into_iter().filter(|view| !named.contains(view)).map(Dependent::View),
+                );
+                let policies =
+                    self.policies_over(id, None).into_iter().filter(|(table, _)| !named.contains(table));
+                out.extend(policies.map(|(table, name)| Dependent::Policy(table, name)));
+            }
             _ => {}
         }
+        let routines = self.routines_over(id).into_iter().filter(|routine| !named.contains(routine));
+        out.extend(routines.map(Dependent::Relation));
         out
     }
 
@@ -315,6 +340,7 @@ impl Ddl<'_> {
                 match dependent {
                     Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
                     Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
+                    Dependent::Caller(table, caller) => self.remove_caller(*table, caller)?,
                     Dependent::View(view) | Dependent::Relation(view) => {
                         if self.catalog().get(*view).is_none() || !named.insert(*view) {
                             continue;
@@ -521,7 +547,11 @@ impl Ddl<'_> {
             .map(|s| s.id);
         let types: Vec<Arc<TypeDescriptor>> =
             self.catalog().types(schema.database).filter(|t| t.schema == schema.id).cloned().collect();
-        let content: Vec<DescriptorId> = tables.chain(sequences).chain(types.iter().map(|t| t.id)).collect();
+        let routines = self.catalog().routines(schema.database).filter(|r| r.schema == schema.id);
+        let mut routines: Vec<DescriptorId> = routines.map(|routine| routine.id).collect();
+        routines.sort_unstable();
+        let content: Vec<DescriptorId> =
+            tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id)).collect();
         if !content.is_empty() && !drop.cascade {
             let dependents: Vec<Dependent> = content.iter().map(|id| Dependent::Relation(*id)).collect();
             return Err(self.refuse(&format!("schema {name}"), &dependents));
@@ -582,6 +612,7 @@ impl Ddl<'_> {
                 Descriptor::Table(t) if t.database == database.id => Some((id, Some(t.storage_id))),
                 Descriptor::Sequence(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Type(t) if t.database == database.id => Some((id, None)),
+                Descriptor::Routine(r) if r.database == database.id => Some((id, None)),
                 Descriptor::Schema(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Settings(s) if s.database == Some(database.id) => Some((id, None)),
                 _ => None,

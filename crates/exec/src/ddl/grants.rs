@@ -180,7 +180,7 @@ impl Ddl<'_> {
             GrantObjects::Named(kind, ids) => {
                 (*kind, ids.iter().filter_map(|id| catalog.object(*id)).collect())
             }
-            GrantObjects::All(kind, schemas) => {
+            GrantObjects::All(kind, only, schemas) => {
                 schemas.iter().try_for_each(|schema| rights.require(*schema, Privileges::USAGE))?;
                 if schemas
                     .iter()
@@ -189,6 +189,7 @@ impl Ddl<'_> {
                     self.tolerate(Error::unsupported("a privilege on all objects of a system schema"))?;
                 }
                 let all = catalog.descriptors().filter_map(|(id, _)| catalog.object(id));
+                let all = all.filter(|o| only.is_none_or(|only| only.noun() == o.noun));
                 (
                     *kind,
                     all.filter(|o| o.kind == *kind && o.schema.is_some_and(|id| schemas.contains(&id)))

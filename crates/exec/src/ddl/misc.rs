@@ -391,6 +391,7 @@ impl Ddl<'_> {
             CommentObject::Index(table, index) => {
                 table.index(*index).map(|i| i.oid).ok_or_else(|| crate::sequence::undefined(table.id))?
             }
+            CommentObject::Routine(routine) => routine.id,
             CommentObject::Sequence(sequence) => sequence.id,
             CommentObject::Type(ty) => ty.id,
             CommentObject::DomainConstraint(_, oid) => *oid,

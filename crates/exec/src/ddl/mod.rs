@@ -24,6 +24,8 @@ mod partitions;
 mod policies;
 mod rewrite;
 mod roles;
+mod routine_dependencies;
+mod routines;
 mod temporary;
 mod truncate;
 mod type_drop;
@@ -94,6 +96,9 @@ impl Ddl<'_> {
             }
             Statement::AlterSequence { sequence, options } => self.alter_sequence(sequence, options).await?,
             Statement::AlterSequenceName { sequence, change } => self.change_sequence(sequence, change)?,
+            Statement::CreateRoutine(create) => self.create_routine(create).await?,
+            Statement::AlterRoutine(routine) => self.alter_routine(routine)?,
+            Statement::AlterRoutineName { routine, change } => self.change_routine(routine, change)?,
             Statement::CreateView(create) => self.create_view(create).await?,
             Statement::CreateType { name, labels, kind } => self.create_type(name, labels, kind).await?,
             Statement::AlterType { ty, change } => self.alter_type(ty, change).await?,

@@ -28,6 +28,9 @@ impl Ddl<'_> {
                 let version = self.node.catalog.next_version();
                 Descriptor::Table(Arc::new(TableDescriptor { owner, version, ..(**t).clone() }))
             }
+            Descriptor::Routine(r) => {
+                Descriptor::Routine(Arc::new(RoutineDescriptor { owner, ..(**r).clone() }))
+            }
             Descriptor::Sequence(s) => {
                 Descriptor::Sequence(Arc::new(SequenceDescriptor { owner, ..(**s).clone() }))
             }
@@ -110,6 +113,7 @@ impl Ddl<'_> {
         for descriptor in owned {
             objects.push(match descriptor {
                 Descriptor::Table(table) => DropObject::Table(table),
+                Descriptor::Routine(routine) => DropObject::Routine(routine),
                 Descriptor::Sequence(sequence) => DropObject::Sequence(sequence),
                 Descriptor::Type(ty) => DropObject::Type(ty),
                 Descriptor::Schema(schema) => DropObject::Schema(schema.name.clone()),

@@ -137,6 +137,7 @@ impl Ddl<'_> {
 
     /// The policies with the new name of an object. Call it before the name changes.
     pub(super) fn rename_in_policies(&self, change: Renaming<'_>) -> Result<RenamedPolicies> {
+        self.check_standard_bodies(change)?;
         let mut out = Vec::new();
         for (table, old) in self.tables_with_policies() {
             let mut policies = old.to_vec();

@@ -37,6 +37,10 @@ pub(super) fn call(
         // A scalar expression in FROM.
         return Ok(SetRows::made(vec![values]));
     }
+    if name == datum::routine::NAME {
+        let rows = eval.session.call_routine(&values, &types)?;
+        return Ok(SetRows::made(rows.iter().map(|value| vec![value.clone()]).collect()));
+    }
     if let Some(function) = datum::function::set_function(name, &types) {
         return function.rows(&values, eval);
     }
@@ -96,11 +100,16 @@ impl Operator for FunctionScan<'_> {
             while out.len() < BATCH_ROWS {
                 let mut any = false;
                 let mut row = Vec::with_capacity(width);
-                for (rows, (_, _, types)) in rows.iter_mut().zip(self.calls) {
+                for (rows, (name, args, types)) in rows.iter_mut().zip(self.calls) {
                     match rows.next()? {
                         Some(values) => {
                             any = true;
-                            row.extend(fields(values, types)?);
+                            match values.as_slice() {
+                                [Datum::Record(record)] if datum::routine::returns_row(name, args) => {
+                                    row.extend(fields(record.fields.clone(), types)?);
+                                }
+                                _ => row.extend(fields(values, types)?),
+                            }
                         }
                         None => row.extend(types.iter().map(|_| Datum::Null)),
                     }

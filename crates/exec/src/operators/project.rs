@@ -14,6 +14,8 @@ pub(crate) struct Project<'p> {
     exprs: &'p [Expr],
     /// It contains volatile functions such as nextval, which run only for rows that are needed.
     volatile: bool,
+    /// It calls a user's volatile function, which must see what the statement has done with the rows before.
+    may_write: bool,
     /// The current input batch, and its next row.
     rest: Option<(Batch, usize)>,
 }
@@ -21,7 +23,8 @@ pub(crate) struct Project<'p> {
 impl<'p> Project<'p> {
     pub fn new(input: BoxOperator<'p>, exprs: &'p [Expr]) -> Project<'p> {
         let volatile = exprs.iter().any(|expr| expr.volatility() == Volatility::Volatile);
-        Project { input, exprs, volatile, rest: None }
+        let may_write = volatile && exprs.iter().any(Expr::calls_volatile_routine);
+        Project { input, exprs, volatile, may_write, rest: None }
     }
 }
 
@@ -29,6 +32,7 @@ impl Operator for Project<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             let wanted = if self.volatile { cx.state.rows_wanted.max(1) } else { u64::MAX };
+            let wanted = if self.may_write { 1 } else { wanted };
             let (input, from) = match self.rest.take() {
                 Some(rest) => rest,
                 None => match self.input.next(cx).await? {

@@ -20,9 +20,11 @@ pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
         let Some((args, types)) = session.recorded.take_wanted_call() else { return Ok(()) };
         let call = invocation(&session, &args, &types)?;
         let rows = match skips(&call) {
-            true => Vec::new(),
+            true if call.routine.set => Vec::new(),
+            true => vec![Datum::Null],
             false => invoke(cx.nested()?.session(), &call).await?,
         };
+        rows.iter().try_for_each(|row| check_row(&call, row))?;
         session.recorded.note_called(Datum::Oid(call.routine.id.0), rows.into());
         Ok(())
     })
@@ -60,11 +62,35 @@ pub(crate) fn invoke<'a>(session: &'a mut Session, call: &'a Invocation<'a>) -> 
     })
 }
 
-async fn dispatch(_frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
+async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
     match call.routine.language {
-        Language::Sql => Err(Error::unsupported("LANGUAGE sql")),
+        Language::Sql => super::sql_body::call(frame, call).await,
         Language::PlPgSql => Err(Error::unsupported("LANGUAGE plpgsql")),
     }
+}
+
+/// Returns 42804 if a record has other columns than the caller expects.
+fn check_row(call: &Invocation<'_>, row: &Datum) -> Result<()> {
+    let (Datum::Record(row), Some(columns), Type::Record) = (row, &call.columns, call.result) else {
+        return Ok(());
+    };
+    let differs =
+        |(_, (ty, (_, wanted))): &(usize, (&Type, &(String, ColumnType)))| ty.oid() != wanted.ty.oid();
+    let detail = match row.types.iter().zip(columns).enumerate().find(differs) {
+        _ if row.fields.len() != columns.len() => {
+            format!(
+                "Returned row contains {} attributes, but query expects {}.",
+                row.fields.len(),
+                columns.len()
+            )
+        }
+        Some((at, (ty, (_, wanted)))) => {
+            format!("Returned type {ty} at ordinal position {}, but query expects {}.", at + 1, wanted.ty)
+        }
+        None => return Ok(()),
+    };
+    let message = "function return row and query-specified return row do not match";
+    Err(Error::new(sqlstate::DATATYPE_MISMATCH, message).detail(detail))
 }
 
 /// Whether a strict function has a NULL argument.

@@ -11,6 +11,7 @@
 
 pub(crate) mod call;
 pub(crate) mod compiled;
+pub(crate) mod sql_body;
 mod stack;
 
 use std::sync::Arc;

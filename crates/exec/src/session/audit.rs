@@ -128,6 +128,13 @@ impl Session {
         }
     }
 
+    /// A statement of a routine has run.
+    pub(super) fn audit_in_routine(&mut self, prepared: &Prepared, error: Option<&Error>) {
+        if self.shared.is_audited() {
+            self.audit_statement(&self.audit_settings(), prepared, error);
+        }
+    }
+
     /// A statement could not be prepared.
     pub(super) fn audit_unprepared(&mut self, prepared: &Prepared, error: &Error) {
         if self.shared.is_audited() {

@@ -83,6 +83,14 @@ impl Planned {
         self.bound.fields.as_ref().map(|fields| fields.as_slice())
     }
 
+    /// The procedure, if it is a CALL.
+    pub fn called(&self) -> Option<Arc<catalog::RoutineDescriptor>> {
+        match &self.bound.statement {
+            Some(Statement::Call(call)) => Some(call.routine.clone()),
+            _ => None,
+        }
+    }
+
     /// The expression of a SELECT that consists of nothing else.
     pub fn expression(&self) -> Option<&Expr> {
         let query = self.bound.query.as_ref()?;
@@ -118,6 +126,7 @@ impl<'a> Frame<'a> {
         let (caller, savepoints) = (Some(tx.txn.mark_statement()), tx.savepoints.len());
         let nesting = Nesting {
             depth: session.nesting.depth + 1,
+            is_qualified: routine.has_standard_body,
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
             in_definer: session.nesting.in_definer || routine.security_definer,
@@ -166,6 +175,7 @@ impl<'a> Frame<'a> {
         let versions = self.session.versions();
         let bound = Arc::new(self.session.bind_with(parsed, params, versions, variables).await?);
         let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
+        prepared.keep(&bound);
         Ok(Planned { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
     }
 
@@ -180,6 +190,7 @@ impl<'a> Frame<'a> {
     /// Runs a statement. A query stops after `max_rows`; a statement that writes always runs to its end.
     pub async fn run(&mut self, planned: &Planned, params: Arc<[Datum]>, max_rows: u64) -> Result<Outcome> {
         let result = self.run_to(planned, params, max_rows).await;
+        self.session.audit_in_routine(&planned.prepared, result.as_ref().err());
         self.followed(result).await
     }
 
@@ -318,6 +329,7 @@ impl<'a> Frame<'a> {
         self.session.check_name_is_free(name)?;
         let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
         let opened = self.open(planned, &mut portal).await;
+        self.session.audit_in_routine(&planned.prepared, opened.as_ref().err());
         let locks = planned.bound.query.as_ref().is_some_and(|query| query.writes);
         if let (Ok(_), Progress::Open(rows)) = (&opened, &mut portal.progress) {
             portal.scroll = scroll != Some(false) && !locks && rows.is_running();

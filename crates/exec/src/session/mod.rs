@@ -29,6 +29,7 @@ mod plan;
 mod portal;
 mod portal_rows;
 mod privileges;
+mod procedures;
 mod ranges;
 pub(crate) mod replay;
 mod routine_settings;

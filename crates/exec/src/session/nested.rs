@@ -74,6 +74,8 @@ pub(super) struct Nesting {
     pub depth: u32,
     /// The transition tables of a trigger function.
     pub tables: Vec<TransitionTable>,
+    /// The routine has a standard body, whose names have their schemas.
+    pub is_qualified: bool,
     /// A procedure or DO block that starts now may commit and roll back.
     pub may_commit: bool,
     /// One of the routines is SECURITY DEFINER.

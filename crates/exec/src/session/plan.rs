@@ -97,7 +97,11 @@ impl Session {
         let (mut statement, uses) = {
             let tables =
                 self.nesting.tables.iter().map(|table| (table.name.as_str(), table.columns.as_slice()));
-            let names = sql::RoutineNames { variables, tables: tables.collect() };
+            let names = sql::RoutineNames {
+                variables,
+                tables: tables.collect(),
+                is_qualified: self.nesting.is_qualified,
+            };
             sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
         };
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
@@ -198,6 +202,18 @@ impl Session {
                 sql::statement::CopyWhat::To(query) => (None, query.params.clone()),
                 sql::statement::CopyWhat::From { .. } => (None, Vec::new()),
             },
+            Statement::Call(call) => {
+                let field = |(name, ty): &(String, _)| Field {
+                    name: name.clone(),
+                    table_oid: 0,
+                    column_id: 0,
+                    ty: *ty,
+                };
+                (
+                    call.columns.as_ref().map(|columns| columns.iter().map(field).collect()),
+                    call.params.clone(),
+                )
+            }
             Statement::CreateTableAs(create) => (None, create.query.params.clone()),
             Statement::DeclareCursor { query, .. } => (None, query.params.clone()),
             _ => (None, Vec::new()),
@@ -234,23 +250,11 @@ impl Session {
             Some(_) => self.bind_prepared(&target).await?.params.clone(),
             None => Vec::new(),
         };
-        let state = self.statement_state(params.clone())?;
-        let session = state.session.clone();
+        let session = self.statement_session();
         let context = session.bind_context(&[]);
         let exprs = sql::bind_execute(args, name, &types, &session.catalog, &context)?;
-        loop {
-            let values = {
-                let eval = datum::EvalContext { params, registers: &[], session: &*session };
-                exprs.iter().map(|expr| expr.eval(&[], &eval)).collect::<Result<Vec<Datum>>>()
-            };
-            match (values, session.take_wanted()) {
-                (Err(_), Some(wanted)) => {
-                    session.provide(wanted).await?;
-                    session.rewind();
-                }
-                (values, _) => return Ok((target, values?.into())),
-            }
-        }
+        self.ensure_tx().await?;
+        Ok((target, self.evaluate(&exprs, params.clone()).await?.into()))
     }
 }
 

@@ -216,6 +216,11 @@ impl Session {
                     Ok(Completion::CopyIn)
                 }
             },
+            Statement::Call(call) => match self.call_procedure(call, portal.params.clone()).await? {
+                Some(row) => give(portal, bound, row, tag),
+                None => done(tag),
+            },
+            Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
             Statement::Nothing(tag) => done(*tag),
             Statement::LockTable { .. } if !self.is_in_block() => Err(Error::new(
                 sqlstate::NO_ACTIVE_SQL_TRANSACTION,

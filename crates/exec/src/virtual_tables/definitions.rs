@@ -44,6 +44,12 @@ impl ShownNames for Reader<'_> {
         Some(catalog::names::regclass_name(self.catalog, id))
     }
 
+    fn routine(&self, id: DescriptorId) -> Option<(String, bool)> {
+        let routine = self.catalog.routine_by_id(id)?;
+        let is_variadic = routine.params.iter().any(|param| param.mode == Mode::Variadic);
+        Some((super::routine_text::name(self.catalog, &routine), is_variadic))
+    }
+
     fn user_type(&self, name: &[Name]) -> Option<String> {
         // Stored expressions name types of the schema `public` without their schema.
         let (schema, name) = match name {
@@ -88,6 +94,9 @@ impl<'a> Reader<'a> {
 
     /// The name of a relation or a user-defined type.
     fn object(&self, id: DescriptorId) -> Option<String> {
+        if let Some((name, _)) = self.routine(id) {
+            return Some(name);
+        }
         match self.catalog.table_by_id(id) {
             Some(table) => Some(relation_name(self.catalog, table.schema, &table.name)),
             None => super::user_types::type_name(self.catalog, id.0),

@@ -20,6 +20,7 @@ pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_DEPEND, depend)];
 struct Object(u32, DescriptorId, u32);
 
 const TYPE: u32 = 1247;
+const PROC: u32 = 1255;
 const CLASS: u32 = 1259;
 const ATTRDEF: u32 = 2604;
 const CONSTRAINT: u32 = 2606;
@@ -161,6 +162,9 @@ impl Edges<'_> {
                 Expr::Const(Datum::Oid(id), Type::RegClass) => needed.insert((CLASS, *id)),
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
                 Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
+                call if datum::routine::called(call).is_some() => {
+                    datum::routine::called(call).is_some_and(|id| needed.insert((PROC, id)))
+                }
                 other => datum::domains::as_check_call(other)
                     .is_some_and(|call| needed.insert((TYPE, self.catalog.snapshot.type_oid(call.to)))),
             };
@@ -191,6 +195,14 @@ impl Edges<'_> {
             from = constraint;
         }
         self.columns(from, table.id, columns, AUTO);
+        let bound = sql::bind_index(table, index, &self.catalog).ok();
+        let mut called = BTreeSet::new();
+        for expr in bound.iter().flat_map(|bound| bound.keys.iter().chain(&bound.predicate)) {
+            expr.walk(&mut |part| called.extend(datum::routine::called(part)));
+        }
+        for id in called {
+            self.push(from, Object(PROC, DescriptorId(id), 0), NORMAL);
+        }
     }
 
     fn foreign_key(&mut self, table: &TableDescriptor, key: &ForeignKeyDescriptor) {
@@ -213,7 +225,9 @@ impl Edges<'_> {
         let Some(text) = reader.view_text(view) else { return };
         let columns = text.columns();
         for object in text.objects().into_iter().filter(|object| object.0 >= FIRST_USER_ID) {
-            if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
+            if self.ctx.catalog.snapshot.routine_by_id(object).is_some() {
+                self.push(rule, Object(PROC, object, 0), NORMAL);
+            } else if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
                 self.push(rule, Object(TYPE, object, 0), NORMAL);
             } else if !columns.iter().any(|(table, _)| *table == object) {
                 self.push(rule, Object(CLASS, object, 0), NORMAL);
@@ -221,6 +235,19 @@ impl Edges<'_> {
         }
         for (table, column) in columns.into_iter().filter(|(table, _)| table.0 >= FIRST_USER_ID) {
             self.push(rule, Object(CLASS, table, column), NORMAL);
+        }
+    }
+
+    fn routine(&mut self, routine: &RoutineDescriptor) {
+        let from = Object(PROC, routine.id, 0);
+        self.push(from, Object(NAMESPACE, routine.schema, 0), NORMAL);
+        for id in routine.dependencies() {
+            let class = match self.catalog.snapshot.get(id) {
+                Some(Descriptor::Routine(_)) => PROC,
+                Some(Descriptor::Table(_) | Descriptor::Sequence(_)) => CLASS,
+                _ => TYPE,
+            };
+            self.push(from, Object(class, id, 0), NORMAL);
         }
     }
 
@@ -248,6 +275,9 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
         edges.push(Object(TYPE, ty.array_id, 0), Object(TYPE, ty.id, 0), INTERNAL);
         edges.parts_of_type(ty);
+    }
+    for routine in ctx.routines() {
+        edges.routine(&routine);
     }
     for sequence in snapshot.sequences(database) {
         edges.sequence(sequence);

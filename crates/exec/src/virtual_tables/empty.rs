@@ -23,7 +23,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_FOREIGN_SERVER_OPTIONS, none),
     virtual_table(&IS_FOREIGN_TABLES, none),
     virtual_table(&IS_FOREIGN_TABLE_OPTIONS, none),
-    virtual_table(&IS_PARAMETERS, none),
     virtual_table(&IS_ROLE_UDT_GRANTS, none),
     virtual_table(&IS_ROUTINE_COLUMN_USAGE, none),
     virtual_table(&IS_ROUTINE_ROUTINE_USAGE, none),

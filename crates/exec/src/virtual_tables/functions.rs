@@ -40,6 +40,11 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
     if let Some(object) = name.strip_suffix("_is_visible") {
         return Ok(is_visible(catalog, object, args));
     }
+    if snapshot.has_routines()
+        && let Some(found) = super::routine_text::call(session, name, args)?
+    {
+        return Ok(found);
+    }
     let inquiry = Inquiry { catalog, rights: &session.rights };
     if let Some(what) = name.strip_prefix("has_").and_then(|rest| rest.strip_suffix("_privilege")) {
         return inquiry.has_privilege(what, args);
@@ -445,7 +450,9 @@ fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
             }
         }
         "pg_function" => {
-            if proc_by_oid(id.0).is_some() {
+            if let Some(routine) = catalog.routine_by_id(id) {
+                Datum::Bool(super::routine_text::is_visible(catalog, &routine))
+            } else if proc_by_oid(id.0).is_some() {
                 Datum::Bool(true)
             } else {
                 Datum::Null
@@ -597,6 +604,14 @@ fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) -> String {
         Type::RegType => type_name(catalog, id.0),
         Type::RegNamespace => snapshot.schema_by_id(id).map(|schema| quote_identifier(&schema.name)),
         Type::RegRole => snapshot.role_by_id(id).map(|role| quote_identifier(&role.name)),
+        Type::RegProc | Type::RegProcedure if snapshot.routine_by_id(id).is_some() => {
+            let show = if ty == Type::RegProc {
+                super::routine_text::unique_name
+            } else {
+                super::routine_text::signature
+            };
+            snapshot.present_routine(id).map(|routine| show(catalog, &routine))
+        }
         Type::RegProc => proc_by_oid(id.0).map(|p| quote_identifier(p.name)),
         Type::RegProcedure => proc_by_oid(id.0)
             .map(|p| format!("{}({})", quote_identifier(p.name), argument_list(p).replace(", ", ","))),
@@ -636,6 +651,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
     let other = || snapshot.comment(id).map(|(_, text)| text);
     match class {
         Some("pg_class") => of_table().or_else(other),
+        Some("pg_proc") => snapshot.routine_by_id(id).and_then(|_| other()),
         Some("pg_namespace") => snapshot.schema_by_id(id).and_then(|_| other()),
         Some("pg_type") => snapshot.type_by_id(id).and_then(|_| other()),
         Some("pg_constraint") if snapshot.index_by_oid(id).is_some() => {

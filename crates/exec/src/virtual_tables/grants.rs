@@ -154,10 +154,13 @@ fn of_usage(grants: &Grants<'_>) -> Result<Batch> {
 
 fn on_routines(grants: &Grants<'_>) -> Result<Batch> {
     let (ctx, mut rows) = (grants.ctx, Rows::new(grants.view));
-    for p in PROCS.iter() {
-        let specific = format!("{}_{}", p.name, p.oid);
-        for grant in grants.on(&Object::function(p.oid, p.name), Privileges::EXECUTE) {
-            let (mut row, schema) = (grants.row(grant), system::PG_CATALOG);
+    let built_in = PROCS.iter().map(|p| (p.oid, Object::function(p.oid, p.name)));
+    let own =
+        ctx.routines().into_iter().filter_map(|own| Some((own.id.0, ctx.catalog.snapshot.object(own.id)?)));
+    for (oid, p) in built_in.chain(own) {
+        let specific = format!("{}_{oid}", p.name);
+        for grant in grants.on(&p, Privileges::EXECUTE) {
+            let (mut row, schema) = (grants.row(grant), p.schema.unwrap_or(system::PG_CATALOG));
             row.extend(names(
                 ctx,
                 ["specific_catalog", "specific_schema", "specific_name"],

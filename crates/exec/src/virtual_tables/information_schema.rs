@@ -26,6 +26,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_CHECK_CONSTRAINTS, check_constraints),
     virtual_table(&IS_SEQUENCES, sequences),
     virtual_table(&IS_ROUTINES, routines),
+    virtual_table(&IS_PARAMETERS, super::routines::parameters),
     virtual_table(&IS_CHARACTER_SETS, character_sets),
     virtual_table(&IS_ELEMENT_TYPES, element_types),
     virtual_table(&IS_INFORMATION_SCHEMA_CATALOG_NAME, catalog_name),
@@ -144,7 +145,7 @@ fn measures(ty: ColumnType) -> Measures {
 }
 
 /// The column data_type. Arrays are `ARRAY`, and user-defined types `USER-DEFINED`.
-fn data_type(ty: Type) -> String {
+pub(super) fn data_type(ty: Type) -> String {
     match ty {
         Type::Array(_) => "ARRAY".to_owned(),
         Type::Enum(_) | Type::Composite(_) => "USER-DEFINED".to_owned(),
@@ -478,7 +479,10 @@ fn check_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for table in ctx.tables().filter(|table| viewer.owns(table.id)) {
         for check in &table.checks {
             let mut row = names(ctx, CONSTRAINT, table.schema, &check.name).to_vec();
-            row.push(("check_clause", text(format!("({})", check.expr))));
+            row.push((
+                "check_clause",
+                text(format!("({})", sql::deparse::reprint(&check.expr, ctx.reader().style(false)))),
+            ));
             rows.push(row);
         }
         for column in not_null_columns(table) {
@@ -562,6 +566,7 @@ fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
         ]);
         rows.push(row);
     }
+    super::routines::routines(ctx, &mut rows)?;
     Ok(rows.done())
 }
 

@@ -238,9 +238,16 @@ impl Inquiry<'_> {
                 }
             }
             "function" => {
-                let by_name = |name: &str| procedure(name).or_else(|| Some(functions_named(name).first()?.0));
+                let by_name = |name: &str| {
+                    let own = sql::routine_of_text(name, catalog).ok().flatten().map(|routine| routine.id.0);
+                    own.or_else(|| procedure(name)).or_else(|| Some(functions_named(name).first()?.0))
+                };
                 let id = id(sqlstate::UNDEFINED_FUNCTION, "function", &by_name)?;
-                (ObjectKind::Function, function_name(id.0).map(|name| Object::function(id.0, name)))
+                let own = catalog.snapshot.routine_by_id(id).and_then(|_| catalog.snapshot.object(id));
+                (
+                    ObjectKind::Function,
+                    own.or_else(|| function_name(id.0).map(|name| Object::function(id.0, name))),
+                )
             }
             "language" => {
                 let languages = super::types::LANGUAGES;

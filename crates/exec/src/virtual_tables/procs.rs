@@ -218,7 +218,7 @@ fn oids(items: impl IntoIterator<Item = u32>) -> Vec<Datum> {
 }
 
 /// The lower bound of an oidvector is 0.
-fn oid_vector(items: &[u32]) -> Datum {
+pub(super) fn oid_vector(items: &[u32]) -> Datum {
     let mut array = datum::value::Array::new(Type::Oid, oids(items.iter().copied()));
     array.lower = 0;
     Datum::Array(std::sync::Arc::new(array))
@@ -278,6 +278,7 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
         }
         rows.push(row);
     }
+    super::routines::pg_proc(ctx, &mut rows);
     Ok(rows.done())
 }
 

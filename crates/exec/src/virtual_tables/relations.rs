@@ -463,7 +463,11 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let indexes = shown_indexes(table).map(|index| (index.oid, constraint_of(index.oid)));
         checks.chain(keys).chain(indexes).map(|(id, on)| (id, on, CONSTRAINT_OID))
     });
-    for (id, on, class) in schemas.chain(types).chain(constraints) {
+    let routines = ctx
+        .routines()
+        .into_iter()
+        .map(|routine| (routine.id, routine.id, catalog::system_tables::pg_catalog::PG_PROC.oid));
+    for (id, on, class) in schemas.chain(types).chain(routines).chain(constraints) {
         if let Some((_, comment)) = snapshot.comment(on) {
             push(id, class, 0, comment);
         }

@@ -32,7 +32,11 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
     (2279, "trigger", 4, "i"),
     (2281, "internal", 8, "d"),
     (2283, "anyelement", 4, "i"),
+    (2776, "anynonarray", 4, "i"),
     (3500, "anyenum", 4, "i"),
+    (5077, "anycompatible", 4, "i"),
+    (5078, "anycompatiblearray", -1, "d"),
+    (5079, "anycompatiblenonarray", 4, "i"),
 ];
 
 fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
@@ -281,12 +285,19 @@ fn collation(_: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// The OIDs and names in pg_language.
-pub const LANGUAGES: [(u32, &str); 3] = [(12, "internal"), (13, "c"), (14, "sql")];
+pub const LANGUAGES: [(u32, &str); 4] =
+    [(12, "internal"), (13, "c"), (14, "sql"), (super::routines::PLPGSQL, "plpgsql")];
 
 fn language(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_LANGUAGE);
     for (oid, name) in LANGUAGES {
-        rows.push([("oid", Datum::Oid(oid)), ("lanname", text(name)), ("lanowner", ROOT)]);
+        rows.push([
+            ("oid", Datum::Oid(oid)),
+            ("lanname", text(name)),
+            ("lanowner", ROOT),
+            ("lanispl", Datum::Bool(name == "plpgsql")),
+            ("lanpltrusted", Datum::Bool(name.ends_with("sql"))),
+        ]);
     }
     Ok(rows.done())
 }

@@ -87,7 +87,7 @@ impl Binder<'_> {
     }
 
     /// `None` if there is no function of that name.
-    fn scalar_call(
+    pub(super) fn scalar_call(
         &mut self,
         name: &str,
         args: Vec<(Expr, Pos)>,
@@ -135,14 +135,14 @@ impl Binder<'_> {
         }
     }
 
-    /// `f(VARIADIC array)`. The array must be constant: its elements become the arguments.
+    /// `f(VARIADIC array)`. The elements of an ARRAY constructor become the arguments.
     fn variadic_array_call(&mut self, name: &str, mut args: Vec<(Expr, Pos)>, pos: Pos) -> Result<Expr> {
         let Some((last, at)) = args.pop() else {
             return Err(Error::internal("VARIADIC without an argument"));
         };
         let Expr::Array(items, _) = last else {
-            return Err(Error::unsupported("VARIADIC with an argument other than an ARRAY constructor")
-                .at(at as usize));
+            args.push((last, at));
+            return self.spread_call(name, args, pos);
         };
         args.extend(items.into_iter().map(|e| (e, at)));
         self.function_by_name(name, args, pos)
@@ -156,8 +156,14 @@ impl Binder<'_> {
             _ => return Err(Error::new(sqlstate::SYNTAX_ERROR, "improper qualified name").at(pos as usize)),
         };
         let known_schema = schema.is_none_or(|s| s.text == "pg_catalog" || s.text == "information_schema");
-        if call.args.iter().any(|a| a.name.is_some()) {
-            return Err(Error::unsupported("named arguments").at(pos as usize));
+        // A built-in aggregate is tried before the user's functions of its name.
+        let may_aggregate = known_schema
+            && !(function::aggregates(name).is_empty() && function::window_functions(name).is_empty());
+        if !may_aggregate && let Some(found) = self.routine_value(call, pos)? {
+            return Ok(found);
+        }
+        if let Some(call) = self.without_names(call, pos)? {
+            return self.call(&call, pos);
         }
         if known_schema {
             let name = name.text.as_str();
@@ -184,6 +190,9 @@ impl Binder<'_> {
                     .at(pos as usize));
                 }
             } else if is_aggregate && let Some(found) = self.aggregate_call(call, name, pos)? {
+                return Ok(found);
+            }
+            if may_aggregate && let Some(found) = self.routine_value(call, pos)? {
                 return Ok(found);
             }
             let refused = |what: &str| {
@@ -293,14 +302,8 @@ impl Binder<'_> {
         }
     }
 
-    /// A set-returning function in a select list.
-    fn set_call(
-        &mut self,
-        function: &'static function::SetFunction,
-        args: Vec<(Expr, Pos)>,
-        wanted: Vec<Type>,
-        pos: Pos,
-    ) -> Result<Expr> {
+    /// Returns 0A000 if the clause cannot have a set-returning function.
+    pub(super) fn check_set_allowed(&mut self, pos: Pos) -> Result<()> {
         let level = self.level();
         if !level.clause.sets() || level.in_aggregate || level.in_window {
             let place = if level.in_aggregate { "aggregate function calls" } else { level.clause.name() };
@@ -311,6 +314,18 @@ impl Binder<'_> {
             };
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize));
         }
+        Ok(())
+    }
+
+    /// A set-returning function in a select list.
+    pub(super) fn set_call(
+        &mut self,
+        function: &'static function::SetFunction,
+        args: Vec<(Expr, Pos)>,
+        wanted: Vec<Type>,
+        pos: Pos,
+    ) -> Result<Expr> {
+        self.check_set_allowed(pos)?;
         let mut out = Vec::with_capacity(args.len());
         for ((expr, at), ty) in args.into_iter().zip(&wanted) {
             out.push(self.coerce(expr, at, *ty)?);

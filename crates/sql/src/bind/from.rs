@@ -379,6 +379,13 @@ impl Binder<'_> {
                 definitions.push((name.text.to_string(), self.type_of(ty)?.ty));
             }
             if let ast::ExprKind::Function(call) = &table_function.call.kind {
+                if let Some((routine, columns)) = self.routine_in_from(call, &definitions, at)? {
+                    bound.push(routine);
+                    names.push(columns);
+                    continue;
+                }
+                let positional = self.without_names(call, at)?;
+                let call = positional.as_ref().unwrap_or(call);
                 let name = call.name.last().map(|n| n.text.clone()).unwrap_or_default();
                 let in_catalog =
                     call.name.len() == 1 || call.name.first().is_some_and(|s| s.text == "pg_catalog");
@@ -443,7 +450,7 @@ impl Binder<'_> {
     }
 
     #[allow(clippy::type_complexity)]
-    fn set_function_in_from(
+    pub(super) fn set_function_in_from(
         &mut self,
         name: &str,
         args: Vec<(Expr, Pos)>,

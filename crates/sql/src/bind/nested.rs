@@ -16,6 +16,8 @@ pub struct RoutineNames<'a> {
     pub variables: Option<&'a (dyn Variables + Sync)>,
     /// The transition tables of a trigger, with their columns.
     pub tables: Vec<(&'a str, &'a [(String, ColumnType)])>,
+    /// The text names users' objects with their schemas, so the search path of the session must not matter.
+    pub is_qualified: bool,
 }
 
 /// The id under which a plan reads the transition table at this position, as it reads the rows of a recursive query.
@@ -36,6 +38,9 @@ pub fn bind_in_routine(
     let mut binder = Binder::new(catalog, context, parsed.source.clone());
     if let Some(variables) = names.variables {
         binder.variables = Some(variables);
+    }
+    if names.is_qualified {
+        binder.path = Some(binder.policy_path());
     }
     for (at, (name, columns)) in names.tables.iter().enumerate() {
         let kind = CteKind::Work(transition_table_id(at));

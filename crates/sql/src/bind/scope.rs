@@ -586,6 +586,9 @@ impl Binder<'_> {
             Expr::Row(items, Some(names)) => {
                 Some(names.iter().cloned().zip(items.iter().map(Expr::ty)).collect())
             }
+            Expr::Call { function, args, .. } if function.name == datum::routine::NAME => {
+                super::routine_call::result_fields(args)
+            }
             Expr::Case { otherwise: Some(row), ty: Type::Record, .. } => self.fields_of(row),
             _ => None,
         }

@@ -30,7 +30,7 @@ impl Binder<'_> {
                 | Ast::Copy(_)
                 | Ast::Prepare { .. }
                 | Ast::Execute { .. }
-        );
+        ) || matches!(statement, Ast::Routine(routine) if matches!(**routine, ast::RoutineStatement::Call(..)));
         if !takes_params || matches!(statement, Ast::Copy(_) | Ast::Prepare { .. }) {
             self.variables = None;
         }
@@ -72,6 +72,7 @@ impl Binder<'_> {
                 return self.finished(rel);
             }
             Ast::Explain(explain) => return self.explain(explain, parsed),
+            Ast::Routine(routine) => self.routine_statement(routine),
             Ast::CreateTable(create) => self.create_table(create),
             Ast::CreateTableAs(create) => return self.create_table_as(create),
             Ast::CreateMaterializedView(create) => return self.create_materialized_view(create),

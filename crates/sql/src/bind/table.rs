@@ -301,7 +301,7 @@ impl Binder<'_> {
 
     /// Fails if an expression is not immutable, as generated columns and index expressions must be.
     pub(crate) fn require_immutable(&self, e: &Expr, what: &str, pos: ast::Pos) -> Result<()> {
-        if e.volatility() == Volatility::Immutable {
+        if e.declared_volatility() == Volatility::Immutable {
             return Ok(());
         }
         Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, what.to_owned()).at(pos as usize))

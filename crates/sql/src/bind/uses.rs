@@ -144,7 +144,10 @@ impl Binder<'_> {
 fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
     for expr in rel.exprs() {
         expr.walk(&mut |part| {
-            if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part {
+            // The privilege on a user's function is checked at each call.
+            if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
+                && function.name != datum::routine::NAME
+            {
                 out.push((function.oid, function.name));
             }
         });

@@ -120,6 +120,18 @@ impl Show<'_> {
             }
             Expr::Param(i, _) => self.push(&format!("${}", i + 1)),
             Expr::Register(i, _) => self.push(&format!("${i}")),
+            Expr::Call { function, args, .. } if function.name == datum::routine::NAME => {
+                let (id, _, args) = datum::routine::parts(args).unwrap_or_default();
+                self.call(&crate::stored_routine_name(catalog::DescriptorId(id)), args);
+            }
+            Expr::Call { .. } if datum::variadic::parts(expr).is_some() => {
+                let Some((name, first, array)) = datum::variadic::parts(expr) else { return };
+                self.push(&format!("{}(", quote_identifier(name)));
+                self.list(first);
+                self.push(if first.is_empty() { "VARIADIC " } else { ", VARIADIC " });
+                self.show(array, true);
+                self.push(")");
+            }
             Expr::Call { function, args, .. } => match (function.operator, function.name, args.as_slice()) {
                 (Some(symbol), _, [left, right]) => self.infix(left, &format!(" {symbol} "), right),
                 (Some(symbol), _, [right]) => {

@@ -601,7 +601,13 @@ impl<'a> Printer<'a> {
             }
             _ => {}
         }
-        self.qname(&call.name);
+        let stored = crate::bind::routine_call::stored_routine_id(call);
+        let routine = stored.and_then(|id| self.style.names?.routine(id));
+        match &routine {
+            Some((name, _)) => self.push(name),
+            None => self.qname(&call.name),
+        }
+        let variadic = call.variadic || routine.is_some_and(|(_, variadic)| variadic);
         self.push("(");
         if call.distinct {
             self.push("DISTINCT ");
@@ -613,7 +619,7 @@ impl<'a> Printer<'a> {
             if i > 0 {
                 self.push(", ");
             }
-            if call.variadic && i + 1 == call.args.len() {
+            if variadic && i + 1 == call.args.len() {
                 self.push("VARIADIC ");
             }
             if let Some(name) = &arg.name {

@@ -327,11 +327,13 @@ impl<'p> Shape<'p> {
             }
             PlanKind::FunctionScan { calls, .. } => {
                 let mut shown = self.shown(plan, "Function Scan");
-                let names: Vec<&str> = calls.iter().map(|(name, ..)| *name).collect();
+                let names: Vec<&str> =
+                    calls.iter().map(|(name, args, _)| datum::routine::shown(name, args).0).collect();
                 shown.title = format!("Function Scan on {}", names.join(", "));
                 shown.facts.push(("Function Name", names.join(", ")));
                 if self.verbose {
                     let calls = calls.iter().map(|(name, args, _)| {
+                        let (name, args) = datum::routine::shown(name, args);
                         format!(
                             "{name}({})",
                             args.iter().map(|arg| self.over(arg, &[])).collect::<Vec<_>>().join(", ")

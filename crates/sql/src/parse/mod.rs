@@ -220,6 +220,7 @@ pub(crate) fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::Delete(_) => StatementKind::Delete,
         S::Merge(_) => StatementKind::Merge,
         S::Explain(_) => StatementKind::Explain,
+        S::Routine(routine) => routine.kind(),
         S::CreateTable(_) => StatementKind::Ddl("CREATE TABLE"),
         S::CreateTableAs(_) | S::CreateMaterializedView(_) => StatementKind::Ddl("SELECT"),
         S::Refresh { .. } => StatementKind::Ddl("REFRESH MATERIALIZED VIEW"),

@@ -175,8 +175,8 @@ impl Parser<'_> {
                     Ok(Statement::Unlisten(Some(self.col_id()?)))
                 }
             }
-            K::DO => self.refuse("DO"),
-            K::CALL => self.refuse("CALL"),
+            K::DO => self.do_statement(),
+            K::CALL => self.call_statement(),
             K::REFRESH => self.refresh(),
             K::IMPORT => self.refuse("IMPORT FOREIGN SCHEMA"),
             K::SECURITY => self.refuse("SECURITY LABEL"),

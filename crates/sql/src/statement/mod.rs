@@ -10,6 +10,7 @@ mod inheritance;
 mod kind;
 mod objects;
 mod role;
+mod routine;
 mod session;
 mod table;
 
@@ -19,6 +20,7 @@ pub use inheritance::*;
 pub use kind::*;
 pub use objects::*;
 pub use role::*;
+pub use routine::*;
 pub use session::*;
 pub use table::*;
 
@@ -36,6 +38,21 @@ pub enum Statement {
     Query(Box<Query>),
     /// EXPLAIN.
     Explain(Box<Explain>),
+    /// CREATE FUNCTION, CREATE PROCEDURE.
+    CreateRoutine(Box<CreateRoutine>),
+    /// ALTER FUNCTION and the like with options: the routine as it is to be.
+    AlterRoutine(Box<catalog::RoutineDescriptor>),
+    /// The same with RENAME TO, SET SCHEMA or OWNER TO.
+    AlterRoutineName {
+        /// Which.
+        routine: Arc<catalog::RoutineDescriptor>,
+        /// What changes.
+        change: NameChange,
+    },
+    /// CALL.
+    Call(Box<Call>),
+    /// DO: its code, as a routine that is not in the catalog.
+    Do(Arc<catalog::RoutineDescriptor>),
     /// CREATE TABLE.
     CreateTable(Box<CreateTable>),
     /// CREATE TABLE … AS, SELECT … INTO.

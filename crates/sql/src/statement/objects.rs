@@ -69,6 +69,8 @@ pub struct Drop {
 /// What DROP removes.
 #[derive(Clone, Debug)]
 pub enum DropObject {
+    /// A function or procedure.
+    Routine(Arc<catalog::RoutineDescriptor>),
     /// A table.
     Table(Arc<TableDescriptor>),
     /// A view.
@@ -94,6 +96,8 @@ pub enum CommentObject {
     Attribute(Arc<TypeDescriptor>, ColumnId),
     /// A constraint of a domain, by its OID.
     DomainConstraint(Arc<TypeDescriptor>, DescriptorId),
+    /// A function or procedure.
+    Routine(Arc<catalog::RoutineDescriptor>),
     /// A table or view, or one of its columns.
     Table(Arc<TableDescriptor>, Option<ColumnId>),
     /// An index.

@@ -76,7 +76,7 @@ pub enum GrantObjects {
     /// Functions: names, and the OIDs of the types of their arguments if they are given.
     Functions(Vec<(String, Option<Vec<u32>>)>),
     /// All objects of a kind in these schemas.
-    All(ObjectKind, Vec<DescriptorId>),
+    All(ObjectKind, Option<catalog::RoutineKind>, Vec<DescriptorId>),
     /// Objects that will be created.
     Defaults {
         /// Their kind.

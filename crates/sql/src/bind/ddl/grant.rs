@@ -24,14 +24,17 @@ impl Binder<'_> {
                 }
             }
             GrantOn::Functions(all) => {
+                if let Some(objects) = self.granted_routines(all)? {
+                    return Ok(self.grant_of(grant, objects));
+                }
                 match all.iter().map(|(name, types)| self.signature(name, types)).collect() {
                     Ok(all) => GrantObjects::Functions(all),
                     Err(error) => GrantObjects::Others(error),
                 }
             }
-            GrantOn::All(kind, schemas) => match self.granted_schemas(schemas) {
+            GrantOn::All(kind, only, schemas) => match self.granted_schemas(schemas) {
                 Err(error) if *kind == ObjectKind::Function => GrantObjects::Others(error),
-                schemas => GrantObjects::All(*kind, schemas?),
+                schemas => GrantObjects::All(*kind, *only, schemas?),
             },
             GrantOn::Defaults(kind, roles, schemas) => GrantObjects::Defaults {
                 kind: *kind,
@@ -40,13 +43,17 @@ impl Binder<'_> {
             },
             GrantOn::Others(error) => GrantObjects::Others(error.clone()),
         };
+        Ok(self.grant_of(grant, objects))
+    }
+
+    fn grant_of(&self, grant: &ast::Grant, objects: GrantObjects) -> Statement {
         let mut change = grant.change.clone();
         change
             .grantees
             .iter_mut()
             .chain(&mut change.granted_by)
             .for_each(|role| *role = self.role_named(role));
-        Ok(Statement::Grant(Box::new(Grant { change, objects })))
+        Statement::Grant(Box::new(Grant { change, objects }))
     }
 
     fn granted_schemas(&self, names: &[Name]) -> Result<Vec<DescriptorId>> {

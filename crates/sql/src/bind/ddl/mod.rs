@@ -19,6 +19,9 @@ mod names;
 mod partition;
 mod policy;
 mod role;
+mod routine;
+pub(crate) mod routine_names;
+mod routine_options;
 mod schema;
 mod sequence;
 mod types;
@@ -26,6 +29,7 @@ mod view;
 
 pub use constraint::comparable;
 pub(crate) use names::full;
+pub(crate) use routine::invalid_definition;
 
 pub(crate) use index::expression_name;
 

@@ -50,6 +50,7 @@ impl Binder<'_> {
             .at(only.pos as usize));
         }
         let table = self.table(name)?;
+        self.note_object(table.id, name, false);
         self.writes = true;
         self.writable(table, verb, only)
     }

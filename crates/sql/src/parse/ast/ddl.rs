@@ -398,7 +398,7 @@ pub enum GrantOn {
     /// ON FUNCTION: names, and the types of the arguments if they are given.
     Functions(Vec<(QName, Option<Vec<TypeName>>)>),
     /// ON ALL … IN SCHEMA
-    All(catalog::access::ObjectKind, Vec<Name>),
+    All(catalog::access::ObjectKind, Option<catalog::RoutineKind>, Vec<Name>),
     /// ALTER DEFAULT PRIVILEGES: the kind, FOR ROLE, IN SCHEMA.
     Defaults(catalog::access::ObjectKind, Vec<Name>, Vec<Name>),
     /// Languages, tablespaces, or objects with a syntax error: why they cannot have privileges.

@@ -6,6 +6,7 @@ mod dml;
 mod expr;
 mod inheritance;
 mod query;
+mod routine;
 mod types;
 
 pub use ddl::*;
@@ -13,6 +14,7 @@ pub use dml::*;
 pub use expr::*;
 pub use inheritance::*;
 pub use query::*;
+pub use routine::*;
 pub use types::*;
 
 use smol_str::SmolStr;
@@ -75,6 +77,8 @@ pub struct TypeName {
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub enum Statement {
+    /// A statement about functions or procedures.
+    Routine(Box<RoutineStatement>),
     Query(Box<Query>),
     Insert(Box<Insert>),
     Update(Box<Update>),

@@ -35,6 +35,7 @@ impl Parser<'_> {
                     CommentOn::Constraint(name, self.qname()?)
                 }
             }
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE => return self.comment_on_routine(t.kw),
             K::IDENT => return Err(self.error_at(t)),
             _ => {
                 self.refuse("comment")?;

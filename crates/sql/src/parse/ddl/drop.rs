@@ -22,7 +22,8 @@ impl Parser<'_> {
                 self.next();
                 ObjectKind::MaterializedView
             }
-            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.refuse("DROP FUNCTION"),
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE => return self.drop_routines(),
+            K::AGGREGATE => return self.refuse("DROP AGGREGATE"),
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => ObjectKind::Domain,
             K::TRIGGER => return self.refuse("DROP TRIGGER"),

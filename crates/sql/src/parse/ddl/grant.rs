@@ -85,7 +85,12 @@ impl Parser<'_> {
             };
             self.expect(K::IN)?;
             self.expect(K::SCHEMA)?;
-            return Ok(GrantOn::All(kind, self.list(Self::col_id)?));
+            let only = match word.kw {
+                K::FUNCTIONS => Some(catalog::RoutineKind::Function),
+                K::PROCEDURES => Some(catalog::RoutineKind::Procedure),
+                _ => None,
+            };
+            return Ok(GrantOn::All(kind, only, self.list(Self::col_id)?));
         }
         // A word before TO, FROM or punctuation is the name of a table, even if it is a key word here.
         let plain = matches!(self.peek_at(1).tok, Tok::Punct(_)) || matches!(self.kw_at(1), K::TO | K::FROM);

@@ -15,6 +15,7 @@ mod inheritance;
 mod materialized;
 mod policy;
 mod role;
+mod routine;
 mod schema;
 mod sequence;
 mod truncate;
@@ -49,7 +50,7 @@ impl Parser<'_> {
                 self.create_view(or_replace, temporary)
             }
             K::RECURSIVE if self.kw_at(1) == K::VIEW => Ok(Statement::Unsupported("CREATE RECURSIVE VIEW")),
-            K::FUNCTION | K::PROCEDURE => self.refuse("CREATE FUNCTION"),
+            K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
             K::TRIGGER | K::CONSTRAINT => self.refuse("CREATE TRIGGER"),
             K::RULE => self.refuse("CREATE RULE"),
             K::AGGREGATE => self.refuse("CREATE AGGREGATE"),
@@ -208,10 +209,8 @@ impl Parser<'_> {
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
-            K::FUNCTION
-            | K::PROCEDURE
-            | K::ROUTINE
-            | K::AGGREGATE
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE => self.alter_routine(t.kw),
+            K::AGGREGATE
             | K::OPERATOR
             | K::COLLATION
             | K::CONVERSION

@@ -1,0 +1,154 @@
+//! What depends on a routine, and which routines depend on other objects.
+
+use catalog::{ColumnId, DescriptorId, Generated, IndexId, IndexKeyKind, RoutineDescriptor, TableDescriptor};
+use datum::{Error, Result};
+use sql::Renaming;
+
+use super::Ddl;
+
+/// A part of a table with an expression that calls a routine.
+#[derive(Clone, Debug)]
+pub(super) enum Caller {
+    Default(ColumnId),
+    Generated(ColumnId),
+    Check(String),
+    Index(IndexId),
+}
+
+fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
+    let name = sql::stored_routine_name(routine) + "(";
+    let calls = |text: &String| text.contains(&name);
+    let mut found = Vec::new();
+    for column in &table.columns {
+        match &column.generated {
+            Generated::Stored { expr } if calls(expr) => found.push(Caller::Generated(column.id)),
+            _ if column.default.as_ref().is_some_and(calls) => found.push(Caller::Default(column.id)),
+            _ => {}
+        }
+    }
+    let checks = table.checks.iter().filter(|check| calls(&check.expr));
+    found.extend(checks.map(|check| Caller::Check(check.name.clone())));
+    for index in &table.indexes {
+        let in_key = index
+            .keys
+            .iter()
+            .any(|key| matches!(&key.what, IndexKeyKind::Expression(text, _) if calls(text)));
+        if in_key || index.predicate.as_ref().is_some_and(calls) {
+            found.push(Caller::Index(index.id));
+        }
+    }
+    found
+}
+
+impl Ddl<'_> {
+    /// The parts of tables that call a routine.
+    pub(super) fn callers_of(&self, routine: DescriptorId) -> Vec<(DescriptorId, Caller)> {
+        let of_table = |table: &TableDescriptor| -> Vec<_> {
+            callers_in(table, routine).into_iter().map(|caller| (table.id, caller)).collect()
+        };
+        self.catalog().tables(self.database()).flat_map(|table| of_table(table)).collect()
+    }
+
+    /// The routines that need an object: a type in their signature, or anything in a default or a standard body.
+    pub(super) fn routines_over(&self, id: DescriptorId) -> Vec<DescriptorId> {
+        let routines = self.catalog().routines(self.database());
+        let mut found: Vec<DescriptorId> = routines
+            .filter(|routine| routine.dependencies().contains(&id))
+            .map(|routine| routine.id)
+            .collect();
+        found.sort_unstable();
+        found
+    }
+
+    /// The name of a routine in messages about dependencies.
+    pub(super) fn describe_routine(&self, routine: &RoutineDescriptor) -> String {
+        let catalog = &self.state.session.catalog;
+        let present = self.catalog().present_routine(routine.id);
+        let routine = present.as_deref().unwrap_or(routine);
+        format!("function {}", crate::virtual_tables::routine_signature(catalog, routine))
+    }
+
+    pub(super) fn describe_caller(&self, table: DescriptorId, caller: &Caller) -> String {
+        let (of, table) = (self.describe(table), self.catalog().table_by_id(table));
+        let column = |id: &ColumnId| {
+            table
+                .and_then(|table| table.columns.iter().find(|column| column.id == *id))
+                .map_or("", |c| &c.name)
+        };
+        match caller {
+            Caller::Default(id) => format!("default value for column {} of {of}", column(id)),
+            Caller::Generated(id) => format!("column {} of {of}", column(id)),
+            Caller::Check(name) => format!("constraint {name} on {of}"),
+            Caller::Index(id) => {
+                format!("index {}", table.and_then(|t| t.index(*id)).map_or("", |i| &i.name))
+            }
+        }
+    }
+
+    /// CASCADE: removes a part of a table. A generated column is dropped before, by
+    /// [`Ddl::drop_generated_callers`].
+    pub(super) fn remove_caller(&mut self, id: DescriptorId, caller: &Caller) -> Result<()> {
+        let Some(table) = self.catalog().table_by_id(id) else { return Ok(()) };
+        let mut table = (**table).clone();
+        match caller {
+            Caller::Index(index) => return self.remove_index(id, *index),
+            Caller::Generated(_) => {
+                let what = format!(
+                    "a drop that cascades through a function to {}",
+                    self.describe_caller(id, caller)
+                );
+                return Err(Error::unsupported(what).hint("Drop the function first."));
+            }
+            Caller::Default(column) => {
+                table.columns.iter_mut().filter(|c| c.id == *column).for_each(|column| column.default = None);
+            }
+            Caller::Check(name) => {
+                let Some(at) = table.checks.iter().position(|check| check.name == *name) else {
+                    return Ok(());
+                };
+                self.remove_attachments(table.checks.remove(at).oid)?;
+            }
+        }
+        self.put_table(table).map(drop)
+    }
+
+    /// CASCADE: drops the generated columns that call a routine.
+    pub(super) async fn drop_generated_callers(
+        &mut self,
+        routine: DescriptorId,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        for (table, caller) in self.callers_of(routine) {
+            if let Caller::Generated(column) = caller {
+                along.push(self.describe_caller(table, &caller));
+                let table = self.table(table)?;
+                self.alter_drop_column(&table, column, true).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns 0A000 if a body that is not a string names what is renamed: its text is not rewritten.
+    pub(super) fn check_standard_bodies(&self, change: Renaming<'_>) -> Result<()> {
+        let catalog = self.catalog();
+        for routine in catalog.routines(self.database()).filter(|routine| routine.has_standard_body) {
+            let has = |word: &str| routine.body.to_lowercase().contains(&word.to_lowercase());
+            let needs = |id| routine.depends_on.contains(&id);
+            let names_it = match change {
+                Renaming::Object { id, .. } => needs(id) && catalog.object(id).is_some_and(|o| has(o.name)),
+                Renaming::Column { table, column, .. } => {
+                    let columns = catalog.table_by_id(table).map_or(&[][..], |table| &table.columns);
+                    needs(table) && columns.iter().any(|c| c.id == column && has(&c.name))
+                }
+                Renaming::Schema { old, .. } => has(&format!("{}.", catalog::names::quote(old))),
+                Renaming::Label { ty, old, .. } => needs(ty) && has(old),
+            };
+            if names_it {
+                let what =
+                    format!("renaming an object that the body of {} names", self.describe_routine(&routine));
+                return Err(Error::unsupported(what).hint("Drop the function, rename, and create it again."));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,66 @@
+//! CALL and DO. They run in the session itself, so the routine can end the transaction if it is the statement's own.
+
+use std::sync::Arc;
+
+use catalog::RoutineDescriptor;
+use datum::{Batch, Datum, Error, Expr, Result, Type};
+use sql::statement::Call;
+
+use super::transaction::Block;
+use super::{Session, TxHandle};
+use crate::operators::{Cx, eval_rows};
+use crate::routines::Invocation;
+use crate::routines::call::{invocation, invoke};
+
+impl Session {
+    /// CALL. Returns the row of the OUT parameters, if the procedure has any.
+    pub(super) async fn call_procedure(
+        &mut self,
+        call: &Call,
+        params: Arc<[Datum]>,
+    ) -> Result<Option<Batch>> {
+        let (args, types) = (self.evaluate(&call.args, params).await?, call.args.iter().map(Expr::ty));
+        let invocation = invocation(&self.statement_session(), &args, &types.collect::<Vec<Type>>())?;
+        let values = self.run_routine(&invocation).await?;
+        let Some(columns) = &call.columns else { return Ok(None) };
+        let mut rows = Batch::new(columns.len());
+        match values.first() {
+            Some(Datum::Record(row)) if row.fields.len() == columns.len() => rows.push_row(&row.fields),
+            _ => return Err(Error::internal("procedure returned null record")),
+        }
+        Ok(Some(rows))
+    }
+
+    /// DO.
+    pub(super) async fn run_block(&mut self, block: &Arc<RoutineDescriptor>) -> Result<()> {
+        let invocation = Invocation {
+            routine: block.clone(),
+            args: Vec::new(),
+            types: Vec::new(),
+            result: Type::Void,
+            columns: None,
+            trigger: None,
+        };
+        self.run_routine(&invocation).await.map(drop)
+    }
+
+    async fn run_routine(&mut self, call: &Invocation<'_>) -> Result<Vec<Datum>> {
+        if self.nesting.depth == 0 {
+            let is_alone = self.queue.is_empty() && self.tx.as_ref().is_some_and(|tx| tx.statements == 0);
+            self.nesting.may_commit = self.block == Block::Implicit && is_alone;
+        }
+        invoke(self, call).await
+    }
+
+    /// The values of expressions without columns.
+    pub(super) async fn evaluate(&mut self, exprs: &[Expr], params: Arc<[Datum]>) -> Result<Vec<Datum>> {
+        let mut state = self.statement_state(params)?;
+        let tx = TxHandle::of(&mut self.tx, &mut self.portals);
+        let tx = tx.ok_or_else(|| Error::internal("a statement runs without a transaction"))?;
+        let mut cx = Cx::new(tx, &mut state, &self.node);
+        let values =
+            eval_rows(&mut cx, |eval| exprs.iter().map(|expr| expr.eval(&[], eval)).collect()).await?;
+        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+        Ok(values)
+    }
+}
