@@ -43,7 +43,7 @@ pub struct AggregateCall {
 }
 
 /// One overload of an aggregate function.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct AggregateFunction {
     /// Name in lower case.
     pub name: &'static str,

@@ -116,6 +116,7 @@ fn receive(reader: &mut Reader<'_>, ty: Type) -> Result<Datum> {
             Datum::Text(if byte == 0 { SmolStr::default() } else { SmolStr::from_iter([byte as char]) })
         }
         Type::Bytea => Datum::Bytea(reader.rest().into()),
+        Type::Builtin(found) => found.value((found.definition().receive)(reader.rest())?),
         Type::Date => {
             let date = reader.i32()?;
             if date != i32::MIN && date != i32::MAX && !is_date(date) {
@@ -376,6 +377,7 @@ pub fn to_binary(datum: &Datum, ty: Type, out: &mut Vec<u8>) -> Result<()> {
         Datum::Text(s) => out.extend_from_slice(s.as_bytes()),
         Datum::Json(s) => out.extend_from_slice(s.as_bytes()),
         Datum::Bytea(b) => out.extend_from_slice(b),
+        Datum::Packed(own, bytes) => (own.definition().send)(bytes, out)?,
         Datum::TimeTz(time, zone) => {
             out.extend_from_slice(&time.to_be_bytes());
             out.extend_from_slice(&zone.to_be_bytes());

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use crate::builtin;
 use crate::datetime;
 use crate::error::{Error, Result, sqlstate};
 use crate::function::Volatility;
@@ -244,6 +245,10 @@ pub fn find(from: Type, to: Type) -> Option<CastInfo> {
             through_text: false,
         });
     }
+    if let Some(found) = builtin::find_cast(from, to) {
+        let (context, volatility) = (found.context, IMMUTABLE);
+        return Some(CastInfo { context, volatility, binary_coercible: false, through_text: false });
+    }
     let through_text = |context, ty| {
         Some(CastInfo {
             context,
@@ -283,6 +288,7 @@ fn text_volatility(ty: Type) -> Volatility {
         | Type::Enum(_)
         | Type::Composite(_)
         | Type::Record => STABLE,
+        Type::Builtin(found) if found.definition().stable_text => STABLE,
         object if object.is_object() => STABLE,
         _ => IMMUTABLE,
     }
@@ -308,6 +314,10 @@ pub fn apply_typmod(datum: Datum, ty: ColumnType, explicit: bool) -> Result<Datu
             Datum::Text(text::apply_length(text, ty, explicit)?)
         }
         (Datum::Numeric(n), _) => Datum::Numeric(n.apply_typmod(ty.typmod)?),
+        (Datum::Packed(own, bytes), _) => match own.definition().modifier {
+            Some(modifier) => own.value((modifier.apply)(&bytes, ty.typmod, explicit)?),
+            None => Datum::Packed(own, bytes),
+        },
         (Datum::Time(t), _) => Datum::Time(datetime::round_time(t, ty.typmod)),
         (Datum::TimeTz(t, zone), _) => Datum::TimeTz(datetime::round_time(t, ty.typmod), zone),
         (Datum::Timestamp(t), _) => Datum::Timestamp(datetime::round_micros(t, ty.typmod)),
@@ -387,6 +397,9 @@ fn trim_blanks(text: &SmolStr) -> SmolStr {
 fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatSettings) -> Result<Datum> {
     use Datum as D;
     let target = to.ty;
+    if let Some(found) = builtin::find_cast(from, target) {
+        return (found.convert)(&datum, to, s);
+    }
     Ok(match (datum, target) {
         (D::Bool(b), Type::Int4) => D::Int4(b.into()),
         (D::Bool(b), Type::Text | Type::Varchar | Type::Bpchar) => D::text(if b { "true" } else { "false" }),

@@ -144,7 +144,7 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
             head(out, BYTES);
             put_bytes(out, s.as_bytes());
         }
-        Datum::Bytea(b) => {
+        Datum::Bytea(b) | Datum::Packed(_, b) => {
             head(out, BYTES);
             put_bytes(out, b);
         }
@@ -317,6 +317,7 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
     Ok(match ty {
         other if other.is_textual() => Datum::Text(SmolStr::new(text(input)?)),
         Type::Bytea => Datum::Bytea((*input).into()),
+        Type::Builtin(found) => found.value(*input),
         Type::Json => Datum::Json(Arc::from(text(input)?)),
         Type::Numeric => Datum::Numeric(big_numeric_from(input)?),
         Type::Jsonb => Datum::Jsonb(Arc::new(take_jsonb(input, depth)?)),

@@ -14,6 +14,7 @@ use std::sync::LazyLock;
 use base::map::HashMap;
 
 use crate::aggregate::AggregateFunction;
+use crate::builtin::{Builtin, PARTS, Part};
 use crate::error::Result;
 use crate::expr::EvalContext;
 use crate::functions::registry;
@@ -139,6 +140,7 @@ impl Comparison {
 }
 
 /// One overload of a scalar function or operator.
+#[derive(Clone)]
 pub struct Function {
     /// Name in lower case; for operators that of the function behind them (`int4pl`).
     pub name: &'static str,
@@ -190,7 +192,7 @@ pub struct Operator {
 }
 
 /// One overload of a set-returning function.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct SetFunction {
     /// Name in lower case.
     pub name: &'static str,
@@ -273,13 +275,27 @@ fn groups(names: impl Iterator<Item = &'static str>) -> Groups {
     groups
 }
 
-static FUNCTIONS: LazyLock<Groups> = LazyLock::new(|| groups(registry::FUNCTIONS.iter().map(|f| f.name)));
+/// A table of the registry together with those of [`PARTS`], sorted by name.
+fn merged<T: Clone>(
+    table: &[T],
+    of_part: fn(&Part) -> &[T],
+    name: fn(&T) -> &'static str,
+) -> (Vec<T>, Groups) {
+    let mut all: Vec<T> = table.iter().chain(PARTS.iter().flat_map(|part| of_part(part))).cloned().collect();
+    all.sort_by_key(name);
+    let groups = groups(all.iter().map(name));
+    (all, groups)
+}
+
+static FUNCTIONS: LazyLock<(Vec<Function>, Groups)> =
+    LazyLock::new(|| merged(registry::FUNCTIONS, |part| part.functions, |f| f.name));
 static OPERATORS: LazyLock<(Vec<Operator>, Groups)> = LazyLock::new(|| {
     // Operators take arrays where their functions are variadic: these have an entry of their own.
     let by_oid: HashMap<u32, &'static Function> =
-        registry::FUNCTIONS.iter().filter(|f| !f.variadic).map(|f| (f.oid, f)).collect();
-    let operators: Vec<Operator> = registry::OPERATORS
+        all_functions().iter().filter(|f| !f.variadic).map(|f| (f.oid, f)).collect();
+    let mut operators: Vec<Operator> = registry::OPERATORS
         .iter()
+        .chain(PARTS.iter().flat_map(|part| part.operators))
         .filter_map(|o| {
             let function = by_oid.get(&o.function)?;
             let (left, right) = match function.args {
@@ -292,13 +308,14 @@ static OPERATORS: LazyLock<(Vec<Operator>, Groups)> = LazyLock::new(|| {
             Some(Operator { symbol: o.symbol, oid: o.oid, left, right, function, commutator, negator })
         })
         .collect();
+    operators.sort_by_key(|o| o.symbol);
     let groups = groups(operators.iter().map(|o| o.symbol));
     (operators, groups)
 });
-static SET_FUNCTIONS: LazyLock<Groups> =
-    LazyLock::new(|| groups(registry::SET_FUNCTIONS.iter().map(|f| f.name)));
-static AGGREGATES: LazyLock<Groups> =
-    LazyLock::new(|| groups(crate::aggregate::AGGREGATES.iter().map(|f| f.name)));
+static SET_FUNCTIONS: LazyLock<(Vec<SetFunction>, Groups)> =
+    LazyLock::new(|| merged(registry::SET_FUNCTIONS, |part| part.sets, |f| f.name));
+static AGGREGATES: LazyLock<(Vec<AggregateFunction>, Groups)> =
+    LazyLock::new(|| merged(crate::aggregate::AGGREGATES, |part| part.aggregates, |f| f.name));
 static WINDOW_FUNCTIONS: LazyLock<Groups> =
     LazyLock::new(|| groups(crate::window::WINDOW_FUNCTIONS.iter().map(|f| f.name)));
 
@@ -311,12 +328,22 @@ fn group<T>(all: &'static [T], groups: &Groups, name: &str) -> &'static [T] {
 
 /// All overloads of a scalar function, by its name in lower case; empty if there is none.
 pub fn functions(name: &str) -> &'static [Function] {
-    group(registry::FUNCTIONS, &FUNCTIONS, name)
+    group(&FUNCTIONS.0, &FUNCTIONS.1, name)
 }
 
 /// Every scalar function, sorted by name (for pg_proc).
 pub fn all_functions() -> &'static [Function] {
-    registry::FUNCTIONS
+    &FUNCTIONS.0
+}
+
+/// Every set-returning function, sorted by name.
+pub fn all_set_functions() -> &'static [SetFunction] {
+    &SET_FUNCTIONS.0
+}
+
+/// Every aggregate, sorted by name.
+pub fn all_aggregates() -> &'static [AggregateFunction] {
+    &AGGREGATES.0
 }
 
 /// All overloads of an operator, by its symbol (`!=` is `<>`).
@@ -333,12 +360,12 @@ pub fn all_operators() -> &'static [Operator] {
 
 /// All overloads of a set-returning function.
 pub fn set_functions(name: &str) -> &'static [SetFunction] {
-    group(registry::SET_FUNCTIONS, &SET_FUNCTIONS, name)
+    group(&SET_FUNCTIONS.0, &SET_FUNCTIONS.1, name)
 }
 
 /// All overloads of an aggregate.
 pub fn aggregates(name: &str) -> &'static [AggregateFunction] {
-    group(crate::aggregate::AGGREGATES, &AGGREGATES, name)
+    group(&AGGREGATES.0, &AGGREGATES.1, name)
 }
 
 /// All overloads of a window function that is not an aggregate.
@@ -382,16 +409,18 @@ pub fn comparison(wanted: Comparison, ty: Type) -> Option<&'static Function> {
         Type::Composite(_) => Type::Record,
         Type::Int2Vector => Type::Array(&Type::Int2),
         Type::OidVector => Type::Array(&Type::Oid),
+        Type::Builtin(Builtin::Cidr) => Type::Builtin(Builtin::Inet),
         object if object.is_object() => Type::Oid,
         other => other,
     };
-    operator(wanted.symbol(), Some(ty), ty).map(|o| o.function)
+    // The `=` and `<` of geometric types compare areas. They are no order of the values.
+    operator(wanted.symbol(), Some(ty), ty).map(|o| o.function).filter(|f| f.comparison.is_some())
 }
 
 /// A scalar function by its pg_proc OID.
 pub fn function_by_oid(oid: u32) -> Option<&'static Function> {
     static BY_OID: LazyLock<HashMap<u32, &'static Function>> =
-        LazyLock::new(|| registry::FUNCTIONS.iter().filter(|f| f.oid != 0).map(|f| (f.oid, f)).collect());
+        LazyLock::new(|| all_functions().iter().filter(|f| f.oid != 0).map(|f| (f.oid, f)).collect());
     BY_OID.get(&oid).copied()
 }
 

@@ -6,6 +6,7 @@
 //! floats      IEEE order, -0 as 0, NaN last
 //! numeric     class · weight (3 bytes) · pairs of digits + 1 · 00, all inverted below zero
 //! text, bytea 00 as 00 ff, end 00 01
+//! inet, bit … as bytea: the bytes that [`crate::builtin::Builtin::key`] gives
 //! interval    its length as one number (16 bytes)
 //! arrays      elements, each with its tag, end 04 · lower bound
 //! jsonb       class, then by class; see `encode_jsonb`
@@ -22,6 +23,7 @@ use num_bigint::BigInt;
 use num_traits::Signed;
 use smol_str::SmolStr;
 
+use crate::builtin::Order;
 use crate::codec::timetz;
 use crate::error::{Error, Result, sqlstate};
 use crate::value::Array;
@@ -38,6 +40,7 @@ type Decoded<T> = std::result::Result<T, DecodeError>;
 pub fn is_indexable(ty: Type) -> bool {
     match ty {
         Type::Array(element) => is_indexable(*element),
+        Type::Builtin(found) => found.definition().order != Order::None,
         Type::Json
         | Type::Record
         | Type::Composite(_)
@@ -54,6 +57,7 @@ pub fn is_indexable(ty: Type) -> bool {
 pub fn is_lossless(ty: Type) -> bool {
     match ty {
         Type::Array(element) => is_lossless(*element),
+        Type::Builtin(found) => found.definition().order != Order::Keyed,
         Type::Float4 | Type::Float8 | Type::Numeric | Type::Interval | Type::Jsonb => false,
         _ => true,
     }
@@ -88,6 +92,7 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
         Datum::Numeric(n) => encode_numeric(n, out),
         Datum::Text(s) => enc::put_bytes(out, s.as_bytes()),
         Datum::Bytea(b) => enc::put_bytes(out, b),
+        Datum::Packed(ty, bytes) => enc::put_bytes(out, ty.key(bytes)),
         Datum::TimeTz(time, zone) => {
             enc::put_i64(out, time + i64::from(*zone) * 1_000_000);
             enc::put_u32(out, (*zone as u32) ^ (1 << 31));
@@ -245,6 +250,7 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
             Datum::Text(decode_text(input, desc)?)
         }
         Type::Bytea => Datum::Bytea(decode_bytes(input, desc)?.into()),
+        Type::Builtin(found) => found.from_key(decode_bytes(input, desc)?),
         Type::Interval => {
             let span = (u128::from_be_bytes(fixed(input, desc)?) ^ (1 << 127)) as i128;
             Datum::Interval(Interval::from_span(span))

@@ -4,6 +4,7 @@
 pub mod aggregate;
 pub mod batch;
 pub mod binary;
+pub mod builtin;
 pub mod cast;
 pub mod charset;
 pub mod codec;

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::composite::CompositeType;
+use crate::builtin::{self, Builtin};
 use crate::enums::EnumType;
 
 /// A type. `Array` holds its element type; there are no arrays of arrays.
@@ -84,6 +85,8 @@ pub enum Type {
     Xid,
     /// pg_node_tree and other catalog-only text
     NodeTree,
+    /// inet, bit, a range type or another type whose values are [`crate::Datum::Packed`].
+    Builtin(Builtin),
     /// A row value.
     Record,
     /// void
@@ -162,7 +165,7 @@ const fn f(
     }
 }
 
-/// All types that are no arrays, by OID.
+/// The types that have a variant of their own, by OID.
 #[rustfmt::skip]
 pub static TYPES: &[TypeFacts] = &[
     f(Type::Bool, "bool", 16, 1000, 1, true, 'B', true, ["boolin", "boolout", "boolrecv", "boolsend"], 'c', 'p', 0, "boolean"),
@@ -208,6 +211,11 @@ pub static TYPES: &[TypeFacts] = &[
     f(Type::RegCollation, "regcollation", 4191, 4192, 4, true, 'N', false, ["regcollationin", "regcollationout", "regcollationrecv", "regcollationsend"], 'i', 'p', 0, "regcollation"),
 ];
 
+/// All built-in types that are no arrays.
+pub fn all_types() -> impl Iterator<Item = &'static TypeFacts> {
+    TYPES.iter().chain(builtin::all_facts())
+}
+
 impl Type {
     /// Its row of pg_type. For an array, the row of the element type.
     pub fn facts(self) -> &'static TypeFacts {
@@ -220,6 +228,9 @@ impl Type {
         }
         if let Type::Enum(found) = base {
             return found.facts();
+        }
+        if let Type::Builtin(found) = base {
+            return &found.definition().facts;
         }
         // The table is short and complete, which a test checks. No hot path runs this loop.
         TYPES.iter().find(|facts| facts.ty == base).unwrap_or(&TYPES[0])
@@ -238,7 +249,7 @@ impl Type {
         if oid == 0 {
             return None;
         }
-        TYPES.iter().find_map(|facts| {
+        all_types().find_map(|facts| {
             if facts.oid == oid {
                 Some(facts.ty)
             } else if facts.array_oid == oid {
@@ -377,9 +388,9 @@ impl Type {
             "char" => Type::Bpchar,
             other => {
                 if let Some(element) = other.strip_prefix('_') {
-                    return TYPES.iter().find(|facts| facts.name == element)?.ty.array_of();
+                    return all_types().find(|facts| facts.name == element)?.ty.array_of();
                 }
-                return TYPES.iter().find(|facts| facts.name == other).map(|facts| facts.ty);
+                return all_types().find(|facts| facts.name == other).map(|facts| facts.ty);
             }
         };
         Some(alias)
@@ -473,6 +484,7 @@ impl fmt::Display for ColumnType {
                 Type::Timestamp => write!(f, "timestamp({typmod}) without time zone")?,
                 Type::TimestampTz => write!(f, "timestamp({typmod}) with time zone")?,
                 Type::Interval => f.write_str(&crate::datetime::interval_typmod_name(typmod))?,
+                Type::Builtin(_) => write!(f, "{}({typmod})", base.facts().sql_name)?,
                 other => f.write_str(other.facts().sql_name)?,
             }
         }
@@ -492,7 +504,7 @@ mod tests {
 
     #[test]
     fn types_are_found_by_oid_and_name() {
-        for facts in TYPES {
+        for facts in all_types() {
             assert_eq!(facts.ty.facts().oid, facts.oid, "{facts:?}");
             assert_eq!(Type::from_oid(facts.oid), Some(facts.ty));
             if facts.ty != Type::Char {

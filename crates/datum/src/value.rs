@@ -68,6 +68,8 @@ pub enum Datum {
     Jsonb(Arc<Jsonb>),
     /// oid, regclass, regtype, regproc, regnamespace, xid
     Oid(u32),
+    /// A value of a type in [`crate::builtin`].
+    Packed(crate::builtin::Builtin, Arc<[u8]>),
     /// An array, int2vector or oidvector.
     Array(Arc<Array>),
     /// A row value.
@@ -186,6 +188,7 @@ impl Datum {
             Datum::Numeric(_) => ty == Type::Numeric,
             Datum::Text(_) => ty.is_textual() || ty == Type::Void,
             Datum::Bytea(_) => ty == Type::Bytea,
+            Datum::Packed(own, _) => ty == Type::Builtin(*own),
             Datum::Date(_) => ty == Type::Date,
             Datum::Time(_) => ty == Type::Time,
             Datum::TimeTz(..) => ty == Type::TimeTz,
@@ -283,6 +286,7 @@ impl Datum {
             (Float4(a), Float4(b)) => compare_f64(f64::from(*a), f64::from(*b)),
             (Numeric(a), Numeric(b)) => a.cmp(b),
             (Bytea(a), Bytea(b)) => a.cmp(b),
+            (Packed(ty, a), Packed(other, b)) => ty.compare(a, *other, b),
             (Date(a), Date(b)) => a.cmp(b),
             (Time(a), Time(b)) => a.cmp(b),
             (TimeTz(a, za), TimeTz(b, zb)) => compare_timetz(*a, *za, *b, *zb),
@@ -328,6 +332,7 @@ impl Datum {
                 state.write_usize(b.len());
                 state.write(b);
             }
+            Packed(ty, bytes) => ty.key(bytes).hash(state),
             Date(d) => state.write_i32(*d),
             Time(t) | Timestamp(t) | TimestampTz(t) => state.write_i64(*t),
             TimeTz(t, zone) => {
@@ -357,7 +362,7 @@ impl Datum {
                 Numeric(n) => n.heap_size(),
                 Json(s) => ARC + s.len(),
                 Text(s) if s.is_heap_allocated() => ARC + s.len(),
-                Bytea(b) => ARC + b.len(),
+                Bytea(b) | Packed(_, b) => ARC + b.len(),
                 Jsonb(j) => ARC + j.memory_size(),
                 Array(a) => a.items.iter().fold(ARC + 40, |sum, item| sum.saturating_add(item.memory_size())),
                 // Above the limit for values, the result need not be exact.
@@ -386,7 +391,7 @@ impl Datum {
     #[inline]
     pub(crate) fn bounded(self) -> Result<Datum> {
         match self {
-            Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => self.check_bounds(),
+            Datum::Jsonb(_) | Datum::Packed(..) | Datum::Array(_) | Datum::Record(_) => self.check_bounds(),
             plain => Ok(plain),
         }
     }
@@ -414,6 +419,7 @@ impl Datum {
             Numeric(_) => 4,
             Text(_) => 5,
             Bytea(_) => 6,
+            Packed(..) => 0,
             Date(_) => 7,
             Time(_) => 8,
             TimeTz(..) => 9,

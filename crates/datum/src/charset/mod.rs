@@ -255,6 +255,11 @@ fn convert_binary<'b>(ty: Type, bytes: &'b [u8], convert: Convert<'_>) -> Result
         | Type::Json
         | Type::Unknown
         | Type::Enum(_) => convert(bytes),
+        Type::Builtin(found) => {
+            let parts = found.definition().binary_text_at.and_then(|at| bytes.split_at_checked(at));
+            let Some((head, text)) = parts else { return Ok(Cow::Borrowed(bytes)) };
+            Ok(Cow::Owned([head, &convert(text)?].concat()))
+        }
         // A version, then text.
         Type::Jsonb => {
             let Some((version, text)) = bytes.split_first() else { return Ok(Cow::Borrowed(bytes)) };

@@ -67,6 +67,7 @@ pub(crate) fn arity(name: &str) -> Error {
 pub(crate) mod get {
     use std::sync::Arc;
 
+    pub(crate) use crate::builtin::inet::net;
     use crate::datetime::Interval;
     use crate::error::{Error, Result};
     use crate::json::Jsonb;
@@ -139,6 +140,14 @@ pub(crate) mod get {
 
     pub fn bin(d: &Datum) -> Result<&[u8]> {
         d.as_bytes().ok_or_else(|| wrong("bytea", d))
+    }
+
+    /// The bytes of a value of a type in [`crate::builtin`].
+    pub fn packed(d: &Datum) -> Result<&[u8]> {
+        match d {
+            Datum::Packed(_, bytes) => Ok(bytes),
+            other => Err(wrong("packed", other)),
+        }
     }
 
     pub fn arr(d: &Datum) -> Result<&Arc<Array>> {
@@ -273,6 +282,7 @@ pub(crate) fn natural_type(value: &Datum) -> Type {
         Datum::Float8(_) => Type::Float8,
         Datum::Numeric(_) => Type::Numeric,
         Datum::Bytea(_) => Type::Bytea,
+        Datum::Packed(ty, _) => Type::Builtin(*ty),
         Datum::Date(_) => Type::Date,
         Datum::Time(_) => Type::Time,
         Datum::TimeTz(..) => Type::TimeTz,

@@ -31,7 +31,7 @@ pub struct OperatorRow {
     pub negator: &'static str,
 }
 
-const fn o(
+pub(crate) const fn o(
     symbol: &'static str,
     oid: u32,
     function: u32,
@@ -42,7 +42,7 @@ const fn o(
 }
 
 #[derive(Clone, Copy)]
-enum Code {
+pub(crate) enum Code {
     Plain(ScalarFn),
     Typed(TypedFn),
 }
@@ -57,7 +57,7 @@ fn untyped(args: &[crate::Datum], _: &crate::EvalContext<'_>) -> crate::Result<c
 }
 
 #[allow(clippy::too_many_arguments)]
-const fn f(
+pub(crate) const fn f(
     name: &'static str,
     oid: u32,
     args: &'static [ArgType],

@@ -58,6 +58,10 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
         }
         Type::Interval => Datum::Interval(Interval::parse(text, typmod, settings)?),
         Type::Uuid => Datum::Uuid(parse_uuid(text)?),
+        Type::Builtin(found) => {
+            let value = found.value((found.definition().input)(text, settings)?).bounded()?;
+            crate::cast::apply_typmod(value, ty, false)?
+        }
         Type::Json => {
             json::validate(text)?;
             Datum::Json(Arc::from(text))
@@ -116,6 +120,7 @@ pub fn to_text(datum: &Datum, ty: Type, settings: &FormatSettings, out: &mut Vec
         Datum::Text(s) => out.extend_from_slice(s.as_bytes()),
         Datum::Json(s) => out.extend_from_slice(s.as_bytes()),
         Datum::Bytea(b) => write_bytea(b, settings.bytea_output, out),
+        Datum::Packed(own, bytes) => own.write(bytes, settings, out),
         Datum::Date(d) => datetime::write_date(*d, settings, out),
         Datum::Time(t) => datetime::write_time(*t, out),
         Datum::TimeTz(t, zone) => datetime::write_timetz(*t, *zone, out),

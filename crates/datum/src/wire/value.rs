@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base::encoding::{DecodeError, take_u8};
 
 use super::{Decoded, Wire, put_list, room, take_str};
+use crate::builtin::Builtin;
 use crate::codec::{put_entry, take_body, take_varint};
 use crate::enums::{EnumDefinition, EnumLabel};
 use crate::error::sqlstate;
@@ -96,6 +97,7 @@ impl Wire for ColumnType {
 }
 
 const NULL: u8 = 0;
+const PACKED: u8 = 20;
 const ITEMS: u8 = 200;
 const RECORD: u8 = 201;
 const COMPOSITE_VALUE: u8 = 202;
@@ -123,6 +125,7 @@ fn kind(datum: &Datum) -> Option<u8> {
         Datum::Json(_) => 17,
         Datum::Jsonb(_) => 18,
         Datum::Oid(_) => 19,
+        Datum::Packed(..) => PACKED,
         Datum::Array(_) | Datum::Record(_) => return None,
     })
 }
@@ -153,6 +156,11 @@ impl Wire for Datum {
     fn put(&self, out: &mut Vec<u8>) {
         match (kind(self), self) {
             (Some(NULL), _) => out.push(NULL),
+            (_, Datum::Packed(ty, _)) => {
+                out.push(PACKED);
+                ty.definition().facts.oid.put(out);
+                put_entry(out, 0, self);
+            }
             (Some(kind), value) => {
                 out.push(kind);
                 put_entry(out, 0, value);
@@ -203,6 +211,11 @@ fn take_datum(input: &mut &[u8], depth: usize) -> Decoded<Datum> {
             let types = fields.iter().map(|_| Type::take(input)).collect::<Decoded<Vec<Type>>>()?;
             let names: Option<Vec<smol_str::SmolStr>> = Wire::take(input)?;
             Ok(Datum::named_record(fields, types, names.map(Arc::from)))
+        }
+        PACKED => {
+            let ty = Builtin::from_oid(u32::take(input)?).ok_or(DecodeError("unknown type"))?;
+            let header = take_varint(input)?;
+            take_body(input, header & 7, Type::Builtin(ty), depth)
         }
         kind => {
             let ty = KINDS.get(usize::from(kind) - 1).ok_or(DecodeError("unknown kind of value"))?;

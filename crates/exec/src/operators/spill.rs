@@ -192,6 +192,10 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
         }
         Datum::Text(s) => put_bytes(8, s.as_bytes(), out),
         Datum::Bytea(b) => put_bytes(9, b, out),
+        Datum::Packed(ty, bytes) => {
+            put_bytes(40, bytes, out);
+            out.extend_from_slice(&Type::Builtin(*ty).oid().to_le_bytes());
+        }
         Datum::Date(d) => fixed(10, &d.to_le_bytes(), out),
         Datum::Time(t) => fixed(11, &t.to_le_bytes(), out),
         Datum::TimeTz(t, zone) => {
@@ -258,6 +262,11 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
         7 => datum::binary::from_binary(take_bytes(bytes)?, Type::Numeric)?,
         8 => Datum::Text(take_text(bytes)?),
         9 => Datum::Bytea(Arc::from(take_bytes(bytes)?)),
+        40 => {
+            let value = take_bytes(bytes)?;
+            let ty = datum::builtin::Builtin::from_oid(u32::from_le_bytes(take_n(bytes)?));
+            ty.ok_or_else(corrupt)?.value(value)
+        }
         10 => Datum::Date(i32::from_le_bytes(take_n(bytes)?)),
         11 => Datum::Time(i64::from_le_bytes(take_n(bytes)?)),
         12 => Datum::TimeTz(i64::from_le_bytes(take_n(bytes)?), i32::from_le_bytes(take_n(bytes)?)),

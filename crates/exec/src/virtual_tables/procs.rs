@@ -6,10 +6,10 @@ use base::map::HashMap;
 use catalog::access::Object;
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
-use datum::aggregate::AGGREGATES;
 use datum::cast::{CASTS, CastContext};
 use datum::function::{ArgType, ReturnType, Volatility, all_functions, all_operators, functions};
-use datum::functions::registry::{SET_FUNCTIONS, WINDOW_FUNCTIONS};
+use datum::function::{all_aggregates, all_set_functions};
+use datum::functions::registry::WINDOW_FUNCTIONS;
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, oid, text};
@@ -145,7 +145,7 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         strict: f.strict,
         volatility: f.volatility,
     });
-    let sets = SET_FUNCTIONS.iter().map(|f| Proc {
+    let sets = all_set_functions().iter().map(|f| Proc {
         oid: f.oid,
         name: f.name,
         args: arguments(f.args, f.variadic),
@@ -172,7 +172,7 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         strict: false,
         volatility: Volatility::Immutable,
     };
-    let aggregates = AGGREGATES.iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'a'));
+    let aggregates = all_aggregates().iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'a'));
     let windows = WINDOW_FUNCTIONS.iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'w'));
     let io = IO_FUNCTIONS.iter().filter(|(name, _)| functions(name).is_empty()).map(|(name, oid)| Proc {
         oid: *oid,
@@ -284,7 +284,7 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn aggregate(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AGGREGATE);
-    for f in AGGREGATES {
+    for f in all_aggregates() {
         let direct = if f.is_ordered_set() { f.args.len().saturating_sub(1) } else { 0 };
         rows.push([
             ("aggfnoid", Datum::Oid(f.oid)),
@@ -335,7 +335,9 @@ fn operator(_: &VirtualContext<'_>) -> Result<Batch> {
 
 fn cast(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_CAST);
-    for (number, (from, to, context, _, same)) in (10_000..).zip(CASTS) {
+    let core = CASTS.iter().map(|(from, to, context, _, same)| (from, to, context, same));
+    let builtin = datum::builtin::all_casts().map(|cast| (&cast.from, &cast.to, &cast.context, &false));
+    for (number, (from, to, context, same)) in (10_000..).zip(core.chain(builtin)) {
         // The function with the name of the target type, as in PostgreSQL. Casts without such a function use text
         // formats.
         let function = functions(to.facts().name)

@@ -3,7 +3,8 @@
 
 use catalog::system;
 use catalog::system_tables::pg_catalog::*;
-use datum::types::TYPES;
+use datum::builtin::Builtin;
+use datum::types::all_types;
 use datum::{Batch, Datum, Result, Type};
 
 use super::procs::io_function;
@@ -41,7 +42,7 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
 
 fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TYPE);
-    for facts in TYPES {
+    for facts in all_types() {
         let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown);
         rows.push([
             ("oid", Datum::Oid(facts.oid)),
@@ -126,6 +127,7 @@ fn am(_: &VirtualContext<'_>) -> Result<Batch> {
 }
 
 /// A default B-tree operator class. OIDs that are fixed in PostgreSQL are the same here.
+#[derive(Clone, Copy)]
 pub struct OperatorClass {
     /// The type it orders.
     pub ty: Type,
@@ -177,21 +179,31 @@ const ENUM_OPERATORS: (u32, u32) = (10069, 3522);
 const ANY_ENUM: u32 = 3500;
 const BTREE: Datum = Datum::Oid(403);
 
+/// [`OPERATOR_CLASSES`] and those of the types in [`datum::builtin`].
+fn operator_classes() -> impl Iterator<Item = OperatorClass> {
+    let builtin = Builtin::ALL.iter().filter_map(|ty| {
+        let (oid, family, name, family_name) = ty.definition().operator_class?;
+        Some(o(Type::Builtin(*ty), oid, family, name, family_name))
+    });
+    OPERATOR_CLASSES.iter().copied().chain(builtin)
+}
+
 /// The operator class of an index key with this type.
 pub fn operator_class(ty: Type) -> u32 {
     let ty = match ty {
         Type::Varchar => Type::Text,
         Type::Composite(_) => Type::Record,
+        Type::Builtin(Builtin::Cidr) => Type::Builtin(Builtin::Inet),
         Type::Enum(_) => return ENUM_OPERATORS.0,
         other => other,
     };
-    let found = OPERATOR_CLASSES.iter().find(|class| class.ty == ty);
+    let found = operator_classes().find(|class| class.ty == ty);
     found.map_or(ARRAY_OPERATORS.0, |class| class.oid)
 }
 
 fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPCLASS);
-    let all = OPERATOR_CLASSES.iter().map(|c| (c.oid, c.family, c.name, c.ty.oid()));
+    let all = operator_classes().map(|c| (c.oid, c.family, c.name, c.ty.oid()));
     let shared = [
         (ARRAY_OPERATORS.0, ARRAY_OPERATORS.1, "array_ops", ANY_ARRAY),
         (ENUM_OPERATORS.0, ENUM_OPERATORS.1, "enum_ops", ANY_ENUM),
@@ -225,7 +237,7 @@ fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
 
 fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPFAMILY);
-    let mut families: Vec<(u32, &str)> = OPERATOR_CLASSES.iter().map(|c| (c.family, c.family_name)).collect();
+    let mut families: Vec<(u32, &str)> = operator_classes().map(|c| (c.family, c.family_name)).collect();
     families.extend([(ARRAY_OPERATORS.1, "array_ops"), (ENUM_OPERATORS.1, "enum_ops")]);
     families.sort_unstable();
     families.dedup();
@@ -244,7 +256,7 @@ fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
 /// The five comparison operators of each type, as B-tree strategies.
 fn amop(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AMOP);
-    for class in OPERATOR_CLASSES {
+    for class in operator_classes() {
         for (strategy, symbol) in (1..).zip(["<", "<=", "=", ">=", ">"]) {
             let Some(operator) = datum::function::operator(symbol, Some(class.ty), class.ty) else {
                 continue;

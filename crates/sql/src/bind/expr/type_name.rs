@@ -89,6 +89,9 @@ impl Binder<'_> {
                 }
             }
             (_, []) => -1,
+            (Type::Builtin(found), _) if let Some(modifier) = found.definition().modifier => {
+                (modifier.parse)(&numbers).map_err(|e| e.at(at))?
+            }
             (Type::Varchar | Type::Bpchar, [n]) => {
                 let name = if scalar == Type::Varchar { "varchar" } else { "char" };
                 if *n < 1 {
