@@ -161,6 +161,10 @@ pub enum AggregateKind {
     JsonObjectAgg,
     /// jsonb_object_agg
     JsonbObjectAgg,
+    /// Sum of money, range_intersect_agg.
+    Combine,
+    /// range_agg, xmlagg
+    Collect,
     /// percentile_cont
     PercentileCont,
     /// percentile_disc
@@ -189,13 +193,13 @@ impl AggregateCall {
                 vec![Type::Int8, Type::Float8, Type::Float8]
             }
             SumInterval | AvgInterval => vec![Type::Int8, Type::Interval],
-            Min | Max | BitAnd | BitOr | BitXor | BoolAnd | BoolOr => vec![self.ty],
+            Min | Max | BitAnd | BitOr | BitXor | BoolAnd | BoolOr | Combine => vec![self.ty],
             SpreadNumeric(_) => vec![Type::Int8, Type::Numeric, Type::Numeric],
             Regression(_) => {
                 vec![Type::Int8, Type::Float8, Type::Float8, Type::Float8, Type::Float8, Type::Float8]
             }
             StringAgg | ByteaAgg | ArrayAgg | JsonAgg | JsonbAgg | JsonObjectAgg | JsonbObjectAgg
-            | PercentileCont | PercentileDisc | Mode => Vec::new(),
+            | PercentileCont | PercentileDisc | Mode | Collect => Vec::new(),
         }
     }
 }
@@ -288,11 +292,11 @@ impl Accumulator {
             SumFloat8 | AvgFloat | SpreadFloat(_) => State::Float { n: 0, sum: 0.0, squares: 0.0 },
             SumFloat4 => State::Float4 { n: 0, sum: 0.0 },
             SumInterval | AvgInterval => State::Interval { n: 0, sum: Interval::default() },
-            Min | Max | BoolAnd | BoolOr | BitAnd | BitOr | BitXor => State::Best(Datum::Null),
+            Min | Max | BoolAnd | BoolOr | BitAnd | BitOr | BitXor | Combine => State::Best(Datum::Null),
             Regression(_) => State::Moments(Moments::default()),
             StringAgg => State::Text { text: String::new(), any: false },
             ByteaAgg => State::Bytes { bytes: Vec::new(), any: false },
-            ArrayAgg | PercentileCont | PercentileDisc | Mode => State::Items(Vec::new()),
+            ArrayAgg | PercentileCont | PercentileDisc | Mode | Collect => State::Items(Vec::new()),
             JsonAgg | JsonObjectAgg => State::JsonText { text: String::new() },
             JsonbAgg => State::JsonItems(Vec::new()),
             JsonbObjectAgg => State::JsonFields(Vec::new()),
@@ -727,6 +731,7 @@ impl Accumulator {
             State::Text { any: false, .. } | State::Bytes { any: false, .. } => Datum::Null,
             State::Text { text, .. } => Datum::text(text),
             State::Bytes { bytes, .. } => Datum::bytea(bytes.clone()),
+            State::Items(items) if self.kind == Collect => crate::builtin::aggregate::collect(items)?,
             State::Items(items) if items.is_empty() => Datum::Null,
             State::Items(items) => {
                 Datum::array(self.types.first().copied().unwrap_or(Type::Text), items.clone())
@@ -794,6 +799,7 @@ fn better(kind: AggregateKind, best: &mut Datum, value: &Datum) -> Result<()> {
         }
         _ => {
             *best = match (kind, &*best, value) {
+                (_, Datum::Packed(..), _) => crate::builtin::aggregate::combine(kind, best, value)?,
                 (BoolAnd, Datum::Bool(a), Datum::Bool(b)) => Datum::Bool(*a && *b),
                 (BoolOr, Datum::Bool(a), Datum::Bool(b)) => Datum::Bool(*a || *b),
                 (BitAnd, Datum::Int2(a), Datum::Int2(b)) => Datum::Int2(a & b),

@@ -144,7 +144,11 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
             head(out, BYTES);
             put_bytes(out, s.as_bytes());
         }
-        Datum::Bytea(b) | Datum::Packed(_, b) => {
+        Datum::Packed(_, b) => {
+            head(out, BYTES);
+            put_bytes(out, b);
+        }
+        Datum::Bytea(b) => {
             head(out, BYTES);
             put_bytes(out, b);
         }

@@ -250,7 +250,7 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
             Datum::Text(decode_text(input, desc)?)
         }
         Type::Bytea => Datum::Bytea(decode_bytes(input, desc)?.into()),
-        Type::Builtin(found) => found.from_key(decode_bytes(input, desc)?),
+        Type::Builtin(found) => found.with_key(decode_bytes(input, desc)?),
         Type::Interval => {
             let span = (u128::from_be_bytes(fixed(input, desc)?) ^ (1 << 127)) as i128;
             Datum::Interval(Interval::from_span(span))

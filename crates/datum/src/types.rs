@@ -471,7 +471,11 @@ impl fmt::Display for ColumnType {
         let typmod = self.typmod;
         if typmod < 0 {
             // `character` means character(1), so the type without a limit has the name `bpchar`.
-            f.write_str(if base == Type::Bpchar { "bpchar" } else { base.facts().sql_name })?;
+            f.write_str(match base {
+                Type::Bpchar => "bpchar",
+                Type::Builtin(Builtin::Bit) => "\"bit\"",
+                other => other.facts().sql_name,
+            })?;
         } else {
             match base {
                 Type::Varchar | Type::Bpchar => write!(f, "{}({})", base.facts().sql_name, typmod - 4)?,

@@ -68,8 +68,8 @@ pub enum Datum {
     Jsonb(Arc<Jsonb>),
     /// oid, regclass, regtype, regproc, regnamespace, xid
     Oid(u32),
-    /// A value of a type in [`crate::builtin`].
-    Packed(crate::builtin::Builtin, Arc<[u8]>),
+    /// A value of a type in [`crate::builtin`]. The pointer is a thin one, to leave room for the type.
+    Packed(crate::builtin::Builtin, Arc<Vec<u8>>),
     /// An array, int2vector or oidvector.
     Array(Arc<Array>),
     /// A row value.
@@ -362,7 +362,8 @@ impl Datum {
                 Numeric(n) => n.heap_size(),
                 Json(s) => ARC + s.len(),
                 Text(s) if s.is_heap_allocated() => ARC + s.len(),
-                Bytea(b) | Packed(_, b) => ARC + b.len(),
+                Bytea(b) => ARC + b.len(),
+                Packed(_, b) => ARC + 24 + b.len(),
                 Jsonb(j) => ARC + j.memory_size(),
                 Array(a) => a.items.iter().fold(ARC + 40, |sum, item| sum.saturating_add(item.memory_size())),
                 // Above the limit for values, the result need not be exact.

@@ -38,8 +38,17 @@ UNORDERED = {"point", "box", "path", "polygon", "circle", "lseg", "line"}
 VOLATILITY = {"i": "Immutable", "s": "Stable", "v": "Volatile"}
 AGGREGATES = {
     "min": "Min", "max": "Max", "bit_and": "BitAnd", "bit_or": "BitOr", "bit_xor": "BitXor", "sum": "Combine",
-    "range_agg": "Combine", "range_intersect_agg": "Combine", "xmlagg": "Combine",
+    "range_agg": "Collect", "range_intersect_agg": "Combine", "xmlagg": "Collect",
 }  # fmt: skip
+SPANS = {
+    "@>": "range_contains", "<@": "range_contained_by", "&&": "range_overlaps", "<<": "range_before",
+    ">>": "range_after", "&<": "range_overleft", "&>": "range_overright", "-|-": "range_adjacent",
+    "+": "range_union", "-": "range_minus", "*": "range_intersect",
+}  # fmt: skip
+# Functions that serve several types.
+SHARED = [("^multirange", "range"), ("macaddr8", "macaddr"),
+          ("from_multirange", "from_range"), (r"(int|flt)\d(?=_mul_cash)", r"\1"),
+          (r"(cash_..._(int|flt))\d", r"\1")]  # fmt: skip
 # PostgreSQL has one OID for all range types. The others get OIDs from here on.
 FIRST_OWN_OID = 15_000
 
@@ -61,6 +70,8 @@ def implemented() -> dict[str, str]:
         for block in re.findall(r"^scalars! \{\n(.*?)^\}", text, re.S | re.M):
             for name in re.findall(r"^    (\w+)(?:\[\w+\])?\(.*=>", block, re.M):
                 found[name] = f"Plain({module}::{name})"
+        for name in re.findall(r"^    (make_\w+) =>", text, re.M):
+            found[name] = f"Plain({module}::{name})"
         for name, types in re.findall(r"^pub\(crate\) fn (\w+)\(\s*args: &\[Datum\],\s*(types)?", text, re.M):
             found[name] = f"{'Typed' if types else 'Plain'}({module}::{name})"
     return found
@@ -96,6 +107,13 @@ def code_name(proc: Row, types: list[str], symbol: str | None, code: dict[str, s
         return COMPARISONS[symbol].lower()
     if proc["name"] in BUILTIN and source.startswith(("range_constructor", "multirange_constructor")):
         return f"make_{proc['name']}"
+    if symbol and "range" in types[0] + types[-2]:
+        element = "range" not in types[0] or "range" not in types[1]
+        return {"@>": "range_contains_elem", "<@": "elem_contained_by_range"}[symbol] if element else SPANS[symbol]
+    if proc["name"] == "multirange":
+        return "range_as_multirange"
+    for pattern, replacement in SHARED:
+        source = re.sub(pattern, replacement, source)
     if source not in code and (general := re.search(r"(cmp|larger|smaller)$", source)):
         return general[1] if len(types) == 3 and types[0] == types[1] and "gin" not in source else source
     # Functions that are written in SQL have no C function.
@@ -122,7 +140,7 @@ def main() -> None:
         own = [operator for operator in operators if operator["function"] == proc["oid"]]
         symbol = own[0]["symbol"] if own else None
         name, volatility = proc["name"], VOLATILITY[proc["volatility"]]
-        strict, variadic = json.dumps(proc["strict"]), json.dumps(proc["variadic"])
+        strict, variadic = json.dumps(proc["strict"] and not proc["variadic"]), json.dumps(proc["variadic"])
         for number, types in enumerate(instances(proc)):
             rust = [rust_type(each) for each in types]
             found = code.get(code_name(proc, types, symbol, code))
@@ -137,7 +155,7 @@ def main() -> None:
                 args = "&[" + ", ".join(f"Exact({each})" for each in rust[:count]) + "]"
                 head = f'name: "{name}", oid: {oid}, args: {args}'
                 if proc["kind"] == "a":
-                    kind = f"partial: {json.dumps(name != 'xmlagg')}, kind: AggregateKind::{AGGREGATES[name]}"
+                    kind = f"partial: {json.dumps(AGGREGATES[name] != 'Collect')}, kind: AggregateKind::{AGGREGATES[name]}"
                     tables["aggregates"].append(f"AggregateFunction {{ {head}, ret: {result}, {kind} }}")
                 elif proc["set"]:
                     tables["sets"].append(
@@ -171,7 +189,7 @@ use crate::function::ArgType::Exact;
 use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
 use crate::function::ReturnType::Exact as Returns;
 use crate::function::SetFunction;
-use crate::function::Volatility::{Immutable, Stable};
+use crate::function::Volatility::Immutable;
 use crate::functions::registry::Code::Plain;
 use crate::functions::registry::{f, o};
 use crate::functions::{compare, misc};

@@ -88,7 +88,7 @@ scalars! {
     inetand(a: net, b: net) => combine(a, b, "AND", a.address & b.address);
     inetor(a: net, b: net) => combine(a, b, "OR", a.address | b.address);
     inetpl(a: net, n: i8) => a.plus(n.into());
-    int8pl_inet(n: i8, a: net) => a.plus(n.into());
+    int8pl_inet_int8_inet(n: i8, a: net) => a.plus(n.into());
     inetmi_int8(a: net, n: i8) => a.plus(-i128::from(n));
     inetmi(a: net, b: net) => difference(a, b);
 }
@@ -347,14 +347,21 @@ fn receive(mut bytes: &[u8], cidr: bool) -> Result<Vec<u8>> {
     at_end(rest)?;
     let found = Network { width, prefix, address: number(address) };
     if cidr && found.address & found.host_mask() != 0 {
-        return Err(bad_binary("invalid external \"cidr\" value").detail("Value has bits set to right of mask."));
+        return Err(
+            bad_binary("invalid external \"cidr\" value").detail("Value has bits set to right of mask.")
+        );
     }
     Ok(found.bytes())
 }
 
 fn send(bytes: &[u8], cidr: bool, out: &mut Vec<u8>) -> Result<()> {
     let found = Network::read(bytes)?;
-    out.extend_from_slice(&[if found.width == 32 { 2 } else { 3 }, found.prefix, cidr.into(), found.width / 8]);
+    out.extend_from_slice(&[
+        if found.width == 32 { 2 } else { 3 },
+        found.prefix,
+        cidr.into(),
+        found.width / 8,
+    ]);
     found.put(found.address, out);
     Ok(())
 }

@@ -10,7 +10,13 @@
 //!
 //! The functions and operators of these types are in [`registry`].
 
+pub(crate) mod aggregate;
+pub mod bit;
 pub mod inet;
+pub mod lsn;
+pub mod macaddr;
+pub mod money;
+pub mod range;
 pub mod registry;
 
 use std::cmp::Ordering;
@@ -48,6 +54,24 @@ macro_rules! builtins {
 }
 
 builtins! {
+    Bit => bit::BIT,
+    Varbit => bit::VARBIT,
+    Macaddr => macaddr::MACADDR,
+    Macaddr8 => macaddr::MACADDR8,
+    Money => money::MONEY,
+    Lsn => lsn::LSN,
+    Int4Range => range::INT4,
+    Int4Multirange => range::INT4_MULTI,
+    Int8Range => range::INT8,
+    Int8Multirange => range::INT8_MULTI,
+    NumRange => range::NUM,
+    NumMultirange => range::NUM_MULTI,
+    DateRange => range::DATE,
+    DateMultirange => range::DATE_MULTI,
+    TsRange => range::TS,
+    TsMultirange => range::TS_MULTI,
+    TstzRange => range::TSTZ,
+    TstzMultirange => range::TSTZ_MULTI,
     Inet => inet::INET,
     Cidr => inet::CIDR,
 }
@@ -186,8 +210,8 @@ pub const fn facts(
 
 impl Builtin {
     /// A value of this type.
-    pub fn value(self, bytes: impl Into<Arc<[u8]>>) -> Datum {
-        Datum::Packed(self, bytes.into())
+    pub fn value(self, bytes: impl Into<Vec<u8>>) -> Datum {
+        Datum::Packed(self, Arc::new(bytes.into()))
     }
 
     /// The type with this OID.
@@ -204,7 +228,7 @@ impl Builtin {
     }
 
     /// A value that has this key.
-    pub(crate) fn from_key(self, key: Vec<u8>) -> Datum {
+    pub(crate) fn with_key(self, key: Vec<u8>) -> Datum {
         match self.definition().order {
             Order::Keyed => self.value(keyed(&key, &[])),
             Order::None | Order::Bytes => self.value(key),
@@ -280,6 +304,17 @@ pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> Result<[u8; N]> {
 #[cold]
 pub(crate) fn too_short() -> Error {
     Error::new(sqlstate::PROTOCOL_VIOLATION, "insufficient data left in message")
+}
+
+/// The send function of a type whose binary format is the stored one.
+pub(crate) fn send_as_stored(bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
+    out.extend_from_slice(bytes);
+    Ok(())
+}
+
+/// White space in text formats: that of ASCII.
+pub(crate) fn is_space(c: char) -> bool {
+    matches!(c, ' ' | '\t'..='\r')
 }
 
 /// Checks that nothing follows a binary format.

@@ -67,7 +67,7 @@ pub(crate) fn arity(name: &str) -> Error {
 pub(crate) mod get {
     use std::sync::Arc;
 
-    pub(crate) use crate::builtin::inet::net;
+    pub(crate) use crate::builtin::{bit::bits, inet::net, lsn::lsn, money::cents, range::spans};
     use crate::datetime::Interval;
     use crate::error::{Error, Result};
     use crate::json::Jsonb;
@@ -145,7 +145,7 @@ pub(crate) mod get {
     /// The bytes of a value of a type in [`crate::builtin`].
     pub fn packed(d: &Datum) -> Result<&[u8]> {
         match d {
-            Datum::Packed(_, bytes) => Ok(bytes),
+            Datum::Packed(_, bytes) => Ok(bytes.as_slice()),
             other => Err(wrong("packed", other)),
         }
     }

@@ -60,7 +60,9 @@ impl Binder<'_> {
                 self.literal(text, ColumnType::plain(Type::Numeric), false).map_err(|e| e.at(pos as usize))
             }
             ExprKind::String(text) => Ok(Expr::Const(Datum::Text(text.clone()), Type::Unknown)),
-            ExprKind::Bits(_) => Err(Error::unsupported("type bit").at(pos as usize)),
+            ExprKind::Bits(bits) => {
+                self.literal(bits, Type::Builtin(datum::builtin::Builtin::Bit).into(), false)
+            }
             ExprKind::Param(n) => {
                 let index = n - 1;
                 let known = self.params.get(index as usize).copied().flatten();

@@ -26,7 +26,16 @@ impl Parser<'_> {
                 let text = self.string()?;
                 Ok(expr(ExprKind::String(text.into()), pos))
             }
-            Tok::Bits | Tok::Hex => Err(Error::unsupported("type bit").at(pos as usize)),
+            Tok::Bits | Tok::Hex => {
+                self.next();
+                let digits = crate::parse::lexer::string_value(t.tok, self.text(t), pos as usize)?;
+                let text = format!("{}{digits}", if t.tok == Tok::Hex { 'x' } else { 'b' });
+                let bit = datum::Type::Builtin(datum::builtin::Builtin::Bit);
+                let settings = datum::FormatSettings::default();
+                let value =
+                    datum::text::from_text(&text, bit.into(), &settings).map_err(|e| e.at(pos as usize))?;
+                Ok(expr(ExprKind::Bits(datum::text::to_string(&value, bit, &settings).into()), pos))
+            }
             Tok::Param => {
                 self.next();
                 let number =

@@ -6,6 +6,7 @@ use datum::{Error, Result};
 use super::{expr, pg_type};
 use crate::parse::ast::*;
 use crate::parse::keywords::K;
+use crate::parse::lexer::Tok;
 use crate::parse::parser::Parser;
 
 impl Parser<'_> {
@@ -92,7 +93,17 @@ impl Parser<'_> {
                 }
                 Ok(ty)
             }
-            K::BIT => Err(Error::unsupported("type bit").at(pos as usize)),
+            K::BIT => {
+                self.next();
+                let varying = self.eat(K::VARYING);
+                let mut ty = pg_type(if varying { "varbit" } else { "bit" }, pos);
+                ty.modifiers = self.type_modifiers()?;
+                // In `bit '101'`, the string decides the length.
+                if ty.modifiers.is_empty() && !varying && self.peek().tok != Tok::String {
+                    ty.modifiers = vec![expr(ExprKind::Integer("1".into()), pos)];
+                }
+                Ok(ty)
+            }
             K::TIMESTAMP | K::TIME => {
                 self.next();
                 let precision = self.opt_precision()?;
