@@ -7,6 +7,7 @@ mod routine;
 mod sections;
 mod table_sections;
 mod types;
+mod triggers;
 mod writer;
 
 use datum::Result;

@@ -72,6 +72,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         next_index_id: 1,
         checks: Vec::new(),
         foreign_keys: Vec::new(),
+        triggers: Default::default(),
         referenced_by: Vec::new(),
         storage_id: 0,
         inheritance: Default::default(),

@@ -31,6 +31,7 @@ pub fn table() -> TableDescriptor {
             oid: DescriptorId(16385),
             name: "t_pkey".into(),
             unique: true,
+            rules: Default::default(),
             keys: vec![IndexKey {
                 what: IndexKeyKind::Expression("lower(a)".into(), ColumnType::plain(Type::Text)),
                 desc: true,
@@ -58,6 +59,7 @@ pub fn table() -> TableDescriptor {
             deferrable: true,
             initially_deferred: true,
         }],
+        triggers: Default::default(),
         referenced_by: vec![DescriptorId(16384)],
         storage_id: 16386,
         inheritance: Default::default(),

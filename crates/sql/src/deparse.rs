@@ -172,13 +172,16 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
     let only = if table.is_partitioned() { "ONLY " } else { "" };
     let mut out = format!(
         "CREATE {}INDEX {} ON {only}{on} USING {} ({})",
-        if index.unique { "UNIQUE " } else { "" },
+        if index.is_declared_unique() { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         index.method.shown(),
         keys.join(", ")
     );
     if !index.include.is_empty() {
         out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
+    }
+    if index.rules.nulls_not_distinct {
+        out.push_str(" NULLS NOT DISTINCT");
     }
     out.push_str(&storage_parameters(index));
     if let Some(predicate) = &index.predicate {
@@ -206,12 +209,22 @@ pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> Strin
         IndexKeyKind::Expression(..) => None,
     });
     let word = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
-    let mut out = format!("{word} ({})", column_list(table, keys));
+    let nulls = if index.rules.nulls_not_distinct { " NULLS NOT DISTINCT" } else { "" };
+    let mut out = format!("{word}{nulls} ({})", column_list(table, keys));
     if !index.include.is_empty() {
         out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
     }
     out.push_str(&storage_parameters(index));
-    out
+    out + deferrability(index.rules.deferrable, index.rules.initially_deferred)
+}
+
+/// The end of a constraint's definition, which says when it is checked.
+pub fn deferrability(deferrable: bool, initially_deferred: bool) -> &'static str {
+    match (deferrable, initially_deferred) {
+        (_, true) => " DEFERRABLE INITIALLY DEFERRED",
+        (true, false) => " DEFERRABLE",
+        (false, false) => "",
+    }
 }
 
 /// `CHECK ((price > (0)::numeric))`, pretty: `CHECK (price > 0::numeric)`.
@@ -258,13 +271,7 @@ pub fn foreign_key(
         };
         out.push_str(&format!(" ON {event} {action}"));
     }
-    if key.deferrable {
-        out.push_str(" DEFERRABLE");
-    }
-    if key.initially_deferred {
-        out.push_str(" INITIALLY DEFERRED");
-    }
-    out
+    out + deferrability(key.deferrable, key.initially_deferred)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ mod partition;
 mod routine;
 mod table;
 mod types;
+mod triggers;
 
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ pub use partition::*;
 pub use routine::*;
 pub use table::*;
 pub use types::*;
+pub use triggers::*;
 
 use crate::access::{Access, DefaultPrivileges};
 use crate::zone::ZoneConfig;

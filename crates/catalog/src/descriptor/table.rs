@@ -2,7 +2,7 @@
 
 use datum::{ColumnType, Datum};
 
-use super::DescriptorId;
+use super::{DescriptorId, Triggers};
 
 /// Id of a column within its table: PostgreSQL's attnum, never reused.
 pub type ColumnId = u32;
@@ -54,6 +54,8 @@ pub struct TableDescriptor {
     pub checks: Vec<CheckDescriptor>,
     /// Foreign keys of this table.
     pub foreign_keys: Vec<ForeignKeyDescriptor>,
+    /// Its triggers.
+    pub triggers: Triggers,
     /// Tables whose foreign keys point here.
     pub referenced_by: Vec<DescriptorId>,
     /// Identifies its current rows: part of every key. TRUNCATE assigns a new one.
@@ -130,6 +132,8 @@ pub const BUCKET_COUNT: &str = "bucket_count";
 pub const SECURITY_BARRIER: &str = "security_barrier";
 /// The option of a view that runs with the rights of its user, not of its owner.
 pub const SECURITY_INVOKER: &str = "security_invoker";
+/// The option of a view for WITH CHECK OPTION: `local` or `cascaded`.
+pub const CHECK_OPTION: &str = "check_option";
 /// The option of a table or view, and the setting, with the classes of statements that are audited.
 pub const AUDIT_LOG: &str = "audit_log";
 
@@ -151,8 +155,10 @@ pub struct IndexDescriptor {
     pub oid: DescriptorId,
     /// Its name.
     pub name: String,
-    /// Unique.
+    /// Unique at all times. The index of a deferrable constraint is not: see [`IndexDescriptor::is_declared_unique`].
     pub unique: bool,
+    /// How uniqueness is checked.
+    pub rules: KeyRules,
     /// Keys in order.
     pub keys: Vec<IndexKey>,
     /// USING HASH: the number of buckets over which its rows are spread.
@@ -169,6 +175,25 @@ pub struct IndexDescriptor {
     pub constraint: bool,
     /// How far a schema change has come; only public ones are read.
     pub state: IndexState,
+}
+
+impl IndexDescriptor {
+    /// Whether committed rows have different keys.
+    pub fn is_declared_unique(&self) -> bool {
+        self.unique || self.rules.deferrable
+    }
+}
+
+/// How a unique key is checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KeyRules {
+    /// NULLS NOT DISTINCT
+    pub nulls_not_distinct: bool,
+    /// DEFERRABLE: rows may have the same key until the end of the statement, or until COMMIT. So the index is stored
+    /// like one that is not unique, and is never the primary index.
+    pub deferrable: bool,
+    /// INITIALLY DEFERRED
+    pub initially_deferred: bool,
 }
 
 /// F1-style states.

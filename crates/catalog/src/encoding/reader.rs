@@ -170,6 +170,7 @@ impl<'a> Reader<'a> {
             next_index_id: self.small()?,
             checks: self.list(|r| Ok(CheckDescriptor { oid: r.id()?, name: r.text()?, expr: r.text()? }))?,
             foreign_keys: self.list(|r| r.foreign_key())?,
+            triggers: Default::default(),
             referenced_by: self.list(|r| r.id())?,
             storage_id: self.small()?,
             inheritance: Default::default(),
@@ -207,6 +208,7 @@ impl<'a> Reader<'a> {
             oid: self.id()?,
             name: self.text()?,
             unique: self.flag()?,
+            rules: Default::default(),
             keys: self.list(|r| {
                 Ok(IndexKey {
                     what: match r.byte()? {

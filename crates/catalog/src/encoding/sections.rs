@@ -15,6 +15,8 @@ impl Writer {
     /// Writes the sections that the table needs.
     pub fn sections(&mut self, table: &TableDescriptor) -> Result<()> {
         self.table_sections(table)?;
+        self.triggers(&table.triggers);
+        self.key_rules(table);
         Ok(())
     }
 }
@@ -25,6 +27,8 @@ impl Reader<'_> {
         while !self.is_at_end() {
             match self.byte()? {
                 tag @ INDEX_METHOD..=MATERIALIZED => self.table_section(tag, &mut table)?,
+                super::triggers::TRIGGERS => table.triggers = self.triggers()?,
+                super::triggers::KEY_RULES => self.key_rules(&mut table)?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }

@@ -623,6 +623,10 @@ impl Ddl<'_> {
                         format!("multiple primary keys for table \"{}\" are not allowed", old.name),
                     ));
                 }
+                if spec.deferrable {
+                    self.add_table_constraint(&mut new, spec).await?;
+                    return self.rewrite(&old, new, Self::same_columns(&old)).await.map(|_| ());
+                }
                 let mut index = self.primary_key(&mut new, spec.name.as_deref(), columns).await?;
                 index.buckets = *buckets;
                 let hidden = old.columns.iter().position(|c| c.hidden && c.name == ROWID);
@@ -679,6 +683,21 @@ impl Ddl<'_> {
                 }
                 if *primary {
                     return self.primary_key_from(&old, index, spec).await;
+                }
+                if spec.deferrable {
+                    // The entries of a deferrable constraint have another form.
+                    self.add_table_constraint(&mut new, spec).await?;
+                    for found in new.indexes.iter_mut().filter(|found| found.id == index.id) {
+                        let nulls_not_distinct = found.rules.nulls_not_distinct;
+                        (found.unique, found.rules) =
+                            (false, KeyRules { nulls_not_distinct, ..spec.key_rules() });
+                    }
+                    if !self.keys_over(&old, index).is_empty() {
+                        return Err(Error::unsupported(
+                            "a deferrable constraint on an index that a foreign key uses",
+                        ));
+                    }
+                    return self.rewrite(&old, new, Self::same_columns(&old)).await.map(|_| ());
                 }
                 self.add_table_constraint(&mut new, spec).await?;
                 self.put_table(new)?;
@@ -824,7 +843,7 @@ impl Ddl<'_> {
             keys,
             cascade,
         )?;
-        if !index.primary {
+        if !layout::is_primary_index(old, index.id) {
             return self.remove_index(old.id, index.id);
         }
         let old = self.table(old.id)?;

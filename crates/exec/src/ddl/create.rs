@@ -31,7 +31,9 @@ impl Ddl<'_> {
         }
         self.check_generated_columns(&table)?;
         super::inheritance::describe_new(&mut table, &create.inheritance);
-        let keyed = create.constraints.iter().find(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
+        let is_storage_order =
+            |c: &&ConstraintSpec| matches!(c.kind, ConstraintKind::PrimaryKey { .. }) && !c.deferrable;
+        let keyed = create.constraints.iter().find(is_storage_order);
         match keyed {
             Some(ConstraintSpec {
                 name, kind: ConstraintKind::PrimaryKey { columns, buckets, .. }, ..
@@ -89,6 +91,7 @@ impl Ddl<'_> {
             next_index_id: 1,
             checks: Vec::new(),
             foreign_keys: Vec::new(),
+            triggers: Default::default(),
             referenced_by: Vec::new(),
             storage_id: id.0,
             inheritance: Default::default(),
@@ -211,6 +214,7 @@ impl Ddl<'_> {
             oid: self.next_id().await?,
             name: String::new(),
             unique: true,
+            rules: Default::default(),
             keys: vec![IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false }],
             buckets: None,
             method: Default::default(),
@@ -251,6 +255,7 @@ impl Ddl<'_> {
             oid: self.next_id().await?,
             name,
             unique: true,
+            rules: Default::default(),
             keys,
             buckets: None,
             method: Default::default(),
@@ -264,18 +269,25 @@ impl Ddl<'_> {
         Ok(index)
     }
 
-    /// Adds a constraint other than a primary key. The table has no rows, or the caller has checked them.
+    /// Adds a constraint, except a primary key that is not deferrable. The table has no rows, or the caller has checked them.
     pub(super) async fn add_table_constraint(
         &mut self,
         table: &mut TableDescriptor,
         spec: &ConstraintSpec,
     ) -> Result<()> {
         match &spec.kind {
+            ConstraintKind::PrimaryKey { columns, buckets, .. } if spec.deferrable => {
+                let index = self.primary_key(table, spec.name.as_deref(), columns).await?;
+                let (rules, buckets) = (spec.key_rules(), *buckets);
+                table.indexes.push(IndexDescriptor { unique: false, rules, buckets, ..index });
+                Ok(())
+            }
             ConstraintKind::PrimaryKey { .. } => Ok(()),
             ConstraintKind::Unique { columns, include, buckets } => {
                 let index = IndexSpec {
                     name: spec.name.clone(),
                     unique: true,
+                    rules: spec.key_rules(),
                     keys: columns
                         .iter()
                         .map(|name| IndexKeySpec {

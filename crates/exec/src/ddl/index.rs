@@ -13,7 +13,7 @@ use sql::statement::*;
 use super::Ddl;
 use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
-use crate::dml::{RowWriter, violation, writer::Entry};
+use crate::dml::{RowWriter, unique, violation, writer::Entry};
 use crate::operators::Cx;
 
 impl Ddl<'_> {
@@ -104,7 +104,8 @@ impl Ddl<'_> {
             id,
             oid: self.next_id().await?,
             name,
-            unique: spec.unique,
+            unique: spec.unique && !spec.rules.deferrable,
+            rules: spec.rules,
             keys,
             buckets: spec.buckets,
             method: spec.method.clone(),
@@ -132,6 +133,7 @@ impl Ddl<'_> {
 pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>) -> Result<()> {
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
+    let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());
     while let Some(rows) = scan.next(cx).await? {
         if let Some(inverted) = layout.inverted.iter().find(|i| i.id == index) {
             crate::dml::inverted::write_index(
@@ -143,6 +145,14 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
             continue;
         }
         let Some(at) = layout.secondary.iter().position(|i| i.id == index) else { return Ok(()) };
+        for row in rows.rows() {
+            if let Some(prefix) = unique::prefix(table, &layout.secondary[at], row, cx).await? {
+                memory.grow(prefix.as_bytes().len() as u64 + 64).map_err(crate::error::out_of_memory)?;
+                if !prefixes.insert(prefix) {
+                    return Err(duplicated(table, index, row, cx)?);
+                }
+            }
+        }
         let mut entries: Vec<(Entry, usize)> = Vec::with_capacity(rows.len());
         {
             let eval = cx.eval();

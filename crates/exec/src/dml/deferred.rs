@@ -1,12 +1,15 @@
-//! The checks and actions of foreign keys that wait for the end of the statement ([`Triggers`]) or for COMMIT
-//! ([`Deferred`]).
+//! The checks and actions of constraints, and the AFTER triggers, that wait for the end of the statement ([`Triggers`])
+//! or for COMMIT ([`Deferred`]).
 
+use std::mem::take;
 use std::sync::Arc;
 
 use base::Key;
 use base::map::HashMap;
 use catalog::{DescriptorId, ForeignKeyDescriptor, TableDescriptor};
 use datum::Datum;
+
+use super::unique;
 
 /// Checks and actions at the end of the statement.
 #[derive(Default)]
@@ -15,6 +18,8 @@ pub(crate) struct Triggers {
     pub checks: Vec<Check>,
     /// Rows that were deleted or changed, and may be referenced.
     pub gone: Vec<Gone>,
+    /// Keys of deferrable unique constraints.
+    pub unique: Vec<unique::Pending>,
 }
 
 /// A row whose foreign key must have a target.
@@ -46,10 +51,11 @@ pub(crate) struct Unreferenced {
 }
 
 /// The checks for COMMIT, and the constraints that are deferred in a transaction.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Deferred {
     pub checks: Vec<Check>,
     pub unreferenced: Vec<Unreferenced>,
+    pub unique: Vec<Arc<unique::Pending>>,
     /// SET CONSTRAINTS ALL.
     all: Option<bool>,
     /// SET CONSTRAINTS by name, with the OIDs of the constraints.
@@ -58,7 +64,7 @@ pub(crate) struct Deferred {
 
 impl Deferred {
     pub fn is_empty(&self) -> bool {
-        self.checks.is_empty() && self.unreferenced.is_empty()
+        self.checks.is_empty() && self.unreferenced.is_empty() && self.unique.is_empty()
     }
 
     /// SET CONSTRAINTS.
@@ -74,6 +80,47 @@ impl Deferred {
 
     /// Whether a constraint is checked at COMMIT.
     pub fn is_deferred(&self, key: &ForeignKeyDescriptor) -> bool {
-        key.deferrable && self.named.get(&key.oid).copied().or(self.all).unwrap_or(key.initially_deferred)
+        key.deferrable && self.defers(key.oid, key.initially_deferred)
     }
+
+    /// The same for a deferrable constraint of any kind.
+    pub fn defers(&self, constraint: DescriptorId, initially_deferred: bool) -> bool {
+        self.named.get(&constraint).copied().or(self.all).unwrap_or(initially_deferred)
+    }
+
+    /// Takes the checks of the constraints that are not deferred any more.
+    pub fn take_due(&mut self) -> Deferred {
+        let (checks, unreferenced, unique) =
+            (take(&mut self.checks), take(&mut self.unreferenced), take(&mut self.unique));
+        let is_due = |table: &TableDescriptor, oid: DescriptorId| {
+            !table.foreign_keys.iter().any(|key| key.oid == oid && self.is_deferred(key))
+        };
+        let checks = checks.into_iter().partition(|check| is_due(&check.table, check.constraint));
+        let unreferenced = unreferenced.into_iter().partition(|key| is_due(&key.child, key.constraint));
+        let unique =
+            unique.into_iter().partition(|keys| !self.defers(keys.constraint, keys.rules.initially_deferred));
+        let mut due = Deferred::default();
+        (due.checks, self.checks) = checks;
+        (due.unreferenced, self.unreferenced) = unreferenced;
+        (due.unique, self.unique) = unique;
+        due
+    }
+
+    /// Takes all checks.
+    pub fn take_all(&mut self) -> Deferred {
+        let kept = Deferred { all: self.all, named: take(&mut self.named), ..Deferred::default() };
+        std::mem::replace(self, kept)
+    }
+}
+
+/// The constraints of a table with this name: their OIDs, and whether they are deferrable.
+pub(crate) fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(DescriptorId, bool)> {
+    let keys = table.foreign_keys.iter().map(|key| (&key.name, key.oid, key.deferrable));
+    let checks = table.checks.iter().map(|check| (&check.name, check.oid, false));
+    let indexes = table.indexes.iter().filter(|index| index.constraint);
+    let indexes = indexes.map(|index| (&index.name, index.oid, index.rules.deferrable));
+    let triggers = table.triggers.list.iter();
+    let triggers = triggers.filter_map(|t| t.constraint.map(|c| (&t.name, c.oid, c.deferrable)));
+    let all = keys.chain(checks).chain(indexes).chain(triggers);
+    all.filter(|(own, ..)| *own == name).map(|(_, oid, deferrable)| (oid, deferrable)).collect()
 }

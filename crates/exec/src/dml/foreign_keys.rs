@@ -19,7 +19,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
 
 use super::deferred::*;
-use super::{RowWriter, routing, violation};
+use super::{RowWriter, routing, unique, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
@@ -187,19 +187,21 @@ pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
             act(gone, &mut unreferenced, cx).await?;
         }
     }
+    unique::finish(cx).await?;
     let checks = std::mem::take(&mut cx.state.triggers.checks);
     check_present(&live(checks, cx).await?, cx).await?;
     check_unreferenced(&unreferenced, cx).await
 }
 
-/// At COMMIT or SET CONSTRAINTS … IMMEDIATE: runs the deferred checks.
-pub(crate) async fn check_deferred(cx: &mut Cx<'_>) -> Result<()> {
-    let (checks, unreferenced) = {
-        let mut deferred = cx.session().deferred.lock();
-        (std::mem::take(&mut deferred.checks), std::mem::take(&mut deferred.unreferenced))
-    };
-    check_present(&live(checks, cx).await?, cx).await?;
-    check_unreferenced(&unreferenced, cx).await
+/// Runs deferred checks: all of them at COMMIT, else those that SET CONSTRAINTS has made immediate.
+pub(crate) async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<()> {
+    let deferred = cx.session().deferred.clone();
+    let due = if at_commit { deferred.lock().take_all() } else { deferred.lock().take_due() };
+    for pending in &due.unique {
+        unique::check_deferred(pending, cx).await?;
+    }
+    check_present(&live(due.checks, cx).await?, cx).await?;
+    check_unreferenced(&due.unreferenced, cx).await
 }
 
 /// The checks whose rows still exist with the same values.

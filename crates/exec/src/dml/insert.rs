@@ -177,7 +177,10 @@ pub(super) async fn upsert(
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
     };
-    let candidates = arbiter_keys(writer, row, arbiter, cx)?;
+    let mut candidates = arbiter_keys(writer, row, arbiter, cx)?;
+    if super::unique::is_needed(&table) {
+        candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
+    }
     let keys: Vec<Key> = candidates.iter().map(|(key, _)| key.clone()).collect();
     let found = match conflict {
         OnConflict::Nothing(_) => cx.txn.get_now(&keys).await?,

@@ -17,6 +17,7 @@ pub(crate) mod merge;
 pub(crate) mod routing;
 mod tree_target;
 pub(crate) mod tree_writer;
+pub(crate) mod unique;
 pub(crate) mod update;
 pub(crate) mod violation;
 pub(crate) mod writer;

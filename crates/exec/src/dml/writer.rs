@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
-use super::violation;
+use super::{unique, violation};
 use crate::operators::Cx;
 
 /// Writes rows of one table.
@@ -197,6 +197,11 @@ impl RowWriter {
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
+        if unique::is_needed(self.table()) {
+            let is_filling = self.greatest.lock().is_some();
+            let rows = rows.iter().map(|row| (None, *row)).collect();
+            Box::pin(unique::written(&self.layout, rows, is_filling, cx)).await?;
+        }
         Ok(())
     }
 
@@ -297,6 +302,10 @@ impl RowWriter {
         }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
+        }
+        if unique::is_needed(self.table()) {
+            let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();
+            Box::pin(unique::written(&self.layout, rows, false, cx)).await?;
         }
         Ok(())
     }

@@ -232,7 +232,7 @@ impl Session {
         if self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty()) {
             // No part of the commit has been sent yet, so a time limit may still stop it.
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            let checked = guard(&cancel, deadline, self.check_deferred()).await;
+            let checked = guard(&cancel, deadline, self.check_deferred(true)).await;
             if let Err(error) = checked {
                 return Err(self.with_conflict(error));
             }
@@ -281,11 +281,11 @@ impl Session {
     }
 
     /// Checks constraints that were deferred.
-    pub(super) async fn check_deferred(&mut self) -> Result<()> {
+    pub(super) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };
         let mut cx = Cx::new(tx, &mut state, &self.node);
-        foreign_keys::check_deferred(&mut cx).await
+        foreign_keys::check_deferred(at_commit, &mut cx).await
     }
 
     /// Rolls back the current transaction, if there is one.

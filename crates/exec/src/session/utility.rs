@@ -322,14 +322,14 @@ impl Session {
                     let Some(wanted) = name.last() else { continue };
                     let before = oids.len();
                     for table in catalog.snapshot.tables(catalog.database) {
-                        for key in table.foreign_keys.iter().filter(|key| key.name == *wanted) {
-                            if !key.deferrable {
+                        for (oid, deferrable) in crate::dml::deferred::constraints_named(table, wanted) {
+                            if deferred && !deferrable {
                                 return Err(Error::new(
                                     sqlstate::WRONG_OBJECT_TYPE,
                                     format!("constraint \"{wanted}\" is not deferrable"),
                                 ));
                             }
-                            oids.push(key.oid);
+                            oids.push(oid);
                         }
                     }
                     if oids.len() == before {
@@ -345,8 +345,8 @@ impl Session {
         if let Some(tx) = &self.tx {
             tx.deferred.lock().set(oids, deferred);
         }
-        // Constraints that become immediate are checked now. Checking all deferred ones is simpler, and correct.
-        if deferred { Ok(()) } else { self.check_deferred().await }
+        // Constraints that become immediate are checked now.
+        if deferred { Ok(()) } else { self.check_deferred(false).await }
     }
 
     async fn discard(&mut self, what: Discard) -> Result<Completion> {

@@ -306,28 +306,36 @@ fn table_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TABLE_CONSTRAINTS);
     let viewer = ctx.viewer()?;
     for table in ctx.tables().filter(|table| viewer.sees_constraints(table.id)) {
-        let mut push = |name: &str, kind: &str, deferrable: bool, deferred: bool| {
-            let mut row = names(ctx, CONSTRAINT, table.schema, name).to_vec();
-            row.extend(names(ctx, TABLE, table.schema, &table.name));
-            row.extend([
-                ("constraint_type", text(kind)),
-                ("is_deferrable", yes(deferrable)),
-                ("initially_deferred", yes(deferred)),
-                ("enforced", yes(true)),
-            ]);
-            rows.push(row);
-        };
+        let mut push =
+            |name: &str, kind: &str, deferrable: bool, deferred: bool, nulls_distinct: Option<bool>| {
+                let mut row = names(ctx, CONSTRAINT, table.schema, name).to_vec();
+                row.extend(names(ctx, TABLE, table.schema, &table.name));
+                row.extend([
+                    ("constraint_type", text(kind)),
+                    ("is_deferrable", yes(deferrable)),
+                    ("initially_deferred", yes(deferred)),
+                    ("enforced", yes(true)),
+                    ("nulls_distinct", nulls_distinct.map_or(Datum::Null, yes)),
+                ]);
+                rows.push(row);
+            };
         for i in constraint_indexes(table) {
-            push(&i.name, if i.primary { "PRIMARY KEY" } else { "UNIQUE" }, false, false);
+            push(
+                &i.name,
+                if i.primary { "PRIMARY KEY" } else { "UNIQUE" },
+                i.rules.deferrable,
+                i.rules.initially_deferred,
+                (!i.primary).then_some(!i.rules.nulls_not_distinct),
+            );
         }
         for check in &table.checks {
-            push(&check.name, "CHECK", false, false);
+            push(&check.name, "CHECK", false, false, None);
         }
         for key in &table.foreign_keys {
-            push(&key.name, "FOREIGN KEY", key.deferrable, key.initially_deferred);
+            push(&key.name, "FOREIGN KEY", key.deferrable, key.initially_deferred, None);
         }
         for column in not_null_columns(table) {
-            push(&not_null_name(table, column), "CHECK", false, false);
+            push(&not_null_name(table, column), "CHECK", false, false, None);
         }
     }
     Ok(rows.done())

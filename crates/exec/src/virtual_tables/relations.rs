@@ -282,10 +282,11 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("indrelid", oid(table.id)),
                 ("indnatts", Datum::Int2(keys.len() as i16)),
                 ("indnkeyatts", Datum::Int2(i.keys.len() as i16)),
-                ("indisunique", Datum::Bool(i.unique)),
+                ("indisunique", Datum::Bool(i.is_declared_unique())),
+                ("indnullsnotdistinct", Datum::Bool(i.rules.nulls_not_distinct)),
                 ("indisprimary", Datum::Bool(i.primary)),
-                ("indimmediate", Datum::Bool(true)),
                 ("indisvalid", Datum::Bool(public && ctx.catalog.snapshot.is_complete_index(table, i.oid))),
+                ("indimmediate", Datum::Bool(!i.rules.deferrable)),
                 ("indisready", Datum::Bool(public)),
                 ("indislive", Datum::Bool(true)),
                 ("indkey", vector(Type::Int2, keys)),
@@ -348,6 +349,8 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
             });
             row.extend(origin(i.oid));
             row.extend([("oid", oid(i.oid)), ("conindid", oid(i.oid)), ("conkey", columns(&mut keys))]);
+            row.push(("condeferrable", Datum::Bool(i.rules.deferrable)));
+            row.push(("condeferred", Datum::Bool(i.rules.initially_deferred)));
             rows.push(row);
         }
         for check in &table.checks {

@@ -77,6 +77,16 @@ pub struct ConstraintSpec {
     pub initially_deferred: bool,
     /// NOT VALID: existing rows are not checked.
     pub not_valid: bool,
+    /// NULLS NOT DISTINCT.
+    pub nulls_not_distinct: bool,
+}
+
+impl ConstraintSpec {
+    /// The rules of a primary key or unique constraint.
+    pub fn key_rules(&self) -> catalog::KeyRules {
+        let ConstraintSpec { nulls_not_distinct, deferrable, initially_deferred, .. } = *self;
+        catalog::KeyRules { nulls_not_distinct, deferrable, initially_deferred }
+    }
 }
 
 /// Kinds of constraints.
@@ -174,6 +184,8 @@ pub struct IndexSpec {
     pub name: Option<String>,
     /// UNIQUE.
     pub unique: bool,
+    /// How uniqueness is checked.
+    pub rules: catalog::KeyRules,
     /// Keys.
     pub keys: Vec<IndexKeySpec>,
     /// USING, and the operator classes.

@@ -58,6 +58,7 @@ impl Binder<'_> {
                     deferrable: constraint.attributes.deferrable,
                     initially_deferred: constraint.attributes.initially_deferred,
                     not_valid: constraint.attributes.not_valid,
+                    nulls_not_distinct: constraint.attributes.nulls_not_distinct,
                 });
             };
             match &constraint.kind {

@@ -72,6 +72,13 @@ impl Binder<'_> {
                     )
                     .at(name.pos as usize));
                 };
+                if index.constraint {
+                    return Err(Error::new(
+                        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                        format!("index \"{}\" is already associated with a constraint", name.text),
+                    )
+                    .at(constraint.pos as usize));
+                }
                 if !index.unique {
                     return Err(Error::new(
                         sqlstate::WRONG_OBJECT_TYPE,
@@ -120,6 +127,7 @@ impl Binder<'_> {
             deferrable: constraint.attributes.deferrable,
             initially_deferred: constraint.attributes.initially_deferred,
             not_valid: constraint.attributes.not_valid,
+            nulls_not_distinct: constraint.attributes.nulls_not_distinct,
         })
     }
 
@@ -170,6 +178,9 @@ impl Binder<'_> {
             if target_columns.is_empty() {
                 let primary =
                     found.indexes.iter().find(|i| i.primary).ok_or_else(|| no_primary_key(&found.name))?;
+                if primary.rules.deferrable {
+                    return Err(deferrable_target("primary key", &found.name));
+                }
                 target_columns =
                     catalog::layout::key_columns(primary).into_iter().filter_map(by_id).collect();
             }
@@ -222,14 +233,17 @@ impl Binder<'_> {
             found.push((i, name, column.ty.ty));
             ids.push(column.id);
         }
-        let unique = target.indexes.iter().any(|index| {
+        let fits = |index: &&catalog::IndexDescriptor| {
             let keys = catalog::layout::key_columns(index);
-            index.unique
-                && index.predicate.is_none()
+            index.predicate.is_none()
                 && keys.len() == index.keys.len()
                 && keys.len() == ids.len()
                 && ids.iter().all(|id| keys.contains(id))
-        });
+        };
+        let unique = target.indexes.iter().filter(fits).any(|index| index.unique);
+        if !unique && target.indexes.iter().filter(fits).any(|index| index.rules.deferrable) {
+            return Err(deferrable_target("unique constraint", &target.name));
+        }
         if unique {
             for (i, name, ty) in found {
                 comparable(constraint, &columns[i].text, types[i].ty, name, ty)?;
@@ -332,6 +346,13 @@ fn no_primary_key(table: &str) -> Error {
     Error::new(
         sqlstate::UNDEFINED_OBJECT,
         format!("there is no primary key for referenced table \"{table}\""),
+    )
+}
+
+fn deferrable_target(what: &str, table: &str) -> Error {
+    Error::new(
+        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        format!("cannot use a deferrable {what} for referenced table \"{table}\""),
     )
 }
 

@@ -201,6 +201,7 @@ impl Binder<'_> {
                         columns,
                         no_inherit: source.inheritance.private_checks.contains(&check.oid),
                     },
+                    nulls_not_distinct: false,
                     deferrable: false,
                     initially_deferred: false,
                     not_valid: false,
@@ -233,8 +234,9 @@ impl Binder<'_> {
                 out.constraints.push(ConstraintSpec {
                     name: None,
                     kind,
-                    deferrable: false,
-                    initially_deferred: false,
+                    nulls_not_distinct: index.rules.nulls_not_distinct,
+                    deferrable: index.rules.deferrable,
+                    initially_deferred: index.rules.initially_deferred,
                     not_valid: false,
                 });
                 continue;
@@ -267,6 +269,7 @@ impl Binder<'_> {
             out.indexes.push(IndexSpec {
                 name: None,
                 unique: index.unique,
+                rules: index.rules,
                 keys,
                 buckets: index.buckets,
                 method: index.method.clone(),

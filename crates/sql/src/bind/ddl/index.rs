@@ -88,6 +88,10 @@ impl Binder<'_> {
             index: IndexSpec {
                 name: create.name.as_ref().map(|n| n.text.to_string()),
                 unique: create.unique,
+                rules: catalog::KeyRules {
+                    nulls_not_distinct: create.nulls_not_distinct,
+                    ..Default::default()
+                },
                 keys,
                 method: self.index_method(create, &types)?,
                 buckets: create.buckets.or(hashed),

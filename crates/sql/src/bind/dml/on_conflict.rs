@@ -25,6 +25,14 @@ impl Binder<'_> {
         proposed: &[ColId],
     ) -> Result<OnConflict> {
         let index = self.arbiter(target, &clause.target, clause.pos)?;
+        let mut deferrable = target.table.indexes.iter().filter(|other| other.rules.deferrable);
+        if let Some(found) = deferrable.find(|other| index.is_none_or(|index| index == other.id)) {
+            let message = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+            let schema = self.schema_name(&target.table).unwrap_or_default();
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .table(schema.as_str(), &target.table.name)
+                .constraint(&found.name));
+        }
         // A conflict tells the user that the key exists.
         for key in index.and_then(|id| target.table.index(id)).map_or(&[][..], |index| &index.keys) {
             let read = self.index_key(&target.table, &key.what)?.columns();
@@ -139,7 +147,10 @@ impl Binder<'_> {
         match target {
             ConflictTarget::None => Ok(None),
             ConflictTarget::Constraint(name) => {
-                match table.indexes.iter().find(|i| i.constraint && i.unique && i.name == name.text.as_str())
+                match table
+                    .indexes
+                    .iter()
+                    .find(|i| i.constraint && i.is_declared_unique() && i.name == name.text.as_str())
                 {
                     Some(index) => Ok(Some(index.id)),
                     None => Err(Error::new(
@@ -164,7 +175,7 @@ impl Binder<'_> {
                 for index in table
                     .indexes
                     .iter()
-                    .filter(|i| i.unique && (i.primary || i.constraint || !i.keys.is_empty()))
+                    .filter(|i| i.is_declared_unique() && (i.primary || i.constraint || !i.keys.is_empty()))
                 {
                     if !index.primary && table.indexes.first().is_some_and(|f| f.id == index.id) {
                         // The index on the hidden row id cannot be the target.

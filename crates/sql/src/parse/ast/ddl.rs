@@ -103,6 +103,8 @@ pub struct ConstraintAttributes {
     pub not_valid: bool,
     /// NO INHERIT
     pub no_inherit: bool,
+    /// NULLS NOT DISTINCT
+    pub nulls_not_distinct: bool,
 }
 
 /// REFERENCES.
@@ -216,6 +218,8 @@ pub struct CreateIndex {
     pub name: Option<Name>,
     /// UNIQUE
     pub unique: bool,
+    /// NULLS NOT DISTINCT
+    pub nulls_not_distinct: bool,
     /// CONCURRENTLY
     pub concurrently: bool,
     /// IF NOT EXISTS

@@ -29,6 +29,7 @@ impl Parser<'_> {
             }
             let pos = self.pos();
             let constraint_name = if self.eat(K::CONSTRAINT) { Some(self.col_id()?) } else { None };
+            let mut attributes = ConstraintAttributes::default();
             let kind = match self.kw() {
                 K::NOT if self.kw_at(1) == K::NULL => {
                     self.i += 2;
@@ -49,7 +50,7 @@ impl Parser<'_> {
                 }
                 K::UNIQUE => {
                     self.next();
-                    self.nulls_not_distinct()?;
+                    attributes.nulls_not_distinct = self.nulls_not_distinct();
                     ColumnConstraintKind::Unique(self.index_parameters()?)
                 }
                 K::CHECK => {
@@ -117,12 +118,7 @@ impl Parser<'_> {
                 _ if constraint_name.is_some() => return Err(self.error()),
                 _ => break,
             };
-            constraints.push(ColumnConstraint {
-                name: constraint_name,
-                kind,
-                attributes: ConstraintAttributes::default(),
-                pos,
-            });
+            constraints.push(ColumnConstraint { name: constraint_name, kind, attributes, pos });
         }
         Ok(ColumnDef { name, ty, constraints })
     }

@@ -13,6 +13,7 @@ impl Parser<'_> {
     pub(crate) fn table_constraint(&mut self) -> Result<TableConstraint> {
         let pos = self.pos();
         let name = if self.eat(K::CONSTRAINT) { Some(self.col_id()?) } else { None };
+        let mut nulls_not_distinct = false;
         let t = self.next();
         let kind = match t.kw {
             K::CHECK => {
@@ -26,7 +27,7 @@ impl Parser<'_> {
                 if primary {
                     self.expect(K::KEY)?;
                 } else {
-                    self.nulls_not_distinct()?;
+                    nulls_not_distinct = self.nulls_not_distinct();
                 }
                 if self.is(K::USING) && self.kw_at(1) == K::INDEX && self.kw_at(2) != K::TABLESPACE {
                     self.i += 2;
@@ -64,7 +65,8 @@ impl Parser<'_> {
             }
             _ => return Err(self.error_at(t)),
         };
-        let attributes = self.constraint_attributes()?.unwrap_or_default();
+        let attributes =
+            ConstraintAttributes { nulls_not_distinct, ..self.constraint_attributes()?.unwrap_or_default() };
         Ok(TableConstraint { name, kind, attributes, pos })
     }
 
@@ -156,13 +158,9 @@ impl Parser<'_> {
         }
     }
 
-    pub(super) fn nulls_not_distinct(&mut self) -> Result<()> {
-        let pos = self.pos();
-        if self.eat_all(&[K::NULLS, K::NOT, K::DISTINCT]) {
-            return Err(Error::unsupported("NULLS NOT DISTINCT").at(pos as usize));
-        }
-        self.eat_all(&[K::NULLS, K::DISTINCT]);
-        Ok(())
+    /// NULLS [NOT] DISTINCT. Returns whether it has NOT.
+    pub(super) fn nulls_not_distinct(&mut self) -> bool {
+        !self.eat_all(&[K::NULLS, K::DISTINCT]) && self.eat_all(&[K::NULLS, K::NOT, K::DISTINCT])
     }
 
     /// USING HASH, WITH (…), USING INDEX TABLESPACE. Returns the number of buckets.

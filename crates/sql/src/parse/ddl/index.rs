@@ -23,7 +23,7 @@ impl Parser<'_> {
         let method = if self.eat(K::USING) { Some(self.col_id()?) } else { None };
         let keys = self.paren_list(Self::index_element)?;
         let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
-        self.nulls_not_distinct()?;
+        let nulls_not_distinct = self.nulls_not_distinct();
         let buckets = self.buckets()?;
         if self.eat(K::TABLESPACE) {
             self.col_id()?;
@@ -32,6 +32,7 @@ impl Parser<'_> {
         Ok(Statement::CreateIndex(Box::new(CreateIndex {
             name,
             unique,
+            nulls_not_distinct,
             concurrently,
             if_not_exists,
             table,

@@ -1,0 +1,161 @@
+//! Unique keys that one key of an index cannot enforce: deferrable constraints, and NULLs with NULLS NOT DISTINCT.
+//!
+//! The entries of such rows end with the primary key, so rows with equal values share only a prefix. The check scans
+//! this prefix after the row is written, and fails if there are two entries. The scan is in the read set. So of two
+//! transactions that write the same values, only one can commit without seeing the other's entry.
+
+use std::sync::Arc;
+
+use base::memory::Reservation;
+use base::{Key, Span};
+use catalog::{DescriptorId, IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
+use datum::{Datum, Result};
+
+use super::{RowWriter, violation};
+use crate::error::out_of_memory;
+use crate::operators::{Cx, eval_rows, row_bytes};
+
+/// Keys of an index that must have at most one entry each.
+pub(crate) struct Pending {
+    table: Arc<TableDescriptor>,
+    index: IndexId,
+    /// The OID of the constraint.
+    pub constraint: DescriptorId,
+    pub rules: KeyRules,
+    /// The prefixes of the entries, each with a row for the error message.
+    keys: Vec<(Key, Vec<Datum>)>,
+    _memory: Reservation,
+}
+
+/// Whether a table has an index that needs these checks.
+pub(crate) fn is_needed(table: &TableDescriptor) -> bool {
+    table.indexes.iter().any(|index| index.rules != KeyRules::default())
+}
+
+/// The prefix that the entries of rows with the same values share. `None` if the row needs no scan in this index.
+pub(crate) async fn prefix(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    row: &[Datum],
+    cx: &mut Cx<'_>,
+) -> Result<Option<Key>> {
+    let descriptor = &table.indexes[index.position];
+    let rules = descriptor.rules;
+    if rules == KeyRules::default() || !descriptor.is_declared_unique() {
+        return Ok(None);
+    }
+    let exprs = eval_rows(cx, |eval| match &index.predicate {
+        Some(predicate) if !predicate.eval_bool(row, eval)? => Ok(None),
+        _ => RowWriter::expression_values(index, row, eval).map(Some),
+    })
+    .await?;
+    let Some(exprs) = exprs else { return Ok(None) };
+    let value = |at: usize| row.get(at).or_else(|| exprs.get(at - row.len())).cloned().unwrap_or_default();
+    let keys = index.layout.key.iter().take(descriptor.keys.len());
+    let values: Vec<Datum> = keys.map(|key| value(key.ordinal as usize)).collect();
+    let is_scanned =
+        if values.iter().any(Datum::is_null) { rules.nulls_not_distinct } else { rules.deferrable };
+    if !is_scanned {
+        return Ok(None);
+    }
+    Ok(Some(Key::from(index.layout.encode_key_prefix(&values)?)))
+}
+
+/// Call this after writing rows, each with the row that it has replaced. With `at_once`, no check is deferred.
+pub(crate) async fn written(
+    layout: &TableLayout,
+    rows: Vec<(Option<&[Datum]>, &[Datum])>,
+    at_once: bool,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let table = &layout.table;
+    for index in &layout.secondary {
+        let (mut keys, mut memory) = (Vec::new(), cx.state.memory.reservation());
+        for &(old, new) in &rows {
+            let Some(key) = prefix(table, index, new, cx).await? else { continue };
+            if let Some(old) = old
+                && prefix(table, index, old, cx).await?.as_ref() == Some(&key)
+            {
+                continue;
+            }
+            memory.grow(row_bytes(new) + key.as_bytes().len() as u64).map_err(out_of_memory)?;
+            keys.push((key, new.to_vec()));
+        }
+        if keys.is_empty() {
+            continue;
+        }
+        let descriptor = &table.indexes[index.position];
+        let (constraint, rules) = (descriptor.oid, descriptor.rules);
+        let pending =
+            Pending { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
+        if at_once || !rules.deferrable {
+            check(&pending, cx).await?;
+        } else {
+            cx.state.triggers.unique.push(pending);
+        }
+    }
+    Ok(())
+}
+
+/// At the end of a statement: checks deferrable keys, or passes them on to COMMIT.
+pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
+    for pending in std::mem::take(&mut cx.state.triggers.unique) {
+        let deferred = cx.session().deferred.clone();
+        if deferred.lock().defers(pending.constraint, pending.rules.initially_deferred) {
+            deferred.lock().unique.push(Arc::new(pending));
+        } else {
+            check(&pending, cx).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The same for a deferred check. An index that was dropped needs none, and one that was rebuilt has been checked.
+pub(crate) async fn check_deferred(pending: &Pending, cx: &mut Cx<'_>) -> Result<()> {
+    let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
+    if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
+    {
+        check(pending, cx).await?;
+    }
+    Ok(())
+}
+
+/// Returns 23505 if one of the keys has several entries.
+async fn check(pending: &Pending, cx: &mut Cx<'_>) -> Result<()> {
+    for (key, row) in &pending.keys {
+        cx.yield_point().await?;
+        if cx.txn.scan_now(Span::prefix(key.clone())).await?.len() < 2 {
+            continue;
+        }
+        let layout = cx.layout(&pending.table)?;
+        let Some(index) = layout.index(pending.index) else { continue };
+        let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
+        return Err(violation::unique(
+            &pending.table,
+            &pending.table.indexes[index.position],
+            row,
+            &exprs,
+            cx,
+        ));
+    }
+    Ok(())
+}
+
+/// ON CONFLICT with NULLS NOT DISTINCT: the entries whose keys have NULLs and equal those of a row. Each comes with the
+/// position of its index in `layout.secondary`.
+pub(crate) async fn equal_entries(
+    layout: &TableLayout,
+    row: &[Datum],
+    arbiter: Option<IndexId>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<(Key, Option<usize>)>> {
+    let mut out = Vec::new();
+    for (at, index) in layout.secondary.iter().enumerate() {
+        if arbiter.is_none_or(|wanted| wanted == index.id)
+            && let Some(key) = prefix(&layout.table, index, row, cx).await?
+        {
+            out.extend(cx.txn.scan_now(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))));
+        }
+    }
+    Ok(out)
+}
