@@ -6,8 +6,8 @@ mod reader;
 mod routine;
 mod sections;
 mod table_sections;
-mod types;
 mod triggers;
+mod types;
 mod writer;
 
 use datum::Result;

@@ -343,6 +343,16 @@ impl Txn {
         self.note(deleted)
     }
 
+    /// See [`Transaction::read_sequence`].
+    pub fn read_sequence(&self, own: OwnWrites) -> u64 {
+        self.inner.read_sequence(own)
+    }
+
+    /// See [`Transaction::is_written_after`].
+    pub fn is_written_after(&self, key: &Key, sequence: u64) -> Result<bool> {
+        self.inner.is_written_after(key, sequence).map_err(|error| from_txn(&error))
+    }
+
     pub fn add_read(&mut self, span: Span) {
         self.inner.add_read(span);
     }

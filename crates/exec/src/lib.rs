@@ -57,6 +57,7 @@ mod table_key;
 pub mod telemetry;
 mod temporary;
 mod time;
+mod triggers;
 pub mod virtual_tables;
 mod waits;
 mod zones;

@@ -158,7 +158,7 @@ pub static DEFINITIONS: &[Definition] = &[
     r("server_version", SERVER_VERSION, Kind::Fixed, "Shows the server version."),
     s("server_version_num", "150008", Kind::Fixed, "Shows the server version as an integer."),
     r("session_authorization", "", Kind::Special, "Sets the session user name."),
-    s("session_replication_role", "origin", Kind::Enum(&["origin", "replica", "local"]), "Accepted and ignored."),
+    s("session_replication_role", "origin", Kind::Enum(&["origin", "replica", "local"]), "Sets the session's behavior for triggers and foreign keys."),
     s("shared_buffers", "128MB", Kind::Fixed, "Shown for compatibility."),
     s("ssl", "off", Kind::Fixed, "Shows whether connections may be encrypted."),
     r("standard_conforming_strings", "on", Kind::Enum(&["on"]), "Causes '...' strings to treat backslashes literally."),
@@ -252,6 +252,8 @@ pub struct Fast {
     pub commit_wait: bool,
     /// enforce_privileges
     pub enforce_privileges: bool,
+    /// session_replication_role is `replica`
+    pub is_replica: bool,
     /// audit_log
     pub(crate) audit: Classes,
     /// log_min_duration_statement
@@ -335,6 +337,7 @@ impl Settings {
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
             enforce_privileges: self.is_on("enforce_privileges"),
+            is_replica: self.get("session_replication_role").is_some_and(|role| role == "replica"),
             audit: self.get("audit_log").and_then(|list| Classes::parse(&list)).unwrap_or_default(),
             slow_after: self
                 .get("log_min_duration_statement")

@@ -35,6 +35,7 @@ use datum::error::sqlstate;
 use datum::expr::Session;
 use datum::{Error, Expr, FormatSettings, Result, Type};
 
+pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::routine_body::{
@@ -46,8 +47,10 @@ pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{
     DOMAIN_VALUE, bind_column_default, bind_default, bind_domain_expr, bind_index, bind_table_expr,
 };
+pub use crate::bind::trigger::{BUILT_IN_TRIGGERS, bind_generated, bind_when, when_text};
 pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::variables::{VariableConflict, Variables};
+pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 use crate::parse::to_characters;
 pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use catalog::{DescriptorId, IndexId, TableDescriptor};
+use catalog::{DescriptorId, IndexId, TableDescriptor, TriggerEvent};
 use datum::aggregate::AggregateCall;
 pub use datum::window::{FrameExclude, FrameUnit};
 use datum::{ColumnType, Datum, Expr, Type};
@@ -423,6 +423,38 @@ pub enum PlanKind {
         /// RETURNING over the input row.
         returning: Vec<Expr>,
     },
+    /// Runs `write` (an Insert, Update, Merge or Delete) row by row, with the triggers of its table. The table may be a
+    /// view with INSTEAD OF triggers. Generated columns are computed after BEFORE triggers, not by `write`.
+    ByRow { write: Box<Plan>, plans: Vec<RowPlan> },
+}
+
+/// A plan that [`PlanKind::ByRow`] runs for a row that it writes. It returns one row.
+#[derive(Clone, Debug)]
+pub struct RowPlan {
+    /// When it runs, and what it returns.
+    pub step: RowStep,
+    /// (position, register) for the columns that it reads: those of the new row, then of the row that ON CONFLICT
+    /// has found.
+    pub bind: Vec<(usize, u32)>,
+    /// The plan.
+    pub plan: Plan,
+}
+
+/// What a [`RowPlan`] is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowStep {
+    /// Fails if policies refuse an inserted row.
+    InsertPolicy,
+    /// Fails if policies refuse an updated row.
+    UpdatePolicy,
+    /// Fails if policies refuse to update the row that ON CONFLICT has found.
+    ConflictPolicy,
+    /// Returns the WHERE of ON CONFLICT DO UPDATE.
+    ConflictFilter,
+    /// Returns the values of its SET.
+    ConflictSet,
+    /// Returns the name of a view whose CHECK OPTION the written row violates, or NULL.
+    CheckOption,
 }
 
 /// WHEN [NOT] MATCHED of MERGE.
@@ -450,6 +482,18 @@ pub enum MergeAction {
 }
 
 impl MergeStep {
+    /// The operations of these steps, in the order in which their BEFORE STATEMENT triggers fire.
+    pub fn events(steps: &[MergeStep]) -> Vec<TriggerEvent> {
+        let event = |step: &MergeStep| match step.action {
+            MergeAction::Nothing => None,
+            MergeAction::Delete => Some(TriggerEvent::Delete),
+            MergeAction::Update(_) => Some(TriggerEvent::Update),
+            MergeAction::Insert(_) => Some(TriggerEvent::Insert),
+        };
+        let all = [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete];
+        all.into_iter().filter(|own| steps.iter().any(|step| event(step) == Some(*own))).collect()
+    }
+
     /// All its expressions.
     pub fn exprs(&self) -> Vec<&Expr> {
         let mut out: Vec<&Expr> = self.when.iter().collect();

@@ -167,6 +167,19 @@ impl Transaction {
         self.buffer.return_to(mark);
     }
 
+    /// The number up to which such a read sees the transaction's writes.
+    pub fn read_sequence(&self, own: crate::OwnWrites) -> u64 {
+        self.buffer.read_sequence(own)
+    }
+
+    /// Whether the transaction has written or deleted a key after a read at this number.
+    ///
+    /// # Errors
+    /// If a temporary file cannot be read.
+    pub fn is_written_after(&self, key: &Key, sequence: u64) -> Result<bool, Error> {
+        self.buffer.is_written_after(key, sequence)
+    }
+
     /// Writes a value at COMMIT.
     ///
     /// # Errors

@@ -7,8 +7,8 @@ mod objects;
 mod partition;
 mod routine;
 mod table;
-mod types;
 mod triggers;
+mod types;
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ pub use objects::*;
 pub use partition::*;
 pub use routine::*;
 pub use table::*;
-pub use types::*;
 pub use triggers::*;
+pub use types::*;
 
 use crate::access::{Access, DefaultPrivileges};
 use crate::zone::ZoneConfig;

@@ -99,6 +99,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::AlterSequence { sequence, .. } | S::AlterSequenceName { sequence, .. } => one(sequence.id),
         S::AlterType { ty, .. } => one(ty.id),
         S::Policy(policy) => one(policy.table),
+        S::Trigger(trigger) => one(trigger.table),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => one(of.table.id),
         S::ConfigureZone { of: ZoneOf::Object(id), .. } => one(*id),
         S::Truncate { tables, .. } => (tables.iter().map(|table| table.id).collect(), Vec::new()),

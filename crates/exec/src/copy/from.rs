@@ -12,10 +12,11 @@ use sql::statement::{Copy, CopyFormat, CopyWhat};
 use super::encoding_of;
 use super::reader::Reader;
 use crate::api::Sink;
-use crate::dml::{RowWriter, foreign_keys, insert::make_rows};
+use crate::dml::{RowWriter, erased, foreign_keys, insert::make_rows, target::Target};
 use crate::error::client_gone;
-use crate::operators::{Cx, StatementState};
+use crate::operators::{Cx, StatementState, eval_rows};
 use crate::session::{Output, Session, guard, utf8};
+use crate::triggers::Operation;
 
 /// The number of rows in a batch.
 const ROWS: usize = 1024;
@@ -99,6 +100,9 @@ impl Session {
             }
             let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
             let settings = cx.session().format.clone();
+            if let Some(operation) = triggered(&copy.copy) {
+                erased(operation.before_statement(&mut cx)).await?;
+            }
             loop {
                 let found = copy.reader.next(last, &copy.names).map_err(|error| {
                     with_context(error, &copy.copy, copy.reader.line, None, &copy.reader.text())
@@ -124,6 +128,9 @@ impl Session {
                 let texts = std::mem::take(&mut copy.texts);
                 let lines = copy.lines;
                 copy.rows += write(&copy.copy, batch, &texts, lines, &mut cx).await?;
+                if let Some(operation) = triggered(&copy.copy) {
+                    erased(operation.after_statement(&mut cx)).await?;
+                }
                 foreign_keys::finish(&mut cx).await?;
             }
             Ok(())
@@ -235,6 +242,26 @@ fn values(
     Ok(())
 }
 
+/// The operation of a COPY into a table or view that has triggers for it.
+fn triggered(copy: &Copy) -> Option<Operation<'_>> {
+    let CopyWhat::From { table, .. } = &copy.what else { return None };
+    let event = catalog::TriggerEvent::Insert;
+    let has_triggers = table.triggers.list.iter().any(|trigger| trigger.events.contains(&event));
+    has_triggers.then_some(Operation { table, event, assigned: &[] })
+}
+
+/// Writes one line with triggers. Returns whether it gave a row.
+async fn write_line(target: &Target<'_>, copy: &Copy, line: &[Datum], cx: &mut Cx<'_>) -> Result<bool> {
+    let CopyWhat::From { row, filter, .. } = &copy.what else { return Ok(false) };
+    let row = eval_rows(cx, |eval| target.inserted_row(row, line, eval)).await?;
+    if let Some(filter) = filter
+        && !eval_rows(cx, |eval| filter.eval_bool(&row, eval)).await?
+    {
+        return Ok(false);
+    }
+    Ok(target.insert(row, cx).await?.is_some())
+}
+
 /// Writes a batch of lines. Returns the number of rows.
 async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mut Cx<'_>) -> Result<u64> {
     let CopyWhat::From { table, row, checks, filter, .. } = &copy.what else { return Ok(0) };
@@ -242,6 +269,22 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
         return Ok(0);
     }
     let first_line = last_line.saturating_sub(batch.len() as u64 - 1);
+    if triggered(copy).is_some() {
+        let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
+        for (i, line) in batch.rows().enumerate() {
+            let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {
+                // The context of a trigger function comes first.
+                let inner = error.fields_mut().context.take();
+                let mut error = with_context(error, copy, first_line + i as u64, None, &texts.get(i));
+                if let (Some(inner), Some(context)) = (inner, &mut error.fields_mut().context) {
+                    *context = format!("{inner}\n{context}");
+                }
+                error
+            });
+            count += u64::from(written?);
+        }
+        return Ok(count);
+    }
     let at_line = |error: Error, i: usize| {
         let mut error = error;
         let line = first_line + i as u64;

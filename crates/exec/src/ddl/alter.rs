@@ -20,6 +20,7 @@ use crate::operators::eval_rows;
 impl Ddl<'_> {
     /// ALTER TABLE.
     pub(super) async fn alter_table(&mut self, alter: &AlterTable) -> Result<()> {
+        self.require_no_pending_events(&alter.table, "ALTER TABLE")?;
         for action in &alter.actions {
             self.alter_with_descendants(alter, action).await?;
         }
@@ -136,6 +137,13 @@ impl Ddl<'_> {
                     .detail(format!(
                         "policy {policy} on {} depends on column \"{name}\"",
                         self.describe(*table)
+                    )));
+                }
+                if let Some((_, trigger)) = self.triggers_over_column(&old, column).first() {
+                    let message = "cannot alter type of a column used in a trigger definition";
+                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
+                        "trigger {trigger} on {} depends on column \"{name}\"",
+                        self.describe(id)
                     )));
                 }
                 self.keys_still_fit(&old, column, *ty)?;
@@ -357,6 +365,7 @@ impl Ddl<'_> {
                 self.put_access(id, Access { force_row_security: *on, ..self.access(id) })
             }
             AlterAction::Inheritance(change) => Box::pin(self.change_inheritance(id, change)).await,
+            AlterAction::EnableTriggers(which, mode) => self.enable_triggers(&old, which, *mode),
             AlterAction::Nothing => Ok(()),
         }
     }
@@ -409,6 +418,7 @@ impl Ddl<'_> {
         new.checks = checks;
         new.indexes = indexes;
         new.columns = columns;
+        self.rename_in_conditions(old, &mut new)?;
         self.put_table(new)?;
         Ok(())
     }
@@ -770,7 +780,7 @@ impl Ddl<'_> {
         let mut scan = TableScan::new(table, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             let rows: Vec<&[Datum]> = batch.rows().collect();
-            foreign_keys::inserted(&only, &rows, &mut cx).await?;
+            foreign_keys::validate(&only, &rows, &mut cx).await?;
         }
         foreign_keys::finish(&mut cx).await
     }
@@ -824,6 +834,14 @@ impl Ddl<'_> {
         }
         if old.foreign_keys.iter().any(|key| key.name == name) {
             return self.remove_foreign_key(old.id, name);
+        }
+        if old.triggers.named(name).is_some_and(|trigger| trigger.constraint.is_some()) {
+            let table = self.describe(old.id);
+            let message = format!(
+                "cannot drop constraint {name} on {table} because trigger {name} on {table} requires it"
+            );
+            return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                .hint(format!("You can drop trigger {name} on {table} instead.")));
         }
         let Some(index) = old.indexes.iter().find(|index| index.constraint && index.name == name).cloned()
         else {

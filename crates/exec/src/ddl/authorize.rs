@@ -107,6 +107,16 @@ impl Rules<'_> {
             S::CreateIndex(create) => self.change_index(&create.table),
             S::RenameIndex { table, .. } => self.change_index(table),
             S::Policy(policy) => rights.require_owner(policy.table),
+            S::Trigger(change) => match &change.action {
+                TriggerAction::Create { definition, .. } => {
+                    let from = definition.constraint.and_then(|constraint| constraint.from);
+                    from.into_iter()
+                        .chain([change.table])
+                        .try_for_each(|id| rights.require(id, Privileges::TRIGGER))?;
+                    rights.require(definition.function, Privileges::EXECUTE)
+                }
+                _ => rights.require_owner(change.table),
+            },
             S::Drop(drop) => drop.objects.iter().try_for_each(|object| self.drop(object)),
             S::CreateSchema { owner, .. } => {
                 rights.require(self.database, Privileges::CREATE)?;

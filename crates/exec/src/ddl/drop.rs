@@ -30,6 +30,8 @@ enum Dependent {
     Policy(DescriptorId, String),
     /// A part of this table that calls a routine.
     Caller(DescriptorId, super::routine_dependencies::Caller),
+    /// A trigger: its table, and its name.
+    Trigger(DescriptorId, String),
 }
 
 impl Ddl<'_> {
@@ -142,6 +144,7 @@ impl Ddl<'_> {
             }
             Dependent::Policy(table, name) => format!("policy {name} on {}", self.describe(*table)),
             Dependent::Caller(table, caller) => self.describe_caller(*table, caller),
+            Dependent::Trigger(table, name) => format!("trigger {name} on {}", self.describe(*table)),
             Dependent::View(id) | Dependent::Relation(id) => self.describe(*id),
             Dependent::Default(table, column) => {
                 let found = self.catalog().table_by_id(*table);
@@ -265,6 +268,8 @@ impl Ddl<'_> {
             self.views_over_column(table.id, column).into_iter().map(Dependent::View).collect();
         let policies = self.policies_over(table.id, Some(column));
         views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
+        let triggers = self.triggers_over_column(table, column);
+        views.extend(triggers.into_iter().map(|(table, name)| Dependent::Trigger(table, name)));
         if views.is_empty() {
             return Ok(());
         }
@@ -277,6 +282,10 @@ impl Ddl<'_> {
             if let Dependent::Policy(table, name) = view {
                 along.push(self.describe_dependent(view));
                 self.remove_policy(*table, name)?;
+            }
+            if let Dependent::Trigger(table, name) = view {
+                along.push(self.describe_dependent(view));
+                self.remove_trigger(*table, name)?;
             }
             let Dependent::View(id) = view else { continue };
             if self.catalog().get(*id).is_some() && named.insert(*id) {
@@ -341,6 +350,7 @@ impl Ddl<'_> {
                     Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
                     Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
                     Dependent::Caller(table, caller) => self.remove_caller(*table, caller)?,
+                    Dependent::Trigger(table, name) => self.remove_trigger(*table, name)?,
                     Dependent::View(view) | Dependent::Relation(view) => {
                         if self.catalog().get(*view).is_none() || !named.insert(*view) {
                             continue;
@@ -372,6 +382,7 @@ impl Ddl<'_> {
         match descriptor {
             Descriptor::Table(table) => {
                 self.leave_parents(&table)?;
+                self.release_triggers(&table)?;
                 let targets: BTreeSet<DescriptorId> =
                     table.foreign_keys.iter().map(|key| key.target).filter(|target| *target != id).collect();
                 for target in targets {

@@ -336,6 +336,9 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
 /// Before a descriptor is written: forgets what it has noted about objects that are gone, and enforces the rules for
 /// partitioned tables.
 pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
+    if !table.triggers.is_empty() && (table.is_partitioned() || !table.inheritance.parents.is_empty()) {
+        return Err(Error::unsupported("a trigger on a partitioned table, a partition or a child table"));
+    }
     let TableDescriptor { columns, checks, indexes, foreign_keys, inheritance: family, name, .. } = table;
     family.inherited_columns.retain(|id| columns.iter().any(|column| column.id == *id));
     family.inherited_checks.retain(|oid| checks.iter().any(|check| check.oid == *oid));

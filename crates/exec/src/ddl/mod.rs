@@ -27,6 +27,7 @@ mod roles;
 mod routine_dependencies;
 mod routines;
 mod temporary;
+mod triggers;
 mod truncate;
 mod type_drop;
 mod type_users;
@@ -127,6 +128,7 @@ impl Ddl<'_> {
             }
             Statement::Grant(grant) => self.grant(grant).await?,
             Statement::Policy(change) => self.policy(change).await?,
+            Statement::Trigger(change) => self.trigger(change).await?,
             Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,
             Statement::Owned { roles, new_owner: None, cascade } => self.drop_owned(roles, *cascade).await?,
             Statement::Analyze(tables) => self.analyze(tables).await?,

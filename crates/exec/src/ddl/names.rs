@@ -68,6 +68,7 @@ pub(super) fn has_constraint(table: &TableDescriptor, name: &str) -> bool {
     table.checks.iter().any(|check| check.name == name)
         || table.foreign_keys.iter().any(|key| key.name == name)
         || table.indexes.iter().any(|index| index.constraint && index.name == name)
+        || table.triggers.named(name).is_some_and(|trigger| trigger.constraint.is_some())
 }
 
 impl Ddl<'_> {

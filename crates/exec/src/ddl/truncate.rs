@@ -72,11 +72,13 @@ impl Ddl<'_> {
             if !covered.contains(id) {
                 rights.require(*id, access::Privileges::TRUNCATE)?;
             }
+            self.require_no_pending_events(&*self.table(*id)?, "TRUNCATE")?;
             let sequences =
                 self.table(*id)?.columns.iter().filter_map(|c| c.owned_sequence).collect::<Vec<_>>();
             sequences.into_iter().filter(|_| restart_identity).try_for_each(|id| rights.require_owner(id))?;
         }
-        for id in wanted {
+        self.fire_truncate(&wanted, TriggerTiming::Before).await?;
+        for &id in &wanted {
             let old = self.table(id)?;
             let mut new = (*old).clone();
             new.storage_id = self.next_id().await?.0;
@@ -92,6 +94,6 @@ impl Ddl<'_> {
                 }
             }
         }
-        Ok(())
+        self.fire_truncate(&wanted, TriggerTiming::After).await
     }
 }

@@ -181,6 +181,14 @@ impl Ddl<'_> {
                     (*text, is_new) = (expressions::deparse(&expr, table), true);
                 }
             }
+            for trigger in
+                new.triggers.list.iter_mut().filter(|trigger| table.triggers.list.contains(trigger))
+            {
+                let Some(text) = &mut trigger.when else { continue };
+                if let Some(expr) = renewal.of(&sql::bind_when(text, table, before)?)? {
+                    (*text, is_new) = (sql::when_text(&expr, table), true);
+                }
+            }
             if is_new {
                 self.put_table(new)?;
             }
@@ -254,6 +262,7 @@ pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     };
     let in_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
     table.checks.iter().any(|check| names(&check.expr))
+        || table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref()).any(|text| names(text))
         || table.columns.iter().any(in_column)
         || table.indexes.iter().any(|i| i.predicate.as_ref().is_some_and(names) || i.keys.iter().any(in_key))
 }

@@ -5,11 +5,12 @@ use std::mem::take;
 use std::sync::Arc;
 
 use base::Key;
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use catalog::{DescriptorId, ForeignKeyDescriptor, TableDescriptor};
 use datum::Datum;
 
 use super::unique;
+use crate::triggers::queue::{Queue, RowEvent};
 
 /// Checks and actions at the end of the statement.
 #[derive(Default)]
@@ -20,6 +21,10 @@ pub(crate) struct Triggers {
     pub gone: Vec<Gone>,
     /// Keys of deferrable unique constraints.
     pub unique: Vec<unique::Pending>,
+    /// AFTER triggers.
+    pub queue: Queue,
+    /// If several parts of the statement may write: the keys of the rows that it has changed row by row.
+    pub written: Option<HashSet<Key>>,
 }
 
 /// A row whose foreign key must have a target.
@@ -56,6 +61,7 @@ pub(crate) struct Deferred {
     pub checks: Vec<Check>,
     pub unreferenced: Vec<Unreferenced>,
     pub unique: Vec<Arc<unique::Pending>>,
+    pub triggers: Vec<RowEvent>,
     /// SET CONSTRAINTS ALL.
     all: Option<bool>,
     /// SET CONSTRAINTS by name, with the OIDs of the constraints.
@@ -64,7 +70,10 @@ pub(crate) struct Deferred {
 
 impl Deferred {
     pub fn is_empty(&self) -> bool {
-        self.checks.is_empty() && self.unreferenced.is_empty() && self.unique.is_empty()
+        self.checks.is_empty()
+            && self.unreferenced.is_empty()
+            && self.unique.is_empty()
+            && self.triggers.is_empty()
     }
 
     /// SET CONSTRAINTS.
@@ -92,6 +101,7 @@ impl Deferred {
     pub fn take_due(&mut self) -> Deferred {
         let (checks, unreferenced, unique) =
             (take(&mut self.checks), take(&mut self.unreferenced), take(&mut self.unique));
+        let triggers = take(&mut self.triggers);
         let is_due = |table: &TableDescriptor, oid: DescriptorId| {
             !table.foreign_keys.iter().any(|key| key.oid == oid && self.is_deferred(key))
         };
@@ -99,10 +109,15 @@ impl Deferred {
         let unreferenced = unreferenced.into_iter().partition(|key| is_due(&key.child, key.constraint));
         let unique =
             unique.into_iter().partition(|keys| !self.defers(keys.constraint, keys.rules.initially_deferred));
+        let is_due = |event: &RowEvent| {
+            event.trigger().constraint.is_none_or(|c| !self.defers(c.oid, c.initially_deferred))
+        };
+        let triggers = triggers.into_iter().partition(is_due);
         let mut due = Deferred::default();
         (due.checks, self.checks) = checks;
         (due.unreferenced, self.unreferenced) = unreferenced;
         (due.unique, self.unique) = unique;
+        (due.triggers, self.triggers) = triggers;
         due
     }
 

@@ -8,6 +8,7 @@ use catalog::TableDescriptor;
 use datum::{Batch, Datum, Expr};
 use sql::plan::{Plan, RowLock};
 
+use super::changed::ReadAt;
 use super::{Found, RowWriter, build_target};
 use crate::operators::{BoxOperator, Cx, Next, Operator};
 
@@ -41,6 +42,7 @@ impl Operator for Delete<'_> {
                     super::update::targets(batch, writer, self.found, RowLock::Update, &mut self.seen, cx)
                         .await?;
                 let rows: Vec<&[Datum]> = batch.rows().map(|row| &row[..width]).collect();
+                ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
                 for row in &rows {
                     writer.delete(row, cx)?;
                 }

@@ -19,10 +19,11 @@ use sql::plan::{LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
 
 use super::deferred::*;
-use super::{RowWriter, routing, unique, violation};
+use super::{RowWriter, erased, routing, target, unique, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
+use crate::triggers;
 
 fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKeyDescriptor> {
     table.foreign_keys.iter().find(|key| key.oid == oid)
@@ -58,12 +59,29 @@ fn convert(
     Ok(out)
 }
 
+/// Whether writes to a table check foreign keys and run their actions. DISABLE TRIGGER ALL and
+/// `session_replication_role` turn that off.
+fn is_enforced(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
+    let has_keys = !table.foreign_keys.is_empty() || !table.referenced_by.is_empty();
+    has_keys && !table.triggers.keys_disabled && !triggers::is_replica(cx)
+}
+
 /// Call this after inserting rows.
 pub(crate) async fn inserted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+    if is_enforced(table, cx) { validate(table, rows, cx).await } else { Ok(()) }
+}
+
+/// Checks the foreign keys of rows, even if they are turned off for writes.
+pub(crate) async fn validate(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
     for key in &table.foreign_keys {
         refers(table, key, rows, cx).await?;
     }
     Ok(())
+}
+
+/// Whether the check of a foreign key can come after other changes of its row.
+fn may_wait(table: &TableDescriptor, key: &ForeignKeyDescriptor) -> bool {
+    key.deferrable || key.target == table.id || table.is_partition() || !table.triggers.is_empty()
 }
 
 /// Checks rows with new values in the columns of a foreign key.
@@ -85,7 +103,8 @@ async fn refers(
             }
             continue;
         }
-        if seen.insert(values.clone()) {
+        // A check that waits is dropped with its row, so it cannot stand for other rows.
+        if may_wait(table, key) || seen.insert(values.clone()) {
             let row = layout.row_key(row)?;
             checks.push(Check { table: table.clone(), constraint: key.oid, row, values });
         }
@@ -97,6 +116,7 @@ async fn refers(
     if deferred.lock().is_deferred(key) {
         deferred.lock().checks.extend(checks);
     } else if key.target == table.id
+        || !table.triggers.is_empty()
         || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|above| above.id == key.target)
     {
         cx.state.triggers.checks.extend(checks);
@@ -112,9 +132,14 @@ pub(crate) async fn updated(
     pairs: &[(&[Datum], &[Datum])],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    if !is_enforced(table, cx) && (!table.is_partition() || triggers::is_replica(cx)) {
+        return Ok(());
+    }
     for key in &table.foreign_keys {
+        // A check that waits finds its row by the primary key. So a row that moves needs a new one.
+        let moves = if may_wait(table, key) { layout::primary_key(table) } else { Vec::new() };
         let differ = |(old, new): &&(&[Datum], &[Datum])| {
-            values_of(table, &key.columns, old) != values_of(table, &key.columns, new)
+            [&key.columns, &moves].iter().any(|ids| values_of(table, ids, old) != values_of(table, ids, new))
         };
         let changed: Vec<&[Datum]> = pairs.iter().filter(differ).map(|(_, new)| *new).collect();
         if !changed.is_empty() {
@@ -141,10 +166,10 @@ pub(crate) async fn updated(
 
 /// Call this after deleting rows.
 pub(crate) async fn deleted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
-    if table.is_partition() && !table.is_tree() {
+    if table.is_partition() && !table.is_tree() && !triggers::is_replica(cx) {
         rows.iter().try_for_each(|row| routing::note_change(table, row, None, cx))?;
     }
-    if !table.referenced_by.is_empty() {
+    if !table.referenced_by.is_empty() && is_enforced(table, cx) {
         let gone = rows.iter().map(|row| Gone { table: table.clone(), old: row.to_vec(), new: None });
         cx.state.triggers.gone.extend(gone);
     }
@@ -175,8 +200,17 @@ pub(super) fn referenced_columns(table: &TableDescriptor, cx: &Cx<'_>) -> Result
         .collect())
 }
 
-/// At the end of a statement: runs the actions of foreign keys, and then the remaining checks.
+/// At the end of a statement: runs the actions of foreign keys, the remaining checks, and AFTER triggers.
 pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
+    act_and_check(cx).await?;
+    if !cx.state.triggers.queue.is_empty() {
+        erased(triggers::queue::fire(cx)).await?;
+    }
+    Ok(())
+}
+
+/// Runs the actions of foreign keys that wait, and then the checks.
+pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
     let mut unreferenced = Vec::new();
     loop {
         let gone = std::mem::take(&mut cx.state.triggers.gone);
@@ -196,12 +230,22 @@ pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
 /// Runs deferred checks: all of them at COMMIT, else those that SET CONSTRAINTS has made immediate.
 pub(crate) async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<()> {
     let deferred = cx.session().deferred.clone();
-    let due = if at_commit { deferred.lock().take_all() } else { deferred.lock().take_due() };
-    for pending in &due.unique {
-        unique::check_deferred(pending, cx).await?;
+    // Triggers can defer more checks.
+    loop {
+        let due = if at_commit { deferred.lock().take_all() } else { deferred.lock().take_due() };
+        if due.is_empty() {
+            return Ok(());
+        }
+        for pending in &due.unique {
+            unique::check_deferred(pending, cx).await?;
+        }
+        check_present(&live(due.checks, cx).await?, cx).await?;
+        check_unreferenced(&due.unreferenced, cx).await?;
+        for event in &due.triggers {
+            cx.yield_point().await?;
+            erased(event.fire_deferred(cx)).await?;
+        }
     }
-    check_present(&live(due.checks, cx).await?, cx).await?;
-    check_unreferenced(&due.unreferenced, cx).await
 }
 
 /// The checks whose rows still exist with the same values.
@@ -380,7 +424,8 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                 ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
                     let values = convert(&old, here, there, cx)?;
                     let rows = rows_where(&child, &key.columns, &values, usize::MAX, cx).await?;
-                    if rows.is_empty() {
+                    // Statement triggers fire even if there are no rows.
+                    if rows.is_empty() && child.triggers.is_empty() {
                         continue;
                     }
                     let replacement = match (action, &new) {
@@ -408,6 +453,9 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
 }
 
 async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut Cx<'_>) -> Result<()> {
+    if !table.triggers.is_empty() {
+        return erased(target::act_on(table, rows, None, cx)).await;
+    }
     let writer = RowWriter::new(table, cx)?;
     let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
     for row in &rows {
@@ -439,6 +487,9 @@ async fn set_columns(
     rows: &[Vec<Datum>],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    if !table.triggers.is_empty() {
+        return erased(target::act_on(table, rows, Some((columns, values)), cx)).await;
+    }
     let writer = RowWriter::new(table, cx)?;
     let catalog = cx.session().catalog.clone();
     let mut generated = Vec::new();

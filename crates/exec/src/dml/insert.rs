@@ -159,26 +159,20 @@ fn arbiter_keys(
     Ok(keys)
 }
 
-/// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
-/// row that it has replaced, or by NULLs.
-pub(super) async fn upsert(
+/// The row that a proposed row conflicts with. For DO UPDATE it is locked; for DO NOTHING it is not read, and empty.
+pub(super) async fn conflicting_row(
     writer: &RowWriter,
     row: &[Datum],
     conflict: &OnConflict,
-    checks: &[(String, Expr)],
-    touched: &mut HashSet<Key>,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
-    if let Some(tree) = &writer.tree {
-        return Box::pin(tree.upsert(row, conflict, checks, touched, cx)).await;
-    }
-    let table = writer.table().clone();
+    let table = writer.table();
     let arbiter = match conflict {
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
     };
     let mut candidates = arbiter_keys(writer, row, arbiter, cx)?;
-    if super::unique::is_needed(&table) {
+    if super::unique::is_needed(table) {
         candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
     }
     let keys: Vec<Key> = candidates.iter().map(|(key, _)| key.clone()).collect();
@@ -189,14 +183,10 @@ pub(super) async fn upsert(
             cx.txn.get_now_locked(&keys, lock).await?
         }
     };
-    let hit = found.iter().position(Option::is_some);
-    let Some(hit) = hit else {
-        touched.insert(writer.layout.row_key(row)?);
-        writer.insert(&[row], cx).await?;
-        super::foreign_keys::inserted(&table, &[row], cx).await?;
-        return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
-    };
-    let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
+    let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
+    if let OnConflict::Nothing(_) = conflict {
+        return Ok(Some(Vec::new()));
+    }
     let value = found[hit].as_ref().ok_or_else(|| corrupt("a row that was found does not exist"))?;
     let mut old: Vec<Datum> = Vec::with_capacity(table.columns.len() * 2);
     match candidates[hit].1 {
@@ -214,13 +204,39 @@ pub(super) async fn upsert(
             writer.layout.primary.decoder(None).decode(key.as_bytes(), &value, &mut old)?;
         }
     }
-    let key = writer.layout.row_key(&old)?;
+    Ok(Some(old))
+}
+
+/// The error 21000 of ON CONFLICT DO UPDATE.
+pub(super) fn updated_twice() -> Error {
+    Error::new(sqlstate::CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
+        .hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+}
+
+/// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
+/// row that it has replaced, or by NULLs.
+pub(super) async fn upsert(
+    writer: &RowWriter,
+    row: &[Datum],
+    conflict: &OnConflict,
+    checks: &[(String, Expr)],
+    touched: &mut HashSet<Key>,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    if let Some(tree) = &writer.tree {
+        return Box::pin(tree.upsert(row, conflict, checks, touched, cx)).await;
+    }
+    let table = writer.table().clone();
+    let Some(old) = conflicting_row(writer, row, conflict, cx).await? else {
+        touched.insert(writer.layout.row_key(row)?);
+        writer.insert(&[row], cx).await?;
+        super::foreign_keys::inserted(&table, &[row], cx).await?;
+        return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
+    };
+    let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
+    let (key, read_at) = (writer.layout.row_key(&old)?, super::changed::ReadAt::now(cx));
     if touched.contains(&key) {
-        return Err(Error::new(
-            sqlstate::CARDINALITY_VIOLATION,
-            "ON CONFLICT DO UPDATE command cannot affect row a second time",
-        )
-        .hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values."));
+        return Err(updated_twice());
     }
     let width = old.len();
     let mut both = old;
@@ -241,6 +257,7 @@ pub(super) async fn upsert(
     }
     writer.check(&new, checks, cx)?;
     let old = &both[..width];
+    read_at.require_unchanged(writer, [old], "updated", cx)?;
     writer.update(&[(old, &new)], cx).await?;
     super::foreign_keys::updated(&table, &[(old, &new)], cx).await?;
     new.extend_from_slice(old);

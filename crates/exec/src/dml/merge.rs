@@ -62,11 +62,7 @@ impl<'p> Merge<'p> {
             }
             let key = writer.key(&row[..width], cx)?;
             if !self.touched.insert(key.clone()) {
-                return Err(Error::new(
-                    sqlstate::CARDINALITY_VIOLATION,
-                    "MERGE command cannot affect row a second time",
-                )
-                .hint("Ensure that not more than one source row matches any one target row."));
+                return Err(changed_twice());
             }
             keys.push(key);
         }
@@ -83,6 +79,8 @@ impl<'p> Merge<'p> {
                 Change::Insert(new) => inserted.push(&new[..]),
             }
         }
+        let changed = deleted.iter().copied().chain(updated.iter().map(|(old, _)| *old));
+        super::changed::ReadAt::statement(cx).require_unchanged(writer, changed, "updated or deleted", cx)?;
         for row in &deleted {
             writer.delete(row, cx)?;
         }
@@ -94,6 +92,12 @@ impl<'p> Merge<'p> {
         cx.state.affected += (deleted.len() + updated.len() + inserted.len()) as u64;
         Ok(())
     }
+}
+
+/// The error 21000 of MERGE.
+pub(super) fn changed_twice() -> Error {
+    Error::new(sqlstate::CARDINALITY_VIOLATION, "MERGE command cannot affect row a second time")
+        .hint("Ensure that not more than one source row matches any one target row.")
 }
 
 /// The change by the first matching WHEN clause. The first `width` columns of the row are the table's.

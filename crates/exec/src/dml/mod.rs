@@ -7,7 +7,10 @@
 //!        │  changes that affect foreign keys
 //!   Triggers: checks and actions at the end of the statement, or at COMMIT if deferred
 //! ```
+//! A table with triggers is written row by row: [`by_row`] passes each row to a [`target::Target`], which fires them.
 
+pub(crate) mod by_row;
+pub(crate) mod changed;
 pub(crate) mod deferred;
 pub(crate) mod delete;
 pub(crate) mod foreign_keys;
@@ -15,6 +18,7 @@ pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
 pub(crate) mod routing;
+pub(crate) mod target;
 mod tree_target;
 pub(crate) mod tree_writer;
 pub(crate) mod unique;
@@ -38,6 +42,12 @@ pub(crate) enum Found {
     Once,
     /// A row may be returned several times, because of a join.
     Joined,
+}
+
+/// Boxes the future of a rare step and hides its type. So the futures of all statements stay small, and so does the
+/// depth of their types, which the compiler limits.
+pub(crate) fn erased<'a, T>(future: impl Future<Output = T> + Send + 'a) -> proto::BoxFuture<'a, T> {
+    Box::pin(future)
 }
 
 /// Whether a plan returns each row of the table at most once.

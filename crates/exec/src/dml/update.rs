@@ -8,6 +8,7 @@ use catalog::TableDescriptor;
 use datum::{Batch, Datum, Expr, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
 
+use super::changed::{ReadAt, without_own_changes};
 use super::{Found, RowWriter, build_target};
 use crate::operators::{BoxOperator, Cx, Next, Operator, eval_rows, scan::lock_options};
 
@@ -51,6 +52,7 @@ pub(super) async fn targets(
     seen: &mut HashSet<Key>,
     cx: &mut Cx<'_>,
 ) -> Result<Batch> {
+    let batch = without_own_changes(batch, writer, cx)?;
     if found == Found::Locked {
         return Ok(batch);
     }
@@ -113,6 +115,12 @@ impl Operator for Update<'_> {
                 for (_, new) in &pairs {
                     writer.check(new, self.checks, cx)?;
                 }
+                ReadAt::statement(cx).require_unchanged(
+                    writer,
+                    pairs.iter().map(|pair| pair.0),
+                    "updated",
+                    cx,
+                )?;
                 writer.update(&pairs, cx).await?;
                 super::foreign_keys::updated(self.table, &pairs, cx).await?;
                 cx.state.affected += pairs.len() as u64;

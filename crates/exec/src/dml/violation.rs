@@ -68,6 +68,12 @@ pub(crate) fn check(table: &TableDescriptor, constraint: &str, row: &[Datum], cx
     with_failing_row(error, table, row, cx).table(schema_name(table, cx), &table.name).constraint(constraint)
 }
 
+/// The error 44000.
+pub(crate) fn check_option(table: &TableDescriptor, view: &str, row: &[Datum], cx: &Cx<'_>) -> Error {
+    let message = format!("new row violates check option for view \"{view}\"");
+    with_failing_row(Error::new(sqlstate::WITH_CHECK_OPTION_VIOLATION, message), table, row, cx)
+}
+
 /// The text `(a, b)=(1, 2)` for a row's key in an index. `exprs` are the values of the index's expressions.
 pub(crate) fn index_key(
     table: &TableDescriptor,

@@ -200,7 +200,7 @@ impl RowWriter {
         if unique::is_needed(self.table()) {
             let is_filling = self.greatest.lock().is_some();
             let rows = rows.iter().map(|row| (None, *row)).collect();
-            Box::pin(unique::written(&self.layout, rows, is_filling, cx)).await?;
+            super::erased(unique::written(&self.layout, rows, is_filling, cx)).await?;
         }
         Ok(())
     }
@@ -305,7 +305,7 @@ impl RowWriter {
         }
         if unique::is_needed(self.table()) {
             let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();
-            Box::pin(unique::written(&self.layout, rows, false, cx)).await?;
+            super::erased(unique::written(&self.layout, rows, false, cx)).await?;
         }
         Ok(())
     }

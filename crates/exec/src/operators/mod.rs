@@ -125,6 +125,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Update { table, input, set, checks, returning } => {
             Box::new(crate::dml::update::Update::new(table, input, set, checks, returning))
         }
+        PlanKind::ByRow { write, plans } => Box::new(crate::dml::by_row::ByRow::new(write, plans)),
         PlanKind::Merge { table, input, steps, checks } => {
             Box::new(crate::dml::merge::Merge::new(table, build(input), steps, checks))
         }

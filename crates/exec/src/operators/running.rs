@@ -47,6 +47,9 @@ impl Running {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
         let query = self.query.clone();
+        if query.writes && !query.ctes.is_empty() {
+            cx.state.triggers.written = Some(Default::default());
+        }
         for (name, cte) in query.ctes.iter().enumerate() {
             super::cte::compute(cx, name, cte, &mut self.reservation).await?;
         }

@@ -119,8 +119,11 @@ impl Session {
         scroll: Option<bool>,
     ) -> Result<()> {
         let changes = |cte: &Cte| {
-            use PlanKind::{Delete, Insert, Merge, Update};
-            matches!(cte.plan.kind, Insert { .. } | Update { .. } | Delete { .. } | Merge { .. })
+            use PlanKind::{ByRow, Delete, Insert, Merge, Update};
+            matches!(
+                cte.plan.kind,
+                Insert { .. } | Update { .. } | Delete { .. } | Merge { .. } | ByRow { .. }
+            )
         };
         if query.ctes.iter().any(changes) {
             let message = "DECLARE CURSOR must not contain data-modifying statements in WITH";
@@ -145,13 +148,15 @@ impl Session {
             sees = Some(tx.txn.mark_statement());
             savepoints = tx.savepoints.len();
         }
+        let mut fields = fields_of(&query.root);
+        fields.truncate(fields.len() - query.cursor_keys().len());
         let bound = Bound {
             versions: BoundVersions { version: 0, local: 0, present: 0, settings: 0 },
             denied: None,
             objects: Default::default(),
             statement: None,
             params: Vec::new(),
-            fields: Some(Arc::new(fields_of(&query.root))),
+            fields: Some(Arc::new(fields)),
             query: Some(query.clone()),
         };
         let created = state.session.statement_ts;
@@ -390,6 +395,7 @@ impl Session {
                 hold: portal.hold != Hold::No,
                 binary: portal.binary,
                 scroll: portal.scroll,
+                position: super::current_of::CursorPosition::of(portal),
                 created: if portal.created == 0 { state.session.statement_ts } else { portal.created },
             })
         };

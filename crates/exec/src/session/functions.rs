@@ -102,6 +102,9 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
             rights.require(oid(id), Privileges::USAGE | Privileges::UPDATE)?;
             Datum::Int8(session.nextval(oid(id))?)
         }
+        (sql::CURRENT_OF, [name, table, column]) => {
+            session.current_of(name.as_str().unwrap_or_default(), oid(table), oid(column).0)?
+        }
         (sql::IDENTITY_NEXTVAL, [id]) => Datum::Int8(session.nextval(oid(id))?),
         ("setval", [id, value]) => {
             Datum::Int8(session.setval(oid(id), value.as_i64().unwrap_or_default(), true)?)

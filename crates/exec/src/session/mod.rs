@@ -16,6 +16,7 @@ mod as_of;
 mod audit;
 mod control;
 mod counted;
+mod current_of;
 mod cursor;
 mod frame;
 mod functions;

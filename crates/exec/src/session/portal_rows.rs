@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use base::memory::Reservation;
-use datum::{Batch, Result};
+use datum::{Batch, Datum, Result};
 
 use super::kept_rows::{KeptRows, LastPage};
 use super::nested::TxHandle;
@@ -38,6 +38,8 @@ pub(super) struct PortalRows {
     last_page: LastPage,
     position: u64,
     at_end: bool,
+    /// The values of [`sql::plan::Query::cursor_keys`] in the row that was returned last.
+    key: Vec<Datum>,
 }
 
 /// The command tag for rows.
@@ -68,6 +70,7 @@ impl PortalRows {
             last_page: None,
             position: 0,
             at_end: false,
+            key: Vec::new(),
         }
     }
 
@@ -90,6 +93,7 @@ impl PortalRows {
             last_page: None,
             position: 0,
             at_end: false,
+            key: Vec::new(),
         }
     }
 
@@ -106,6 +110,7 @@ impl PortalRows {
             last_page: None,
             position: self.position,
             at_end: self.at_end,
+            key: self.key.clone(),
         }
     }
 
@@ -113,7 +118,7 @@ impl PortalRows {
     pub fn keep(&mut self) {
         let Some(source) = &self.source else { return };
         if self.kept.is_none() {
-            let width = self.bound.fields.as_ref().map_or(0, |fields| fields.len());
+            let width = self.bound.fields.as_ref().map_or(0, |fields| fields.len()) + self.key_width();
             self.kept = Some(Arc::new(KeptRows::new(width, source.state.memory.reservation())));
             self.kept_from = self.position;
         }
@@ -180,7 +185,7 @@ impl PortalRows {
             Some(batch) => self.position += batch.len() as u64,
             None => self.at_end = true,
         }
-        Ok(batch)
+        Ok(batch.map(|batch| self.without_keys(batch)))
     }
 
     /// The rows before the current one, at most `max`, nearest first; `None` before the first row.
@@ -193,7 +198,28 @@ impl PortalRows {
         }
         let batch = self.read(next - 1, true, max, node).await?;
         self.position = next + 1 - batch.as_ref().map_or(1, |batch| batch.len() as u64);
-        Ok(batch)
+        Ok(batch.map(|batch| self.without_keys(batch)))
+    }
+
+    /// The primary keys of the current row, if the position is on a row.
+    pub fn key(&self) -> Option<&[Datum]> {
+        self.row().map(|_| &self.key[..])
+    }
+
+    fn key_width(&self) -> usize {
+        self.bound.query.as_ref().map_or(0, |query| query.cursor_keys().len())
+    }
+
+    /// Removes the keys that the query of a cursor adds, and keeps those of the last row.
+    fn without_keys(&mut self, batch: Batch) -> Batch {
+        let shown = batch.width().saturating_sub(self.key_width());
+        if shown == batch.width() {
+            return batch;
+        }
+        self.key = batch.rows().last().map(|row| row[shown..].to_vec()).unwrap_or_default();
+        let mut out = Batch::with_capacity(shown, batch.len());
+        batch.rows().for_each(|row| out.push_row(&row[..shown]));
+        out
     }
 
     /// Produces all remaining rows: after this, the portal does not need its transaction.

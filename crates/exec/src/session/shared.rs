@@ -78,6 +78,8 @@ pub struct SessionShared {
     temporary: OnceLock<DescriptorId>,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
+    /// The number of triggers that are running.
+    pub(crate) trigger_depth: std::sync::atomic::AtomicI32,
 }
 
 impl SessionShared {
@@ -116,6 +118,7 @@ impl SessionShared {
             txn: Mutex::default(),
             temporary: OnceLock::new(),
             on_commit: AtomicBool::new(false),
+            trigger_depth: Default::default(),
         }
     }
 

@@ -37,6 +37,8 @@ pub struct OpenPortal {
     pub scroll: bool,
     /// When it was made: microseconds since 2000-01-01 UTC.
     pub created: i64,
+    /// For WHERE CURRENT OF.
+    pub position: super::current_of::CursorPosition,
 }
 
 /// An operation that an expression waits for.

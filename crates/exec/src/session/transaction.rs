@@ -242,7 +242,11 @@ impl Tx {
         match descriptor {
             Descriptor::Schema(schema) => schema.temporary.is_some(),
             Descriptor::Sequence(sequence) => temporary(sequence.schema),
-            Descriptor::Table(table) if table.kind == RelationKind::Table && temporary(table.schema) => {
+            Descriptor::Table(table)
+                if table.kind == RelationKind::Table
+                    && temporary(table.schema)
+                    && table.triggers.is_empty() =>
+            {
                 for column in &table.columns {
                     if let Some(ty) = catalog::user_type_id(column.ty) {
                         self.txn.add_read(stored_catalog::read_span(ty));

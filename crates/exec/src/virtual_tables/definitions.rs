@@ -20,7 +20,8 @@ pub fn relation_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str)
     qualified_name(catalog, schema, name)
 }
 
-fn qualified_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str) -> String {
+/// The name of an object with its schema.
+pub fn qualified_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str) -> String {
     match catalog.snapshot.schema_by_id(schema) {
         Some(schema) => deparse::qualified(&schema.name, name),
         None => quote_identifier(name),
@@ -119,6 +120,13 @@ impl<'a> Reader<'a> {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {
                 let suffix = if table.inheritance.private_checks.contains(&id) { " NO INHERIT" } else { "" };
                 return Some(deparse::check_constraint(check, self.style(pretty)) + suffix);
+            }
+            if let Some(found) = table.triggers.list.iter().filter_map(|t| t.constraint).find(|c| c.oid == id)
+            {
+                return Some(format!(
+                    "TRIGGER{}",
+                    deparse::deferrability(found.deferrable, found.initially_deferred)
+                ));
             }
             if let Some(key) = table.foreign_keys.iter().find(|key| key.oid == id) {
                 let target = snapshot.table_by_id(key.target)?;

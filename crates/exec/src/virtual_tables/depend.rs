@@ -119,6 +119,9 @@ impl Edges<'_> {
         for key in &table.foreign_keys {
             self.foreign_key(table, key);
         }
+        for trigger in &table.triggers.list {
+            self.trigger(table, trigger);
+        }
         for parent in &table.inheritance.parents {
             self.push(
                 Object(CLASS, table.id, 0),
@@ -203,6 +206,24 @@ impl Edges<'_> {
         for id in called {
             self.push(from, Object(PROC, DescriptorId(id), 0), NORMAL);
         }
+    }
+
+    fn trigger(&mut self, table: &TableDescriptor, trigger: &TriggerDescriptor) {
+        let from = Object(super::triggers::TRIGGER_CLASS, trigger.oid, 0);
+        if trigger.function.0 >= FIRST_USER_ID {
+            self.push(from, Object(1255, trigger.function, 0), NORMAL);
+        }
+        self.push(from, Object(CLASS, table.id, 0), AUTO);
+        if let Some(constraint) = trigger.constraint {
+            constraint.from.into_iter().for_each(|other| self.push(from, Object(CLASS, other, 0), AUTO));
+            self.push(Object(CONSTRAINT, constraint.oid, 0), from, INTERNAL);
+        }
+        self.columns(from, table.id, trigger.columns.iter().copied(), NORMAL);
+        let width = table.columns.len() as u32;
+        let when = trigger.when.as_ref().and_then(|text| sql::bind_when(text, table, &self.catalog).ok());
+        // OLD and NEW have the same columns.
+        let when = when.map(|when| when.remap_columns(&|at| at.checked_sub(width).unwrap_or(at)));
+        self.expression(from, table, when.as_ref());
     }
 
     fn foreign_key(&mut self, table: &TableDescriptor, key: &ForeignKeyDescriptor) {

@@ -246,11 +246,20 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             None => Datum::Bool(false),
         },
         // The bits for insert, update and delete.
-        ("pg_relation_is_updatable", [id, ..]) => {
-            Datum::Int4(if snapshot.table_by_id(oid(id)).is_some_and(|t| is_stored(t)) { 28 } else { 0 })
-        }
-        ("pg_column_is_updatable", [id, ..]) => {
-            Datum::Bool(snapshot.table_by_id(oid(id)).is_some_and(|t| is_stored(t)))
+        ("pg_relation_is_updatable", [id, triggers]) => Datum::Int4(match snapshot.table_by_id(oid(id)) {
+            Some(table) if is_stored(table) => 28,
+            Some(view) => {
+                let writes = sql::view_writes(view, catalog, triggers.as_bool() == Some(true));
+                let bits = [(TriggerEvent::Update, 4), (TriggerEvent::Insert, 8), (TriggerEvent::Delete, 16)];
+                bits.iter().filter(|(event, _)| writes.contains(event)).map(|(_, bit)| bit).sum()
+            }
+            None => 0,
+        }),
+        ("pg_column_is_updatable", [id, column, triggers]) => {
+            Datum::Bool(snapshot.table_by_id(oid(id)).is_some_and(|t| {
+                let columns = sql::updatable_columns(t, catalog, triggers.as_bool() == Some(true));
+                is_stored(t) || columns.iter().any(|id| Some(i64::from(*id)) == column.as_i64())
+            }))
         }
         ("pg_sequence_parameters", [id]) => match snapshot.sequence_by_id(oid(id)) {
             Some(s) => Datum::record(
@@ -292,7 +301,15 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
         ("pg_is_wal_replay_paused" | "pg_jit_available", _) => Datum::Bool(false),
         ("pg_reload_conf", _) => Datum::Bool(true),
         ("pg_my_temp_schema", _) => Datum::Oid(session.catalog.temporary.map_or(0, |schema| schema.0)),
-        ("pg_trigger_depth" | "age_xid" | "mxid_age", _) => Datum::Int4(0),
+        ("pg_trigger_depth", _) => {
+            Datum::Int4(session.shared.trigger_depth.load(std::sync::atomic::Ordering::Relaxed))
+        }
+        ("pg_get_triggerdef", [id, rest @ ..]) => optional(super::triggers::definition(
+            &reader,
+            oid(id),
+            rest.first().and_then(Datum::as_bool) == Some(true),
+        )),
+        ("age_xid" | "mxid_age", _) => Datum::Int4(0),
         ("pg_notification_queue_usage", _) => Datum::Float8(0.0),
         ("pg_blocking_pids" | "pg_safe_snapshot_blocking_pids", _) => Datum::array(Type::Int4, Vec::new()),
         ("pg_settings_get_flags", _) => match first.as_str().and_then(crate::settings::definition) {
@@ -333,10 +350,9 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             &[Type::Text, Type::Interval, Type::Bool],
             super::cluster::zone_abbreviations().into_iter().map(Vec::from),
         ),
-        // Features that do not exist here:  triggers, extended statistics, collation versions, replicas …
+        // Features that do not exist here: extended statistics, collation versions, replicas …
         (
-            "pg_get_triggerdef"
-            | "pg_get_statisticsobjdef"
+            "pg_get_statisticsobjdef"
             | "pg_get_statisticsobjdef_columns"
             | "pg_get_statisticsobjdef_expressions"
             | "pg_get_replica_identity_index"
@@ -657,7 +673,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
         Some("pg_constraint") if snapshot.index_by_oid(id).is_some() => {
             snapshot.comment(constraint_of(id)).map(|(_, text)| text)
         }
-        Some("pg_constraint") => other(),
+        Some("pg_constraint" | "pg_trigger") => other(),
         None => of_table().or_else(other),
         Some(_) => None,
     }
@@ -737,6 +753,15 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             let (table, name) = constraint_name(snapshot, catalog.database, id)?;
             let table = relation_name(catalog, table.schema, &table.name);
             Some(format!("constraint {name} on table {table}"))
+        }
+        super::triggers::TRIGGER_CLASS => {
+            let (table, trigger) = super::triggers::all(catalog).find(|(_, trigger)| trigger.oid == id)?;
+            let kind = if matches!(table.kind, RelationKind::View { .. }) { "view" } else { "table" };
+            Some(format!(
+                "trigger {} on {kind} {}",
+                trigger.name,
+                relation_name(catalog, table.schema, &table.name)
+            ))
         }
         REWRITE_CLASS => {
             let view = snapshot.tables(catalog.database).find(|view| rule_oid(view) == id.0)?;

@@ -85,7 +85,10 @@ fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     "VIEW"
                 }),
             ),
-            ("is_insertable_into", yes(stored)),
+            (
+                "is_insertable_into",
+                yes(stored || sql::view_writes(table, ctx.catalog, false).contains(&TriggerEvent::Insert)),
+            ),
             ("is_typed", yes(false)),
         ]);
         rows.push(row);
@@ -192,6 +195,7 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let viewer = ctx.viewer()?;
     for table in ctx.tables() {
         let stored = table.kind == RelationKind::Table;
+        let updatable = sql::updatable_columns(table, ctx.catalog, false);
         for c in shown_columns(table).filter(|c| viewer.sees_column(table.id, c.id)) {
             let domain = c.ty.domain().and_then(|oid| ctx.catalog.snapshot.type_by_id(DescriptorId(oid)));
             let rules = domain.and_then(|ty| ty.domain());
@@ -246,7 +250,7 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("identity_cycle", yes(sequence.is_some_and(|s| s.cycle))),
                 ("is_generated", text(if expression.is_some() { "ALWAYS" } else { "NEVER" })),
                 ("generation_expression", shown(ctx, expression.map(String::as_str))?),
-                ("is_updatable", yes(stored)),
+                ("is_updatable", yes(stored || updatable.contains(&c.id))),
             ]);
             rows.push(row);
         }
@@ -263,18 +267,20 @@ fn views(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
         row.extend([
             ("view_definition", optional(viewer.owns(table.id).then_some(definition))),
-            ("check_option", text("NONE")),
+            ("check_option", text(table.option(CHECK_OPTION).unwrap_or("none").to_ascii_uppercase())),
         ]);
-        row.extend(
-            [
+        let has_trigger = |event| yes(table.triggers.has_row_trigger(TriggerTiming::InsteadOf, event));
+        let writes = sql::view_writes(table, ctx.catalog, false);
+        row.extend([
+            (
                 "is_updatable",
-                "is_insertable_into",
-                "is_trigger_updatable",
-                "is_trigger_deletable",
-                "is_trigger_insertable_into",
-            ]
-            .map(|name| (name, yes(false))),
-        );
+                yes(writes.contains(&TriggerEvent::Update) && writes.contains(&TriggerEvent::Delete)),
+            ),
+            ("is_insertable_into", yes(writes.contains(&TriggerEvent::Insert))),
+            ("is_trigger_updatable", has_trigger(TriggerEvent::Update)),
+            ("is_trigger_deletable", has_trigger(TriggerEvent::Delete)),
+            ("is_trigger_insertable_into", has_trigger(TriggerEvent::Insert)),
+        ]);
         rows.push(row);
     }
     Ok(rows.done())

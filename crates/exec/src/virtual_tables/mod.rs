@@ -26,6 +26,7 @@ mod routines;
 mod rows;
 mod statements;
 mod statistics;
+mod triggers;
 mod type_views;
 mod types;
 mod user_types;
@@ -112,6 +113,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     statements::TABLES,
     statistics::TABLES,
     type_views::TABLES,
+    triggers::TABLES,
     types::TABLES,
     views::TABLES,
 ];

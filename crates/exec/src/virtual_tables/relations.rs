@@ -93,10 +93,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relnatts", Datum::Int2(natts as i16)),
             ("relchecks", Datum::Int2(table.map_or(0, |t| t.checks.len() as i16))),
             ("relhasrules", Datum::Bool(matches!(kind, "v" | "m"))),
-            (
-                "relhastriggers",
-                Datum::Bool(table.is_some_and(|t| !t.foreign_keys.is_empty() || !t.referenced_by.is_empty())),
-            ),
+            ("relhastriggers", Datum::Bool(table.is_some_and(|t| super::triggers::has_triggers(t)))),
             ("relrowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
             ("relforcerowsecurity", Datum::Bool(access.is_some_and(|access| access.force_row_security))),
             ("relacl", super::acl::of_object(&ctx.catalog.snapshot, id)),
@@ -364,6 +361,15 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ]);
             rows.push(row);
         }
+        for (name, constraint) in table.triggers.list.iter().filter_map(|t| Some((&t.name, t.constraint?))) {
+            let mut row = common(name, "t");
+            row.extend([
+                ("oid", oid(constraint.oid)),
+                ("condeferrable", Datum::Bool(constraint.deferrable)),
+                ("condeferred", Datum::Bool(constraint.initially_deferred)),
+            ]);
+            rows.push(row);
+        }
         for key in &table.foreign_keys {
             let mut row = common(&key.name, "f");
             row.extend(origin(key.oid));
@@ -466,11 +472,13 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let indexes = shown_indexes(table).map(|index| (index.oid, constraint_of(index.oid)));
         checks.chain(keys).chain(indexes).map(|(id, on)| (id, on, CONSTRAINT_OID))
     });
+    let triggers =
+        super::triggers::all(ctx.catalog).map(|(_, t)| (t.oid, t.oid, super::triggers::TRIGGER_CLASS));
     let routines = ctx
         .routines()
         .into_iter()
         .map(|routine| (routine.id, routine.id, catalog::system_tables::pg_catalog::PG_PROC.oid));
-    for (id, on, class) in schemas.chain(types).chain(routines).chain(constraints) {
+    for (id, on, class) in schemas.chain(types).chain(routines).chain(constraints).chain(triggers) {
         if let Some((_, comment)) = snapshot.comment(on) {
             push(id, class, 0, comment);
         }

@@ -31,7 +31,7 @@ fn tables(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("tableowner", text(&table.owner)),
             ("tablespace", Datum::Null),
             ("hasindexes", Datum::Bool(shown_indexes(table).next().is_some())),
-            ("hastriggers", Datum::Bool(!table.foreign_keys.is_empty() || !table.referenced_by.is_empty())),
+            ("hastriggers", Datum::Bool(super::triggers::has_triggers(table))),
             ("rowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
         ]);
     }

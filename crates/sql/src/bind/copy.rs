@@ -60,7 +60,11 @@ impl Binder<'_> {
         }
         let table = if table.is_partitioned() { table.tree() } else { table };
         let is_view = matches!(table.kind, RelationKind::View { .. });
-        if is_view || (copy.from && !matches!(table.kind, RelationKind::Table)) {
+        let has_trigger = copy.from
+            && table
+                .triggers
+                .has_row_trigger(catalog::TriggerTiming::InsteadOf, catalog::TriggerEvent::Insert);
+        if !has_trigger && (is_view || (copy.from && !matches!(table.kind, RelationKind::Table))) {
             let direction = if copy.from { "to" } else { "from" };
             let what = if is_view { "view" } else { "system catalog" };
             let mut error = Error::new(
@@ -69,6 +73,8 @@ impl Binder<'_> {
             );
             if !copy.from {
                 error = error.hint("Try the COPY (SELECT ...) TO variant.");
+            } else if is_view {
+                error = error.hint("To enable copying to a view, provide an INSTEAD OF INSERT trigger.");
             }
             return Err(error);
         }

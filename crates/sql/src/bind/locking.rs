@@ -142,7 +142,7 @@ impl Binder<'_> {
 
     /// Makes a column of a scan available in the output of `rel`, and gives its id there. Select lists on the way are
     /// extended. `None` if a node on the way gives other rows than the scan.
-    fn hand_up(&mut self, rel: &mut Rel, column: ColId) -> Option<ColId> {
+    pub(super) fn hand_up(&mut self, rel: &mut Rel, column: ColId) -> Option<ColId> {
         if rel.cols().contains(&column) {
             return Some(column);
         }

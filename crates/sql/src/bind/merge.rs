@@ -1,7 +1,7 @@
 //! MERGE: the rows of the source, each with the matching row of the table, and the actions for them.
 
 use catalog::access::Privileges;
-use catalog::{Generated, RelationKind};
+use catalog::{Generated, RelationKind, TriggerEvent};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Expr, Result, Type};
 
@@ -11,7 +11,7 @@ use super::writable::Writable;
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel, volatile};
 use crate::parse::ast::{self, ExprKind, NO_POS, Target};
-use crate::plan::{JoinKind, MergeAction, MergeStep};
+use crate::plan::{JoinKind, MergeAction, MergeStep, RowStep};
 
 impl Binder<'_> {
     pub(crate) fn merge(&mut self, merge: &ast::Merge) -> Result<Rel> {
@@ -40,8 +40,8 @@ impl Binder<'_> {
         let target = self.target_table(&merge.table, "merge into", merge.only)?;
         let table = target.table.clone();
         let (scan, old) = self.scan(&table);
-        self.may_read(&target, &old);
-        let own = target.item(merge.alias.as_ref(), &old);
+        self.may_read(&target, &old)?;
+        let own = self.target_item(&target, merge.alias.as_ref(), &old);
         let source = self.from_list(std::slice::from_ref(&merge.source))?;
         let others = std::mem::take(&mut self.level().items);
         if let Some(clash) = others.iter().find(|i| i.rel_visible && i.name == own.name) {
@@ -119,16 +119,33 @@ impl Binder<'_> {
         if steps.iter().all(|step| matches!(step.action, MergeAction::Nothing)) {
             self.need(&target, Privileges::SELECT, &[]);
         }
+        let is_by_row = target.is_by_row(&MergeStep::events(&steps));
         if let (Some(policies), Some(first)) = (&target.policies, old.first()) {
             self.hide_rows(&mut input, *first, policies, Privileges::SELECT)?;
-            input = self.check_steps(input, policies, &mut steps, refuted, &old)?;
+            input = self.check_steps(input, policies, &mut steps, refuted, &old, is_by_row)?;
         }
         let cols = self.table_cols(&table);
         let checks = self.checks(&table, &cols)?;
-        Ok(Rel::Merge { table, input: Box::new(input), old, steps, checks, cols })
+        let (events, mut plans) = (MergeStep::events(&steps), Vec::new());
+        let rel = Rel::Merge { table, input: Box::new(input), old, steps, checks, cols: cols.clone() };
+        if !is_by_row {
+            return Ok(rel);
+        }
+        for (policies, event) in target.policies.iter().flat_map(|p| events.iter().map(move |e| (p, e))) {
+            let (step, tests) = match event {
+                TriggerEvent::Insert => (RowStep::InsertPolicy, &[Test::New(Privileges::INSERT)][..]),
+                TriggerEvent::Update => {
+                    (RowStep::UpdatePolicy, &[Test::New(Privileges::UPDATE), Test::NewVisible][..])
+                }
+                _ => continue,
+            };
+            plans.push((step, self.policy_plan(policies, tests, &cols, None)?));
+        }
+        self.by_row(rel, &target, (&cols, &[]), plans)
     }
 
-    /// Fails for a row whose step the policies refuse. `applies` has the condition of each step.
+    /// Fails for a row whose step the policies refuse. `applies` has the condition of each step. Row by row, new
+    /// rows are checked later.
     fn check_steps(
         &mut self,
         input: Rel,
@@ -136,6 +153,7 @@ impl Binder<'_> {
         steps: &mut [MergeStep],
         applies: Vec<Expr>,
         old: &[ColId],
+        is_by_row: bool,
     ) -> Result<Rel> {
         // The step of a row is chosen once, and so are its values.
         let number = |at: usize| Expr::Const(Datum::Int8(at as i64), Type::Int8);
@@ -165,6 +183,8 @@ impl Binder<'_> {
             };
             match &step.action {
                 MergeAction::Nothing => {}
+                MergeAction::Insert(_) if is_by_row => {}
+                MergeAction::Update(_) if is_by_row => test(self, &[Test::Target(Privileges::UPDATE)], &old)?,
                 MergeAction::Delete => test(self, &[Test::Target(Privileges::DELETE)], &old)?,
                 MergeAction::Insert(row) => test(self, &[Test::New(Privileges::INSERT)], row)?,
                 MergeAction::Update(set) => {

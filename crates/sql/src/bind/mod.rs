@@ -9,11 +9,13 @@
 
 mod aggregate;
 mod bound;
+mod by_row;
 mod call;
 mod coerce;
 mod composite;
 mod conditional_subqueries;
 mod copy;
+pub(crate) mod current_of;
 mod ddl;
 mod dml;
 mod errors;
@@ -37,12 +39,13 @@ pub(crate) mod scope;
 mod statement;
 pub(crate) mod system_time;
 pub(crate) mod table;
+pub(crate) mod trigger;
 mod types;
 pub(crate) mod uses;
 pub(crate) mod variables;
 mod view_text;
 mod window;
-mod writable;
+pub(crate) mod writable;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
@@ -131,6 +134,10 @@ pub(crate) struct Binder<'a> {
     pub(crate) in_policies: Vec<DescriptorId>,
     /// For scans inside of views: the first column, and the owner of the view.
     pub(crate) scan_owners: Vec<(ColId, DescriptorId)>,
+    /// Columns of written views that stand for expressions.
+    pub(crate) computed: Vec<writable::Computed>,
+    /// In the WHEN of a trigger: the first column of OLD and of NEW, each with the column for the whole row.
+    pub(crate) whole_rows: Vec<(ColId, ColId)>,
 }
 
 impl<'a> Binder<'a> {
@@ -168,6 +175,8 @@ impl<'a> Binder<'a> {
             view_owner: None,
             in_policies: Vec::new(),
             scan_owners: Vec::new(),
+            computed: Vec::new(),
+            whole_rows: Vec::new(),
         }
     }
 

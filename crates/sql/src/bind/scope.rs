@@ -94,6 +94,7 @@ pub(crate) enum Clause {
     SplitAt,
     SystemTime,
     MergeWhen,
+    TriggerWhen,
     Policy,
 }
 
@@ -129,6 +130,7 @@ impl Clause {
             Clause::SplitAt => "SPLIT AT",
             Clause::SystemTime => "AS OF SYSTEM TIME",
             Clause::MergeWhen => "MERGE WHEN conditions",
+            Clause::TriggerWhen => "trigger WHEN conditions",
             Clause::Policy => "policy expressions",
         }
     }
@@ -165,6 +167,7 @@ impl Clause {
             Clause::Execute => Some("EXECUTE parameter"),
             Clause::CopyWhere => Some("COPY FROM WHERE condition"),
             Clause::SplitAt => Some("SPLIT AT"),
+            Clause::TriggerWhen => Some("trigger WHEN condition"),
             Clause::SystemTime => Some("AS OF SYSTEM TIME"),
             _ => None,
         }
@@ -536,6 +539,10 @@ impl Binder<'_> {
 
     /// A whole row as a value, with the names of its columns.
     pub(crate) fn row_value(&self, row: &WholeRow) -> Expr {
+        let first = row.cols.first().map(|col| col.id);
+        if let Some((_, whole)) = self.whole_rows.iter().find(|(id, _)| Some(*id) == first) {
+            return self.column(*whole);
+        }
         let fields = row.cols.iter().map(|c| self.column(c.id)).collect();
         let names = row.cols.iter().map(|c| c.name.clone()).collect();
         let value = self.unless_absent(Expr::Row(fields, Some(names)), &row.absent);
@@ -596,6 +603,9 @@ impl Binder<'_> {
 
     /// Reads a column.
     pub(crate) fn column(&self, id: ColId) -> Expr {
+        if let Some(value) = self.computed.iter().find(|c| c.id == id).and_then(|c| c.value.as_ref()) {
+            return value.clone();
+        }
         Expr::Column(id, self.cols.get(id as usize).map_or(Type::Unknown, |c| c.ty.ty))
     }
 }

@@ -146,6 +146,7 @@ impl Binder<'_> {
             Ast::Deallocate(name) => Ok(Statement::Deallocate(text(name))),
             Ast::Declare { name, binary, scroll, hold, query } => {
                 let rel = self.query(query)?;
+                let rel = if *hold { rel } else { self.with_cursor_keys(rel)? };
                 let (name, binary, scroll, hold) = (name.text.to_string(), *binary, *scroll, *hold);
                 return Ok(Bound::query(self.finish(rel)?, move |plan| Statement::DeclareCursor {
                     name,
@@ -179,6 +180,7 @@ impl Binder<'_> {
             }),
             Ast::Grant(grant) => self.grant(grant),
             Ast::Policy(policy) => self.policy(policy),
+            Ast::Trigger(trigger) => self.trigger(trigger),
             Ast::Owned { roles, new_owner, cascade } => Ok(Statement::Owned {
                 roles: roles.iter().map(|role| self.role_name(role)).collect(),
                 new_owner: new_owner.as_ref().map(|role| self.role_name(role)),

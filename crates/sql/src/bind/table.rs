@@ -22,7 +22,7 @@ use crate::parse::{ast, parse_expr};
 use crate::statement::BoundText;
 
 /// Runs `f` with a new binder, for stored text.
-fn alone<T>(catalog: &dyn CatalogView, f: impl FnOnce(&mut Binder<'_>) -> Result<T>) -> Result<T> {
+pub(super) fn alone<T>(catalog: &dyn CatalogView, f: impl FnOnce(&mut Binder<'_>) -> Result<T>) -> Result<T> {
     let ctx =
         BindContext { params: &[], settings: datum::expr::default_settings(), session: &NoSession, user: "" };
     let mut binder = Binder::new(catalog, &ctx, Arc::from(""));

@@ -112,6 +112,7 @@ impl Binder<'_> {
 
     /// Whether the text names one of these columns.
     pub(super) fn reads_any(&self, ids: &[ColId]) -> bool {
+        let ids = self.with_computed(ids);
         self.seen.iter().any(|(id, _)| ids.contains(id))
     }
 

@@ -1,19 +1,23 @@
 //! The target of INSERT, UPDATE and DELETE: a table, or a view that selects rows and columns of one table.
 //!
-//! A view can be written if it is `SELECT columns FROM table_or_such_view [WHERE …]`. Its names then stand for the
-//! table's columns, and its condition is one more of UPDATE and DELETE.
+//! A view can be written if it is `SELECT … FROM table_or_such_view [WHERE …]`. Its names then stand for the table's
+//! columns, or for expressions over them, which can only be read. Its condition is one more of UPDATE and DELETE. A
+//! view with an INSTEAD OF trigger is written like a table.
 
 use std::sync::Arc;
 
 use catalog::access::Privileges;
-use catalog::{ColumnId, DescriptorId, RelationKind, SECURITY_BARRIER, SchemaDescriptor, TableDescriptor};
+use catalog::{
+    CHECK_OPTION, CatalogView, ColumnId, DescriptorId, RelationKind, SECURITY_BARRIER, SchemaDescriptor,
+    TableDescriptor, TriggerEvent, TriggerMode, TriggerTiming,
+};
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Datum, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
 use super::errors::system_catalog;
 use super::row_security::Policies;
-use super::scope::{Clause, Level, ScopeCol, ScopeItem};
+use super::scope::{Clause, Level, Pending, ScopeCol, ScopeItem};
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Distinct, ExprKind, Name, SetExpr, TableRef};
@@ -23,11 +27,13 @@ const SINGLE: &str = "Views that do not select from a single table or view are n
 /// A table that is written, directly or through a view.
 pub(super) struct Writable {
     pub(super) table: Arc<TableDescriptor>,
-    /// The table with the names that the statement uses. Columns that the view lacks are hidden.
+    /// The table with the names that the statement uses. Columns that the view lacks are hidden. The computed columns
+    /// follow those of the table.
     pub(super) shown: Arc<TableDescriptor>,
     /// The columns that are seen, in the view's order.
     pub(super) order: Vec<usize>,
     conds: Vec<ViewCond>,
+    computed: Vec<ViewExpr>,
     /// Of what the statement names.
     schema: Option<SmolStr>,
     /// The table and each view on the way to it: its place in [`Binder::uses`], and its ids of the table's columns.
@@ -36,32 +42,56 @@ pub(super) struct Writable {
     pub(super) policies: Option<Policies>,
 }
 
-/// The WHERE of a view, and what its names mean.
-struct ViewCond {
+/// An expression in the query of a view, and what its names mean.
+#[derive(Clone)]
+struct ViewExpr {
     expr: ast::Expr,
+    view: Arc<TableDescriptor>,
+    /// What the statement does with the view.
+    event: TriggerEvent,
     name: SmolStr,
     columns: Vec<(SmolStr, usize)>,
     path: Vec<Arc<SchemaDescriptor>>,
     /// See [`Binder::view_owner`].
     owner: Option<DescriptorId>,
-    is_barrier: bool,
+}
+
+/// The WHERE of a view.
+struct ViewCond {
+    condition: ViewExpr,
+    /// Written rows must satisfy it.
+    is_checked: bool,
+}
+
+/// A computed column of a written view, for one row of the table.
+pub(crate) struct Computed {
+    /// The first column of that row.
+    first: ColId,
+    pub(super) id: ColId,
+    /// `None` if it has a subquery. Then the statement must not read it.
+    pub(super) value: Option<Expr>,
 }
 
 impl Writable {
-    /// A scope item over the table's columns by these ids.
-    pub(super) fn item(&self, alias: Option<&Name>, ids: &[ColId]) -> ScopeItem {
-        let mut item = Binder::table_item(&self.shown.name, alias, &self.table, ids);
-        if !Arc::ptr_eq(&self.table, &self.shown) {
-            let col = |at: &usize| ScopeCol {
-                name: SmolStr::new(&self.shown.columns[*at].name),
-                id: ids[*at],
-                hidden: false,
-            };
-            item.cols = self.order.iter().map(col).collect();
-            item.table = Some(self.shown.id);
-        }
-        item.schema = self.schema.clone().filter(|_| alias.is_none());
-        item
+    /// Whether a statement with these operations must run row by row: see [`Rel::ByRow`].
+    pub(super) fn is_by_row(&self, events: &[TriggerEvent]) -> bool {
+        let mut enabled = self.table.triggers.list.iter().filter(|t| t.mode != TriggerMode::Disabled);
+        matches!(self.table.kind, RelationKind::View { .. })
+            || enabled.any(|trigger| events.iter().any(|event| trigger.events.contains(event)))
+            || events != [TriggerEvent::Delete] && self.conds.iter().any(|cond| cond.is_checked)
+    }
+
+    /// Returns 0A000 if one of these columns is computed by a view.
+    pub(super) fn require_stored(&self, ordinals: &[usize], verb: &str) -> Result<()> {
+        let computed =
+            |at: &usize| self.computed.get(at.checked_sub(self.table.columns.len())?).map(|c| (*at, c));
+        let Some((at, column)) = ordinals.iter().find_map(computed) else { return Ok(()) };
+        let message = format!(
+            "cannot {verb} column \"{}\" of view \"{}\"",
+            self.shown.columns[at].name, column.view.name
+        );
+        Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
+            .detail("View columns that are not columns of their base relation are not updatable."))
     }
 }
 
@@ -73,12 +103,23 @@ impl Binder<'_> {
         verb: &str,
         only: bool,
     ) -> Result<Writable> {
+        let event = match verb {
+            "update" => TriggerEvent::Update,
+            "delete from" => TriggerEvent::Delete,
+            _ => TriggerEvent::Insert,
+        };
         match &table.kind {
+            RelationKind::View { query, search_path }
+                if !table.triggers.has_row_trigger(TriggerTiming::InsteadOf, event) =>
+            {
+                let path = search_path.iter().filter_map(|name| self.catalog.schema(name)).collect();
+                self.through_view(&table, query, path, (verb, event))
+            }
             RelationKind::Table if table.materialized.is_some() => Err(Error::new(
                 sqlstate::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),
             )),
-            RelationKind::Table => {
+            RelationKind::Table | RelationKind::View { .. } => {
                 // New rows go to partitions, but not to other children.
                 let inserts = verb == "insert into";
                 let is_alone = if table.is_partitioned() {
@@ -95,13 +136,18 @@ impl Binder<'_> {
                 let uses = vec![(self.uses.tables.len(), table.columns.iter().map(|c| Some(c.id)).collect())];
                 self.note_use(table.id, Privileges::NONE);
                 let policies = self.policies(&table, self.view_owner)?;
-                Ok(Writable { shown: table.clone(), table, order, conds: Vec::new(), schema, uses, policies })
+                Ok(Writable {
+                    shown: table.clone(),
+                    table,
+                    order,
+                    conds: Vec::new(),
+                    computed: Vec::new(),
+                    schema,
+                    uses,
+                    policies,
+                })
             }
             RelationKind::Virtual => Err(system_catalog(&table.name)),
-            RelationKind::View { query, search_path } => {
-                let path = search_path.iter().filter_map(|name| self.catalog.schema(name)).collect();
-                self.through_view(&table, query, path, verb)
-            }
         }
     }
 
@@ -110,23 +156,9 @@ impl Binder<'_> {
         view: &Arc<TableDescriptor>,
         text: &str,
         path: Vec<Arc<SchemaDescriptor>>,
-        verb: &str,
+        (verb, event): (&str, TriggerEvent),
     ) -> Result<Writable> {
-        let (doing, event) = match verb {
-            "update" => ("updating", "UPDATE"),
-            "delete from" => ("deleting from", "DELETE"),
-            _ => ("inserting into", "INSERT"),
-        };
-        let refuse = |why: &str| {
-            Error::new(
-                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                format!("cannot {verb} view \"{}\"", view.name),
-            )
-            .detail(why.to_owned())
-            .hint(format!(
-                "To enable {doing} the view, provide an INSTEAD OF {event} trigger or an unconditional ON {event} DO INSTEAD rule."
-            ))
-        };
+        let refuse = |why: &str| not_updatable(view, event, why);
         let query = crate::parse::parse_query(text).map_err(super::from::without_position)?;
         let (select, from, alias) = simple(&query).map_err(refuse)?;
         let before = self.path.replace(path.clone());
@@ -147,27 +179,31 @@ impl Binder<'_> {
         let columns: Vec<(SmolStr, usize)> =
             target.order.iter().map(|at| (SmolStr::new(&target.shown.columns[*at].name), *at)).collect();
         let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.text.clone());
+        let over_base = |expr: &ast::Expr| ViewExpr {
+            expr: expr.clone(),
+            view: view.clone(),
+            event,
+            name: name.clone(),
+            columns: columns.clone(),
+            path: path.clone(),
+            owner,
+        };
+        let mut shown = (*target.shown).clone();
         let mut order = Vec::with_capacity(view.columns.len());
-        for item in &select.items {
-            let ExprKind::Column(column) = &item.expr.kind else {
-                return Err(Error::unsupported(format!(
-                    "writing to view \"{}\" with computed columns",
-                    view.name
-                )));
+        for (item, seen) in select.items.iter().zip(&view.columns) {
+            let wanted = match &item.expr.kind {
+                ExprKind::Column(column) => column.last().map(|n| &n.text),
+                _ => None,
             };
-            let wanted = column.last().map(|n| &n.text);
-            let at = columns.iter().find(|(name, _)| Some(name) == wanted).map(|(_, at)| *at);
-            match at {
-                Some(at) if !order.contains(&at) => order.push(at),
+            match columns.iter().find(|(name, _)| Some(name) == wanted) {
+                Some((_, at)) if !order.contains(at) => order.push(*at),
                 _ => {
-                    return Err(Error::unsupported(format!(
-                        "writing to view \"{}\" with a column that it has twice",
-                        view.name
-                    )));
+                    order.push(shown.columns.len());
+                    shown.columns.push(seen.clone());
+                    target.computed.push(over_base(&item.expr));
                 }
             }
         }
-        let mut shown = (*target.table).clone();
         (shown.id, shown.name) = (view.id, view.name.clone());
         for (at, column) in shown.columns.iter_mut().enumerate() {
             match order.iter().position(|o| *o == at).and_then(|i| view.columns.get(i)) {
@@ -176,14 +212,11 @@ impl Binder<'_> {
             }
         }
         if let Some(expr) = &select.filter {
-            target.conds.push(ViewCond {
-                expr: expr.clone(),
-                name,
-                columns,
-                path,
-                owner,
-                is_barrier: view.is_on(SECURITY_BARRIER),
-            });
+            let is_checked = view.option(CHECK_OPTION).is_some();
+            target.conds.push(ViewCond { condition: over_base(expr), is_checked });
+        }
+        if view.option(CHECK_OPTION).is_some_and(|option| option.eq_ignore_ascii_case("cascaded")) {
+            target.conds.iter_mut().for_each(|cond| cond.is_checked = true);
         }
         let schema = self.schema_name(&shown);
         let own_id = |at| Some(view.columns.get(order.iter().position(|o| *o == at)?)?.id);
@@ -202,50 +235,171 @@ impl Binder<'_> {
         }
     }
 
-    /// Records ids of the target's columns. Those that the text names need SELECT.
-    pub(super) fn may_read(&mut self, target: &Writable, ids: &[ColId]) {
+    /// Records ids of the table's columns, and adds the computed columns for them. Those that the text names need
+    /// SELECT.
+    pub(super) fn may_read(&mut self, target: &Writable, ids: &[ColId]) -> Result<()> {
+        let mut all = ids.to_vec();
+        for (column, shown) in target.computed.iter().zip(&target.shown.columns[ids.len()..]) {
+            let (value, level) = self.view_expr(target, column, &all, Clause::Select)?;
+            let returns = [
+                (!level.aggs.calls.is_empty(), "aggregate functions"),
+                (!level.windows.is_empty(), "window functions"),
+                (!level.sets.is_empty(), "set-returning functions"),
+            ];
+            if let Some((_, what)) = returns.iter().find(|(found, _)| *found) {
+                let why = format!("Views that return {what} are not automatically updatable.");
+                return Err(not_updatable(&column.view, column.event, &why));
+            }
+            let (value, id) = (self.resolve_unknown(value)?, self.new_col(&shown.name, shown.ty));
+            let read = crate::logical::expr_cols(&value);
+            for (at, columns) in target.uses.iter().filter(|(_, columns)| columns.len() <= all.len()) {
+                let read = all.iter().zip(columns).filter(|(id, _)| read.contains(id));
+                self.uses.tables[*at].readable.extend(read.filter_map(|(_, column)| Some((id, (*column)?))));
+            }
+            let is_plain =
+                level.pending.is_empty() && !self.computed.iter().any(|other| read.contains(&other.id));
+            let first = ids.first().copied().unwrap_or(id);
+            self.computed.push(Computed { first, id, value: is_plain.then_some(value) });
+            all.push(id);
+        }
+        let stored = target.order.iter().any(|at| *at < ids.len());
+        if let Some(column) = target.computed.last().filter(|c| !stored && c.event != TriggerEvent::Delete) {
+            let why = "Views that have no updatable columns are not automatically updatable.";
+            return Err(not_updatable(&column.view, column.event, why));
+        }
         for (at, columns) in &target.uses {
-            let readable = ids.iter().zip(columns).filter_map(|(id, column)| Some((*id, (*column)?)));
+            let readable = all.iter().zip(columns).filter_map(|(id, column)| Some((*id, (*column)?)));
             self.uses.tables[*at].readable.extend(readable);
         }
+        Ok(())
+    }
+
+    /// These ids of a table's columns, and those of the computed columns for them.
+    pub(super) fn with_computed(&self, ids: &[ColId]) -> Vec<ColId> {
+        let computed = self.computed.iter().filter(|column| ids.first() == Some(&column.first));
+        ids.iter().copied().chain(computed.map(|column| column.id)).collect()
+    }
+
+    /// Returns 0A000 if a statement reads a computed column that has a subquery.
+    pub(super) fn refuse_computed_subqueries(&self, rel: &Rel) -> Result<()> {
+        let mut lacking = self.computed.iter().filter(|column| column.value.is_none()).peekable();
+        let free = if lacking.peek().is_some() { rel.free_cols() } else { Vec::new() };
+        match lacking.find(|column| free.contains(&column.id)) {
+            Some(column) => Err(Error::unsupported(format!(
+                "reading column \"{}\", which has a subquery, in a statement that writes to its view",
+                self.cols[column.id as usize].name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// A scope item for the target, after [`Binder::may_read`] for these ids.
+    pub(super) fn target_item(&self, target: &Writable, alias: Option<&Name>, ids: &[ColId]) -> ScopeItem {
+        let mut item = Binder::table_item(&target.shown.name, alias, &target.table, ids);
+        if !Arc::ptr_eq(&target.table, &target.shown) {
+            let ids = self.with_computed(ids);
+            let col = |at: &usize| ScopeCol {
+                name: SmolStr::new(&target.shown.columns[*at].name),
+                id: ids[*at],
+                hidden: false,
+            };
+            item.cols = target.order.iter().map(col).collect();
+            item.table = Some(target.shown.id);
+        }
+        item.schema = target.schema.clone().filter(|_| alias.is_none());
+        item
     }
 
     /// Only rows that the views show are changed.
     pub(super) fn seen_rows(&mut self, target: &Writable, mut rel: Rel, ids: &[ColId]) -> Result<Rel> {
-        for cond in &target.conds {
-            let cols = cond
-                .columns
-                .iter()
-                .map(|(name, at)| ScopeCol { name: name.clone(), id: ids[*at], hidden: false })
-                .collect();
-            let mut item = Binder::table_item(&cond.name, None, &target.table, ids);
-            item.cols = cols;
-            let mut level = Level::new();
-            level.clause = Clause::Where;
-            level.opaque = true;
-            level.items.push(item);
-            let before_path = self.path.replace(cond.path.clone());
-            let before_ctes = std::mem::take(&mut self.cte_scope);
-            let before_owner = std::mem::replace(&mut self.view_owner, cond.owner);
-            self.view_depth += 1;
-            self.levels.push(level);
-            let bound = self.expr(&cond.expr).and_then(|e| self.coerce_bool(e, cond.expr.pos, "WHERE"));
-            let level = self.levels.pop();
-            self.view_depth -= 1;
-            self.view_owner = before_owner;
-            // The statement itself has not named any of them yet.
-            self.seen.retain(|(id, _)| !ids.contains(id));
-            self.cte_scope = before_ctes;
-            self.path = before_path;
-            let bound = bound.map_err(super::from::without_position)?;
-            rel = attach_all(rel, level.map(|level| level.pending).unwrap_or_default());
-            rel = Rel::Filter { input: Box::new(rel), conds: vec![bound] };
-            if cond.is_barrier {
+        for ViewCond { condition, .. } in &target.conds {
+            let (bound, subqueries) = self.view_condition(target, condition, ids)?;
+            rel = Rel::Filter { input: Box::new(attach_all(rel, subqueries)), conds: vec![bound] };
+            if condition.view.is_on(SECURITY_BARRIER) {
                 rel = Rel::Barrier { input: Box::new(rel) };
             }
         }
         Ok(rel)
     }
+
+    /// The name of the first view whose CHECK OPTION a row violates, or NULL. `None` if no view has the option.
+    pub(super) fn violated_view(
+        &mut self,
+        target: &Writable,
+        ids: &[ColId],
+    ) -> Result<Option<(Expr, Vec<Pending>)>> {
+        let (mut whens, mut subqueries) = (Vec::new(), Vec::new());
+        for ViewCond { condition, .. } in target.conds.iter().filter(|cond| cond.is_checked) {
+            let (bound, own) = self.view_condition(target, condition, ids)?;
+            subqueries.extend(own);
+            let fails = Expr::Not(Box::new(Expr::Coalesce(vec![bound, Expr::bool(false)], Type::Bool)));
+            whens.push((fails, Expr::Const(Datum::text(&condition.view.name), Type::Text)));
+        }
+        Ok((!whens.is_empty()).then_some((Expr::Case { whens, otherwise: None, ty: Type::Text }, subqueries)))
+    }
+
+    fn view_condition(
+        &mut self,
+        target: &Writable,
+        condition: &ViewExpr,
+        ids: &[ColId],
+    ) -> Result<(Expr, Vec<Pending>)> {
+        let (bound, level) = self.view_expr(target, condition, &self.with_computed(ids), Clause::Where)?;
+        Ok((self.coerce_bool(bound, ast::NO_POS, "WHERE")?, level.pending))
+    }
+
+    /// Binds an expression of a view over these columns. Also returns its query level.
+    fn view_expr(
+        &mut self,
+        target: &Writable,
+        of: &ViewExpr,
+        ids: &[ColId],
+        clause: Clause,
+    ) -> Result<(Expr, Level)> {
+        let col =
+            |(name, at): &(SmolStr, usize)| ScopeCol { name: name.clone(), id: ids[*at], hidden: false };
+        let mut item = Binder::table_item(&of.name, None, &target.table, ids);
+        item.cols = of.columns.iter().map(col).collect();
+        let before_path = self.path.replace(of.path.clone());
+        let before_ctes = std::mem::take(&mut self.cte_scope);
+        let before_owner = std::mem::replace(&mut self.view_owner, of.owner);
+        let named = self.seen.len();
+        self.view_depth += 1;
+        self.levels.push(Level { clause, opaque: true, items: vec![item], ..Level::new() });
+        let bound = self.expr(&of.expr);
+        let level = self.levels.pop().unwrap_or_else(Level::new);
+        self.view_depth -= 1;
+        self.view_owner = before_owner;
+        // The view names these columns, not the statement.
+        let inside = self.seen.split_off(named);
+        self.seen.extend(inside.into_iter().filter(|(id, _)| !ids.contains(id)));
+        self.cte_scope = before_ctes;
+        self.path = before_path;
+        Ok((bound.map_err(super::from::without_position)?, level))
+    }
+}
+
+/// The error 55000 for a view that cannot be written.
+fn not_updatable(view: &TableDescriptor, event: TriggerEvent, why: &str) -> Error {
+    let (verb, doing) = match event {
+        TriggerEvent::Update => ("update", "updating"),
+        TriggerEvent::Delete => ("delete from", "deleting from"),
+        _ => ("insert into", "inserting into"),
+    };
+    let event = event.name();
+    Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("cannot {verb} view \"{}\"", view.name))
+        .detail(why.to_owned())
+        .hint(format!(
+            "To enable {doing} the view, provide an INSTEAD OF {event} trigger or an unconditional ON {event} DO INSTEAD rule."
+        ))
+}
+
+/// Returns 0A000 if the form of a view's query does not allow WITH CHECK OPTION.
+pub(super) fn allow_check_option(query: &ast::Query) -> Result<()> {
+    simple(query).map(drop).map_err(|why| {
+        let message = "WITH CHECK OPTION is supported only on automatically updatable views";
+        Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).hint(why)
+    })
 }
 
 /// The parts of a query that is no more than some columns and rows of one relation; or why it is more.
@@ -275,4 +429,47 @@ fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Opt
         }
         _ => Err(SINGLE),
     }
+}
+
+/// How a statement would write to a view. `None` if it cannot, or only through a trigger that does not count.
+fn try_write(
+    view: &TableDescriptor,
+    verb: &str,
+    catalog: &dyn CatalogView,
+    with_triggers: bool,
+) -> Option<Writable> {
+    let mut view = matches!(view.kind, RelationKind::View { .. }).then(|| view.clone())?;
+    view.triggers.list.retain(|_| with_triggers);
+    let target = super::table::alone(catalog, |binder| {
+        let target = binder.writable(Arc::new(view), verb, false)?;
+        let ids = binder.table_cols(&target.table);
+        binder.may_read(&target, &ids).map(|()| target)
+    });
+    target.ok().filter(|target| with_triggers || !matches!(target.table.kind, RelationKind::View { .. }))
+}
+
+/// The operations that a view allows; none for other relations. `with_triggers`: INSTEAD OF triggers count.
+pub fn view_writes(
+    view: &TableDescriptor,
+    catalog: &dyn CatalogView,
+    with_triggers: bool,
+) -> Vec<TriggerEvent> {
+    let all = [
+        ("insert into", TriggerEvent::Insert),
+        ("update", TriggerEvent::Update),
+        ("delete from", TriggerEvent::Delete),
+    ];
+    let allowed = all.into_iter().filter(|(verb, _)| try_write(view, verb, catalog, with_triggers).is_some());
+    allowed.map(|(_, event)| event).collect()
+}
+
+/// The columns of a view that UPDATE can assign; none for other relations.
+pub fn updatable_columns(
+    view: &TableDescriptor,
+    catalog: &dyn CatalogView,
+    with_triggers: bool,
+) -> Vec<ColumnId> {
+    let Some(target) = try_write(view, "update", catalog, with_triggers) else { return Vec::new() };
+    let stored = view.columns.iter().zip(&target.order).filter(|(_, at)| **at < target.table.columns.len());
+    stored.map(|(column, _)| column.id).collect()
 }

@@ -106,6 +106,7 @@ fn inputs(plan: &Plan) -> Vec<&Plan> {
         | Aggregate { input, .. }
         | Window { input, .. }
         | LockRows { input, .. }
+        | ByRow { write: input, .. }
         | Insert { input, .. }
         | Update { input, .. }
         | Merge { input, .. }
@@ -536,6 +537,7 @@ impl<'p> Shape<'p> {
                 }
                 shown
             }
+            PlanKind::ByRow { write, .. } => Shown { plans: vec![plan], ..self.node(write) },
             PlanKind::Update { table, input, .. } => self.modify(plan, "Update", table, input),
             PlanKind::Merge { table, input, .. } => self.modify(plan, "Merge", table, input),
             PlanKind::Delete { table, input, .. } => self.modify(plan, "Delete", table, input),

@@ -15,7 +15,9 @@ use datum::aggregate::AggregateCall;
 use datum::{ColumnType, Expr, Type};
 use smol_str::SmolStr;
 
-use crate::plan::{JoinKind, LockWaitPolicy, MergeStep, OnConflict, RowLock, SetOpKind, SortKey, WindowCall};
+use crate::plan::{
+    JoinKind, LockWaitPolicy, MergeStep, OnConflict, RowLock, RowStep, SetOpKind, SortKey, WindowCall,
+};
 use crate::stack::with_stack;
 
 /// Id of a column in a statement.
@@ -271,6 +273,13 @@ pub(crate) enum Rel {
         old: Vec<ColId>,
         returning: Vec<(ColId, Expr)>,
     },
+    /// See [`PlanKind::ByRow`](crate::plan::PlanKind::ByRow).
+    ByRow {
+        write: Box<Rel>,
+        /// Ids of the new row, then of the row that ON CONFLICT has found: the outer columns of `plans`.
+        row: Vec<ColId>,
+        plans: Vec<(RowStep, Rel)>,
+    },
 }
 
 impl Rel {
@@ -344,6 +353,7 @@ impl Rel {
                 returning.iter().map(|(id, _)| *id).collect()
             }
             Rel::Merge { .. } => Vec::new(),
+            Rel::ByRow { write, .. } => write.cols(),
         }
     }
 
@@ -374,6 +384,7 @@ impl Rel {
             Rel::Join { left, right, .. } | Rel::SetOp { left, right, .. } => vec![left, right],
             Rel::Apply { input, inner, .. } => vec![input, inner],
             Rel::Append { inputs, .. } => inputs.iter().collect(),
+            Rel::ByRow { write, plans, .. } => plans.iter().map(|(_, plan)| plan).chain([&**write]).collect(),
             Rel::Recursive { start, step, .. } => vec![start, step],
             Rel::With { ctes, input } => ctes.iter().map(|cte| &cte.rel).chain([&**input]).collect(),
         }
@@ -406,6 +417,9 @@ impl Rel {
             Rel::Join { left, right, .. } | Rel::SetOp { left, right, .. } => vec![left, right],
             Rel::Apply { input, inner, .. } => vec![input, inner],
             Rel::Append { inputs, .. } => inputs.iter_mut().collect(),
+            Rel::ByRow { write, plans, .. } => {
+                plans.iter_mut().map(|(_, plan)| plan).chain([&mut **write]).collect()
+            }
             Rel::Recursive { start, step, .. } => vec![start, step],
             Rel::With { ctes, input } => {
                 ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut **input]).collect()
@@ -476,6 +490,7 @@ impl Rel {
             | Rel::Recursive { .. }
             | Rel::WorkScan { .. }
             | Rel::CteScan { .. }
+            | Rel::ByRow { .. }
             | Rel::With { .. }
             | Rel::LockRows { .. } => Vec::new(),
         }
@@ -552,6 +567,7 @@ impl Rel {
             | Rel::Recursive { .. }
             | Rel::WorkScan { .. }
             | Rel::CteScan { .. }
+            | Rel::ByRow { .. }
             | Rel::With { .. }
             | Rel::LockRows { .. } => Vec::new(),
         }
@@ -578,6 +594,7 @@ impl Rel {
                     out.extend(existing);
                 }
                 Rel::Update { cols, .. } => out.extend(cols),
+                Rel::ByRow { row, .. } => out.extend(row),
                 _ => {}
             }
             out.extend(self.cols());

@@ -100,6 +100,7 @@ impl Planner<'_> {
             | Rel::Window { input, .. }
             | Rel::With { input, .. }
             | Rel::LockRows { input, .. }
+            | Rel::ByRow { write: input, .. }
             | Rel::Insert { input, .. }
             | Rel::Update { input, .. }
             | Rel::Merge { input, .. }

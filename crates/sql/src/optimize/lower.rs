@@ -52,6 +52,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
         self.next_register
     }
 
+    /// Puts a column into a new register, for the rest of the statement.
+    pub(super) fn register(&mut self, id: ColId) -> u32 {
+        self.next_register += 1;
+        self.outer.insert(id, self.next_register - 1);
+        self.next_register - 1
+    }
+
     /// A plan whose output is exactly these columns, in this order.
     pub(super) fn exactly(&mut self, rel: &Rel, cols: &[ColId]) -> Result<Plan> {
         let needed = cols.iter().copied().collect();
@@ -268,6 +275,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 Ok(self.done(kind, input.cols, rows, cost))
             }
             Rel::LockRows { input, targets } => self.lock_rows(input, targets, needed, None, rows),
+            Rel::ByRow { write, row, plans } => self.by_row(write, row, plans, needed),
             Rel::Insert { .. } => self.insert(rel, rows),
             Rel::Update { .. } => self.update(rel, rows),
             Rel::Merge { .. } => self.merge(rel, rows),

@@ -4,7 +4,7 @@ use datum::{Error, Result};
 
 use super::lower::{Lowered, Lowering, Needed, positions};
 use crate::logical::{ColId, Rel, expr_cols};
-use crate::plan::{MergeStep, OnConflict, PlanKind};
+use crate::plan::{MergeStep, OnConflict, PlanKind, RowPlan, RowStep};
 
 impl Lowering<'_, '_> {
     pub(super) fn insert(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {
@@ -92,6 +92,25 @@ impl Lowering<'_, '_> {
             input: Box::new(input),
         };
         Ok(self.done(kind, Vec::new(), rows, cost))
+    }
+
+    pub(super) fn by_row(
+        &mut self,
+        write: &Rel,
+        row: &[ColId],
+        plans: &[(RowStep, Rel)],
+        needed: &Needed,
+    ) -> Result<Lowered> {
+        let Lowered { plan: write, cols, .. } = self.lower(write, needed)?;
+        let mut lowered = Vec::with_capacity(plans.len());
+        for (step, rel) in plans {
+            let free = rel.free_cols();
+            let read = row.iter().enumerate().filter(|(_, id)| free.contains(id));
+            let bind = read.map(|(at, id)| (at, self.register(*id))).collect();
+            lowered.push(RowPlan { step: *step, bind, plan: self.exactly(rel, &rel.cols())? });
+        }
+        let (rows, cost) = (write.rows, write.cost);
+        Ok(self.done(PlanKind::ByRow { write: Box::new(write), plans: lowered }, cols, rows, cost))
     }
 
     pub(super) fn delete(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {

@@ -131,6 +131,8 @@ pub enum AlterAction {
     ForceRowSecurity(bool),
     /// ATTACH, DETACH, INHERIT, NO INHERIT.
     Inheritance(super::InheritanceChange),
+    /// ENABLE TRIGGER, DISABLE TRIGGER.
+    EnableTriggers(super::Triggers, catalog::TriggerMode),
     /// SET STATISTICS, CLUSTER ON, REPLICA IDENTITY, SET STORAGE …: accepted.
     Nothing,
 }

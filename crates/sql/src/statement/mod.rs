@@ -13,6 +13,7 @@ mod role;
 mod routine;
 mod session;
 mod table;
+mod trigger;
 
 pub use alter::*;
 pub use copy::*;
@@ -23,6 +24,7 @@ pub use role::*;
 pub use routine::*;
 pub use session::*;
 pub use table::*;
+pub use trigger::*;
 
 use std::sync::Arc;
 
@@ -286,6 +288,8 @@ pub enum Statement {
     Grant(Box<Grant>),
     /// CREATE POLICY, ALTER POLICY, DROP POLICY.
     Policy(Box<PolicyChange>),
+    /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
+    Trigger(Box<TriggerChange>),
     /// REASSIGN OWNED, DROP OWNED.
     Owned {
         /// The owners.

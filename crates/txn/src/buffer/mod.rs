@@ -269,6 +269,26 @@ impl WriteBuffer {
         Ok(None)
     }
 
+    /// Whether a key was written or deleted after a reader at this number.
+    ///
+    /// # Errors
+    /// If a temporary file cannot be read.
+    pub fn is_written_after(&self, key: &Key, seq: Sequence) -> Result<bool, Error> {
+        if let Some(slot) = self.map.get(key)
+            && let Some(version) = self.newest(std::iter::once(&slot.top).chain(&slot.older), self.current)
+        {
+            return Ok(version.seq > seq);
+        }
+        for run in self.runs.iter().rev() {
+            if let Some(versions) = run.get(key)?
+                && let Some(version) = self.newest(versions.iter(), self.current)
+            {
+                return Ok(version.seq > seq);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether there may be writes in this span. For runs only the first and last key are checked.
     pub fn touches(&self, span: &Span) -> bool {
         !span.is_empty()

@@ -350,6 +350,7 @@ impl Binder<'_> {
                 Some(change) => AlterAction::Name(change),
                 None => AlterAction::Nothing,
             },
+            Alter::EnableTriggers(which, mode) => AlterAction::EnableTriggers(which.clone(), *mode),
             Alter::Nothing => AlterAction::Nothing,
             Alter::Unsupported(what) => return Err(Error::unsupported(*what)),
         })

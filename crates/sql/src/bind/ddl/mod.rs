@@ -24,6 +24,7 @@ pub(crate) mod routine_names;
 mod routine_options;
 mod schema;
 mod sequence;
+mod trigger;
 mod types;
 mod view;
 

@@ -1,7 +1,8 @@
 //! CREATE VIEW: its columns, and the text that the catalog keeps.
 
 use catalog::{
-    AUDIT_LOG, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag, system,
+    AUDIT_LOG, CHECK_OPTION, DescriptorId, SECURITY_BARRIER, SECURITY_INVOKER, SESSION_SCHEMA, option_flag,
+    system,
 };
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
@@ -36,6 +37,9 @@ impl Binder<'_> {
                 sqlstate::FEATURE_NOT_SUPPORTED,
                 "views must not contain data-modifying statements in WITH",
             ));
+        }
+        if create.options.iter().any(|(name, _)| name == CHECK_OPTION) {
+            crate::bind::writable::allow_check_option(&create.query)?;
         }
         let cols = rel.cols();
         if create.columns.len() > cols.len() {
@@ -101,6 +105,15 @@ pub(super) fn security_options<'o>(
                 if let Some(value) = value.filter(|value| option_flag(value).is_none()) {
                     let message = format!("invalid value for boolean option \"{name}\": {value}");
                     return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+                }
+            }
+            CHECK_OPTION if is_view => {
+                let is_known =
+                    |value: &str| ["local", "cascaded"].iter().any(|known| known.eq_ignore_ascii_case(value));
+                if let Some(value) = value.filter(|value| !is_known(value)) {
+                    let message = format!("invalid value for enum option \"{name}\": {value}");
+                    return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+                        .detail("Valid values are \"local\" and \"cascaded\"."));
                 }
             }
             AUDIT_LOG => {}

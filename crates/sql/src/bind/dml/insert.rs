@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::access::Privileges;
-use catalog::{Generated, TableDescriptor};
+use catalog::{Generated, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
@@ -13,9 +13,9 @@ use crate::bind::row_security::Test;
 use crate::bind::scope::{Clause, Pending};
 use crate::bind::writable::Writable;
 use crate::bind::{Binder, attach_all};
-use crate::logical::{ColId, Rel, expr_cols};
+use crate::logical::{ColId, Rel, expr_cols, is_leakproof};
 use crate::parse::ast::{self, ExprKind, NO_POS, Pos, SetExpr, Target};
-use crate::plan::OnConflict;
+use crate::plan::{OnConflict, RowStep};
 
 impl Binder<'_> {
     /// The columns that values are given for.
@@ -59,6 +59,8 @@ impl Binder<'_> {
                         && query.offset.is_none() =>
                 {
                     let rows = self.rows_with_variable_fields(rows)?;
+                    let width = rows.first().map_or(0, Vec::len).min(targets.len());
+                    target.require_stored(&targets[..width], "insert into")?;
                     self.insert_values(&table, &rows, &targets, explicit, insert, &mut defaulted)?
                 }
                 _ => {
@@ -70,6 +72,7 @@ impl Binder<'_> {
                     };
                     let cols = rel.cols();
                     self.check_width(cols.len(), &targets, explicit, &insert.columns, query.pos)?;
+                    target.require_stored(&targets[..cols.len()], "insert into")?;
                     let mut given = Vec::with_capacity(cols.len());
                     let mut exprs = Vec::with_capacity(cols.len());
                     for (i, id) in cols.iter().enumerate() {
@@ -93,7 +96,8 @@ impl Binder<'_> {
         let mut row = self.complete_row(&table, &targets, &values, &defaulted, insert.overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
         let mut input = input;
-        if (0..row.len()).any(is_stored) {
+        // Row by row, generated columns are computed from the row itself.
+        if (0..row.len()).any(is_stored) && !target.is_by_row(&[TriggerEvent::Insert]) {
             // Values that generated columns read are computed once, below: a second nextval() would give another
             // value.
             let mut exprs: Vec<(ColId, Expr)> = given.iter().map(|id| (*id, self.column(*id))).collect();
@@ -113,19 +117,35 @@ impl Binder<'_> {
         }
         let cols = self.table_cols(&table);
         let existing = self.table_cols(&table);
-        self.may_read(&target, &cols);
-        self.may_read(&target, &existing);
+        self.may_read(&target, &cols)?;
+        self.may_read(&target, &existing)?;
         let checks = self.checks(&table, &cols)?;
+        let mut plans = Vec::new();
         let on_conflict = match &insert.on_conflict {
-            Some(clause) => Some(self.on_conflict(&target, insert, clause, &existing, &cols)?),
+            Some(clause) => {
+                Some(self.on_conflict(&target, insert, clause, (&existing, &cols), &mut plans)?)
+            }
             None => None,
         };
-        self.level().items = vec![target.item(insert.alias.as_ref(), &cols)];
+        self.level().items = vec![self.target_item(&target, insert.alias.as_ref(), &cols)];
         let (mut returning, mut wrap) = self.returning(&insert.returning, &cols)?;
         let mut updates = None;
-        if let Some(policies) = &target.policies {
-            let reads = self.reads_any(&cols) || self.reads_any(&existing);
-            let tests = &[Test::New(Privileges::INSERT), Test::NewVisible][..1 + usize::from(reads)];
+        let may_update = matches!(on_conflict, Some(OnConflict::Update { .. }));
+        let events = &[TriggerEvent::Insert, TriggerEvent::Update][..1 + usize::from(may_update)];
+        let is_by_row = !plans.is_empty() || target.is_by_row(events);
+        let reads = target.policies.is_some() && (self.reads_any(&cols) || self.reads_any(&existing));
+        let tests = &[Test::New(Privileges::INSERT), Test::NewVisible][..1 + usize::from(reads)];
+        if let Some(policies) = target.policies.as_ref().filter(|_| is_by_row) {
+            plans.push((RowStep::InsertPolicy, self.policy_plan(policies, tests, &cols, None)?));
+            if let Some(OnConflict::Update { filter, .. }) = &on_conflict {
+                // A row that WHERE excludes is not updated. But a WHERE that can fail must not run on a hidden row.
+                let filter = filter.as_ref().filter(|filter| is_leakproof(filter));
+                let tests = [Test::Conflicting(Privileges::UPDATE), Test::Conflicting(Privileges::SELECT)];
+                plans.push((RowStep::ConflictPolicy, self.policy_plan(policies, &tests, &existing, filter)?));
+                let tests = [Test::New(Privileges::UPDATE), Test::NewVisible];
+                plans.push((RowStep::UpdatePolicy, self.policy_plan(policies, &tests, &cols, None)?));
+            }
+        } else if let Some(policies) = &target.policies {
             input = self.check_new_rows(input, &mut row, policies, tests)?;
             if let Some(OnConflict::Update { index, filter, .. }) = &on_conflict {
                 let ids = (existing.as_slice(), cols.as_slice());
@@ -148,6 +168,9 @@ impl Binder<'_> {
             existing,
             returning,
         };
+        if is_by_row {
+            rel = self.by_row(rel, &target, (&ids.1, &ids.0), plans)?;
+        }
         if let Some(policies) = updates {
             rel = self.check_updated_rows(rel, &target.table, policies, (&ids.0, &ids.1))?;
         }

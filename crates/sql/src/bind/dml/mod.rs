@@ -5,7 +5,7 @@ mod on_conflict;
 mod update;
 
 use catalog::access::Privileges;
-use catalog::{ColumnDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, RelationKind, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
 use smol_str::SmolStr;
@@ -31,7 +31,7 @@ impl Binder<'_> {
             self.levels.push(Level::new());
             let out = bind(self);
             self.levels.pop();
-            out
+            out.and_then(|rel| self.refuse_computed_subqueries(&rel).map(|()| rel))
         });
         self.cte_scope.truncate(mark);
         out
@@ -118,9 +118,12 @@ impl Binder<'_> {
         alias: Option<&Name>,
         from: &[ast::TableRef],
     ) -> Result<(Rel, Vec<ColId>, Vec<ScopeItem>)> {
-        let (scan, old) = self.scan(&written.table);
-        self.may_read(written, &old);
-        let item = written.item(alias, &old);
+        let (scan, old) = match &written.table.kind {
+            RelationKind::View { query, search_path } => self.view(&written.table, query, search_path)?,
+            _ => self.scan(&written.table),
+        };
+        self.may_read(written, &old)?;
+        let item = self.target_item(written, alias, &old);
         let mut rel = self.seen_rows(written, scan, &old)?;
         let mut items = Vec::new();
         if !from.is_empty() {
@@ -154,8 +157,15 @@ impl Binder<'_> {
         if reads { self.hide_rows(rel, *first, policies, Privileges::SELECT) } else { Ok(()) }
     }
 
-    fn filtered(&mut self, mut rel: Rel, filter: Option<&ast::Expr>) -> Result<Rel> {
-        if let Some(e) = filter {
+    fn filtered(
+        &mut self,
+        mut rel: Rel,
+        filter: Option<&ast::Expr>,
+        (target, old): (&Writable, &[ColId]),
+    ) -> Result<Rel> {
+        if let Some(ast::ExprKind::CurrentOf(cursor)) = filter.map(|filter| &filter.kind) {
+            rel = Rel::Filter { input: Box::new(rel), conds: self.current_of(cursor, target, old)? };
+        } else if let Some(e) = filter {
             let bound = self.in_clause(Clause::Where, |b| b.expr(e))?;
             let condition = self.coerce_bool(bound, e.pos, "WHERE")?;
             rel = self.attach(rel);
@@ -172,12 +182,15 @@ impl Binder<'_> {
         let target = self.target_table(&delete.table, "delete from", delete.only)?;
         let table = target.table.clone();
         let (rel, old, _) = self.target_and_from(&target, delete.alias.as_ref(), &delete.using)?;
-        let mut input = self.filtered(rel, delete.filter.as_ref())?;
+        let mut input = self.filtered(rel, delete.filter.as_ref(), (&target, &old))?;
         let available = input.cols();
         let (returning, wrap) = self.returning(&delete.returning, &available)?;
         self.need(&target, Privileges::DELETE, &[]);
         self.hide_targets(&mut input, &target, &old, Privileges::DELETE, self.reads_any(&old))?;
-        let rel = Rel::Delete { table, input: Box::new(input), old, returning };
+        let mut rel = Rel::Delete { table, input: Box::new(input), old, returning };
+        if target.is_by_row(&[TriggerEvent::Delete]) {
+            rel = self.by_row(rel, &target, (&[], &[]), Vec::new())?;
+        }
         Ok(finish_returning(rel, wrap))
     }
 }

@@ -1,19 +1,21 @@
 //! ON CONFLICT, and the unique index that decides.
 
 use catalog::access::Privileges;
-use catalog::{IndexId, IndexKeyKind, TableDescriptor};
+use catalog::{Generated, IndexId, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::function::{self, Comparison};
 use datum::{ColumnType, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
+use crate::bind::by_row::RowPlans;
+use crate::bind::call::null_of;
 use crate::bind::row_security::{Policies, Test, refusal};
 use crate::bind::scope::Clause;
 use crate::bind::writable::Writable;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
 use crate::parse::ast::{self, ConflictTarget, Pos};
-use crate::plan::OnConflict;
+use crate::plan::{OnConflict, RowStep};
 
 impl Binder<'_> {
     pub(super) fn on_conflict(
@@ -21,8 +23,8 @@ impl Binder<'_> {
         target: &Writable,
         insert: &ast::Insert,
         clause: &ast::OnConflictClause,
-        existing: &[ColId],
-        proposed: &[ColId],
+        (existing, proposed): (&[ColId], &[ColId]),
+        plans: &mut RowPlans,
     ) -> Result<OnConflict> {
         let index = self.arbiter(target, &clause.target, clause.pos)?;
         let mut deferrable = target.table.indexes.iter().filter(|other| other.rules.deferrable);
@@ -42,21 +44,36 @@ impl Binder<'_> {
         let Some(index) = index else {
             return Err(Error::internal("ON CONFLICT DO UPDATE without an index"));
         };
-        let own = target.item(insert.alias.as_ref(), existing);
-        let mut excluded = target.item(None, proposed);
+        let own = self.target_item(target, insert.alias.as_ref(), existing);
+        let mut excluded = self.target_item(target, None, proposed);
         excluded.name = Some("excluded".into());
         excluded.cols_visible = false;
         self.level().items = vec![own, excluded];
-        let assignments = self.assignments(target, set, existing, &mut Vec::new())?;
-        let filter = match filter {
+        let mut once = Vec::new();
+        let mut assignments = self.assignments(target, set, existing, &mut once)?;
+        let subqueries = std::mem::take(&mut self.level().pending);
+        if !subqueries.is_empty() || !once.is_empty() {
+            // Row by row, generated columns are computed later. So the other values are read only once.
+            let original = |id| once.iter().find(|(own, _)| *own == id).map(|(_, value)| value.clone());
+            let mut values = Vec::with_capacity(assignments.len());
+            for (ordinal, value) in &mut assignments {
+                let bound = std::mem::replace(value, null_of(value.ty()));
+                let is_generated =
+                    matches!(target.table.columns[*ordinal].generated, Generated::Stored { .. });
+                values.push(if is_generated { value.clone() } else { bound.replace_columns(&original) });
+            }
+            plans.push((RowStep::ConflictSet, self.row_plan(values, subqueries)));
+        }
+        let mut filter = match filter {
             Some(e) => {
                 let bound = self.in_clause(Clause::ConflictWhere, |b| b.expr(e))?;
                 Some(self.coerce_bool(bound, e.pos, "WHERE")?)
             }
             None => None,
         };
-        if !self.level().pending.is_empty() {
-            return Err(Error::unsupported("a subquery in ON CONFLICT DO UPDATE").at(clause.pos as usize));
+        let subqueries = std::mem::take(&mut self.level().pending);
+        if let Some(filter) = filter.take_if(|_| !subqueries.is_empty()) {
+            plans.push((RowStep::ConflictFilter, self.row_plan(vec![filter], subqueries)));
         }
         Ok(OnConflict::Update { index, set: assignments, filter })
     }

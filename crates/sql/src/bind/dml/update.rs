@@ -1,7 +1,7 @@
 //! UPDATE, and the assignments of SET.
 
 use catalog::access::Privileges;
-use catalog::{Generated, TableDescriptor};
+use catalog::{Generated, TableDescriptor, TriggerEvent};
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
 
@@ -12,6 +12,7 @@ use crate::bind::scope::Clause;
 use crate::bind::writable::Writable;
 use crate::logical::{ColId, Rel, volatile};
 use crate::parse::ast::{self, ExprKind, SetClause};
+use crate::plan::RowStep;
 
 impl Binder<'_> {
     pub(crate) fn update(&mut self, update: &ast::Update) -> Result<Rel> {
@@ -22,9 +23,17 @@ impl Binder<'_> {
         let target = self.target_table(&update.table, "update", update.only)?;
         let table = target.table.clone();
         let (rel, old, from_items) = self.target_and_from(&target, update.alias.as_ref(), &update.from)?;
-        let rel = self.filtered(rel, update.filter.as_ref())?;
+        let rel = self.filtered(rel, update.filter.as_ref(), (&target, &old))?;
         let mut once = Vec::new();
         let mut set = self.assignments(&target, &update.set, &old, &mut once)?;
+        if update.filter.as_ref().is_some_and(|filter| matches!(filter.kind, ExprKind::CurrentOf(_)))
+            && catalog::layout::primary_key_ordinals(&table)
+                .iter()
+                .any(|key| set.iter().any(|(at, _)| at == key))
+        {
+            return Err(Error::unsupported("changing a primary key with WHERE CURRENT OF")
+                .hint("A cursor finds its row by the primary key. Name the key in WHERE instead."));
+        }
         let mut input = self.attach(rel);
         let shown = input.cols();
         if !once.is_empty() {
@@ -33,20 +42,23 @@ impl Binder<'_> {
             input = Rel::Project { input: Box::new(input), exprs };
         }
         let cols = self.table_cols(&table);
-        self.may_read(&target, &cols);
+        self.may_read(&target, &cols)?;
         let mut checks = self.checks(&table, &cols)?;
-        let item = target.item(update.alias.as_ref(), &cols);
+        let item = self.target_item(&target, update.alias.as_ref(), &cols);
         let mut available = cols.clone();
         available.extend(shown.into_iter().filter(|id| !old.contains(id)));
         self.level().items = std::iter::once(item).chain(from_items).collect();
         let (returning, wrap) = self.returning(&update.returning, &available)?;
+        let (is_by_row, mut plans) = (target.is_by_row(&[TriggerEvent::Update]), Vec::new());
         if let Some(policies) = &target.policies {
             let reads = self.reads_any(&old) || self.reads_any(&cols);
             self.hide_targets(&mut input, &target, &old, Privileges::UPDATE, reads)?;
             let tests = &[Test::New(Privileges::UPDATE), Test::NewVisible][..1 + usize::from(reads)];
             let mut subqueries = Vec::new();
             let violation = self.violation(policies, tests, &self.columns(&cols), &mut subqueries)?;
-            if subqueries.is_empty() {
+            if is_by_row {
+                plans.push((RowStep::UpdatePolicy, self.row_plan(vec![refusal(violation)], subqueries)));
+            } else if subqueries.is_empty() {
                 // With the scan directly below it, the update locks its rows as it reads them.
                 checks.insert(0, (String::new(), refusal(violation)));
             } else {
@@ -56,7 +68,11 @@ impl Binder<'_> {
                 set.iter_mut().for_each(|(ordinal, value)| *value = row[*ordinal].clone());
             }
         }
-        let rel = Rel::Update { table, input: Box::new(input), old, set, checks, cols, returning };
+        let new = is_by_row.then(|| cols.clone());
+        let mut rel = Rel::Update { table, input: Box::new(input), old, set, checks, cols, returning };
+        if let Some(new) = new {
+            rel = self.by_row(rel, &target, (&new, &[]), plans)?;
+        }
         Ok(finish_returning(rel, wrap))
     }
 
@@ -73,6 +89,14 @@ impl Binder<'_> {
         self.level().clause = Clause::Set;
         let mut out: Vec<(usize, Expr)> = Vec::new();
         for clause in clauses {
+            let targets = match clause {
+                SetClause::One(target, _) => std::slice::from_ref(target),
+                SetClause::Many(targets, _) => targets,
+            };
+            for target in targets {
+                let named = |c: &catalog::ColumnDescriptor| !c.hidden && c.name == target.name.text.as_str();
+                written.require_stored(written.shown.columns.iter().position(named).as_slice(), "update")?;
+            }
             match clause {
                 SetClause::One(target, e) => {
                     let ordinal = self.target_column(&written.shown, target)?;

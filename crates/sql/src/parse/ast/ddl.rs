@@ -317,6 +317,8 @@ pub enum AlterAction {
     ForceRowSecurity(bool),
     /// ATTACH, DETACH, INHERIT, NO INHERIT
     Inheritance(super::InheritanceChange),
+    /// ENABLE TRIGGER, DISABLE TRIGGER.
+    EnableTriggers(crate::statement::Triggers, catalog::TriggerMode),
     /// Accepted without effect.
     Nothing,
     /// Refused.

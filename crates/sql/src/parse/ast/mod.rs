@@ -7,6 +7,7 @@ mod expr;
 mod inheritance;
 mod query;
 mod routine;
+mod trigger;
 mod types;
 
 pub use ddl::*;
@@ -15,6 +16,7 @@ pub use expr::*;
 pub use inheritance::*;
 pub use query::*;
 pub use routine::*;
+pub use trigger::*;
 pub use types::*;
 
 use smol_str::SmolStr;
@@ -239,6 +241,8 @@ pub enum Statement {
     },
     Grant(Box<Grant>),
     Policy(Box<Policy>),
+    /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
+    Trigger(Box<Trigger>),
     /// REASSIGN OWNED BY … TO; without a new owner, DROP OWNED BY
     Owned {
         roles: Vec<Name>,

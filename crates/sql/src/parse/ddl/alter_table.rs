@@ -121,13 +121,7 @@ impl Parser<'_> {
                 self.col_label()?;
                 Ok(AlterAction::Nothing)
             }
-            K::ENABLE | K::DISABLE => {
-                while !matches!(self.peek().tok, Tok::End | Tok::Punct(b';') | Tok::Punct(b',')) {
-                    self.next();
-                }
-                // There are no triggers and rules to enable or disable.
-                Ok(AlterAction::Nothing)
-            }
+            K::ENABLE | K::DISABLE => self.enable_triggers(t.kw == K::ENABLE),
             K::ATTACH | K::DETACH | K::INHERIT | K::NO => self.inheritance_change(t.kw),
             _ => Err(self.error_at(t)),
         }

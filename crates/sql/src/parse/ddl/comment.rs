@@ -25,6 +25,7 @@ impl Parser<'_> {
             K::DATABASE => CommentOn::Object(ObjectKind::Database, vec![self.col_id()?]),
             K::ROLE => CommentOn::Object(ObjectKind::Role, vec![self.col_id()?]),
             K::COLUMN => CommentOn::Column(self.qname()?),
+            K::TRIGGER => return self.comment_on_trigger(),
             K::CONSTRAINT => {
                 let name = self.col_id()?;
                 self.expect(K::ON)?;

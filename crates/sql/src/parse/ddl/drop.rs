@@ -26,7 +26,10 @@ impl Parser<'_> {
             K::AGGREGATE => return self.refuse("DROP AGGREGATE"),
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => ObjectKind::Domain,
-            K::TRIGGER => return self.refuse("DROP TRIGGER"),
+            K::TRIGGER => {
+                self.next();
+                return self.drop_trigger();
+            }
             K::EXTENSION => return self.refuse("DROP EXTENSION"),
             K::POLICY => {
                 self.next();

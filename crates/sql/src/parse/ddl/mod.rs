@@ -18,6 +18,7 @@ mod role;
 mod routine;
 mod schema;
 mod sequence;
+mod trigger;
 mod truncate;
 mod types;
 mod view;
@@ -51,7 +52,7 @@ impl Parser<'_> {
             }
             K::RECURSIVE if self.kw_at(1) == K::VIEW => Ok(Statement::Unsupported("CREATE RECURSIVE VIEW")),
             K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
-            K::TRIGGER | K::CONSTRAINT => self.refuse("CREATE TRIGGER"),
+            K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
             K::RULE => self.refuse("CREATE RULE"),
             K::AGGREGATE => self.refuse("CREATE AGGREGATE"),
             _ if or_replace => Err(self.error()),
@@ -206,6 +207,7 @@ impl Parser<'_> {
             K::ROLE | K::USER | K::GROUP => self.alter_role(),
             K::DEFAULT => self.default_privileges(),
             K::POLICY => self.alter_policy(),
+            K::TRIGGER => self.alter_trigger(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
@@ -224,7 +226,6 @@ impl Parser<'_> {
             | K::SUBSCRIPTION
             | K::TABLESPACE
             | K::TEXT
-            | K::TRIGGER
             | K::EVENT
             | K::FOREIGN => self.refuse("this kind of ALTER"),
             _ => Err(self.error_at(t)),

@@ -1,0 +1,66 @@
+//! Statements that write row by row ([`Rel::ByRow`]), and the plans that they run for each row.
+//!
+//! A BEFORE trigger can change a row after the input has computed it. So policies and CHECK OPTION cannot be filters of
+//! the input here. Each becomes a small plan that reads the final row as outer columns.
+
+use datum::{Expr, Result};
+
+use super::row_security::{Policies, Test, refusal};
+use super::scope::Pending;
+use super::writable::Writable;
+use super::{Binder, attach_all};
+use crate::logical::{ColId, Rel};
+use crate::plan::RowStep;
+
+/// The plans of a [`Rel::ByRow`].
+pub(super) type RowPlans = Vec<(RowStep, Rel)>;
+
+impl Binder<'_> {
+    /// Makes a statement write row by row. `new` are the ids of the new row; `found` are those of the row that
+    /// ON CONFLICT finds.
+    pub(super) fn by_row(
+        &mut self,
+        write: Rel,
+        target: &Writable,
+        (new, found): (&[ColId], &[ColId]),
+        mut plans: RowPlans,
+    ) -> Result<Rel> {
+        if target.table.is_tree() {
+            let what =
+                "a trigger, CHECK OPTION or subquery in ON CONFLICT on a table with partitions or children";
+            return Err(datum::Error::unsupported(what));
+        }
+        if !new.is_empty()
+            && let Some((view, subqueries)) = self.violated_view(target, new)?
+        {
+            plans.push((RowStep::CheckOption, self.row_plan(vec![view], subqueries)));
+        }
+        Ok(Rel::ByRow { write: Box::new(write), row: [new, found].concat(), plans })
+    }
+
+    /// A plan that returns one row with these values.
+    pub(super) fn row_plan(&mut self, values: Vec<Expr>, subqueries: Vec<Pending>) -> Rel {
+        let exprs = values.into_iter().map(|value| (self.column_for("", &value), value)).collect();
+        Rel::Project { input: Box::new(attach_all(Rel::unit(), subqueries)), exprs }
+    }
+
+    /// A plan that fails if a row does not pass these tests. With `only_if`, other rows pass.
+    pub(super) fn policy_plan(
+        &mut self,
+        policies: &Policies,
+        tests: &[Test],
+        row: &[ColId],
+        only_if: Option<&Expr>,
+    ) -> Result<Rel> {
+        let mut subqueries = Vec::new();
+        let mut violation = self.violation(policies, tests, &self.columns(row), &mut subqueries)?;
+        if let Some(condition) = only_if {
+            violation = Expr::Case {
+                ty: violation.ty(),
+                whens: vec![(condition.clone(), violation)],
+                otherwise: None,
+            };
+        }
+        Ok(self.row_plan(vec![refusal(violation)], subqueries))
+    }
+}
