@@ -379,7 +379,7 @@ impl Snapshot {
             let own = Arc::make_mut(&mut routine);
             for ty in own.params.iter_mut().map(|param| &mut param.ty).chain([&mut own.returns]) {
                 if let RoutineType::Exact(ty) = ty {
-                    *ty = self.present_type(*ty);
+                    ty.ty = self.present_type(ty.ty);
                 }
             }
         }

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::composite::CompositeType;
 use crate::builtin::{self, Builtin};
+use crate::composite::CompositeType;
 use crate::enums::EnumType;
 
 /// A type. `Array` holds its element type; there are no arrays of arrays.

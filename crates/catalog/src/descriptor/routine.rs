@@ -1,7 +1,7 @@
 //! [`RoutineDescriptor`]: a function or procedure that a user has created.
 
-use datum::Type;
 use datum::function::Volatility;
+use datum::{ColumnType, Type};
 
 use super::DescriptorId;
 
@@ -101,8 +101,8 @@ pub enum Mode {
 /// The declared type of a parameter or result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RoutineType {
-    /// This type.
-    Exact(Type),
+    /// This type or domain, without a modifier.
+    Exact(ColumnType),
     /// The result of a trigger function.
     Trigger,
     /// It depends on the arguments of a call.
@@ -140,7 +140,7 @@ impl RoutineDescriptor {
             kind: RoutineKind::Function,
             language,
             params: Vec::new(),
-            returns: RoutineType::Exact(Type::Void),
+            returns: RoutineType::of(Type::Void),
             set: false,
             body: body.into(),
             has_standard_body: false,
@@ -186,8 +186,8 @@ impl RoutineDescriptor {
     /// The objects that cannot be dropped without it.
     pub fn dependencies(&self) -> Vec<DescriptorId> {
         let types =
-            self.params.iter().map(|param| param.ty).chain([self.returns]).filter_map(RoutineType::exact);
-        let types = types.map(|ty| DescriptorId(ty.element().unwrap_or(ty).oid()));
+            self.params.iter().map(|param| param.ty).chain([self.returns]).filter_map(RoutineType::declared);
+        let types = types.filter_map(crate::user_type_id);
         let mut all: Vec<DescriptorId> = types.chain(self.depends_on.iter().copied()).collect();
         all.retain(|id| id.0 >= super::FIRST_USER_ID);
         all.sort_unstable();
@@ -274,14 +274,24 @@ impl RoutineType {
     /// Its OID in pg_type.
     pub fn oid(self) -> u32 {
         match self {
-            RoutineType::Exact(ty) => ty.oid(),
+            RoutineType::Exact(ty) => ty.domain().unwrap_or(ty.ty.oid()),
             RoutineType::Trigger => 2279,
             RoutineType::Polymorphic(which) => which as u32,
         }
     }
 
-    /// The type, unless it is a pseudo-type.
+    /// A type that is not a domain.
+    pub fn of(ty: Type) -> RoutineType {
+        RoutineType::Exact(ColumnType::plain(ty))
+    }
+
+    /// The type of its values, unless it is a pseudo-type.
     pub fn exact(self) -> Option<Type> {
+        self.declared().map(|ty| ty.ty)
+    }
+
+    /// The type or domain, unless it is a pseudo-type.
+    pub fn declared(self) -> Option<ColumnType> {
         match self {
             RoutineType::Exact(ty) => Some(ty),
             _ => None,
@@ -292,7 +302,7 @@ impl RoutineType {
 impl std::fmt::Display for RoutineType {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            RoutineType::Exact(ty) => write!(f, "{ty}"),
+            RoutineType::Exact(ty) => write!(f, "{}", ty.ty),
             _ => f.write_str(
                 RoutineType::PSEUDO.iter().find(|(ty, _)| ty == self).map_or("", |(_, name)| name),
             ),

@@ -1,7 +1,7 @@
 //! The stored format of functions and procedures.
 
+use datum::Result;
 use datum::function::Volatility;
-use datum::{ColumnType, Result};
 
 use super::reader::Reader;
 use super::writer::Writer;
@@ -54,7 +54,7 @@ impl Writer {
         match ty {
             RoutineType::Exact(ty) => {
                 self.uint(0);
-                self.column_type(ColumnType::plain(ty));
+                self.column_type(ty);
             }
             pseudo => self.uint(u64::from(pseudo.oid())),
         }
@@ -109,7 +109,7 @@ impl Reader<'_> {
 
     fn routine_type(&mut self) -> Result<RoutineType> {
         match self.small()? {
-            0 => Ok(RoutineType::Exact(self.column_type()?.ty)),
+            0 => Ok(RoutineType::Exact(self.column_type()?)),
             oid => {
                 let mut pseudo = RoutineType::PSEUDO.iter().map(|(ty, _)| *ty);
                 pseudo.find(|ty| ty.oid() == oid).ok_or_else(|| unknown("type", oid))
@@ -132,7 +132,7 @@ mod tests {
             params: vec![
                 Parameter {
                     default: Some("1".into()),
-                    ..param("a", Mode::InOut, RoutineType::Exact(Type::Int4))
+                    ..param("a", Mode::InOut, RoutineType::of(Type::Int4))
                 },
                 param("", Mode::Variadic, RoutineType::Polymorphic(Polymorphic::Array)),
             ],

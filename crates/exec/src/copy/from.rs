@@ -309,10 +309,9 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
     };
     let mut kept: Vec<&[Datum]> = Vec::with_capacity(rows.len());
     {
-        let eval = cx.eval();
         for row in rows.rows() {
             let keep = match filter {
-                Some(filter) => filter.eval_bool(row, &eval)?,
+                Some(filter) => cx.waiting(|cx| filter.eval_bool(row, &cx.eval())).await?,
                 None => true,
             };
             if keep {

@@ -748,9 +748,8 @@ impl Ddl<'_> {
         let mut cx = self.cx();
         let mut scan = TableScan::new(table, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
-            let eval = cx.eval();
             for row in batch.rows() {
-                if expr.eval(row, &eval)?.as_bool() == Some(false) {
+                if cx.waiting(|cx| expr.eval(row, &cx.eval())).await?.as_bool() == Some(false) {
                     return Err(Error::new(
                         sqlstate::CHECK_VIOLATION,
                         format!(

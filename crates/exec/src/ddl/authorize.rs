@@ -84,7 +84,7 @@ impl Rules<'_> {
                 self.create_in(create.name.schema)?;
                 let types =
                     create.routine.params.iter().map(|param| param.ty).chain([create.routine.returns]);
-                self.use_types(types.filter_map(|ty| ty.exact()).map(ColumnType::plain))
+                self.use_types(types.filter_map(|ty| ty.declared()))
             }
             S::AlterRoutine(routine) => rights.require_owner(routine.id),
             S::AlterRoutineName { routine, change } => self.change_name(routine.id, change),

@@ -136,12 +136,11 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
     let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());
     while let Some(rows) = scan.next(cx).await? {
         if let Some(inverted) = layout.inverted.iter().find(|i| i.id == index) {
-            crate::dml::inverted::write_index(
-                &layout,
-                inverted,
-                rows.rows().map(|row| (None, Some(row))),
-                cx,
-            )?;
+            for row in rows.rows() {
+                let change = std::iter::once((None, Some(row)));
+                cx.waiting(|cx| crate::dml::inverted::write_index(&layout, inverted, change.clone(), cx))
+                    .await?;
+            }
             continue;
         }
         let Some(at) = layout.secondary.iter().position(|i| i.id == index) else { return Ok(()) };
@@ -155,9 +154,10 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
         }
         let mut entries: Vec<(Entry, usize)> = Vec::with_capacity(rows.len());
         {
-            let eval = cx.eval();
             for (i, row) in rows.rows().enumerate() {
-                if let Some(entry) = RowWriter::entry(&layout.secondary[at], row, &eval)? {
+                if let Some(entry) =
+                    cx.waiting(|cx| RowWriter::entry(&layout.secondary[at], row, &cx.eval())).await?
+                {
                     entries.push((entry, i));
                 }
             }
@@ -171,7 +171,7 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
             let found = cx.txn.get_now(&keys).await?;
             let taken = found.iter().position(Option::is_some).map(|at| unique[at].1);
             if let Some(i) = twice.or(taken) {
-                return Err(duplicated(table, index, rows.row(i), cx)?);
+                return Err(cx.waiting(|cx| duplicated(table, index, rows.row(i), cx)).await?);
             }
         }
         for (entry, _) in entries {
@@ -197,6 +197,7 @@ pub(super) fn duplicated(
         None => Vec::new(),
     };
     let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
+    let key = crate::routines::with_names(key, &cx.session().catalog.snapshot);
     let mut error = violation::unique(table, descriptor, row, &exprs, cx);
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);

@@ -128,11 +128,15 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Returns 0A000 if a body that is not a string names what is renamed: its text is not rewritten.
+    /// Returns 0A000 if a default or a body that is not a string names what is renamed: such text is not rewritten.
     pub(super) fn check_standard_bodies(&self, change: Renaming<'_>) -> Result<()> {
         let catalog = self.catalog();
-        for routine in catalog.routines(self.database()).filter(|routine| routine.has_standard_body) {
-            let has = |word: &str| routine.body.to_lowercase().contains(&word.to_lowercase());
+        for routine in catalog.routines(self.database()) {
+            let defaults = routine.params.iter().filter_map(|param| param.default.as_deref());
+            let texts: Vec<&str> =
+                defaults.chain(routine.has_standard_body.then_some(&*routine.body)).collect();
+            let has =
+                |word: &str| texts.iter().any(|text| text.to_lowercase().contains(&word.to_lowercase()));
             let needs = |id| routine.depends_on.contains(&id);
             let names_it = match change {
                 Renaming::Object { id, .. } => needs(id) && catalog.object(id).is_some_and(|o| has(o.name)),
@@ -144,8 +148,10 @@ impl Ddl<'_> {
                 Renaming::Label { ty, old, .. } => needs(ty) && has(old),
             };
             if names_it {
-                let what =
-                    format!("renaming an object that the body of {} names", self.describe_routine(&routine));
+                let what = format!(
+                    "renaming an object that the definition of {} names",
+                    self.describe_routine(&routine)
+                );
                 return Err(Error::unsupported(what).hint("Drop the function, rename, and create it again."));
             }
         }

@@ -157,7 +157,11 @@ impl Ddl<'_> {
         found.sort_by_key(|(_, _, on)| *on == ty.shown);
         // DROP TABLE has handled the views and policies of a row type.
         if catalog.get(ty.id).is_some() {
-            let views = self.views_over(ty.id).into_iter().filter(|view| !named.contains(view));
+            let views = self
+                .views_over(ty.id)
+                .into_iter()
+                .chain(self.routines_over(ty.id))
+                .filter(|view| !named.contains(view));
             found.extend(views.map(|view| (Dependent::View(view), self.describe(view), ty.shown.clone())));
             for (table, name) in self.policies_over(ty.id, None) {
                 let what = format!("policy {name} on {}", self.describe(table));

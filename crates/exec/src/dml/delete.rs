@@ -44,7 +44,7 @@ impl Operator for Delete<'_> {
                 let rows: Vec<&[Datum]> = batch.rows().map(|row| &row[..width]).collect();
                 ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
                 for row in &rows {
-                    writer.delete(row, cx)?;
+                    cx.waiting(|cx| writer.delete(row, cx)).await?;
                 }
                 super::foreign_keys::deleted(self.table, &rows, cx).await?;
                 cx.state.affected += rows.len() as u64;

@@ -459,7 +459,7 @@ async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut
     let writer = RowWriter::new(table, cx)?;
     let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
     for row in &rows {
-        writer.delete(row, cx)?;
+        cx.waiting(|cx| writer.delete(row, cx)).await?;
     }
     deleted(table, &rows, cx).await
 }
@@ -511,9 +511,9 @@ async fn set_columns(
             }
         }
         for (ordinal, expr) in &generated {
-            new[*ordinal] = expr.eval(&new, &cx.eval())?;
+            new[*ordinal] = cx.waiting(|cx| expr.eval(&new, &cx.eval())).await?;
         }
-        writer.check(&new, &checks, cx)?;
+        cx.waiting(|cx| writer.check(&new, &checks, cx)).await?;
         changed.push(new);
     }
     let pairs: Vec<(&[Datum], &[Datum])> =

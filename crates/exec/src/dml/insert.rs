@@ -73,7 +73,7 @@ pub(crate) async fn make_rows(
     .await?;
     for i in 0..rows.len() {
         writer.complete(rows.row_mut(i), cx);
-        writer.check(rows.row(i), checks, cx)?;
+        cx.waiting(|cx| writer.check(rows.row(i), checks, cx)).await?;
     }
     Ok(rows)
 }
@@ -171,7 +171,7 @@ pub(super) async fn conflicting_row(
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
     };
-    let mut candidates = arbiter_keys(writer, row, arbiter, cx)?;
+    let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
     if super::unique::is_needed(table) {
         candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
     }
@@ -255,7 +255,7 @@ pub(super) async fn upsert(
     for ((ordinal, _), value) in set.iter().zip(values) {
         new[*ordinal] = value;
     }
-    writer.check(&new, checks, cx)?;
+    cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
     let old = &both[..width];
     read_at.require_unchanged(writer, [old], "updated", cx)?;
     writer.update(&[(old, &new)], cx).await?;

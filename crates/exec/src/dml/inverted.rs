@@ -28,6 +28,24 @@ pub(crate) fn write<'r>(
     layout.inverted.iter().try_for_each(|index| write_index(layout, index, changes.clone(), cx))
 }
 
+/// The same for indexes whose expressions may call functions that must wait.
+pub(crate) async fn write_waiting(
+    layout: &TableLayout,
+    changes: Vec<RowChange<'_>>,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let mut moved = Vec::new();
+    for (old, new) in changes {
+        match old.zip(new) {
+            Some((a, b)) if layout.key_ordinals.iter().any(|at| a.get(*at) != b.get(*at)) => {
+                moved.push((old, new))
+            }
+            _ => cx.waiting(|cx| write(layout, std::iter::once((old, new)), cx)).await?,
+        }
+    }
+    cx.waiting(|cx| write(layout, moved.iter().copied(), cx)).await
+}
+
 /// The same for one index.
 pub(crate) fn write_index<'r>(
     layout: &TableLayout,

@@ -54,10 +54,10 @@ impl<'p> Merge<'p> {
                 Change::Nothing => continue,
                 Change::Insert(new) => {
                     writer.complete(new, cx);
-                    writer.check(new, self.checks, cx)?;
+                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
                     continue;
                 }
-                Change::Update(new) => writer.check(new, self.checks, cx)?,
+                Change::Update(new) => cx.waiting(|cx| writer.check(new, self.checks, cx)).await?,
                 Change::Delete => {}
             }
             let key = writer.key(&row[..width], cx)?;
@@ -82,7 +82,7 @@ impl<'p> Merge<'p> {
         let changed = deleted.iter().copied().chain(updated.iter().map(|(old, _)| *old));
         super::changed::ReadAt::statement(cx).require_unchanged(writer, changed, "updated or deleted", cx)?;
         for row in &deleted {
-            writer.delete(row, cx)?;
+            cx.waiting(|cx| writer.delete(row, cx)).await?;
         }
         writer.update(&updated, cx).await?;
         writer.insert(&inserted, cx).await?;

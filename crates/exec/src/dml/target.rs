@@ -149,7 +149,7 @@ impl<'p> Target<'p> {
         if let Some(writer) = &self.writer {
             self.require_unchanged(old, read_at, "deleted", cx)?;
             note_written(writer, old, cx)?;
-            writer.delete(old, cx)?;
+            cx.waiting(|cx| writer.delete(old, cx)).await?;
             let before = queued(cx);
             foreign_keys::deleted(self.table, &[old], cx).await?;
             self.operation(Delete).after_row((Some(old), None), queued_since(before, cx), cx).await?;
@@ -200,7 +200,8 @@ impl<'p> Target<'p> {
         }
         writer.complete(row, cx);
         self.run(policy, (row, &[]), cx).await?;
-        writer.check(row, self.checks, cx)
+        let checks = self.checks;
+        cx.waiting(|cx| writer.check(row, checks, cx)).await
     }
 
     async fn check_option(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {

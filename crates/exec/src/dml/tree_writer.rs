@@ -151,7 +151,7 @@ impl TreeWriter {
         let mut inserted = Grouped(Vec::new());
         for row in rows {
             let member = self.destination(row, cx)?;
-            inserted.push(&member, member.row(row, None, cx)?);
+            inserted.push(&member, cx.waiting(|cx| member.row(row, None, cx)).await?);
         }
         insert_all(inserted, cx).await
     }
@@ -167,10 +167,10 @@ impl TreeWriter {
         for (old, new) in pairs {
             let ((from, old), to) = (self.source(old, cx)?, self.destination(new, cx)?);
             if Arc::ptr_eq(&from, &to) {
-                updated.push(&to, (old, to.row(new, Some(old), cx)?));
+                updated.push(&to, (old, cx.waiting(|cx| to.row(new, Some(old), cx)).await?));
             } else {
-                let new = to.row(new, None, cx)?;
-                from.delete(old, Some((to.table(), &new)), cx)?;
+                let new = cx.waiting(|cx| to.row(new, None, cx)).await?;
+                cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
                 moved.push(&to, new);
             }
         }

@@ -113,7 +113,7 @@ impl Operator for Update<'_> {
                 let pairs: Vec<(&[Datum], &[Datum])> =
                     batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();
                 for (_, new) in &pairs {
-                    writer.check(new, self.checks, cx)?;
+                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
                 }
                 ReadAt::statement(cx).require_unchanged(
                     writer,

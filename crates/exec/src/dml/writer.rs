@@ -155,7 +155,6 @@ impl RowWriter {
         let mut seen: HashSet<Key> = HashSet::default();
         let mut duplicate = None;
         {
-            let eval = cx.eval();
             for (i, row) in rows.iter().enumerate() {
                 let key = self.layout.row_key(row)?;
                 if self.hidden_key.is_none() {
@@ -171,7 +170,9 @@ impl RowWriter {
                     if index.state == IndexState::DeleteOnly {
                         continue;
                     }
-                    let Some(entry) = Self::entry(index, row, &eval)? else { continue };
+                    let Some(entry) = cx.waiting(|cx| Self::entry(index, row, &cx.eval())).await? else {
+                        continue;
+                    };
                     if entry.unique {
                         if rows.len() > 1 && !seen.insert(entry.key.clone()) {
                             duplicate.get_or_insert((i, Some(at)));
@@ -187,13 +188,16 @@ impl RowWriter {
             let found = cx.txn.get_now(&keys).await?;
             if let Some(at) = found.iter().position(Option::is_some) {
                 let (_, row, index) = checks[at];
-                return Err(self.unique_violation(rows[row], index, cx)?);
+                return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
             }
         }
         if let Some((row, index)) = duplicate {
-            return Err(self.unique_violation(rows[row], index, cx)?);
+            return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
         }
-        super::inverted::write(&self.layout, rows.iter().map(|row| (None, Some(*row))), cx)?;
+        if !self.layout.inverted.is_empty() {
+            let changes = rows.iter().map(|row| (None, Some(*row))).collect();
+            super::inverted::write_waiting(&self.layout, changes, cx).await?;
+        }
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
@@ -246,7 +250,6 @@ impl RowWriter {
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         {
-            let eval = cx.eval();
             for (i, (old, new)) in pairs.iter().enumerate() {
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 if old_key != new_key {
@@ -255,8 +258,8 @@ impl RowWriter {
                 }
                 puts.push((new_key, self.layout.primary.encode_value(new)?.into()));
                 for (at, index) in self.layout.secondary.iter().enumerate() {
-                    let before = Self::entry(index, old, &eval)?;
-                    let after = Self::entry(index, new, &eval)?;
+                    let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
+                    let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;
                     let same_key = match (&before, &after) {
                         (Some(before), Some(after)) => before.key == after.key,
                         _ => false,
@@ -282,7 +285,10 @@ impl RowWriter {
                 }
             }
         }
-        super::inverted::write(&self.layout, pairs.iter().map(|(old, new)| (Some(*old), Some(*new))), cx)?;
+        if !self.layout.inverted.is_empty() {
+            let changes = pairs.iter().map(|(old, new)| (Some(*old), Some(*new))).collect();
+            super::inverted::write_waiting(&self.layout, changes, cx).await?;
+        }
         for key in deletes {
             cx.txn.delete(key)?;
         }
@@ -291,12 +297,12 @@ impl RowWriter {
             let found = cx.txn.get_now(&keys).await?;
             if let Some(at) = found.iter().position(Option::is_some) {
                 let (_, row, index) = checks[at];
-                return Err(self.unique_violation(pairs[row].1, index, cx)?);
+                return Err(cx.waiting(|cx| self.unique_violation(pairs[row].1, index, cx)).await?);
             }
             if checks.len() > 1 {
                 let mut seen: HashSet<&Key> = HashSet::default();
                 if let Some((_, row, index)) = checks.iter().find(|(key, ..)| !seen.insert(key)) {
-                    return Err(self.unique_violation(pairs[*row].1, *index, cx)?);
+                    return Err(cx.waiting(|cx| self.unique_violation(pairs[*row].1, *index, cx)).await?);
                 }
             }
         }

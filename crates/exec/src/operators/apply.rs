@@ -92,7 +92,7 @@ impl<'p> Apply<'p> {
     async fn value(&mut self, row: &[Datum], cx: &mut Cx<'_>) -> Result<Datum> {
         let mut kind = self.kind;
         if let ApplyKind::Lazy { kind: what, when } = kind {
-            if !when.eval_bool(row, &cx.eval())? {
+            if !cx.waiting(|cx| when.eval_bool(row, &cx.eval())).await? {
                 return Ok(Datum::Null);
             }
             kind = what;
@@ -112,13 +112,12 @@ impl<'p> Apply<'p> {
             ApplyKind::Exists => Ok(Datum::Bool(!self.inner_rows(row, 1, cx).await?.is_empty())),
             ApplyKind::Any { test, all } => {
                 let rows = self.inner_rows(row, usize::MAX, cx).await?;
-                let eval = cx.eval();
                 let mut pair = row.to_vec();
                 let mut unknown = false;
                 for inner in rows.rows() {
                     pair.truncate(self.input_width);
                     pair.extend_from_slice(inner);
-                    match test.eval(&pair, &eval)?.as_bool() {
+                    match cx.waiting(|cx| test.eval(&pair, &cx.eval())).await?.as_bool() {
                         Some(holds) if holds != *all => return Ok(Datum::Bool(holds)),
                         Some(_) => {}
                         None => unknown = true,
@@ -174,13 +173,12 @@ impl Operator for Apply<'_> {
                         None => partners.source = None,
                     }
                 }
-                let eval = cx.eval();
                 while partners.tried < partners.rows.len() && out.len() < BATCH_ROWS {
                     let mut pair = row.clone();
                     pair.extend_from_slice(partners.rows.row(partners.tried));
                     partners.tried += 1;
                     let holds = match on {
-                        Some(on) => on.eval_bool(&pair, &eval)?,
+                        Some(on) => cx.waiting(|cx| on.eval_bool(&pair, &cx.eval())).await?,
                         None => true,
                     };
                     if holds {

@@ -113,22 +113,43 @@ pub(crate) async fn eval_rows<T>(
             }
             Err(error) => error,
         };
-        match cx.state.session.take_wanted() {
-            Some(Wanted::Routine) => {
-                crate::routines::call_wanted(cx).await?;
-                cx.state.session.rewind();
-            }
-            Some(wanted) => {
-                cx.session().provide(wanted).await?;
-                if let Wanted::Advisory(call) = wanted
-                    && call.takes()
-                {
-                    cx.txn.catch_up().await?;
-                }
-                cx.state.session.rewind();
-            }
-            None => return Err(error),
+        cx.wait(error).await?;
+    }
+}
+
+impl Cx<'_> {
+    /// [`eval_row`] for work that needs the whole context.
+    #[inline]
+    pub async fn waiting<T>(&mut self, mut work: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
+        match work(self) {
+            Err(_) if self.state.session.take_wanted().is_some() => self.state.session.row_done(),
+            done => return done,
         }
+        loop {
+            let error = match work(self) {
+                Ok(value) => {
+                    self.state.session.row_done();
+                    return Ok(value);
+                }
+                Err(error) => error,
+            };
+            Box::pin(self.wait(error)).await?;
+        }
+    }
+
+    /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
+    async fn wait(&mut self, error: datum::Error) -> Result<()> {
+        match self.state.session.take_wanted().ok_or(error)? {
+            Wanted::Routine => crate::routines::call_wanted(self).await?,
+            wanted => {
+                self.session().provide(wanted).await?;
+                if matches!(wanted, Wanted::Advisory(call) if call.takes()) {
+                    self.txn.catch_up().await?;
+                }
+            }
+        }
+        self.state.session.rewind();
+        Ok(())
     }
 }
 

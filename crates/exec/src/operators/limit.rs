@@ -51,18 +51,13 @@ impl<'p> Limit<'p> {
         Ok(())
     }
 
-    fn keys(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Option<Vec<Datum>>> {
-        let eval = cx.eval();
-        match self.with_ties {
-            Some(keys) => {
-                keys.iter().map(|key| key.expr.eval(row, &eval)).collect::<Result<Vec<_>>>().map(Some)
-            }
-            None => Ok(None),
-        }
+    async fn keys(&mut self, row: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Vec<Datum>>> {
+        let Some(keys) = self.with_ties else { return Ok(None) };
+        cx.waiting(|cx| keys.iter().map(|key| key.expr.eval(row, &cx.eval())).collect()).await.map(Some)
     }
 
     /// Returns the part of a batch within the limit.
-    fn cut(&mut self, batch: Batch, cx: &Cx<'_>) -> Result<Batch> {
+    async fn cut(&mut self, batch: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
         if let Stage::Open { skip: 0, want } = &mut self.stage {
             match want {
                 None => return Ok(batch),
@@ -82,7 +77,7 @@ impl<'p> Limit<'p> {
                     if let Some(want) = want {
                         *want -= 1;
                         if *want == 0 {
-                            self.stage = match self.keys(row, cx)? {
+                            self.stage = match self.keys(row, cx).await? {
                                 Some(keys) => Stage::Ties(keys),
                                 None => Stage::Done,
                             };
@@ -91,7 +86,7 @@ impl<'p> Limit<'p> {
                 }
                 Stage::Ties(keys) => {
                     let keys = std::mem::take(keys);
-                    if self.keys(row, cx)?.as_ref() == Some(&keys) {
+                    if self.keys(row, cx).await?.as_ref() == Some(&keys) {
                         out.push_row(row);
                         self.stage = Stage::Ties(keys);
                     } else {
@@ -124,7 +119,7 @@ impl Operator for Limit<'_> {
                     self.stage = Stage::Done;
                     break;
                 };
-                let out = self.cut(batch, cx)?;
+                let out = self.cut(batch, cx).await?;
                 if !out.is_empty() {
                     return Ok(Some(out));
                 }

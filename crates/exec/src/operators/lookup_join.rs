@@ -143,6 +143,7 @@ impl Operator for LookupJoin<'_> {
                 self.open = Some(self.open(cx)?);
             }
             let Some(open) = &self.open else { return Ok(None) };
+            let keys = self.keys;
             let right_width = self.right.output.len();
             let semi = matches!(self.kind, JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti);
             let width = if semi { self.left_width } else { self.left_width + right_width };
@@ -152,10 +153,12 @@ impl Operator for LookupJoin<'_> {
                 let mut distinct: Vec<Vec<Datum>> = Vec::new();
                 let mut at: Vec<Option<usize>> = Vec::with_capacity(batch.len());
                 {
-                    let eval = cx.eval();
                     for row in batch.rows() {
-                        let key =
-                            self.keys.iter().map(|key| key.eval(row, &eval)).collect::<Result<Vec<_>>>()?;
+                        let key = cx
+                            .waiting(|cx| {
+                                keys.iter().map(|key| key.eval(row, &cx.eval())).collect::<Result<Vec<_>>>()
+                            })
+                            .await?;
                         if key.iter().any(Datum::is_null) {
                             at.push(None);
                             continue;
@@ -169,7 +172,6 @@ impl Operator for LookupJoin<'_> {
                     }
                 }
                 let found = open.look_up(self.right, &distinct, cx).await?;
-                let eval = cx.eval();
                 let mut out = Batch::new(width);
                 let mut pair = Vec::with_capacity(self.left_width + right_width);
                 for (left, at) in batch.rows().zip(at) {
@@ -180,7 +182,9 @@ impl Operator for LookupJoin<'_> {
                             pair.extend_from_slice(left);
                             pair.extend_from_slice(right);
                             let passes = match self.residual {
-                                Some(residual) => residual.eval_bool(&pair, &eval)?,
+                                Some(residual) => {
+                                    cx.waiting(|cx| residual.eval_bool(&pair, &cx.eval())).await?
+                                }
                                 None => true,
                             };
                             if passes {

@@ -84,7 +84,6 @@ impl Operator for NestedLoopJoin<'_> {
                     }
                 }
                 let Some((batch, row, from, matched)) = &mut self.batch else { continue };
-                let eval = cx.eval();
                 while *row < batch.len() && out.len() < BATCH_ROWS && tried < TRIED_MAX {
                     let left = batch.row(*row);
                     pair.clear();
@@ -95,7 +94,8 @@ impl Operator for NestedLoopJoin<'_> {
                         pair.truncate(self.left_width);
                         pair.extend_from_slice(inner.rows.row(*from));
                         tried += 1;
-                        let holds = holds(self.on, &pair, &eval)?;
+                        let on = self.on;
+                        let holds = cx.waiting(|cx| holds(on, &pair, &cx.eval())).await?;
                         if holds == Some(true) {
                             *matched = true;
                             if let Some(flag) = inner.matched.get_mut(*from) {

@@ -47,6 +47,9 @@ impl Running {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
         let query = self.query.clone();
+        if cx.session().catalog.snapshot.has_routines() {
+            cx.state.calls.query = Some(query.clone());
+        }
         if query.writes && !query.ctes.is_empty() {
             cx.state.triggers.written = Some(Default::default());
         }

@@ -150,14 +150,13 @@ impl Open {
                 candidates = Box::pin(search).await?;
             }
         }
-        let eval = cx.eval();
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
         // For the values of an outer query, the filter may exclude all rows.
         let points = match &filter {
-            Some(filter) if pushdown::is_never(filter, &eval) => Some(Vec::new()),
+            Some(filter) if pushdown::is_never(filter, &cx.eval()) => Some(Vec::new()),
             _ if candidates.is_some() => candidates,
-            _ if primary => crate::bounds::points(index, &plan.bounds, &eval)?,
+            _ if primary => cx.waiting(|cx| crate::bounds::points(index, &plan.bounds, &cx.eval())).await?,
             _ => None,
         };
 
@@ -182,7 +181,7 @@ impl Open {
             });
         }
 
-        let mut spans = crate::bounds::spans(index, &plan.bounds, &eval)?;
+        let mut spans = cx.waiting(|cx| crate::bounds::spans(index, &plan.bounds, &cx.eval())).await?;
         if plan.reverse {
             spans.reverse();
         }

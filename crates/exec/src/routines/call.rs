@@ -24,7 +24,12 @@ pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
             true => vec![Datum::Null],
             false => invoke(cx.nested()?.session(), &call).await?,
         };
+        check_tables_in_use(cx)?;
         rows.iter().try_for_each(|row| check_row(&call, row))?;
+        let rows = match call.routine.returns.declared().filter(|ty| ty.named_domain().is_some()) {
+            Some(domain) => within_domain(rows, domain, cx).await?,
+            None => rows,
+        };
         session.recorded.note_called(Datum::Oid(call.routine.id.0), rows.into());
         Ok(())
     })
@@ -67,6 +72,37 @@ async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Da
         Language::Sql => super::sql_body::call(frame, call).await,
         Language::PlPgSql => Err(Error::unsupported("LANGUAGE plpgsql")),
     }
+}
+
+/// Checks results against their domain. The row of the caller is under way, so the checks run in the nested session.
+async fn within_domain(rows: Vec<Datum>, domain: ColumnType, cx: &mut Cx<'_>) -> Result<Vec<Datum>> {
+    let check = |value| datum::domains::check_call(datum::Expr::Const(value, domain.ty), domain, false, "");
+    let checks: Vec<datum::Expr> = rows.into_iter().map(check).collect();
+    cx.nested()?.session().evaluate(&checks, Arc::from([])).await
+}
+
+/// Returns 55006 if a function has changed how a table of the calling query is stored. The query would go on with the
+/// old columns and indexes.
+fn check_tables_in_use(cx: &mut Cx<'_>) -> Result<()> {
+    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.txn.tx().catalog);
+    let Some(query) = cx.state.calls.query.as_ref().filter(|_| before.local != now.local) else {
+        return Ok(());
+    };
+    let shape = |table: &Arc<catalog::TableDescriptor>| {
+        let columns: Vec<_> = table.columns.iter().map(|c| (c.id, c.ty.ty.oid(), c.nullable)).collect();
+        let indexes: Vec<_> = table.indexes.iter().map(|index| index.id).collect();
+        (table.storage_id, columns, indexes, table.checks.len(), table.foreign_keys.len())
+    };
+    for table in query.depends_on.iter().filter_map(|(id, _)| before.table_by_id(*id)) {
+        if now.table_by_id(table.id).map(shape) != Some(shape(table)) {
+            let message = format!(
+                "cannot alter table \"{}\" because it is being used by active queries in this session",
+                table.name
+            );
+            return Err(Error::new(sqlstate::OBJECT_IN_USE, message));
+        }
+    }
+    Ok(())
 }
 
 /// Returns 42804 if a record has other columns than the caller expects.

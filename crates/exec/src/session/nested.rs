@@ -87,13 +87,20 @@ pub(super) struct Nesting {
 pub(crate) struct Calls {
     /// A routine has written, so rows that the statement has read may have changed.
     pub wrote: bool,
+    /// The running query, whose tables a routine must not alter.
+    pub query: Option<Arc<sql::plan::Query>>,
     depth: u32,
     in_definer: bool,
-    /// Between calls it has a transaction that is never used. The mutex is never locked: it makes this `Sync`.
+    /// Between calls it has a transaction that is never used. The mutex only makes this `Sync`.
     session: Mutex<Option<Box<Session>>>,
 }
 
 impl Calls {
+    /// Whether a routine has been called.
+    pub fn is_used(&self) -> bool {
+        self.session.lock().is_some()
+    }
+
     pub(super) fn new(nesting: &Nesting) -> Calls {
         Calls { depth: nesting.depth, in_definer: nesting.in_definer, ..Calls::default() }
     }

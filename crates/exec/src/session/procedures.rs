@@ -53,7 +53,7 @@ impl Session {
     }
 
     /// The values of expressions without columns.
-    pub(super) async fn evaluate(&mut self, exprs: &[Expr], params: Arc<[Datum]>) -> Result<Vec<Datum>> {
+    pub(crate) async fn evaluate(&mut self, exprs: &[Expr], params: Arc<[Datum]>) -> Result<Vec<Datum>> {
         let mut state = self.statement_state(params)?;
         let tx = TxHandle::of(&mut self.tx, &mut self.portals);
         let tx = tx.ok_or_else(|| Error::internal("a statement runs without a transaction"))?;

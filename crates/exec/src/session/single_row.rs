@@ -79,6 +79,13 @@ impl Session {
         if !may_push(&query) {
             return Ok(None);
         }
+        // The leaseholder would commit the row without what a user's function reads and writes.
+        let catalog = self.parts()?.0.catalog.as_ref();
+        if catalog.has_routines()
+            && query.depends_on.iter().any(|(id, _)| catalog.routine_by_id(*id).is_some())
+        {
+            return Ok(None);
+        }
         bound.check_privileges()?;
         let mut state = self.statement_state(portal.params.clone())?;
         let Some(tx) = &mut self.tx else { return Ok(None) };
@@ -97,7 +104,8 @@ impl Session {
             }
             _ => None,
         };
-        let Some((key, update)) = change else { return Ok(None) };
+        // The check of a domain may have called one too.
+        let Some((key, update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
         let reads =
             query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table)).collect();
         Ok(Some(SingleRow { bound, key, update: Arc::new(update), reads }))

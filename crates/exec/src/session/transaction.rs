@@ -241,6 +241,12 @@ impl Tx {
         };
         match descriptor {
             Descriptor::Schema(schema) => schema.temporary.is_some(),
+            Descriptor::Routine(routine) if temporary(routine.schema) => {
+                for id in routine.dependencies() {
+                    self.txn.add_read(stored_catalog::read_span(id));
+                }
+                true
+            }
             Descriptor::Sequence(sequence) => temporary(sequence.schema),
             Descriptor::Table(table)
                 if table.kind == RelationKind::Table

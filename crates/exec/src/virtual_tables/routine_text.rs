@@ -89,8 +89,13 @@ pub(crate) fn signature(catalog: &SessionCatalog, routine: &RoutineDescriptor) -
     format!("{}({})", name(catalog, routine), types.join(","))
 }
 
+/// The OID of a declared type in pg_type.
+pub(super) fn type_oid(catalog: &SessionCatalog, ty: RoutineType) -> u32 {
+    ty.declared().map_or(ty.oid(), |ty| catalog.snapshot.type_oid(ty))
+}
+
 fn type_name(catalog: &SessionCatalog, ty: RoutineType) -> String {
-    super::functions::type_name(catalog, ty.oid()).unwrap_or_else(|| ty.to_string())
+    super::functions::type_name(catalog, type_oid(catalog, ty)).unwrap_or_else(|| ty.to_string())
 }
 
 pub(super) fn default(reader: &Reader<'_>, param: &Parameter) -> Option<String> {

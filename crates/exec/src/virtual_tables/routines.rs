@@ -36,9 +36,10 @@ fn array_if(is_needed: bool, element: Type, items: impl Iterator<Item = Datum>) 
 }
 
 pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
+    let type_oid = |ty| super::routine_text::type_oid(ctx.catalog, ty);
     for routine in ctx.routines() {
         let params = &routine.params;
-        let inputs: Vec<u32> = routine.inputs().map(|param| param.ty.oid()).collect();
+        let inputs: Vec<u32> = routine.inputs().map(|param| type_oid(param.ty)).collect();
         let defaults: Vec<&str> = params.iter().filter_map(|param| param.default.as_deref()).collect();
         let has_modes = params.iter().any(|param| param.mode != Mode::In);
         let has_names = params.iter().any(|param| !param.name.is_empty());
@@ -71,9 +72,12 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             ("proparallel", letter(routine.parallel)),
             ("pronargs", Datum::Int2(inputs.len() as i16)),
             ("pronargdefaults", Datum::Int2(defaults.len() as i16)),
-            ("prorettype", Datum::Oid(routine.returns.oid())),
+            ("prorettype", Datum::Oid(type_oid(routine.returns))),
             ("proargtypes", super::procs::oid_vector(&inputs)),
-            ("proallargtypes", array_if(has_modes, Type::Oid, params.iter().map(|p| Datum::Oid(p.ty.oid())))),
+            (
+                "proallargtypes",
+                array_if(has_modes, Type::Oid, params.iter().map(|p| Datum::Oid(type_oid(p.ty)))),
+            ),
             ("proargmodes", array_if(has_modes, Type::Char, params.iter().map(|p| letter(p.mode.letter())))),
             ("proargnames", array_if(has_names, Type::Text, params.iter().map(|p| text(&p.name)))),
             ("proargdefaults", optional((!defaults.is_empty()).then(|| defaults.join(", ")))),
@@ -102,8 +106,8 @@ fn type_names(ctx: &VirtualContext<'_>, ty: RoutineType) -> [Datum; 3] {
     let Some(exact) = ty.exact() else {
         return [text(ty.to_string()), text("pg_catalog"), text(ty.to_string())];
     };
-    let own = ctx.catalog.snapshot.object(catalog::DescriptorId(exact.element().unwrap_or(exact).oid()));
-    let schema = own.filter(|_| catalog::is_users(exact)).and_then(|object| object.schema);
+    let own = catalog::user_type_id(exact.into()).and_then(|id| ctx.catalog.snapshot.object(id));
+    let schema = own.and_then(|object| object.schema);
     let schema = schema.map_or_else(|| text("pg_catalog"), |id| ctx.schema_name(id));
     [text(super::information_schema::data_type(exact)), schema, text(exact.pg_name())]
 }

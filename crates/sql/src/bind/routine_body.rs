@@ -54,6 +54,13 @@ impl<'a> RoutineParameters<'a> {
         self.inputs.get(index).map(|(_, ty)| Expr::Param(index as u32, *ty))
     }
 
+    fn field(&self, name: &str, field: &str) -> Option<Expr> {
+        let row = self.named(name)?;
+        let composite = row.ty().composite()?;
+        let at = composite.position(field)?;
+        Some(Expr::Field(Box::new(row), at as u32, composite.fields().get(at)?.ty.ty))
+    }
+
     fn named(&self, name: &str) -> Option<Expr> {
         self.at(self.inputs.iter().position(|(known, _)| *known == name)?)
     }
@@ -68,7 +75,9 @@ impl Variables for RoutineParameters<'_> {
                 })?),
                 None => self.named(name),
             },
-            [routine, name] if *routine == self.routine => self.named(name),
+            [routine, name] if *routine == self.routine && self.named(name).is_some() => self.named(name),
+            [routine, name, field] if *routine == self.routine => self.field(name, field),
+            [name, field] => self.field(name, field),
             _ => None,
         })
     }
@@ -132,7 +141,7 @@ pub fn bind_result(
     }
     // One column that is the whole row.
     if let ([only], RoutineKind::Function) = (values.as_slice(), routine.kind)
-        && matches!(only.ty().category(), 'C' | 'P')
+        && only.ty().is_row()
         && let Some(whole) = coerce(only.clone(), ty.into())?
     {
         return Ok(whole);

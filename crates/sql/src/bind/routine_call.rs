@@ -307,7 +307,7 @@ impl Binder<'_> {
         for (at, (((arg, pos), place), ty)) in args.into_iter().zip(places).zip(declared).enumerate() {
             let (from, to) = (arg.ty(), resolve(ty)?);
             let how = if at < written { Coercion::Implicit } else { Coercion::Assignment };
-            let value = self.try_coerce(arg, pos, ColumnType::plain(to), how)?;
+            let value = self.try_coerce(arg, pos, ty.declared().unwrap_or(to.into()), how)?;
             let cannot = || Error::new(sqlstate::CANNOT_COERCE, format!("cannot cast type {from} to {to}"));
             values[place].push(value.ok_or_else(cannot)?);
         }
@@ -342,8 +342,8 @@ impl Binder<'_> {
         if result == Type::Record && (outputs.len() > 1 || callee.kind == RoutineKind::Procedure) {
             return Some(outputs);
         }
-        let fields = self.fields_of(&Expr::Const(Datum::Null, result))?;
-        Some(fields.iter().map(|(name, ty)| (name.to_string(), ColumnType::plain(*ty))).collect())
+        let fields = result.composite()?.fields();
+        Some(fields.iter().map(|field| (field.name.to_string(), field.ty)).collect())
     }
 
     fn default_argument(&mut self, text: &str) -> Result<Expr> {

@@ -70,7 +70,7 @@ fn element_of(array: RoutineType) -> Option<RoutineType> {
     Some(match array {
         RoutineType::Polymorphic(Polymorphic::Array) => RoutineType::Polymorphic(Polymorphic::Element),
         RoutineType::Polymorphic(_) => RoutineType::Polymorphic(Polymorphic::Compatible),
-        _ => RoutineType::Exact(array.exact()?.element()?),
+        _ => RoutineType::Exact(array.declared()?.element()?),
     })
 }
 

@@ -103,6 +103,9 @@ impl Binder<'_> {
         let bound = self.over_row(table, known, e, Clause::IndexExpr);
         let bound =
             bound.map_err(|error| reworded(error, &[("index expression", "partition key expression")]))?;
+        if bound.calls_routine() {
+            return Err(Error::unsupported("a user-defined function in a partition key"));
+        }
         self.require_immutable(
             &bound,
             "functions in partition key expression must be marked IMMUTABLE",

@@ -123,7 +123,7 @@ impl Binder<'_> {
         if param.ty.name.setof {
             return refuse(&format!("{}s cannot accept set arguments", routine.kind.noun()));
         }
-        if matches!(ty, RoutineType::Trigger | RoutineType::Exact(Type::Void)) {
+        if ty == RoutineType::Trigger || ty.exact() == Some(Type::Void) {
             return refuse(&format!("{}s cannot have arguments of type {ty}", routine.kind.noun()));
         }
         if earlier.iter().any(|other| other.mode == Mode::Variadic) {
@@ -189,9 +189,9 @@ impl Binder<'_> {
         let outputs: Vec<RoutineType> = routine.outputs().map(|param| param.ty).collect();
         let required = match (outputs.as_slice(), routine.kind) {
             ([], RoutineKind::Function) => None,
-            ([], RoutineKind::Procedure) => Some(RoutineType::Exact(Type::Void)),
+            ([], RoutineKind::Procedure) => Some(RoutineType::of(Type::Void)),
             ([only], RoutineKind::Function) => Some(*only),
-            _ => Some(RoutineType::Exact(Type::Record)),
+            _ => Some(RoutineType::of(Type::Record)),
         };
         let written = create.returns.as_ref().map(|ty| self.declared_type(ty, notices)).transpose()?;
         routine.returns = match (written, required) {
@@ -233,8 +233,13 @@ impl Binder<'_> {
                 .find_table(table)?
                 .ok_or_else(|| without_position(crate::bind::missing_relation(table)))?;
             let found = table.columns.iter().find(|c| c.name == column.text.as_str() && !c.hidden);
-            let found = found.ok_or_else(|| super::names::no_column(column, Some(&table.name)))?.ty.ty;
-            notices.push(format!("type reference {}%TYPE converted to {found}", super::full(parts)));
+            let found = found.ok_or_else(|| super::names::no_column(column, Some(&table.name)))?.ty;
+            let found = found.without_modifier();
+            notices.push(format!(
+                "type reference {}%TYPE converted to {}",
+                super::full(parts),
+                self.catalog.type_name(found)
+            ));
             return Ok(RoutineType::Exact(found));
         }
         if let ([name], false) | ([_, name], false) = (parts, ty.name.array)
@@ -244,7 +249,7 @@ impl Binder<'_> {
                 return Ok(*pseudo);
             }
             match name.text.as_str() {
-                "void" => return Ok(RoutineType::Exact(Type::Void)),
+                "void" => return Ok(RoutineType::of(Type::Void)),
                 "anyrange"
                 | "anymultirange"
                 | "anycompatiblerange"
@@ -258,7 +263,7 @@ impl Binder<'_> {
                 _ => {}
             }
         }
-        Ok(RoutineType::Exact(self.resolve_type(&ty.name).map_err(without_position)?.ty))
+        Ok(RoutineType::Exact(self.resolve_type(&ty.name).map_err(without_position)?.without_modifier()))
     }
 
     /// Records that the statement calls a routine, so that DROP finds it.
