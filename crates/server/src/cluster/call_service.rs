@@ -119,8 +119,10 @@ impl Handlers {
             Call::Placement(summary) => {
                 let (peers, overview) = (&self.ranges.peers, &self.mover.overview);
                 overview.learn(peers.network(), summary);
+                if overview.is_draining() {
+                    return Vec::new();
+                }
                 match survey::report(store, peers, overview) {
-                    _ if overview.is_draining() => Vec::new(),
                     Ok(report) => encode(&report),
                     Err(error) => {
                         tracing::warn!(%error, "cannot report the ranges of this node");

@@ -27,23 +27,14 @@ impl Readiness {
     /// Says why the node is not ready.
     pub fn check(&self) -> Result<(), String> {
         let network = self.peers.network();
-        if network.is_clock_wrong() {
-            let off_ms = network.clock_ahead().unsigned_abs() / 1_000_000;
-            return Err(format!("the clock differs by {off_ms} ms from the clocks of the other nodes"));
-        }
-        if !self.store.quarantined().is_empty() {
-            return Err("replicas that have lost acknowledged log are being rebuilt".to_owned());
-        }
-        if let Some(away) = self.without_majority(&self.voters()) {
-            return Err(format!("no quorum: {away} cannot be reached"));
-        }
-        if !self.was_reached.load(Ordering::Relaxed) {
-            if let Some(away) = self.without_majority(&network.running()) {
-                return Err(format!("{away} cannot reach this node yet"));
-            }
-            self.was_reached.store(true, Ordering::Relaxed);
-        }
-        Ok(())
+        let state = State {
+            clock_off_ms: network.is_clock_wrong().then(|| network.clock_ahead().unsigned_abs() / 1_000_000),
+            is_rebuilding: !self.store.quarantined().is_empty(),
+            voters: self.voters(),
+            running: network.running(),
+            is_mutual: &|node| network.is_mutual(node),
+        };
+        state.check(&self.was_reached)
     }
 
     /// The nodes of which a majority is needed for any statement: the voters of the first range, which has the catalog.
@@ -53,11 +44,74 @@ impl Readiness {
             .descriptor(FIRST_RANGE)
             .map_or_else(|| self.peers.members(), |first| first.voters().collect())
     }
+}
+
+/// What readiness depends on.
+struct State<'a> {
+    /// How far the clock is from the others, if that is too far.
+    clock_off_ms: Option<u64>,
+    is_rebuilding: bool,
+    voters: BTreeSet<NodeId>,
+    /// The other nodes that run.
+    running: BTreeSet<NodeId>,
+    /// Whether there are connections to a node and from it.
+    is_mutual: &'a dyn Fn(NodeId) -> bool,
+}
+
+impl State<'_> {
+    fn check(&self, was_reached: &AtomicBool) -> Result<(), String> {
+        if let Some(off_ms) = self.clock_off_ms {
+            return Err(format!("the clock differs by {off_ms} ms from the clocks of the other nodes"));
+        }
+        if self.is_rebuilding {
+            return Err("replicas that have lost acknowledged log are being rebuilt".to_owned());
+        }
+        if let Some(away) = self.without_majority(&self.voters) {
+            return Err(format!("no quorum: {away} cannot be reached"));
+        }
+        if !was_reached.load(Ordering::Relaxed) {
+            if let Some(away) = self.without_majority(&self.running) {
+                return Err(format!("{away} cannot reach this node yet"));
+            }
+            was_reached.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
 
     /// Those of these nodes that lack a connection in either direction, if they are at least half of them.
     fn without_majority(&self, nodes: &BTreeSet<NodeId>) -> Option<String> {
-        let away = nodes.iter().filter(|node| !self.peers.network().is_mutual(**node));
+        let away = nodes.iter().filter(|node| !(self.is_mutual)(**node));
         let away: Vec<String> = away.map(|node| format!("node {}", node.0)).collect();
         (!away.is_empty() && away.len() * 2 >= nodes.len()).then(|| away.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Node 1 of three.
+    fn state(is_mutual: &dyn Fn(NodeId) -> bool) -> State<'_> {
+        let (voters, running) = ([1, 2, 3].map(NodeId).into(), [2, 3].map(NodeId).into());
+        State { clock_off_ms: None, is_rebuilding: false, voters, running, is_mutual }
+    }
+
+    #[test]
+    fn a_node_is_not_ready_until_most_others_have_reached_it() {
+        let (was_reached, without_3) = (AtomicBool::new(false), |node| node != NodeId(3));
+        assert_eq!(state(&without_3).check(&was_reached).unwrap_err(), "node 3 cannot reach this node yet");
+        assert_eq!(state(&|_| true).check(&was_reached), Ok(()));
+        assert_eq!(state(&without_3).check(&was_reached), Ok(()));
+        let alone = state(&|node| node == NodeId(1)).check(&was_reached);
+        assert_eq!(alone.unwrap_err(), "no quorum: node 2, node 3 cannot be reached");
+    }
+
+    #[test]
+    fn a_node_is_not_ready_with_a_wrong_clock_or_without_its_log() {
+        let was_reached = AtomicBool::new(true);
+        let why = State { clock_off_ms: Some(300), ..state(&|_| true) }.check(&was_reached).unwrap_err();
+        assert!(why.starts_with("the clock differs by 300 ms"), "{why}");
+        let why = State { is_rebuilding: true, ..state(&|_| true) }.check(&was_reached).unwrap_err();
+        assert!(why.ends_with("are being rebuilt"), "{why}");
     }
 }
