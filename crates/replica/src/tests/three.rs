@@ -67,7 +67,8 @@ impl Transport for From {
                     }
                     net.snapshots += 1;
                 }
-                if net.no_requests == Some(to) {
+                // A node has no connection to itself.
+                if net.no_requests == Some(to) || from == to {
                     return Err(lost("requests are lost"));
                 }
                 (net.blocked, net.delay + Duration::from_millis(1))
