@@ -228,7 +228,7 @@ def memory(cluster: Cluster) -> Report:
     for query, expected, may_refuse in [
         ("SELECT sum(id) AS n FROM large", ROWS * (ROWS + 1) // 2, False),
         ("SELECT max(c) AS n FROM (SELECT count(*) AS c FROM large GROUP BY kind) groups", ROWS // 1000, False),
-        ("SELECT count(*) AS n FROM (SELECT count(*) FROM large GROUP BY id + kind * 10000000::int8) groups", ROWS, True),
+        ("SELECT count(*) AS n FROM (SELECT count(*) FROM large GROUP BY id + kind * 10000000::int8) groups", ROWS, False),
         ("SELECT length(string_agg(repeat('x', 100), '')) AS n FROM large", ROWS * 100, True),
     ]:
         begun = time.monotonic()

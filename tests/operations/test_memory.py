@@ -20,7 +20,7 @@ TOO_LARGE = [
     f"SELECT length(concat({MANY_VALUES}))",
     f"SELECT 1 IN ({'1,' * 1_500_000}1)",
     "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
-    "SELECT count(*) FROM (SELECT repeat('x', 10000) || i FROM generate_series(1, 90000) i GROUP BY 1) g",
+    "SELECT count(DISTINCT repeat('x', 10000) || i) FROM generate_series(1, 90000) i",
 ]
 
 

@@ -99,6 +99,17 @@ impl Grouping {
         }
     }
 
+    /// Whether there is a group with this key.
+    pub fn contains(&self, key: &[Datum]) -> bool {
+        match key {
+            [] => true,
+            [int @ (Datum::Int4(_) | Datum::Int8(_) | Datum::Int2(_))] => {
+                self.ints.contains_key(&int.as_i64().unwrap_or_default())
+            }
+            key => self.others.contains_key(key),
+        }
+    }
+
     /// Adds a row to the group of its key.
     #[inline]
     pub fn update(&mut self, key: &[Datum], row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {

@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
-use base::memory::Reservation;
 use datum::aggregate::AggregateCall;
-use datum::grouping::Grouping;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
 use proto::ScanRows;
 use sql::plan::{Plan, PlanKind, Scan};
 use txn::ScanOptions;
 
+use super::arguments::Arguments;
 use super::cte::piece;
-use super::{BATCH_BYTES, BoxOperator, Cx, Next, Operator};
-use crate::error::{corrupt, out_of_memory};
+use super::groups::{Groups, Input};
+use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
+use crate::error::corrupt;
 use crate::pushdown;
 
 /// The operator of an aggregation, which is pushed down if possible.
@@ -27,27 +27,26 @@ pub(super) fn build<'p>(
 ) -> BoxOperator<'p> {
     Box::new(Aggregate {
         input,
-        operator: None,
         group_by,
         grouping_sets,
         aggregates,
         grouping,
-        output: None,
+        sets: None,
+        output: Batch::default(),
         at: 0,
-        memory: None,
     })
 }
 
 struct Aggregate<'p> {
     input: &'p Plan,
-    operator: Option<BoxOperator<'p>>,
     group_by: &'p [Expr],
     grouping_sets: &'p [Vec<usize>],
     aggregates: &'p [AggregateCall],
     grouping: &'p [Vec<usize>],
-    output: Option<Batch>,
+    /// The grouping sets that still have groups to return; the next one is last.
+    sets: Option<Vec<(Vec<usize>, Groups)>>,
+    output: Batch,
     at: usize,
-    memory: Option<Reservation>,
 }
 
 impl Aggregate<'_> {
@@ -60,101 +59,87 @@ impl Aggregate<'_> {
         }
     }
 
-    async fn run(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
-        if self.is_plain()
+    /// Reads the whole input.
+    async fn read(&self, cx: &mut Cx<'_>) -> Result<Vec<(Vec<usize>, Groups)>> {
+        let (all, is_plain) = ((0..self.group_by.len()).collect::<Vec<usize>>(), self.is_plain());
+        if is_plain
             && let Some(pushed) = PushedAggregate::new(self.input, self.group_by, self.aggregates, cx)?
         {
-            return pushed.run(self.group_by.len(), self.aggregates, cx).await;
+            return Ok(vec![(all, pushed.run(self.group_by.len(), self.aggregates, cx).await?)]);
         }
-        let mut operator = match self.operator.take() {
-            Some(operator) => operator,
-            None => super::build(self.input),
-        };
-        let all: Vec<usize> = (0..self.group_by.len()).collect();
-        let plain = [all];
-        let sets: &[Vec<usize>] = if self.is_plain() { &plain } else { self.grouping_sets };
-        let mut groups: Vec<Grouping> =
-            sets.iter().map(|set| Grouping::new(set.len(), self.aggregates.to_vec())).collect();
-        let mut memory = cx.state.memory.reservation();
-        let mut values: Vec<Datum> = Vec::with_capacity(self.group_by.len());
-        let mut key: Vec<Datum> = Vec::with_capacity(self.group_by.len());
+        let mut arguments = Arguments::new(self.input.columns.len());
+        let calls: Vec<AggregateCall> =
+            self.aggregates.iter().map(|call| arguments.take_from(call)).collect();
+        let sets = if is_plain { vec![all] } else { self.grouping_sets.to_vec() };
+        let groups = |set: &Vec<usize>| (set.clone(), Groups::new(set.len(), &calls, Input::Rows, cx));
+        let mut sets: Vec<_> = sets.iter().rev().map(groups).collect();
+        let (mut values, mut key) = (Vec::new(), Vec::new());
+        let mut operator = super::build(self.input);
         while let Some(batch) = operator.next(cx).await? {
-            {
-                let eval = cx.eval();
-                for row in batch.rows() {
-                    values.clear();
-                    for expr in self.group_by {
-                        values.push(expr.eval(row, &eval)?);
+            for mut row in batch.rows() {
+                eval_row(cx, |eval| eval_into(self.group_by, row, eval, &mut values)).await?;
+                let extended;
+                if arguments.len() > 0 {
+                    extended = arguments.extend(row, cx).await?;
+                    row = &extended;
+                }
+                for (set, groups) in &mut sets {
+                    if !is_plain {
+                        key.clear();
+                        key.extend(set.iter().map(|at| values[*at].clone()));
                     }
-                    if let [groups] = &mut groups[..]
-                        && plain[0].len() == sets[0].len()
-                    {
-                        groups.update(&values, row, &eval)?;
-                    } else {
-                        for (set, groups) in sets.iter().zip(&mut groups) {
-                            key.clear();
-                            key.extend(set.iter().map(|at| values[*at].clone()));
-                            groups.update(&key, row, &eval)?;
-                        }
+                    let key = if is_plain { &values } else { &key };
+                    if !groups.add(key, row, cx)? {
+                        groups.spill(key, row, cx).await?;
                     }
-                    // One value can be larger than the rest of its batch.
-                    account(&groups, &mut memory, BATCH_BYTES as u64)?;
                 }
             }
-            account(&groups, &mut memory, 0)?;
             cx.yield_point().await?;
         }
-        let several = sets.len() > 1;
-        let extra = if several { self.grouping.len() } else { 0 };
-        let width = self.group_by.len() + self.aggregates.len() + extra;
-        let mut out = Batch::new(width);
-        for (set, groups) in sets.iter().zip(groups) {
-            let finished = groups.finish(&cx.eval())?;
-            if self.is_plain() && !several {
-                return Ok(finished);
-            }
-            for row in finished.rows() {
-                let (key, results) = row.split_at(set.len());
-                let mut full = vec![Datum::Null; self.group_by.len()];
-                for (at, value) in set.iter().zip(key) {
-                    full[*at] = value.clone();
-                }
-                full.extend_from_slice(results);
-                if several {
-                    full.extend(self.grouping.iter().map(|columns| {
-                        let bits = columns.iter().fold(0, |bits, c| bits << 1 | i32::from(!set.contains(c)));
-                        Datum::Int4(bits)
-                    }));
-                }
-                out.push(full);
-            }
-        }
-        self.memory = Some(memory);
-        Ok(out)
+        Ok(sets)
     }
-}
 
-/// Updates the reserved memory, unless it has changed by less than `slack`.
-fn account(groups: &[Grouping], memory: &mut Reservation, slack: u64) -> Result<()> {
-    let now: u64 = groups.iter().map(|groups| groups.memory_estimate() as u64).sum();
-    let held = memory.bytes();
-    if now.abs_diff(held) < slack {
-        return Ok(());
+    /// Adds NULL for the expressions that are not in the set, and the values of GROUPING().
+    fn complete(&self, set: &[usize], groups: &Batch) -> Batch {
+        let grouping = if self.grouping_sets.len() > 1 { self.grouping } else { &[] };
+        let mut out = Batch::new(self.group_by.len() + self.aggregates.len() + grouping.len());
+        for row in groups.rows() {
+            let (key, results) = row.split_at(set.len());
+            let mut full = vec![Datum::Null; self.group_by.len()];
+            for (at, value) in set.iter().zip(key) {
+                full[*at] = value.clone();
+            }
+            full.extend_from_slice(results);
+            full.extend(grouping.iter().map(|columns| {
+                Datum::Int4(columns.iter().fold(0, |bits, c| bits << 1 | i32::from(!set.contains(c))))
+            }));
+            out.push(full);
+        }
+        out
     }
-    if now > held {
-        return memory.grow(now - held).map_err(out_of_memory);
-    }
-    memory.shrink(held - now);
-    Ok(())
 }
 
 impl Operator for Aggregate<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            if self.output.is_none() {
-                self.output = Some(self.run(cx).await?);
+            let mut sets = match self.sets.take() {
+                Some(sets) => sets,
+                None => self.read(cx).await?,
+            };
+            let mut out = None;
+            while let Some((set, groups)) = sets.last_mut() {
+                if let Some(rows) = piece(&self.output, &mut self.at) {
+                    out = Some(if self.is_plain() { rows } else { self.complete(set, &rows) });
+                    break;
+                }
+                (self.output, self.at) = (Batch::default(), 0);
+                match groups.next(cx).await? {
+                    Some(finished) => self.output = finished,
+                    None => drop(sets.pop()),
+                }
             }
-            Ok(self.output.as_ref().and_then(|output| piece(output, &mut self.at)))
+            self.sets = Some(sets);
+            Ok(out)
         })
     }
 }
@@ -237,9 +222,8 @@ impl PushedAggregate {
         Ok(Some(PushedAggregate { spans, program: Arc::new(program) }))
     }
 
-    async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Batch> {
-        let mut groups = Grouping::new(key_width, aggregates.to_vec());
-        let mut memory = cx.state.memory.reservation();
+    async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Groups> {
+        let mut groups = Groups::new(key_width, aggregates, Input::States, cx);
         for span in self.spans {
             let options = ScanOptions { program: Some(self.program.clone()), ..ScanOptions::default() };
             let mut stream = cx.txn.scan(span, options);
@@ -248,15 +232,15 @@ impl PushedAggregate {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };
                 for row in batch.rows() {
-                    groups.merge(row)?;
-                }
-                let now = groups.memory_estimate() as u64;
-                if now > memory.bytes() {
-                    memory.grow(now - memory.bytes()).map_err(out_of_memory)?;
+                    let key =
+                        row.get(..key_width).ok_or_else(|| corrupt("a partial aggregate has no key"))?;
+                    if !groups.add(key, row, cx)? {
+                        groups.spill(key, row, cx).await?;
+                    }
                 }
                 cx.yield_point().await?;
             }
         }
-        groups.finish(&cx.eval())
+        Ok(groups)
     }
 }

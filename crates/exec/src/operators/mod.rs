@@ -7,18 +7,21 @@
 mod aggregate;
 mod append;
 mod apply;
+mod arguments;
 mod context;
 mod cte;
 mod distinct;
 mod filter;
 mod function_scan;
 mod get_rows;
+mod groups;
 mod hash_join;
 mod inverted_scan;
 mod limit;
 mod lock_rows;
 mod lookup_join;
 mod nested_loop_join;
+mod partitions;
 pub(crate) mod project;
 mod project_set;
 mod recursive;
@@ -31,7 +34,7 @@ mod values;
 mod virtual_scan;
 mod window;
 
-use datum::{Batch, Result};
+use datum::{Batch, Datum, EvalContext, Expr, Result};
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
@@ -83,7 +86,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Sort { input, keys, limit } => {
             Box::new(sort::Sort::new(build(input), input.columns.len(), keys, limit.as_ref()))
         }
-        PlanKind::Distinct { input } => Box::new(distinct::Distinct::new(build(input), plan.columns.len())),
+        PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan.columns.len())),
         PlanKind::DistinctOn { input, on } => Box::new(distinct::DistinctOn::new(build(input), on)),
         PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping } => {
             aggregate::build(input, group_by, grouping_sets, aggregates, grouping)
@@ -151,19 +154,30 @@ pub(crate) async fn collect(
     Ok(all)
 }
 
+/// The values of expressions over a row.
+fn eval_each(exprs: &[Expr], row: &[Datum], eval: &EvalContext<'_>) -> Result<Vec<Datum>> {
+    exprs.iter().map(|expr| expr.eval(row, eval)).collect()
+}
+
+/// The same into a vector that is used again.
+fn eval_into(exprs: &[Expr], row: &[Datum], eval: &EvalContext<'_>, out: &mut Vec<Datum>) -> Result<()> {
+    out.clear();
+    exprs.iter().try_for_each(|expr| expr.eval(row, eval).map(|value| out.push(value)))
+}
+
 /// The approximate size of a batch in bytes.
 pub(crate) fn batch_bytes(batch: &Batch) -> u64 {
     batch.rows().map(row_bytes).sum()
 }
 
 /// The approximate size of a row in bytes.
-pub(crate) fn row_bytes(row: &[datum::Datum]) -> u64 {
+pub(crate) fn row_bytes(row: &[Datum]) -> u64 {
     row.iter().map(|datum| datum.memory_size() as u64).sum::<u64>() + 8
 }
 
 /// Evaluates an expression without columns to a number of rows; `None` for NULL (no limit).
 pub(crate) async fn eval_count(
-    expr: &datum::Expr,
+    expr: &Expr,
     cx: &mut Cx<'_>,
     code: &'static str,
     what: &str,

@@ -1,85 +1,136 @@
-//! INTERSECT and EXCEPT, with and without ALL: the right side is counted in memory, then the left side is read row by
-//! row.
+//! INTERSECT and EXCEPT, with and without ALL: the right side is counted, then the left side is read row by row.
+//! DISTINCT is EXCEPT without a right side.
+//!
+//! Once the counts exceed work_mem, the rows of both sides that are not among them go to [`Partitions`].
 
 use base::map::HashMap;
-use base::memory::Reservation;
-use datum::{Batch, Datum};
+use datum::{Batch, Datum, Result};
 use sql::plan::SetOpKind;
 
+use super::partitions::{Budget, Partition, Partitions};
 use super::{BoxOperator, Cx, Next, Operator, row_bytes};
-use crate::error::out_of_memory;
-
-type Counts = HashMap<Vec<Datum>, (u64, bool)>;
 
 pub(super) struct SetOp<'p> {
     left: BoxOperator<'p>,
-    right: BoxOperator<'p>,
+    right: Option<BoxOperator<'p>>,
     kind: SetOpKind,
     width: usize,
-    /// How often each row of the right side is left, and whether it has been returned.
-    counts: Option<(Counts, Reservation)>,
+    level: u32,
+    table: Option<Table>,
+    /// The left and the right rows of the partitions that are still to do.
+    pending: Vec<(Partition, Partition)>,
+}
+
+struct Table {
+    /// How often each row of the right side is left.
+    counts: HashMap<Box<[Datum]>, u64>,
+    bytes: u64,
+    budget: Budget,
+    /// The other rows of the left side and of the right side, if the table is full.
+    overflow: Option<(Partitions, Partitions)>,
+}
+
+impl Table {
+    fn insert(&mut self, row: &[Datum], cx: &Cx<'_>) -> Result<()> {
+        self.counts.insert(row.into(), 1);
+        self.bytes += row_bytes(row) + 48;
+        if self.budget.is_exceeded_by(self.bytes)? {
+            let level = self.budget.level;
+            self.overflow = Some((Partitions::new(cx, level), Partitions::new(cx, level)));
+        }
+        Ok(())
+    }
+
+    /// The rows of a left batch that are in the result.
+    async fn filter(&mut self, kind: SetOpKind, width: usize, batch: &Batch, cx: &Cx<'_>) -> Result<Batch> {
+        let mut out = Batch::new(width);
+        for row in batch.rows() {
+            let keep = match (self.counts.get_mut(row), &mut self.overflow, kind) {
+                (Some(count), _, SetOpKind::Intersect) => std::mem::take(count) > 0,
+                (Some(_), _, SetOpKind::Except) => false,
+                (Some(count), _, kind) => {
+                    let is_matched = *count > 0;
+                    *count = count.saturating_sub(1);
+                    is_matched == matches!(kind, SetOpKind::IntersectAll)
+                }
+                (None, Some((overflow, _)), _) => {
+                    overflow.push(row, row, cx).await?;
+                    false
+                }
+                (None, None, SetOpKind::Except) => {
+                    self.insert(row, cx)?;
+                    true
+                }
+                (None, None, kind) => matches!(kind, SetOpKind::ExceptAll),
+            };
+            if keep {
+                out.push_row(row);
+            }
+        }
+        Ok(out)
+    }
 }
 
 impl<'p> SetOp<'p> {
     pub fn new(left: BoxOperator<'p>, right: BoxOperator<'p>, kind: SetOpKind, width: usize) -> SetOp<'p> {
-        SetOp { left, right, kind, width, counts: None }
+        SetOp { right: Some(right), kind, ..SetOp::distinct(left, width) }
+    }
+
+    /// Returns each row once.
+    pub fn distinct(left: BoxOperator<'p>, width: usize) -> SetOp<'p> {
+        SetOp {
+            left,
+            right: None,
+            kind: SetOpKind::Except,
+            width,
+            level: 0,
+            table: None,
+            pending: Vec::new(),
+        }
+    }
+
+    async fn count_right(&mut self, cx: &mut Cx<'_>) -> Result<Table> {
+        let budget = Budget::new(cx, self.level);
+        let mut table = Table { counts: HashMap::default(), bytes: 0, budget, overflow: None };
+        let Some(mut right) = self.right.take() else { return Ok(table) };
+        while let Some(batch) = right.next(cx).await? {
+            for row in batch.rows() {
+                match (table.counts.get_mut(row), &mut table.overflow) {
+                    (Some(count), _) => *count += 1,
+                    (None, Some((_, overflow))) => overflow.push(row, row, cx).await?,
+                    (None, None) => table.insert(row, cx)?,
+                }
+            }
+        }
+        Ok(table)
     }
 }
 
 impl Operator for SetOp<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        let (kind, width) = (self.kind, self.width);
         Box::pin(async move {
-            if self.counts.is_none() {
-                let mut memory = cx.state.memory.reservation();
-                let mut counts = Counts::default();
-                while let Some(batch) = self.right.next(cx).await? {
-                    for row in batch.rows() {
-                        match counts.get_mut(row) {
-                            Some((count, _)) => *count += 1,
-                            None => {
-                                memory.grow(row_bytes(row) + 48).map_err(out_of_memory)?;
-                                counts.insert(row.to_vec(), (1, false));
-                            }
-                        }
+            loop {
+                let mut table = match self.table.take() {
+                    Some(table) => table,
+                    None => self.count_right(cx).await?,
+                };
+                while let Some(batch) = self.left.next(cx).await? {
+                    let out = table.filter(kind, width, &batch, cx).await?;
+                    if !out.is_empty() {
+                        self.table = Some(table);
+                        return Ok(Some(out));
                     }
                 }
-                self.counts = Some((counts, memory));
-            }
-            let Some((counts, memory)) = &mut self.counts else { return Ok(None) };
-            while let Some(batch) = self.left.next(cx).await? {
-                let mut out = Batch::new(self.width);
-                for row in batch.rows() {
-                    let entry = counts.get_mut(row);
-                    let keep = match (self.kind, entry) {
-                        (SetOpKind::Intersect, Some((_, given))) => !std::mem::replace(given, true),
-                        (SetOpKind::Intersect | SetOpKind::IntersectAll, None) => false,
-                        (SetOpKind::IntersectAll, Some((count, _))) => {
-                            let keep = *count > 0;
-                            *count = count.saturating_sub(1);
-                            keep
-                        }
-                        (SetOpKind::Except, Some(_)) => false,
-                        (SetOpKind::Except, None) => {
-                            memory.grow(row_bytes(row) + 48).map_err(out_of_memory)?;
-                            counts.insert(row.to_vec(), (0, true));
-                            true
-                        }
-                        (SetOpKind::ExceptAll, Some((count, _))) => {
-                            let keep = *count == 0;
-                            *count = count.saturating_sub(1);
-                            keep
-                        }
-                        (SetOpKind::ExceptAll, None) => true,
-                    };
-                    if keep {
-                        out.push_row(row);
-                    }
+                if let Some((left, right)) = table.overflow {
+                    let pairs = left.finish(cx).await?.into_iter().zip(right.finish(cx).await?);
+                    self.pending.extend(pairs.filter(|(left, _)| !left.is_empty()));
                 }
-                if !out.is_empty() {
-                    return Ok(Some(out));
-                }
+                let Some((left, right)) = self.pending.pop() else { return Ok(None) };
+                self.level = left.level;
+                self.left = Box::new(left);
+                self.right = Some(Box::new(right));
             }
-            Ok(None)
         })
     }
 }

@@ -1,6 +1,7 @@
 //! ORDER BY: sorts in memory up to work_mem, and beyond that merges sorted runs on disk. With a limit, keeps only the
 //! first rows.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use base::memory::Reservation;
@@ -9,7 +10,7 @@ use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::SortKey;
 
 use super::spill::{Run, RunReader};
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, row_bytes};
+use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, eval_row, row_bytes};
 use crate::error::out_of_memory;
 
 /// The order of two values under a sort key.
@@ -47,7 +48,9 @@ type Keyed = Vec<Datum>;
 pub(super) struct Sort<'p> {
     input: BoxOperator<'p>,
     width: usize,
-    keys: &'p [SortKey],
+    keys: Cow<'p, [SortKey]>,
+    /// The values of the keys are returned too, before each row.
+    returns_keys: bool,
     limit: Option<&'p Expr>,
     output: Option<Output>,
 }
@@ -64,7 +67,13 @@ impl<'p> Sort<'p> {
         keys: &'p [SortKey],
         limit: Option<&'p Expr>,
     ) -> Sort<'p> {
-        Sort { input, width, keys, limit, output: None }
+        Sort { input, width, keys: Cow::Borrowed(keys), returns_keys: false, limit, output: None }
+    }
+
+    /// A sort that returns the values of the keys before each row.
+    pub fn with_keys(input: BoxOperator<'p>, width: usize, keys: Vec<SortKey>) -> Sort<'p> {
+        let width = keys.len() + width;
+        Sort { input, width, keys: Cow::Owned(keys), returns_keys: true, limit: None, output: None }
     }
 
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<Output> {
@@ -74,8 +83,8 @@ impl<'p> Sort<'p> {
                 .map(|n| usize::try_from(n).unwrap_or(usize::MAX)),
             None => None,
         };
-        let count = self.keys.len();
-        let order = |a: &Keyed, b: &Keyed| compare_keys(&a[..count], &b[..count], self.keys);
+        let (keys, count) = (&*self.keys, self.keys.len());
+        let order = |a: &Keyed, b: &Keyed| compare_keys(&a[..count], &b[..count], keys);
         let mut memory = cx.state.memory.reservation();
         let mut rows: Vec<Keyed> = Vec::new();
         let mut runs: Vec<Run> = Vec::new();
@@ -83,14 +92,11 @@ impl<'p> Sort<'p> {
         cx.state.rows_wanted = u64::MAX;
         while let Some(batch) = self.input.next(cx).await? {
             let mut bytes = 0;
-            {
-                let eval = cx.eval();
-                for row in batch.rows() {
-                    let mut keyed = eval_keys(self.keys, row, &eval)?;
-                    keyed.extend_from_slice(row);
-                    bytes += row_bytes(&keyed) + 24;
-                    rows.push(keyed);
-                }
+            for row in batch.rows() {
+                let mut keyed = eval_row(cx, |eval| eval_keys(keys, row, eval)).await?;
+                keyed.extend_from_slice(row);
+                bytes += row_bytes(&keyed) + 24;
+                rows.push(keyed);
             }
             let grown = memory.grow(bytes);
             if let Some(limit) = limit
@@ -179,7 +185,7 @@ impl Operator for Sort<'_> {
             if self.output.is_none() {
                 self.output = Some(self.open(cx).await?);
             }
-            let count = self.keys.len();
+            let count = if self.returns_keys { 0 } else { self.keys.len() };
             let mut out = Batch::new(self.width);
             match &mut self.output {
                 Some(Output::Memory { rows, .. }) => {
@@ -189,7 +195,7 @@ impl Operator for Sort<'_> {
                 }
                 Some(Output::Merge(merge)) => {
                     while out.len() < BATCH_ROWS {
-                        let Some(keyed) = merge.next(self.keys).await? else { break };
+                        let Some(keyed) = merge.next(&self.keys).await? else { break };
                         out.push(keyed.into_iter().skip(count));
                     }
                 }

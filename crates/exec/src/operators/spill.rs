@@ -1,4 +1,4 @@
-//! Rows in temporary files, which sorts and cursors write when they exceed work_mem.
+//! Rows in temporary files, which sorts, hash tables and cursors write when they exceed work_mem.
 //!
 //! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
 //! process dies. Each value is written with its kind, so that a reader needs no types.

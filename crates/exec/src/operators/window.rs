@@ -1,32 +1,73 @@
 //! Window functions: the input is sorted into partitions, and each call returns one value per row.
+//!
+//! The sort spills. One partition at a time is in memory, unless all calls only count rows ([`Ranks`]).
 
 use base::memory::Reservation;
-use datum::window::{self, OrderKey, Partition, Sliding};
+use datum::window::{self, OrderKey, Partition, Sliding, WindowKind};
 use datum::{Batch, Datum, Error, EvalContext, Expr, Result, Type};
 use sql::plan::{Frame, FrameBound, FrameExclude, FrameUnit, Plan, SortKey, WindowCall, WindowFunctionKind};
 
-use super::sort::{compare_keys, eval_keys};
-use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, collect};
+use super::arguments::Arguments;
+use super::sort::Sort;
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_row, row_bytes};
 use crate::error::out_of_memory;
 
 pub(super) struct Window<'p> {
-    input: BoxOperator<'p>,
+    /// Returns the values of PARTITION BY, the values of ORDER BY, and the row.
+    sorted: Sort<'p>,
+    /// Its current batch, and the next row in it.
+    rest: (Batch, usize),
     width: usize,
-    partition_by: &'p [Expr],
+    partition_width: usize,
     order_by: &'p [SortKey],
-    calls: &'p [WindowCall],
-    sorted: Option<Sorted>,
+    /// Over rows with the further columns of `arguments`.
+    calls: Vec<WindowCall>,
+    arguments: Arguments,
+    ranks: Option<Ranks>,
     open: Option<Open>,
 }
 
-/// The sorted input.
-struct Sorted {
-    input: Batch,
-    /// For each row in sorted order: the values of PARTITION BY, the values of ORDER BY, and the position in `input`.
-    rows: Vec<(Vec<Datum>, Vec<Datum>, usize)>,
-    /// The start of the next partition.
-    next: usize,
-    _memory: Reservation,
+/// Computes row_number, rank and dense_rank, which need only the previous row.
+struct Ranks {
+    kinds: Vec<WindowKind>,
+    /// The values of PARTITION BY and ORDER BY in the previous row.
+    last: Vec<Datum>,
+    row_number: i64,
+    rank: i64,
+    dense_rank: i64,
+}
+
+impl Ranks {
+    /// `None` if there are other calls.
+    fn new(calls: &[WindowCall]) -> Option<Ranks> {
+        let kind = |call: &WindowCall| {
+            let WindowFunctionKind::Window(name) = &call.function else { return None };
+            let kind = datum::function::window_function(name, &[])?.kind;
+            // An offset of the frame must be evaluated, because it may be invalid.
+            let has_offset = |bound: &FrameBound| bound.offset().is_some();
+            let counts = matches!(kind, WindowKind::RowNumber | WindowKind::Rank | WindowKind::DenseRank);
+            (counts && !has_offset(&call.frame.start) && !has_offset(&call.frame.end)).then_some(kind)
+        };
+        let kinds = calls.iter().map(kind).collect::<Option<_>>()?;
+        Some(Ranks { kinds, last: Vec::new(), row_number: 0, rank: 0, dense_rank: 0 })
+    }
+
+    /// The values for the next row, which has these keys.
+    fn next(&mut self, keys: &[Datum], partition_width: usize) -> impl Iterator<Item = Datum> {
+        if self.last.get(..partition_width) != keys.get(..partition_width) {
+            (self.row_number, self.dense_rank) = (0, 0);
+        }
+        self.row_number += 1;
+        if self.row_number == 1 || self.last != keys {
+            (self.rank, self.dense_rank) = (self.row_number, self.dense_rank + 1);
+            keys.clone_into(&mut self.last);
+        }
+        self.kinds.iter().map(|kind| match kind {
+            WindowKind::Rank => Datum::Int8(self.rank),
+            WindowKind::DenseRank => Datum::Int8(self.dense_rank),
+            _ => Datum::Int8(self.row_number),
+        })
+    }
 }
 
 /// The current partition. Values are computed when their rows are returned, because all of them together can have a
@@ -53,50 +94,80 @@ impl<'p> Window<'p> {
         calls: &'p [WindowCall],
     ) -> Window<'p> {
         let width = plan.columns.len();
-        Window { input, width, partition_by, order_by, calls, sorted: None, open: None }
+        let ascending = |expr: &Expr| SortKey { expr: expr.clone(), desc: false, nulls_first: false };
+        let keys = partition_by.iter().map(ascending).chain(order_by.iter().cloned()).collect();
+        let (mut calls, mut arguments) = (calls.to_vec(), Arguments::new(width));
+        for call in &mut calls {
+            if let WindowFunctionKind::Aggregate(aggregate) = &mut call.function {
+                *aggregate = arguments.take_from(aggregate);
+            }
+        }
+        Window {
+            sorted: Sort::with_keys(input, width, keys),
+            rest: (Batch::default(), 0),
+            width,
+            partition_width: partition_by.len(),
+            order_by,
+            ranks: Ranks::new(&calls),
+            calls,
+            arguments,
+            open: None,
+        }
     }
 
-    async fn sort(&mut self, cx: &mut Cx<'_>) -> Result<Sorted> {
-        let mut memory = cx.state.memory.reservation();
-        let input = collect(&mut *self.input, self.width, cx, &mut memory).await?;
-        // The keys need about as much memory as the rows.
-        memory.grow(memory.bytes()).map_err(out_of_memory)?;
-        let eval = cx.eval();
-        let mut rows: Vec<(Vec<Datum>, Vec<Datum>, usize)> = Vec::with_capacity(input.len());
-        for (i, row) in input.rows().enumerate() {
-            let part =
-                self.partition_by.iter().map(|e| e.eval(row, &eval)).collect::<Result<Vec<Datum>>>()?;
-            rows.push((part, eval_keys(self.order_by, row, &eval)?, i));
+    /// The rows of the next partition, and their values of ORDER BY.
+    async fn read_partition(&mut self, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<(Batch, Batch)> {
+        let (mut rows, mut orders) =
+            (Batch::new(self.width + self.arguments.len()), Batch::new(self.order_by.len()));
+        let mut first: Option<Vec<Datum>> = None;
+        loop {
+            if self.rest.1 >= self.rest.0.len() {
+                let Some(batch) = self.sorted.next(cx).await? else { return Ok((rows, orders)) };
+                self.rest = (batch, 0);
+                cx.yield_point().await?;
+            }
+            let (batch, at) = &mut self.rest;
+            let mut bytes = 0;
+            while *at < batch.len() {
+                let (partition, rest) = batch.row(*at).split_at(self.partition_width);
+                if first.get_or_insert_with(|| partition.to_vec()) != partition {
+                    break;
+                }
+                let (order, row) = rest.split_at(self.order_by.len());
+                match self.arguments.len() {
+                    0 => rows.push_row(row),
+                    _ => rows.push(self.arguments.extend(row, cx).await?),
+                }
+                orders.push_row(order);
+                bytes += row_bytes(rows.row(rows.len() - 1)) + row_bytes(order);
+                *at += 1;
+            }
+            memory.grow(bytes).map_err(out_of_memory)?;
+            if *at < batch.len() {
+                return Ok((rows, orders));
+            }
         }
-        rows.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| compare_keys(&a.1, &b.1, self.order_by)));
-        Ok(Sorted { input, rows, next: 0, _memory: memory })
     }
 
     /// The next partition.
-    fn partition(&mut self, cx: &Cx<'_>) -> Result<Option<Open>> {
-        let Some(sorted) = &mut self.sorted else { return Ok(None) };
-        let rest = &sorted.rows[sorted.next..];
-        let Some(first) = rest.first() else { return Ok(None) };
-        let keyed = &rest[..rest.iter().take_while(|row| row.0 == first.0).count()];
-        sorted.next += keyed.len();
-        let mut rows = Batch::with_capacity(self.width, keyed.len());
-        for (_, _, at) in keyed {
-            rows.push_row(sorted.input.row(*at));
+    async fn partition(&mut self, cx: &mut Cx<'_>) -> Result<Option<Open>> {
+        let mut memory = cx.state.memory.reservation();
+        let (rows, orders) = self.read_partition(&mut memory, cx).await?;
+        if rows.is_empty() {
+            return Ok(None);
         }
         let order = match self.order_by {
             [key] => Some(OrderKey {
-                values: keyed.iter().map(|row| row.1[0].clone()).collect(),
+                values: orders.rows().flatten().cloned().collect(),
                 desc: key.desc,
                 nulls_first: key.nulls_first,
             }),
             _ => None,
         };
-        let partition = Partition::new(keyed.len(), |i| keyed[i].1 == keyed[i - 1].1, order);
-        let eval = cx.eval();
-        let mut memory = cx.state.memory.reservation();
+        let partition = Partition::new(rows.len(), |i| orders.row(i) == orders.row(i - 1), order);
         let mut columns = Vec::with_capacity(self.calls.len());
-        for call in self.calls {
-            let frame = frame(&call.frame, &eval)?;
+        for call in &self.calls {
+            let frame = eval_row(cx, |eval| frame(&call.frame, eval)).await?;
             columns.push(match &call.function {
                 WindowFunctionKind::Aggregate(aggregate) => Column::Aggregate(Sliding::new(aggregate), frame),
                 WindowFunctionKind::Window(name) => {
@@ -105,11 +176,10 @@ impl<'p> Window<'p> {
                         .ok_or_else(|| Error::internal(format!("window function {name} does not exist")))?;
                     let mut args = Vec::with_capacity(call.args.len());
                     for arg in &call.args {
-                        args.push(values(arg, &rows, &eval, &mut memory)?);
+                        args.push(values(arg, &rows, &mut memory, cx).await?);
                     }
-                    Column::Values(
-                        window::compute(function.kind, &args, &frame, &partition, &eval)?.into_iter(),
-                    )
+                    let computed = window::compute(function.kind, &args, &frame, &partition, &cx.eval())?;
+                    Column::Values(computed.into_iter())
                 }
             });
         }
@@ -118,11 +188,11 @@ impl<'p> Window<'p> {
 }
 
 /// The values of an expression for each row, with their memory reserved.
-fn values(expr: &Expr, rows: &Batch, eval: &EvalContext<'_>, memory: &mut Reservation) -> Result<Vec<Datum>> {
+async fn values(expr: &Expr, rows: &Batch, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<Vec<Datum>> {
     let mut out = Vec::with_capacity(rows.len());
     let mut bytes = 0;
     for row in rows.rows() {
-        let value = expr.eval(row, eval)?;
+        let value = eval_row(cx, |eval| expr.eval(row, eval)).await?;
         bytes += value.memory_size();
         out.push(value);
         if bytes > BATCH_BYTES {
@@ -183,19 +253,25 @@ fn frame(frame: &Frame, eval: &datum::EvalContext<'_>) -> Result<window::Frame> 
 impl Operator for Window<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            if self.sorted.is_none() {
-                self.sorted = Some(self.sort(cx).await?);
-            }
             let mut out = Batch::new(self.width + self.calls.len());
+            if let Some(ranks) = &mut self.ranks {
+                let Some(batch) = self.sorted.next(cx).await? else { return Ok(None) };
+                for keyed in batch.rows() {
+                    let (keys, row) = keyed.split_at(keyed.len() - self.width);
+                    out.push(row.iter().cloned().chain(ranks.next(keys, self.partition_width)));
+                }
+                return Ok(Some(out));
+            }
             let mut bytes = 0;
             while out.len() < BATCH_ROWS && bytes < BATCH_BYTES {
                 if self.open.as_ref().is_none_or(|open| open.at >= open.rows.len()) {
-                    self.open = self.partition(cx)?;
+                    self.open = None;
+                    self.open = self.partition(cx).await?;
                 }
                 let Some(open) = &mut self.open else { break };
-                let values = open.next(self.calls, &cx.eval())?;
+                let values = open.next(&self.calls, &cx.eval())?;
                 bytes += values.iter().map(Datum::memory_size).sum::<usize>();
-                out.push(open.rows.row(open.at - 1).iter().cloned().chain(values));
+                out.push(open.rows.row(open.at - 1)[..self.width].iter().cloned().chain(values));
                 // A frame can be as long as the partition, so each row may take long.
                 cx.yield_point().await?;
             }

@@ -1,0 +1,207 @@
+//! [`Partitions`]: the rows for which a hash table has no room, in a temporary file.
+//!
+//! Rows with equal keys go to one partition, in their order. The operator then processes one partition after the other.
+//! If a partition is too large again, the operator divides it at the next *level*, which has another hash function.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::hash::BuildHasher;
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
+
+use base::memory::Reservation;
+use datum::{Batch, Datum, Result};
+
+use super::spill::{corrupt, io, put_row, take_row, temporary_file};
+use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, row_bytes};
+use crate::error::out_of_memory;
+
+/// The number of partitions at each level.
+const FAN_OUT: usize = 32;
+/// Rows that are still together at this level have equal keys, so no further level can divide them.
+const LEVEL_MAX: u32 = 6;
+/// The buffers of all partitions together hold an eighth of work_mem, within these limits.
+const BUFFER_BYTES: (u64, u64) = (8 << 10, 1 << 20);
+/// In place of the length of a row: the row is in memory, because one of its values cannot be written.
+const IN_MEMORY: [u8; 4] = [0xff; 4];
+
+/// The memory of a hash table, and its limit.
+pub(super) struct Budget {
+    memory: Reservation,
+    work_mem: u64,
+    /// How often the rows have been divided.
+    pub level: u32,
+}
+
+impl Budget {
+    pub fn new(cx: &Cx<'_>, level: u32) -> Budget {
+        Budget { memory: cx.state.memory.reservation(), work_mem: cx.state.work_mem, level }
+    }
+
+    /// Reserves memory for a table of this size. Returns whether further keys should go to partitions.
+    pub fn is_exceeded_by(&mut self, bytes: u64) -> Result<bool> {
+        let held = self.memory.bytes();
+        // Reserve in steps, since all sessions of the node share the account.
+        let step = (self.work_mem / 16).min(64 << 10);
+        if bytes > held {
+            self.memory.grow(bytes - held + step).map_err(out_of_memory)?;
+        } else if held - bytes > 2 * step {
+            self.memory.shrink(held - bytes);
+        }
+        Ok(bytes > self.work_mem && self.level < LEVEL_MAX)
+    }
+}
+
+/// See the module.
+pub(super) struct Partitions {
+    parts: Vec<Part>,
+    file: Option<Arc<File>>,
+    file_bytes: u64,
+    buffered: usize,
+    buffer_max: usize,
+    level: u32,
+    memory: Reservation,
+}
+
+struct Part {
+    buffer: Vec<u8>,
+    /// The position and the length of each block in the file.
+    blocks: VecDeque<(u64, usize)>,
+    unwritable: VecDeque<Vec<Datum>>,
+    memory: Reservation,
+    width: usize,
+}
+
+impl Partitions {
+    /// Empty partitions for the rows that exceed a table of this level.
+    pub fn new(cx: &Cx<'_>, level: u32) -> Partitions {
+        let part = |_| Part {
+            buffer: Vec::new(),
+            blocks: VecDeque::new(),
+            unwritable: VecDeque::new(),
+            memory: cx.state.memory.reservation(),
+            width: 0,
+        };
+        Partitions {
+            parts: (0..FAN_OUT).map(part).collect(),
+            file: None,
+            file_bytes: 0,
+            buffered: 0,
+            buffer_max: (cx.state.work_mem / 8).clamp(BUFFER_BYTES.0, BUFFER_BYTES.1) as usize,
+            level,
+            memory: cx.state.memory.reservation(),
+        }
+    }
+
+    /// Adds a row to the partition of `key`.
+    pub async fn push(&mut self, key: &[Datum], row: &[Datum], cx: &Cx<'_>) -> Result<()> {
+        // The seed is fixed, so that a replay returns the rows in the same order.
+        let hash = foldhash::quality::FixedState::with_seed(u64::from(self.level) + 1).hash_one(key);
+        let part = &mut self.parts[hash as usize % FAN_OUT];
+        let before = part.buffer.len();
+        part.width = row.len();
+        if !put_row(row, &mut part.buffer)? {
+            part.memory.grow(row_bytes(row)).map_err(out_of_memory)?;
+            part.unwritable.push_back(row.to_vec());
+            part.buffer.extend_from_slice(&IN_MEMORY);
+        }
+        self.buffered += part.buffer.len() - before;
+        if self.buffered > self.buffer_max { self.write(cx).await } else { Ok(()) }
+    }
+
+    /// Appends each buffer to the file as one block.
+    async fn write(&mut self, cx: &Cx<'_>) -> Result<()> {
+        if self.memory.bytes() == 0 {
+            self.memory.grow(self.buffer_max as u64).map_err(out_of_memory)?;
+        }
+        if !cx.node.coordinator.settings().temp_room.is_there() {
+            return Err(io(std::io::ErrorKind::StorageFull.into()));
+        }
+        let file = match &self.file {
+            Some(file) => file.clone(),
+            None => self.file.insert(Arc::new(temporary_file(cx.node, "hash", Vec::new()).await?)).clone(),
+        };
+        let mut blocks = Vec::with_capacity(FAN_OUT);
+        for part in self.parts.iter_mut().filter(|part| !part.buffer.is_empty()) {
+            let block = std::mem::take(&mut part.buffer);
+            part.blocks.push_back((self.file_bytes, block.len()));
+            let next = self.file_bytes + block.len() as u64;
+            blocks.push((std::mem::replace(&mut self.file_bytes, next), block));
+        }
+        self.buffered = 0;
+        let write = move || blocks.iter().try_for_each(|(at, block)| file.write_all_at(block, *at));
+        cx.node.env.run_blocking(write).await.map_err(io)?;
+        cx.yield_point().await
+    }
+
+    /// One reader for each partition, also for empty ones. So the readers of two sets of one level form pairs.
+    pub async fn finish(mut self, cx: &Cx<'_>) -> Result<Vec<Partition>> {
+        if self.buffered > 0 {
+            self.write(cx).await?;
+        }
+        let Partitions { parts, file, level, buffer_max, .. } = self;
+        let reader =
+            |part| Partition { part, file: file.clone(), level: level + 1, read_max: buffer_max / 4 };
+        Ok(parts.into_iter().map(reader).collect())
+    }
+}
+
+/// Returns the rows of one partition.
+pub(super) struct Partition {
+    part: Part,
+    file: Option<Arc<File>>,
+    read_max: usize,
+    /// The level of the table for these rows.
+    pub level: u32,
+}
+
+impl Partition {
+    /// Whether no rows are left.
+    pub fn is_empty(&self) -> bool {
+        self.part.blocks.is_empty()
+    }
+
+    /// The bytes of the next blocks.
+    async fn read(&mut self, cx: &Cx<'_>) -> Result<Vec<u8>> {
+        let (mut blocks, mut total) = (Vec::new(), 0);
+        while total < self.read_max.min(BATCH_BYTES)
+            && let Some((at, length)) = self.part.blocks.pop_front()
+        {
+            blocks.push((at, total..total + length));
+            total += length;
+        }
+        let Some(file) = self.file.clone().filter(|_| total > 0) else { return Ok(Vec::new()) };
+        let read = move || {
+            let mut bytes = vec![0; total];
+            blocks.into_iter().try_for_each(|(at, into)| file.read_exact_at(&mut bytes[into], at))?;
+            Ok(bytes)
+        };
+        cx.node.env.run_blocking(read).await.map_err(io)
+    }
+}
+
+impl Operator for Partition {
+    fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
+        Box::pin(async move {
+            cx.yield_point().await?;
+            let bytes = self.read(cx).await?;
+            let mut out = Batch::with_capacity(self.part.width, BATCH_ROWS.min(bytes.len() / 4));
+            let mut rest = &bytes[..];
+            while let Some((length, after)) = rest.split_first_chunk::<4>() {
+                let row;
+                if *length == IN_MEMORY {
+                    (row, rest) = (self.part.unwritable.pop_front().ok_or_else(corrupt)?, after);
+                } else {
+                    let split = after.split_at_checked(u32::from_le_bytes(*length) as usize);
+                    let (encoded, after) = split.ok_or_else(corrupt)?;
+                    (row, rest) = (take_row(encoded)?, after);
+                }
+                if row.len() != self.part.width {
+                    return Err(corrupt());
+                }
+                out.push(row);
+            }
+            Ok((!out.is_empty()).then_some(out))
+        })
+    }
+}
