@@ -2,6 +2,8 @@
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
 mod access;
+mod distribution;
+mod first_release;
 mod reader;
 mod routine;
 mod sections;
@@ -15,6 +17,7 @@ use datum::Result;
 use crate::corrupt;
 use crate::descriptor::*;
 use crate::zone::ZoneConfig;
+pub use first_release::unknown_to_first_release;
 use reader::Reader;
 use writer::Writer;
 
@@ -211,7 +214,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
 }
 
 /// Encodes a table's statistics.
-pub fn encode_statistics(statistics: &TableStatistics) -> Vec<u8> {
+pub fn encode_statistics(statistics: &TableStatistics) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
     w.float(statistics.rows);
     w.list(&statistics.columns, |w, (id, distinct, nulls)| {
@@ -219,7 +222,11 @@ pub fn encode_statistics(statistics: &TableStatistics) -> Vec<u8> {
         w.float(*distinct);
         w.float(*nulls);
     });
-    w.done()
+    // The first release has none, and refuses further bytes.
+    for distribution in &statistics.distributions {
+        w.distribution(distribution)?;
+    }
+    Ok(w.done())
 }
 
 /// The inverse of [`encode_statistics`].
@@ -229,10 +236,12 @@ pub fn decode_statistics(bytes: &[u8]) -> Result<TableStatistics> {
         VERSION => {}
         other => return Err(corrupt(format!("statistics have unknown format version {other}"))),
     }
-    let statistics =
-        TableStatistics { rows: r.float()?, columns: r.list(|r| Ok((r.small()?, r.float()?, r.float()?)))? };
-    r.end("statistics")?;
-    Ok(statistics)
+    let (rows, columns) = (r.float()?, r.list(|r| Ok((r.small()?, r.float()?, r.float()?)))?);
+    let mut distributions = Vec::new();
+    while !r.is_at_end() {
+        distributions.push(r.distribution()?);
+    }
+    Ok(TableStatistics { rows, columns, distributions })
 }
 
 /// Encodes an entry of the change log: the ids of the changed descriptors.

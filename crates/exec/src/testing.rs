@@ -49,7 +49,7 @@ pub enum Stored {
 pub fn recode(kind: Stored, bytes: &[u8]) -> Result<Vec<u8>> {
     match kind {
         Stored::Descriptor => encoding::encode(&encoding::decode(bytes)?),
-        Stored::Statistics => Ok(encoding::encode_statistics(&encoding::decode_statistics(bytes)?)),
+        Stored::Statistics => encoding::encode_statistics(&encoding::decode_statistics(bytes)?),
         Stored::Change => Ok(encoding::encode_change(&encoding::decode_change(bytes)?)),
         Stored::Counter => Ok(keys::encode_u64(keys::decode_u64(bytes)?)),
         Stored::AdvisoryLock => crate::advisory::recode(bytes),

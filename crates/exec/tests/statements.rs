@@ -110,10 +110,19 @@ async fn nothing_that_the_first_release_lacks_is_stored_during_an_upgrade() {
         "SELECT pg_stat_statements_reset()",
         "CREATE VIEW v AS SELECT pg_stat_statements_reset()::text",
         "CREATE VIEW v AS SELECT calls FROM pg_stat_statements",
+        "CREATE DOMAIN d AS int",
+        "CREATE TABLE p (a int) PARTITION BY LIST (a)",
+        "CREATE TABLE t (a int[]); CREATE INDEX ON t USING gin (a)",
+        "CREATE TABLE t (a int); CREATE TABLE u (b t)",
     ] {
         assert_eq!(client.code(refused).await, "55000", "{refused}");
     }
     assert_eq!(client.code("SELECT calls FROM pg_stat_statements").await, "00000");
+    let known = "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id serial PRIMARY KEY, e e[], j jsonb UNIQUE);
+        INSERT INTO t (e) SELECT '{a}' FROM generate_series(1, 9); ANALYZE t";
+    client.rows(known).await;
+    let histograms = "SELECT concat_ws(' ', count(*), count(histogram_bounds)) FROM pg_stats";
+    assert_eq!(world.client().await.one(histograms).await, "3 0");
     world.client().await.rows("CREATE VIEW v AS SELECT calls FROM pg_stat_statements").await;
 }
 

@@ -1,6 +1,7 @@
 //! [`Descriptor`]: an object of the catalog. Descriptors are immutable values behind `Arc`; a change makes a new
 //! version.
 
+mod distribution;
 mod index_method;
 mod inheritance;
 mod objects;
@@ -12,6 +13,7 @@ mod types;
 
 use std::sync::Arc;
 
+pub use distribution::*;
 pub use index_method::*;
 pub use inheritance::*;
 pub use objects::*;

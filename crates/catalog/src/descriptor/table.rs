@@ -293,6 +293,8 @@ pub struct TableStatistics {
     pub rows: f64,
     /// Distinct values by column id, and the fraction of NULLs.
     pub columns: Vec<(ColumnId, f64, f64)>,
+    /// The values of some columns.
+    pub distributions: Vec<super::Distribution>,
 }
 
 impl TableDescriptor {

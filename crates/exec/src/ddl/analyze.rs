@@ -1,20 +1,19 @@
-//! ANALYZE: counts rows, distinct values and NULLs for the planner. Also LOCK TABLE.
+//! ANALYZE: collects the statistics of tables for the planner. Also LOCK TABLE.
 
 use std::sync::Arc;
 
-use base::map::HashSet;
+use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::{Datum, Error, Result};
+use datum::{Error, Result};
 use proto::{LockOptions, LockStrength, LockWait};
 use sql::plan::LockWaitPolicy;
 use sql::statement::TableLockMode;
 
 use super::Ddl;
+use super::sample::Sample;
 use crate::api::Severity;
-
-/// Distinct values are counted up to this number, and extrapolated beyond it.
-const DISTINCT_MAX: usize = 20_000;
+use crate::error::out_of_memory;
 
 impl Ddl<'_> {
     /// ANALYZE. Without tables: all tables of the database.
@@ -33,38 +32,18 @@ impl Ddl<'_> {
                 self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message));
                 continue;
             }
-            let mut rows = 0u64;
-            let width = table.columns.len();
-            let mut seen: Vec<HashSet<Datum>> = vec![HashSet::default(); width];
-            let mut nulls = vec![0u64; width];
-            // The number of rows that were read when the column reached DISTINCT_MAX.
-            let mut full: Vec<Option<u64>> = vec![None; width];
+            let mut sample = Sample::new(table.columns.len());
             let mut cx = self.cx();
+            let mut memory = cx.state.memory.reservation();
             let mut scan = super::rewrite::TableScan::new(&table, &mut cx)?;
             while let Some(batch) = scan.next(&mut cx).await? {
-                for row in batch.rows() {
-                    rows += 1;
-                    for (i, value) in row.iter().enumerate() {
-                        if value.is_null() {
-                            nulls[i] += 1;
-                        } else if full[i].is_none() {
-                            seen[i].insert(value.clone());
-                            if seen[i].len() >= DISTINCT_MAX {
-                                full[i] = Some(rows);
-                                seen[i] = HashSet::default();
-                            }
-                        }
-                    }
-                }
+                let grown = batch.rows().filter(|row| sample.add(row)).map(Sample::bytes_of).sum();
+                memory.grow(grown).map_err(out_of_memory)?;
             }
-            let columns = table.columns.iter().enumerate().map(|(i, column)| {
-                let distinct = match full[i] {
-                    Some(at) => DISTINCT_MAX as f64 * rows as f64 / at as f64,
-                    None => seen[i].len() as f64,
-                };
-                (column.id, distinct, if rows == 0 { 0.0 } else { nulls[i] as f64 / rows as f64 })
-            });
-            let statistics = TableStatistics { rows: rows as f64, columns: columns.collect() };
+            let mut statistics = sample.statistics(&table);
+            if !self.node.version.is_active(Version::PLACEMENT) {
+                statistics.distributions.clear();
+            }
             self.tx.put_statistics(table.id, statistics)?;
         }
         Ok(())

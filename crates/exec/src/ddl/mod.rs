@@ -26,6 +26,7 @@ mod rewrite;
 mod roles;
 mod routine_dependencies;
 mod routines;
+mod sample;
 mod temporary;
 mod triggers;
 mod truncate;

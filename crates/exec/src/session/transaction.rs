@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base::map::HashSet;
+use base::version::Version;
 use base::{Span, Timestamp};
 use catalog::{Descriptor, DescriptorId, RelationKind, Snapshot, TableDescriptor, TableStatistics, encoding};
 use datum::error::sqlstate;
@@ -360,7 +361,7 @@ impl Tx {
 
     /// Writes a table's statistics, which become visible with the next version of the catalog.
     pub fn put_statistics(&mut self, id: DescriptorId, statistics: TableStatistics) -> Result<()> {
-        self.txn.put(catalog::keys::statistics(id), encoding::encode_statistics(&statistics))?;
+        self.txn.put(catalog::keys::statistics(id), encoding::encode_statistics(&statistics)?)?;
         let private = match self.catalog.get(id).cloned() {
             Some(descriptor) => self.is_private(&descriptor),
             None => false,
@@ -431,6 +432,19 @@ impl Tx {
         Ok(at)
     }
 
+    /// During an upgrade, the catalog must stay readable for the nodes of the first release.
+    fn check_cluster_version(&self, node: &Node) -> Result<()> {
+        if node.version.is_active(Version::PLACEMENT) {
+            return Ok(());
+        }
+        for descriptor in self.changed.iter().filter_map(|id| self.catalog.get(*id)) {
+            if let Some(feature) = encoding::unknown_to_first_release(descriptor)? {
+                node.require_version(Version::PLACEMENT, feature)?;
+            }
+        }
+        Ok(())
+    }
+
     /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or the read timestamp if
     /// nothing was written. An error comes with the conflict that a retry should wait for.
     pub async fn commit(
@@ -443,6 +457,7 @@ impl Tx {
             self.txn.put(key, value).map_err(|error| (error, None))?;
         }
         if self.has_ddl() {
+            self.check_cluster_version(node).map_err(|error| (error, None))?;
             let base = self.has_shared_ddl().then_some(self.base_version);
             match stored_catalog::publish(&mut self.txn, base, &self.changed).await {
                 Ok(published) => version = Some(published),

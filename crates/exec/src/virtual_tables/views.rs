@@ -4,7 +4,7 @@ use catalog::system_tables::pg_catalog::*;
 use catalog::{RelationKind, TableDescriptor};
 use datum::{Batch, Datum, Result};
 
-use super::rows::{Rows, optional, shown_columns, shown_indexes, text};
+use super::rows::{Rows, shown_columns, shown_indexes, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
 
 /// The tables of this file.
@@ -91,7 +91,7 @@ fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// The statistics of ANALYZE: distinct values, and the fraction of NULLs. Only for columns that the current user may
+/// The statistics of ANALYZE: distinct values, NULLs, common values and histograms. Only for columns that the current user may
 /// read in all rows.
 fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STATS);
@@ -108,6 +108,19 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
             } else {
                 *distinct
             };
+            let ty = column.ty.ty;
+            let values = found.distributions.iter().find(|known| (known.column, known.ty) == (column.id, ty));
+            let (common, bounds) = values.map_or((&[][..], &[][..]), |known| (&known.common, &known.bounds));
+            let shown = |items: Vec<Datum>| match ty.array_of().filter(|_| !items.is_empty()) {
+                Some(array) => {
+                    let (settings, mut out) = (datum::expr::default_settings(), Vec::new());
+                    datum::text::to_text(&Datum::array(ty, items), array, settings, &mut out);
+                    text(&String::from_utf8_lossy(&out))
+                }
+                None => Datum::Null,
+            };
+            let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32)).collect();
+            let fractions = (!common.is_empty()).then(|| Datum::array(datum::Type::Float4, fractions));
             rows.push([
                 ("schemaname", ctx.schema_name(table.schema)),
                 ("tablename", text(&table.name)),
@@ -116,7 +129,9 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("avg_width", Datum::Int4(i32::from(column.ty.ty.len().max(16)))),
                 ("n_distinct", Datum::Float4(distinct as f32)),
                 ("correlation", Datum::Null),
-                ("most_common_vals", optional(None::<&str>)),
+                ("most_common_vals", shown(common.iter().map(|(value, _)| value.clone()).collect())),
+                ("most_common_freqs", fractions.unwrap_or_default()),
+                ("histogram_bounds", shown(bounds.to_vec())),
             ]);
         }
     }

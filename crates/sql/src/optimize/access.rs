@@ -115,7 +115,6 @@ fn path(
     let mut bounds = vec![KeyBounds::default()];
     let mut narrowed = !enforced.is_empty();
     let mut pinned = 0;
-    let mut kept: f64 = enforced.iter().map(|i| planner.selectivity(&wanted.conds[*i])).product();
     let mut exprs = wanted.special.keys(index.id).iter();
     let mut unique = index.unique;
     for key in &index.keys {
@@ -125,11 +124,9 @@ fn path(
         };
         let Some(column) = column else { break };
         let of_column = || sargs.iter().filter(|s| s.1 == column);
-        let select = |i: usize| planner.selectivity(&wanted.conds[i]);
         if let Some((i, _, Sarg::Equal(value))) = of_column().find(|s| matches!(s.2, Sarg::Equal(_))) {
             bounds.iter_mut().for_each(|b| b.eq.push(value.clone()));
             enforced.push(*i);
-            kept *= select(*i);
             pinned += 1;
             continue;
         }
@@ -142,7 +139,6 @@ fn path(
             };
             bounds = bounds.iter().flat_map(|b| items.iter().map(move |item| with(b, item))).collect();
             enforced.push(*i);
-            kept *= select(*i);
             pinned += 1;
             continue;
         }
@@ -150,13 +146,11 @@ fn path(
         if let Some((i, array)) = of_column().find_map(|s| Some((s.0, s.2.as_array(wanted, column)?))) {
             bounds.iter_mut().for_each(|b| b.any = Some(array.clone()));
             enforced.push(i);
-            kept *= select(i);
             break;
         }
         if let Some((i, ..)) = of_column().find(|s| matches!(s.2, Sarg::Null)) {
             bounds.iter_mut().for_each(|b| b.is_null = true);
             enforced.push(*i);
-            kept *= select(*i);
             break;
         }
         let mut ranged = false;
@@ -174,7 +168,6 @@ fn path(
             if free {
                 bounds.iter_mut().for_each(place);
                 enforced.push(*i);
-                kept *= select(*i);
                 ranged = true;
             }
         }
@@ -188,7 +181,6 @@ fn path(
             };
             bounds = bounds.iter().flat_map(|b| parts.iter().map(move |part| with(b, part))).collect();
             enforced.push(*i);
-            kept *= select(*i);
             ranged = true;
         }
         if !ranged
@@ -203,7 +195,6 @@ fn path(
                 b.upper = after_all_with(prefix).map(|end| bound(end, false));
             }
             narrowed = true;
-            kept *= select(*i);
         }
         break;
     }
@@ -215,15 +206,14 @@ fn path(
         // Every bucket has its own order.
         alternatives *= usize::from(buckets);
     }
+    let kept = planner.selectivity_of_all(enforced.iter().map(|i| &wanted.conds[*i]));
     let mut matched = (rows * kept).max(1.0);
     if unique && complete {
         matched = matched.min(bounds.len() as f64);
     }
     let direction = wanted.order.and_then(|order| serves(wanted, index, order, pinned, alternatives));
-    let rest: f64 = (0..wanted.conds.len())
-        .filter(|i| !enforced.contains(i))
-        .map(|i| planner.selectivity(&wanted.conds[i]))
-        .product();
+    let rest = (0..wanted.conds.len()).filter(|i| !enforced.contains(i));
+    let rest = planner.selectivity_of_all(rest.map(|i| &wanted.conds[i]));
     let mut scanned = matched;
     if let Some(limit) = wanted.limit
         && (wanted.order.is_none() || direction.is_some())

@@ -1,6 +1,7 @@
 //! Estimates of the number of rows that a tree gives.
 //!
 //! The formulas are System R's (Selinger et al., 1979): independence, uniform values, containment of join keys.
+//! Comparisons with constants use the statistics of their column, if it has some ([`super::distribution`]).
 
 use catalog::TableDescriptor;
 use datum::function::Comparison;
@@ -52,6 +53,9 @@ impl Planner<'_> {
 
     /// The selectivity of a condition: the fraction of rows that it keeps.
     pub(super) fn selectivity(&self, cond: &Expr) -> f64 {
+        if let Some(measured) = self.measured_selectivity(cond) {
+            return measured;
+        }
         let equal = |e: &Expr| match strip(e) {
             Expr::Column(id, _) => self.distinct(*id).map_or(EQUAL, |d| 1.0 / d),
             _ => EQUAL,
@@ -59,7 +63,7 @@ impl Planner<'_> {
         match cond {
             Expr::Const(Datum::Bool(true), _) => 1.0,
             Expr::Const(..) => 0.0,
-            Expr::And(parts) => parts.iter().map(|p| self.selectivity(p)).product(),
+            Expr::And(parts) => self.selectivity_of_all(parts),
             Expr::Or(parts) => 1.0 - parts.iter().map(|p| 1.0 - self.selectivity(p)).product::<f64>(),
             Expr::Not(inner) => (1.0 - self.selectivity(inner)).max(0.01),
             Expr::IsNull(_) => 0.05,
@@ -91,10 +95,7 @@ impl Planner<'_> {
             Rel::Scan { table, .. } => self.table_rows(table),
             Rel::Virtual { .. } => 200.0,
             Rel::Functions { .. } => 100.0,
-            Rel::Filter { input, conds } => {
-                let kept: f64 = conds.iter().map(|c| self.selectivity(c)).product();
-                (self.rows(input) * kept).max(1.0)
-            }
+            Rel::Filter { input, conds } => (self.rows(input) * self.selectivity_of_all(conds)).max(1.0),
             Rel::Project { input, .. }
             | Rel::Sort { input, .. }
             | Rel::Window { input, .. }

@@ -405,7 +405,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let map = positions(cols);
         let left: Vec<&Expr> =
             parts.iter().enumerate().filter(|(i, _)| !path.enforced.contains(i)).map(|(_, c)| c).collect();
-        let kept: f64 = parts.iter().map(|c| self.planner.selectivity(c)).product();
+        let kept = self.planner.selectivity_of_all(parts.iter());
         let left: Vec<Expr> = left.into_iter().map(|c| self.expr(c, &map)).collect::<Result<_>>()?;
         let filter = match left.len() {
             0 => None,

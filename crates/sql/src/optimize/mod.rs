@@ -11,6 +11,7 @@
 
 mod access;
 mod alternatives;
+mod distribution;
 mod estimate;
 mod inline;
 mod inverted;
