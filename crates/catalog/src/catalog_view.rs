@@ -70,6 +70,10 @@ pub trait CatalogView: Send + Sync {
     fn type_name(&self, ty: datum::ColumnType) -> String {
         ty.ty.to_string()
     }
+    /// An extension of the current database.
+    fn extension(&self, _name: &str) -> Option<Arc<crate::ExtensionDescriptor>> {
+        None
+    }
     /// What the session may do; `None` if the system itself binds a text.
     fn rights(&self) -> Option<&Rights> {
         None

@@ -99,6 +99,14 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
                 w.list(&d.admin_of, |w, id| w.id(*id));
             }
         }
+        Descriptor::Extension(d) => {
+            w.byte(26);
+            w.id(d.id);
+            w.id(d.database);
+            w.id(d.schema);
+            w.text(&d.name);
+            w.text(&d.owner);
+        }
         Descriptor::Comment(id, text) => {
             w.byte(6);
             w.id(*id);
@@ -150,6 +158,16 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
                     8 => Some(TemporaryOwner { node: r.uint()?, process: r.uint()?, since: r.uint()? }),
                     _ => None,
                 },
+            }
+            .into(),
+        ),
+        26 => Descriptor::Extension(
+            ExtensionDescriptor {
+                id: r.id()?,
+                database: r.id()?,
+                schema: r.id()?,
+                name: r.text()?,
+                owner: r.text()?,
             }
             .into(),
         ),

@@ -149,7 +149,10 @@ impl CatalogView for SessionCatalog {
         {
             return None;
         }
-        self.snapshot.table(schema, name).cloned()
+        // The views of this extension are in pg_catalog, and are also found in the extension's schema.
+        let is_member = matches!(name, "pg_stat_statements" | "pg_stat_statements_info")
+            && self.extension("pg_stat_statements").is_some_and(|extension| extension.schema == schema);
+        self.snapshot.table(if is_member { system::PG_CATALOG } else { schema }, name).cloned()
     }
 
     fn table_by_id(&self, id: DescriptorId) -> Option<Arc<TableDescriptor>> {
@@ -183,6 +186,10 @@ impl CatalogView for SessionCatalog {
             Relation::Index(table, index) => Some((self.snapshot.table_by_id(table)?.clone(), index)),
             _ => None,
         }
+    }
+
+    fn extension(&self, name: &str) -> Option<Arc<ExtensionDescriptor>> {
+        self.snapshot.extension(self.database, name).cloned()
     }
 
     fn rights(&self) -> Option<&Rights> {

@@ -38,6 +38,8 @@ pub struct Snapshot {
     /// Types by the OID of their array type.
     array_types: OrdMap<DescriptorId, DescriptorId>,
     roles: OrdMap<String, DescriptorId>,
+    /// Extensions by database and name.
+    extensions: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Indexes by their OID, which is not the id of a descriptor.
     index_oids: OrdMap<DescriptorId, (DescriptorId, IndexId)>,
     comments: OrdMap<DescriptorId, DescriptorId>,
@@ -90,6 +92,9 @@ impl Snapshot {
             }
             Descriptor::Role(d) => {
                 self.roles.insert(d.name.clone(), id);
+            }
+            Descriptor::Extension(d) => {
+                self.extensions.insert((d.database, d.name.clone()), id);
             }
             Descriptor::Comment(on, _) => {
                 self.comments.insert(*on, id);
@@ -157,6 +162,12 @@ impl Snapshot {
             }
             Descriptor::Role(d) => {
                 self.roles.remove(&d.name);
+            }
+            Descriptor::Extension(d) => {
+                let name = (d.database, d.name.clone());
+                if self.extensions.get(&name) == Some(&id) {
+                    self.extensions.remove(&name);
+                }
             }
             Descriptor::Comment(on, _) => {
                 self.comments.remove(on);
@@ -436,6 +447,22 @@ impl Snapshot {
                 ty.ty = self.present_type(ty.ty);
             }
         }
+    }
+
+    /// An extension that CREATE EXTENSION has added to a database.
+    pub fn extension(&self, database: DescriptorId, name: &str) -> Option<&Arc<ExtensionDescriptor>> {
+        if self.extensions.is_empty() {
+            return None;
+        }
+        match self.get(*self.extensions.get(&(database, name.to_owned()))?) {
+            Some(Descriptor::Extension(extension)) => Some(extension),
+            _ => None,
+        }
+    }
+
+    /// All such extensions of a database.
+    pub fn extensions(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<ExtensionDescriptor>> {
+        datum::extensions::EXTENSIONS.iter().filter_map(move |known| self.extension(database, known.name))
     }
 
     /// A role by name.

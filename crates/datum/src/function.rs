@@ -90,7 +90,7 @@ pub enum Comparison {
 
 impl Comparison {
     /// Its operator.
-    pub fn symbol(self) -> &'static str {
+    pub const fn symbol(self) -> &'static str {
         match self {
             Comparison::Eq => "=",
             Comparison::Ne => "<>",

@@ -3,7 +3,9 @@
 //! A [`TermQuery`] may match too many values, but never too few. The reader of an index checks the condition again for
 //! each row. So a term may be a hash, or the first bytes of a long value. Terms are stored: their bytes never change.
 
+use crate::extensions::{citext, hstore, trigram};
 use crate::function::{Comparison, Function};
+use crate::search::{self, Terms};
 use crate::{Datum, Jsonb, Result, key};
 
 /// Longer terms are cut.
@@ -14,6 +16,7 @@ const VALUE: u8 = b'v';
 const NO_ELEMENTS: u8 = b'e';
 const JSON_KEY: u8 = b'k';
 const JSON_PATH: u8 = b'p';
+const TEXT: u8 = b't';
 
 /// How a value is divided into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +29,12 @@ pub enum TermClass {
     Jsonb,
     /// Each scalar of a document with its path.
     JsonbPath,
+    /// The lexemes of a tsvector.
+    Lexemes,
+    /// The trigrams of a text.
+    Trigrams,
+    /// The keys of an hstore.
+    Keys,
 }
 
 /// A condition on the terms of a value.
@@ -58,13 +67,19 @@ pub enum TermOperator {
     HasAnyKey,
     /// `?&`
     HasAllKeys,
+    /// `@@`
+    Matches,
+    /// LIKE and ILIKE.
+    Like,
+    /// `%`, `%>` and `%>>` of pg_trgm. With a threshold of 0 they hold for all texts, which the terms do not say.
+    Similar,
 }
 
 impl TermClass {
     /// The operator that a function stands for, if this class supports it. `is_left`: the indexed value is the first
     /// argument.
     pub fn operator(self, function: &Function, is_left: bool) -> Option<TermOperator> {
-        use TermClass::{Array, Jsonb, JsonbPath, Scalar};
+        use TermClass::{Array, Jsonb, JsonbPath, Keys, Lexemes, Scalar, Trigrams};
         Some(match (self, function.name, is_left) {
             (Scalar, ..) => {
                 let comparison = function.comparison.filter(|found| *found != Comparison::Ne)?;
@@ -80,6 +95,15 @@ impl TermClass {
             (Jsonb, "jsonb_exists", true) => TermOperator::HasKey,
             (Jsonb, "jsonb_exists_any", true) => TermOperator::HasAnyKey,
             (Jsonb, "jsonb_exists_all", true) => TermOperator::HasAllKeys,
+            (Lexemes, "ts_match_vq", true) | (Lexemes, "ts_match_qv", false) => TermOperator::Matches,
+            (Trigrams, "textlike" | "texticlike", true) => TermOperator::Like,
+            (Trigrams, ..) if matches!(function.operator, Some("%" | "<%" | "%>" | "<<%" | "%>>")) => {
+                TermOperator::Similar
+            }
+            (Keys, "exist", true) => TermOperator::HasKey,
+            (Keys, "exists_any", true) => TermOperator::HasAnyKey,
+            (Keys, "exists_all", true) => TermOperator::HasAllKeys,
+            (Keys, "hs_contains", true) | (Keys, "hs_contained", false) => TermOperator::Contains,
             _ => return None,
         })
     }
@@ -99,6 +123,9 @@ impl TermClass {
                     out.push(vec![NO_ELEMENTS]);
                 }
             }
+            TermClass::Lexemes => out = terms_of(TEXT, search::vector_terms(value)),
+            TermClass::Trigrams => out = terms_of(TEXT, trigram::text_terms(&text_of(value)?)),
+            TermClass::Keys => out = terms_of(JSON_KEY, hstore::key_terms(value)),
             TermClass::JsonbPath => out = path_terms(value)?,
             TermClass::Jsonb => {
                 out = path_terms(value)?;
@@ -146,8 +173,14 @@ impl TermClass {
             (TermClass::Jsonb | TermClass::JsonbPath, TermOperator::Contains) => {
                 TermQuery::And(each(path_terms(operand)?))
             }
-            (TermClass::Jsonb, TermOperator::HasKey | TermOperator::HasAllKeys) => TermQuery::And(keys()),
-            (TermClass::Jsonb, TermOperator::HasAnyKey) => TermQuery::Or(keys()),
+            (TermClass::Jsonb | TermClass::Keys, TermOperator::HasKey | TermOperator::HasAllKeys) => {
+                TermQuery::And(keys())
+            }
+            (TermClass::Jsonb | TermClass::Keys, TermOperator::HasAnyKey) => TermQuery::Or(keys()),
+            (TermClass::Keys, TermOperator::Contains) => TermQuery::And(each(self.terms(operand)?)),
+            (_, TermOperator::Matches) => search::query_terms(operand).into(),
+            (_, TermOperator::Like) => trigram::like_terms(&text_of(operand)?).into(),
+            (_, TermOperator::Similar) => trigram::similar_terms(&text_of(operand)?).into(),
             _ => TermQuery::All,
         })
     }
@@ -157,6 +190,34 @@ impl TermQuery {
     /// The value has this term.
     pub fn term(term: Vec<u8>) -> TermQuery {
         TermQuery::Between(term.clone(), term)
+    }
+}
+
+impl From<Terms> for TermQuery {
+    fn from(terms: Terms) -> TermQuery {
+        match terms {
+            Terms::All => TermQuery::All,
+            Terms::Term(text) => TermQuery::term(term(TEXT, text.as_bytes())),
+            Terms::Prefix(text) => {
+                let first = term(TEXT, text.as_bytes());
+                // UTF-8 has no byte 0xff.
+                TermQuery::Between(first.clone(), [first, vec![0xff]].concat())
+            }
+            Terms::And(parts) => TermQuery::And(parts.into_iter().map(TermQuery::from).collect()),
+            Terms::Or(parts) => TermQuery::Or(parts.into_iter().map(TermQuery::from).collect()),
+        }
+    }
+}
+
+fn terms_of(kind: u8, texts: Vec<String>) -> Vec<Vec<u8>> {
+    texts.iter().map(|text| term(kind, text.as_bytes())).collect()
+}
+
+/// A value of text or citext.
+fn text_of(value: &Datum) -> Result<std::borrow::Cow<'_, str>> {
+    match value {
+        Datum::Packed(_, bytes) => citext::spelling(bytes).map(Into::into),
+        other => crate::functions::get::txt(other).map(Into::into),
     }
 }
 

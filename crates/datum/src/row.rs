@@ -268,6 +268,7 @@ fn loses_in_key(datum: &Datum) -> bool {
             let canonical = Interval::from_span(i.span());
             (canonical.months, canonical.days, canonical.micros) != (i.months, i.days, i.micros)
         }
+        Datum::Packed(ty, bytes) => ty.key(bytes).len() < bytes.len(),
         Datum::Jsonb(j) => loses_jsonb(j),
         Datum::Array(array) => {
             array.items.iter().any(loses_in_key) || (array.items.is_empty() && array.lower != 1)

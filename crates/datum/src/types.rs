@@ -387,6 +387,10 @@ impl Type {
             // `char` is SQL's character; pg_catalog's own "char" needs the quotes.
             "char" => Type::Bpchar,
             other => {
+                // The types of extensions are in other schemas.
+                if crate::extensions::type_named(other).is_some() {
+                    return None;
+                }
                 if let Some(element) = other.strip_prefix('_') {
                     return all_types().find(|facts| facts.name == element)?.ty.array_of();
                 }
@@ -508,7 +512,7 @@ mod tests {
 
     #[test]
     fn types_are_found_by_oid_and_name() {
-        for facts in all_types() {
+        for facts in all_types().filter(|facts| crate::extensions::of_member(facts.oid).is_none()) {
             assert_eq!(facts.ty.facts().oid, facts.oid, "{facts:?}");
             assert_eq!(Type::from_oid(facts.oid), Some(facts.ty));
             if facts.ty != Type::Char {

@@ -41,7 +41,7 @@ async fn statements_that_differ_in_constants_share_a_row() {
         AND userid = 'root'::regrole) FROM pg_stat_statements";
     assert_eq!(root.one(times).await, "t");
     assert_eq!(root.rows("SELECT * FROM pg_stat_statements").await[0].len(), 43);
-    assert_eq!(root.code("CREATE EXTENSION hstore").await, "0A000");
+    assert_eq!(root.code("CREATE EXTENSION postgis").await, "0A000");
 }
 
 #[tokio::test]

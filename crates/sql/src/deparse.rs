@@ -38,6 +38,10 @@ pub trait ShownNames {
     }
     /// A user's type, by the parts of its name.
     fn user_type(&self, name: &[ast::Name]) -> Option<String>;
+    /// The schema of an extension, if the search path lacks it.
+    fn extension_schema(&self, _extension: &datum::extensions::Extension) -> Option<String> {
+        None
+    }
 }
 
 /// How stored text is printed.
@@ -164,7 +168,12 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
         .map(|(at, key)| {
             let class = match index.method.class(at) {
                 "" => String::new(),
-                class => format!(" {class}"),
+                class => {
+                    let known = catalog::OPERATOR_CLASSES.iter().find(|known| known.name == class);
+                    let extension = known.and_then(|known| datum::extensions::named(known.extension?));
+                    let schema = extension.and_then(|extension| style.names?.extension_schema(extension));
+                    schema.map_or_else(|| format!(" {class}"), |schema| format!(" {schema}.{class}"))
+                }
             };
             index_key(table, key, style) + &class + direction(key.desc, key.nulls_first)
         })

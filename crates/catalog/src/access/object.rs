@@ -182,6 +182,10 @@ impl Snapshot {
                 Descriptor::Type(t) => {
                     (ObjectKind::Type, "type", &t.name, &t.owner, Some(t.schema), t.database)
                 }
+                // An extension has an owner, but no privileges. No statement grants any.
+                Descriptor::Extension(e) => {
+                    (ObjectKind::Type, "extension", &e.name, &e.owner, None, e.database)
+                }
                 _ => return None,
             }
         };

@@ -39,7 +39,7 @@ pub struct OperatorClass {
     pub oid: u32,
     /// The type that it indexes, or `anyarray`, `anyrange`, `anymultirange`.
     pub input: &'static str,
-    /// The OID of that type; 0 for a type of an extension.
+    /// The OID of that type.
     pub input_oid: u32,
     /// It applies if CREATE INDEX names no class.
     pub is_default: bool,
@@ -68,16 +68,16 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gin", "array_ops", 10064), ("anyarray", 2277), true, None, Some(TermClass::Array)),
     class(("gin", "jsonb_ops", 10090), ("jsonb", 3802), true, None, Some(TermClass::Jsonb)),
     class(("gin", "jsonb_path_ops", 10091), ("jsonb", 3802), false, None, Some(TermClass::JsonbPath)),
-    class(("gin", "tsvector_ops", 10073), ("tsvector", 3614), true, None, None),
-    class(("gin", "gin_trgm_ops", 10200), ("text", 25), false, Some("pg_trgm"), None),
-    class(("gin", "gin_hstore_ops", 10201), ("hstore", 0), true, Some("hstore"), None),
-    class(("gist", "tsvector_ops", 10072), ("tsvector", 3614), true, None, None),
+    class(("gin", "tsvector_ops", 10073), ("tsvector", 3614), true, None, Some(TermClass::Lexemes)),
+    class(("gin", "gin_trgm_ops", 10200), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
+    class(("gin", "gin_hstore_ops", 10201), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
+    class(("gist", "tsvector_ops", 10072), ("tsvector", 3614), true, None, Some(TermClass::Lexemes)),
     class(("gist", "tsquery_ops", 10075), ("tsquery", 3615), true, None, None),
     class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, None),
     class(("gist", "multirange_ops", 10082), ("anymultirange", 4537), true, None, None),
     class(("gist", "inet_ops", 10019), ("inet", 869), false, None, None),
-    class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), None),
-    class(("gist", "gist_hstore_ops", 10203), ("hstore", 0), true, Some("hstore"), None),
+    class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
+    class(("gist", "gist_hstore_ops", 10203), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
     class(("spgist", "text_ops", 10086), ("text", 25), true, None, None),
     class(("spgist", "range_ops", 10079), ("anyrange", 3831), true, None, None),
     class(("spgist", "inet_ops", 10020), ("inet", 869), true, None, None),
@@ -135,6 +135,16 @@ impl IndexMethod {
     /// The operator class of a key; empty for the default.
     pub fn class(&self, key: usize) -> &str {
         self.classes.get(key).map_or("", String::as_str)
+    }
+
+    /// The extension that has the operator class of a key of this type.
+    pub fn extension(&self, key: usize, ty: Type) -> Option<&'static str> {
+        match (OperatorClass::find(&self.name, self.class(key), ty), self.name.as_str()) {
+            (Some(class), _) => class.extension,
+            (None, "gin") => Some("btree_gin"),
+            (None, "gist") => Some("btree_gist"),
+            _ => None,
+        }
     }
 
     /// The terms that an inverted index makes of a key of this type. `None` if its class has no terms for the type.

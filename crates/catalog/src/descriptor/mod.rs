@@ -2,6 +2,7 @@
 //! version.
 
 mod distribution;
+mod extension;
 mod index_method;
 mod inheritance;
 mod objects;
@@ -14,6 +15,7 @@ mod types;
 use std::sync::Arc;
 
 pub use distribution::*;
+pub use extension::*;
 pub use index_method::*;
 pub use inheritance::*;
 pub use objects::*;
@@ -50,6 +52,8 @@ pub enum Descriptor {
     Type(Arc<TypeDescriptor>),
     /// A role.
     Role(Arc<RoleDescriptor>),
+    /// An extension.
+    Extension(Arc<ExtensionDescriptor>),
     /// COMMENT ON an object that cannot store it in its own descriptor: the object's id, and the text.
     Comment(DescriptorId, String),
     /// Defaults of settings for a database, a role, or a role in a database.

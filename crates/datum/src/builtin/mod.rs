@@ -74,10 +74,15 @@ builtins! {
     TstzMultirange => range::TSTZ_MULTI,
     Inet => inet::INET,
     Cidr => inet::CIDR,
+    TsVector => crate::search::types::TSVECTOR,
+    TsQuery => crate::search::types::TSQUERY,
+    Citext => crate::extensions::citext::CITEXT,
+    Hstore => crate::extensions::hstore::HSTORE,
 }
 
 /// The tables that [`crate::function`] merges into the registry.
-pub(crate) static PARTS: &[&Part] = &[&registry::PART];
+pub(crate) static PARTS: &[&Part] =
+    &[&registry::PART, &crate::search::registry::PART, &crate::extensions::registry::PART];
 
 /// A table of functions, in any order.
 pub(crate) struct Part {

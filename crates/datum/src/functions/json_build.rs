@@ -3,8 +3,10 @@
 
 use smol_str::SmolStr;
 
+use crate::builtin::Builtin;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::{EvalContext, with_stack};
+use crate::extensions::hstore;
 use crate::functions::json::push_string;
 use crate::functions::{get, invalid, scalars, to_text, too_large, type_of, value_bytes_max};
 use crate::json::Jsonb;
@@ -75,6 +77,7 @@ pub(crate) fn push_json(value: &Datum, ty: Type, out: &mut String, ctx: &EvalCon
             push_string(&moment_text(value, ty, ctx), out);
         }
         Datum::Json(s) => out.push_str(s),
+        Datum::Packed(Builtin::Hstore, _) => out.push_str(&hstore::object_text(value)?),
         Datum::Jsonb(j) => out.push_str(&super::json::written(j)),
         Datum::Array(_) | Datum::Record(_) => push_parts(value, ",", out, ctx)?,
         other => push_string(&to_text(other, ty, ctx)?, out),
@@ -136,6 +139,7 @@ pub(crate) fn to_jsonb_value(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> 
             Jsonb::String(SmolStr::from(moment_text(value, ty, ctx)))
         }
         Datum::Json(s) => Jsonb::parse(s)?,
+        Datum::Packed(Builtin::Hstore, _) => Jsonb::parse(&hstore::object_text(value)?)?,
         Datum::Jsonb(j) => (**j).clone(),
         Datum::Array(array) => Jsonb::Array(
             array

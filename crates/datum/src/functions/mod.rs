@@ -16,6 +16,7 @@ pub mod array;
 pub mod bytes;
 pub mod compare;
 pub mod datetime;
+pub(crate) mod declare;
 pub mod encoding;
 pub mod enums;
 pub mod json;
@@ -25,6 +26,7 @@ pub mod math;
 pub mod misc;
 pub mod pattern;
 pub mod regexp;
+pub(crate) mod regexp_engine;
 pub mod registry;
 pub mod series;
 pub mod session;
@@ -322,6 +324,11 @@ pub(crate) fn cast_value(
     }
     if from == to.ty && to.typmod < 0 {
         return Ok(value);
+    }
+    if from.is_textual()
+        && let Some(oid) = value.as_str().and_then(|name| crate::search::config::object_oid(to.ty, name))
+    {
+        return oid.map(Datum::Oid);
     }
     if to.ty.is_object() && from.is_textual() {
         if let Datum::Text(s) = &value

@@ -1,26 +1,26 @@
 //! POSIX regular expressions: the `~` operators, substring, regexp_*.
 //!
 //! Patterns are PostgreSQL's "advanced" ones; [`translate`] rewrites them for the `regex` crate, which never takes
-//! more than linear time. Back references and look-around, which the crate lacks, are an error (0A000). One difference
+//! more than linear time. Only patterns with back references or look-around need backtracking ([`Regex`]). One difference
 //! remains: of several matching alternatives, the first one is taken, while PostgreSQL takes the longest.
 
 use std::cell::RefCell;
 use std::sync::Arc;
 
 use base::map::HashMap;
-use regex::{Regex, RegexBuilder};
 
 use crate::error::{Error, Result, sqlstate};
+use crate::functions::regexp_engine::{Captures, Flags, Match, Regex};
 use crate::functions::text::count;
 use crate::functions::{gather, invalid, pattern, scalars, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::Datum;
 
 scalars! {
-    textregexeq(s: txt, p: txt) => Ok(compile(p, "")?.is_match(s));
-    textregexne(s: txt, p: txt) => Ok(!compile(p, "")?.is_match(s));
-    texticregexeq(s: txt, p: txt) => Ok(compile(p, "i")?.is_match(s));
-    texticregexne(s: txt, p: txt) => Ok(!compile(p, "i")?.is_match(s));
+    textregexeq(s: txt, p: txt) => compile(p, "")?.is_match(s);
+    textregexne(s: txt, p: txt) => !compile(p, "")?.is_match(s)?;
+    texticregexeq(s: txt, p: txt) => compile(p, "i")?.is_match(s);
+    texticregexne(s: txt, p: txt) => !compile(p, "i")?.is_match(s)?;
     textregexsubstr(s: txt, p: txt) => substring(s, p);
     similar_substring(s: txt, p: txt, escape: txt) => substring(s, &pattern::similar(p, Some(escape))?);
     textregexreplace_noopt(s: txt, p: txt, with: txt) => replace(s, &*compile(p, "")?, with, 0, 1);
@@ -33,7 +33,7 @@ scalars! {
     regexp_count_no_start(s: txt, p: txt) => match_count(s, p, 1, "");
     regexp_count_no_flags(s: txt, p: txt, start: i4) => match_count(s, p, start, "");
     regexp_count(s: txt, p: txt, start: i4, flags: txt) => match_count(s, p, start, flags);
-    regexp_like_no_flags(s: txt, p: txt) => Ok(compile(p, "")?.is_match(s));
+    regexp_like_no_flags(s: txt, p: txt) => compile(p, "")?.is_match(s);
     regexp_like(s: txt, p: txt, flags: txt) => is_like(s, p, flags);
     regexp_instr_no_start(s: txt, p: txt) => instr(s, p, 1, 1, 0, "", 0);
     regexp_instr_no_n(s: txt, p: txt, start: i4) => instr(s, p, start, 1, 0, "", 0);
@@ -50,7 +50,7 @@ scalars! {
     regexp_split_to_array(s: txt, p: txt, flags: txt) => split_array(s, p, flags);
 }
 
-fn bad(what: &str) -> Error {
+pub(super) fn bad(what: &str) -> Error {
     Error::new(sqlstate::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {what}"))
 }
 
@@ -135,17 +135,15 @@ fn build(pattern: &str, flags: &str) -> Result<Regex> {
         }
         pattern = &rest[end + 1..];
     }
-    let translated = if options.literal { regex::escape(pattern) } else { translate(pattern, options)? };
-    RegexBuilder::new(&translated)
-        .case_insensitive(options.insensitive)
-        .dot_matches_new_line(!options.dot_excludes_newline)
-        .multi_line(options.lines)
-        .size_limit(16 << 20)
-        .build()
-        .map_err(|error| match error {
-            regex::Error::CompiledTooBig(_) => bad("regular expression is too complex"),
-            _ => bad(&describe(pattern)),
-        })
+    let (translated, backtracks) =
+        if options.literal { (regex::escape(pattern), false) } else { translate(pattern, options)? };
+    let flags = Flags {
+        insensitive: options.insensitive,
+        dot_matches_newline: !options.dot_excludes_newline,
+        lines: options.lines,
+        backtracks,
+    };
+    Regex::new(&translated, flags)?.ok_or_else(|| bad(&describe(pattern)))
 }
 
 /// PostgreSQL's message for a pattern that does not compile.
@@ -183,17 +181,39 @@ fn describe(pattern: &str) -> String {
     }
 }
 
-/// An advanced regular expression in the syntax of the `regex` crate.
-fn translate(pattern: &str, options: Options) -> Result<String> {
+/// A parenthesis that is open.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Open {
+    /// A group with this number.
+    Capturing(usize),
+    Plain,
+    LookAround,
+}
+
+/// An advanced regular expression in the syntax of the `regex` crate, and whether it needs backtracking.
+fn translate(pattern: &str, options: Options) -> Result<(String, bool)> {
     let chars: Vec<char> = pattern.chars().collect();
     let mut out = String::with_capacity(pattern.len() + 8);
     let mut i = 0;
-    let unsupported = |what: &str| Error::unsupported(format!("{what} in a regular expression"));
+    let (mut open, mut groups, mut looks, mut backtracks) = (Vec::<Open>::new(), 0, 0, false);
     // Whether something stands before to which a quantifier can apply.
     let mut atom = false;
     while i < chars.len() {
         let c = chars[i];
         match c {
+            '\\' if let Some((group, end)) = back_reference(&chars, i, groups) => {
+                if group > groups || looks > 0 || open.contains(&Open::Capturing(group)) {
+                    return Err(bad("invalid backreference number"));
+                }
+                out.push_str(&format!("(?:\\{group})"));
+                (i, atom, backtracks) = (end, true, true);
+                continue;
+            }
+            ')' => {
+                atom = open.pop() != Some(Open::LookAround);
+                looks -= usize::from(!atom);
+                out.push(')');
+            }
             '\\' => {
                 i = escape(&chars, i, false, &mut out)?;
                 atom = true;
@@ -214,6 +234,7 @@ fn translate(pattern: &str, options: Options) -> Result<String> {
                 let rest: String = chars[i + 1..].iter().take(3).collect();
                 if rest.starts_with("?:") {
                     out.push_str("(?:");
+                    open.push(Open::Plain);
                     i += 3;
                 } else if rest.starts_with("?#") {
                     while i < chars.len() && chars[i] != ')' {
@@ -221,12 +242,23 @@ fn translate(pattern: &str, options: Options) -> Result<String> {
                     }
                     i += 1;
                     continue;
-                } else if rest.starts_with("?=") || rest.starts_with("?!") || rest.starts_with("?<") {
-                    return Err(unsupported("look-around"));
+                } else if let Some(look) =
+                    ["?=", "?!", "?<=", "?<!"].iter().find(|look| rest.starts_with(**look))
+                {
+                    out.extend(["(", *look]);
+                    open.push(Open::LookAround);
+                    (i, looks, backtracks) = (i + 1 + look.len(), looks + 1, true);
                 } else if rest.starts_with('?') {
                     return Err(bad("quantifier operand invalid"));
+                } else if looks > 0 {
+                    // As in PostgreSQL, parentheses in a look-around do not capture.
+                    out.push_str("(?:");
+                    open.push(Open::Plain);
+                    i += 1;
                 } else {
                     out.push('(');
+                    groups += 1;
+                    open.push(Open::Capturing(groups));
                     i += 1;
                 }
                 atom = false;
@@ -307,7 +339,15 @@ fn translate(pattern: &str, options: Options) -> Result<String> {
         }
         i += 1;
     }
-    Ok(out)
+    Ok((out, backtracks))
+}
+
+/// The group that the escape at `i` refers to, and the index after it. A number with several digits is an octal escape,
+/// unless that many groups precede it.
+fn back_reference(chars: &[char], i: usize, groups: usize) -> Option<(usize, usize)> {
+    let digits: String = chars.iter().skip(i + 1).take_while(|c| c.is_ascii_digit()).collect();
+    let group = digits.parse().ok().filter(|group| !digits.starts_with('0') && *group <= groups.max(9))?;
+    Some((group, i + 1 + digits.len()))
 }
 
 /// Translates the escape at `i`; gives the index after it.
@@ -370,14 +410,13 @@ fn escape(chars: &[char], i: usize, in_class: bool, out: &mut String) -> Result<
             push(out, u32::from_str_radix(&digits, 16).map_err(|_| wrong())?)?;
             return Ok(end);
         }
-        '0' => {
+        '0'..='7' if c == '0' || chars.get(i + 2).is_some_and(char::is_ascii_digit) => {
             let end = (i + 2..chars.len().min(i + 4)).find(|&j| !('0'..='7').contains(&chars[j]));
             let end = end.unwrap_or(chars.len().min(i + 4));
             let digits: String = chars[i + 1..end].iter().collect();
             push(out, u32::from_str_radix(&digits, 8).map_err(|_| wrong())?)?;
             return Ok(end);
         }
-        '1'..='9' => return Err(Error::unsupported("a back reference in a regular expression")),
         c if c.is_alphanumeric() => return Err(wrong()),
         c => {
             out.push('\\');
@@ -498,44 +537,45 @@ fn start_offset(s: &str, start: i32) -> Result<Option<usize>> {
 }
 
 /// Matches one after the other, empty ones included, as PostgreSQL finds them.
-fn captures_from<'s>(regex: &Regex, s: &'s str, from: usize) -> impl Iterator<Item = regex::Captures<'s>> {
+fn captures_from<'s>(regex: &Regex, s: &'s str, from: usize) -> impl Iterator<Item = Result<Captures<'s>>> {
     let mut at = from;
     std::iter::from_fn(move || {
         if at > s.len() {
             return None;
         }
-        let captures = regex.captures_at(s, at)?;
+        let found = regex.captures_at(s, std::mem::replace(&mut at, usize::MAX)).transpose()?;
+        let Ok(captures) = &found else { return Some(found) };
         let whole = captures.get(0)?;
-        at = if whole.is_empty() {
+        at = if whole.as_str().is_empty() {
             whole.end() + s[whole.end()..].chars().next().map_or(1, char::len_utf8)
         } else {
             whole.end()
         };
-        Some(captures)
+        Some(found)
     })
 }
 
 fn substring(s: &str, pattern: &str) -> Result<Option<String>> {
     let regex = compile(pattern, "")?;
-    let Some(captures) = regex.captures(s) else { return Ok(None) };
+    let Some(captures) = regex.captures_at(s, 0)? else { return Ok(None) };
     let group = usize::from(captures.len() > 1);
     Ok(captures.get(group).map(|m| m.as_str().to_string()))
 }
 
 /// Groups of a match as regexp_match gives them: the whole match if the pattern has none.
-pub(crate) fn groups(captures: &regex::Captures<'_>) -> Datum {
-    let text = |m: Option<regex::Match<'_>>| m.map_or(Datum::Null, |m| Datum::text(m.as_str()));
+pub(crate) fn groups(captures: &Captures<'_>) -> Datum {
+    let text = |m: Option<Match<'_>>| m.map_or(Datum::Null, |m| Datum::text(m.as_str()));
     let items = if captures.len() == 1 {
         vec![text(captures.get(0))]
     } else {
-        captures.iter().skip(1).map(text).collect()
+        (1..captures.len()).map(|group| text(captures.get(group))).collect()
     };
     Datum::array(Type::Text, items)
 }
 
 fn first_match(s: &str, pattern: &str, flags: &str) -> Result<Option<Datum>> {
     let regex = compile_local(pattern, flags, "regexp_match", "regexp_matches")?;
-    Ok(regex.captures(s).map(|c| groups(&c)))
+    Ok(regex.captures_at(s, 0)?.map(|c| groups(&c)))
 }
 
 /// regexp_matches: one row for each match.
@@ -543,11 +583,11 @@ pub(crate) fn all_matches(s: &str, pattern: &str, flags: &str) -> Result<Vec<Dat
     let (flags, global) = split_flags(flags);
     let regex = compile(pattern, &flags)?;
     let limit = if global { usize::MAX } else { 1 };
-    gather(captures_from(&regex, s, 0).take(limit).map(|c| groups(&c)))
+    gather(captures_from(&regex, s, 0).take(limit).map(|c| c.map(|c| groups(&c))))?.into_iter().collect()
 }
 
 /// Appends a replacement: `\1` to `\9`, `\&`, `\\`.
-fn append_replacement(with: &str, captures: &regex::Captures<'_>, out: &mut String) {
+fn append_replacement(with: &str, captures: &Captures<'_>, out: &mut String) {
     let mut rest = with;
     while let Some(at) = rest.find('\\') {
         out.push_str(&rest[..at]);
@@ -578,6 +618,7 @@ fn replace(s: &str, regex: &Regex, with: &str, from: usize, n: usize) -> Result<
     let mut out = String::with_capacity(s.len());
     let mut copied = 0;
     for (i, captures) in captures_from(regex, s, from).enumerate() {
+        let captures = captures?;
         if n != 0 && i + 1 < n {
             continue;
         }
@@ -631,11 +672,13 @@ fn replace_from(
 fn match_count(s: &str, pattern: &str, start: i32, flags: &str) -> Result<i32> {
     let from = start_offset(s, start)?;
     let regex = compile_local(pattern, flags, "regexp_count", "")?;
-    Ok(from.map_or(0, |from| captures_from(&regex, s, from).count() as i32))
+    from.map_or(Ok(0), |from| {
+        captures_from(&regex, s, from).try_fold(0, |count, found| found.map(|_| count + 1))
+    })
 }
 
 fn is_like(s: &str, pattern: &str, flags: &str) -> Result<bool> {
-    Ok(compile_local(pattern, flags, "regexp_like", "")?.is_match(s))
+    compile_local(pattern, flags, "regexp_like", "")?.is_match(s)
 }
 
 /// The group of the `n`-th match from a position on.
@@ -645,12 +688,13 @@ fn nth_match<'s>(
     from: Option<usize>,
     n: i32,
     group: i32,
-) -> Result<Option<regex::Match<'s>>> {
+) -> Result<Option<Match<'s>>> {
     if group as usize >= regex.captures_len() {
         return Ok(None);
     }
     let Some(from) = from else { return Ok(None) };
-    Ok(captures_from(regex, s, from).nth(n as usize - 1).and_then(|c| c.get(group as usize)))
+    let mut found = captures_from(regex, s, from).zip(1..).skip_while(|(found, i)| found.is_ok() && *i < n);
+    Ok(found.next().map(|(found, _)| found).transpose()?.and_then(|c| c.get(group as usize)))
 }
 
 fn check(name: &str, value: i32, valid: bool) -> Result<()> {
@@ -679,8 +723,9 @@ fn substr(s: &str, pattern: &str, start: i32, n: i32, flags: &str, group: i32) -
 pub(crate) fn split(s: &str, pattern: &str, flags: &str, function: &str) -> Result<Vec<Datum>> {
     let regex = compile_local(pattern, flags, function, "")?;
     let mut copied = 0;
+    let mut failure = None;
     let mut pieces = gather(captures_from(&regex, s, 0).filter_map(|captures| {
-        let m = captures.get(0)?;
+        let m = captures.map_err(|error| failure = Some(error)).ok()?.get(0)?;
         if m.start() >= s.len() || m.end() <= copied {
             return None;
         }
@@ -689,7 +734,7 @@ pub(crate) fn split(s: &str, pattern: &str, flags: &str, function: &str) -> Resu
         Some(piece)
     }))?;
     pieces.push(Datum::text(&s[copied..]));
-    Ok(pieces)
+    failure.map_or(Ok(pieces), Err)
 }
 
 fn split_array(s: &str, pattern: &str, flags: &str) -> Result<Datum> {

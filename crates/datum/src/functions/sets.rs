@@ -10,6 +10,8 @@ use crate::functions::{arity, array, get, invalid, regexp};
 use crate::json::Jsonb;
 use crate::value::Datum;
 
+pub(crate) use crate::search::functions::ts_token_type;
+
 type Rows = Result<Vec<Vec<Datum>>>;
 
 /// Most rows of one call, since all are in memory at once.
@@ -218,6 +220,5 @@ session_sets! {
     pg_timezone_abbrevs;
     pg_options_to_table;
     pg_partition_tree;
-    ts_token_type;
     aclexplode;
 }

@@ -130,6 +130,9 @@ pub fn to_text(datum: &Datum, ty: Type, settings: &FormatSettings, out: &mut Vec
         Datum::Uuid(u) => write_uuid(u, out),
         Datum::Jsonb(j) => j.write(out),
         Datum::Oid(oid) => match (ty, *oid) {
+            (_, oid) if let Some(name) = crate::search::config::object_name(ty, oid) => {
+                out.extend(name.bytes())
+            }
             (object, 0) if object.is_object() => out.push(b'-'),
             (Type::RegType, oid) => match Type::from_oid(oid) {
                 Some(named) => out.extend_from_slice(named.to_string().as_bytes()),
@@ -181,8 +184,7 @@ fn parse_reg(text: &str, ty: Type) -> Result<u32> {
         Type::RegOper | Type::RegOperator => (sqlstate::UNDEFINED_FUNCTION, "operator"),
         Type::RegRole => (sqlstate::UNDEFINED_OBJECT, "role"),
         Type::RegCollation => (sqlstate::UNDEFINED_OBJECT, "collation"),
-        Type::RegConfig => (sqlstate::UNDEFINED_OBJECT, "text search configuration"),
-        Type::RegDictionary => (sqlstate::UNDEFINED_OBJECT, "text search dictionary"),
+        _ if let Some(found) = crate::search::config::object_oid(ty, text) => return found,
         Type::RegNamespace => (sqlstate::INVALID_SCHEMA_NAME, "schema"),
         _ => (sqlstate::UNDEFINED_TABLE, "relation"),
     };

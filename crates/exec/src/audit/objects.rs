@@ -98,6 +98,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::RenameIndex { table, .. } => one(table.id),
         S::AlterSequence { sequence, .. } | S::AlterSequenceName { sequence, .. } => one(sequence.id),
         S::AlterType { ty, .. } => one(ty.id),
+        S::Extension(change) => (Vec::new(), change.names().iter().map(|name| quote(name)).collect()),
         S::Policy(policy) => one(policy.table),
         S::Trigger(trigger) => one(trigger.table),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => one(of.table.id),

@@ -78,7 +78,7 @@ impl Ddl<'_> {
     /// The list of a new object, if ALTER DEFAULT PRIVILEGES has changed it.
     fn first_acl(&self, id: DescriptorId) -> Option<Acl> {
         let object = self.catalog().object(id)?;
-        if object.kind == ObjectKind::Schema && self.is_temporary(id) {
+        if (object.kind == ObjectKind::Schema && self.is_temporary(id)) || object.noun == "extension" {
             return None;
         }
         let defaults = |schema| {

@@ -158,6 +158,8 @@ impl Rules<'_> {
                 };
                 tables.iter().try_for_each(|table| rights.require(table.id, needed))
             }
+            // It checks the owner of each extension when it finds it.
+            S::Extension(_) => Ok(()),
             // These check each object when they find it.
             S::Truncate { .. } | S::Analyze(_) | S::Vacuum { .. } | S::Grant(_) | S::Owned { .. } => Ok(()),
             S::CreateRole { .. } | S::AlterRole { .. } | S::RenameRole { .. } | S::AlterRoleSet { .. } => {

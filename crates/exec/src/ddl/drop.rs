@@ -133,6 +133,7 @@ impl Ddl<'_> {
             Some(Descriptor::Routine(routine)) => self.describe_routine(routine),
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
             Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
+            Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
             _ => format!("object {}", id.0),
         }
     }
@@ -563,6 +564,14 @@ impl Ddl<'_> {
         routines.sort_unstable();
         let content: Vec<DescriptorId> =
             tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id)).collect();
+        let extensions: Vec<Arc<ExtensionDescriptor>> =
+            self.catalog().extensions(schema.database).filter(|e| e.schema == schema.id).cloned().collect();
+        if !extensions.is_empty() && !drop.cascade {
+            let all = extensions.iter().map(|extension| extension.id).chain(content);
+            return Err(
+                self.refuse(&format!("schema {name}"), &all.map(Dependent::Relation).collect::<Vec<_>>())
+            );
+        }
         if !content.is_empty() && !drop.cascade {
             let dependents: Vec<Dependent> = content.iter().map(|id| Dependent::Relation(*id)).collect();
             return Err(self.refuse(&format!("schema {name}"), &dependents));
@@ -578,6 +587,10 @@ impl Ddl<'_> {
         }
         for ty in types {
             self.drop_type(&ty, true, &mut named, along).await?;
+        }
+        for extension in extensions {
+            along.push(self.describe(extension.id));
+            self.drop_extension(&extension, true, along).await?;
         }
         self.remove(schema.id)
     }
@@ -624,6 +637,7 @@ impl Ddl<'_> {
                 Descriptor::Sequence(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Type(t) if t.database == database.id => Some((id, None)),
                 Descriptor::Routine(r) if r.database == database.id => Some((id, None)),
+                Descriptor::Extension(e) if e.database == database.id => Some((id, None)),
                 Descriptor::Schema(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Settings(s) if s.database == Some(database.id) => Some((id, None)),
                 _ => None,

@@ -430,6 +430,11 @@ impl Ddl<'_> {
                 })?
             }
         };
+        self.set_comment(on, text).await
+    }
+
+    /// Sets or removes a comment that is not stored in its object's descriptor.
+    pub(super) async fn set_comment(&mut self, on: DescriptorId, text: Option<&str>) -> Result<()> {
         let old = self.catalog().comment(on).map(|(id, _)| id);
         match text {
             Some(text) => {

@@ -12,6 +12,7 @@ mod authorize;
 mod create;
 mod domains;
 mod drop;
+mod extensions;
 mod grants;
 mod index;
 mod inheritance;
@@ -128,6 +129,7 @@ impl Ddl<'_> {
                 .await?;
             }
             Statement::Grant(grant) => self.grant(grant).await?,
+            Statement::Extension(change) => self.change_extension(change).await?,
             Statement::Policy(change) => self.policy(change).await?,
             Statement::Trigger(change) => self.trigger(change).await?,
             Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,

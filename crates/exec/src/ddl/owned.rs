@@ -35,6 +35,9 @@ impl Ddl<'_> {
                 Descriptor::Sequence(Arc::new(SequenceDescriptor { owner, ..(**s).clone() }))
             }
             Descriptor::Type(t) => Descriptor::Type(Arc::new(TypeDescriptor { owner, ..(**t).clone() })),
+            Descriptor::Extension(e) => {
+                Descriptor::Extension(Arc::new(ExtensionDescriptor { owner, ..(**e).clone() }))
+            }
             Descriptor::Schema(s) => {
                 Descriptor::Schema(Arc::new(SchemaDescriptor { owner, ..(**s).clone() }))
             }
@@ -110,6 +113,7 @@ impl Ddl<'_> {
             owned.extend(self.owned_here(role).into_iter().filter_map(|id| self.catalog().get(id).cloned()));
         }
         let mut objects: Vec<DropObject> = Vec::new();
+        let mut extensions = Vec::new();
         for descriptor in owned {
             objects.push(match descriptor {
                 Descriptor::Table(table) => DropObject::Table(table),
@@ -117,6 +121,10 @@ impl Ddl<'_> {
                 Descriptor::Sequence(sequence) => DropObject::Sequence(sequence),
                 Descriptor::Type(ty) => DropObject::Type(ty),
                 Descriptor::Schema(schema) => DropObject::Schema(schema.name.clone()),
+                Descriptor::Extension(extension) => {
+                    extensions.push(extension.name.clone());
+                    continue;
+                }
                 _ => continue,
             });
         }
@@ -133,7 +141,15 @@ impl Ddl<'_> {
                 }
                 error
             },
-        )
+        )?;
+        // Those in a dropped schema have gone with it.
+        extensions.retain(|name| self.catalog().extension(self.database(), name).is_some());
+        self.change_extension(&sql::statement::ExtensionChange::Drop {
+            names: extensions,
+            if_exists: false,
+            cascade,
+        })
+        .await
     }
 
     /// Removes a role from privileges, policies and default privileges: in one database and in what all of them share,

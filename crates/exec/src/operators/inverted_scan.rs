@@ -67,12 +67,19 @@ impl Query {
             _ if depth > DEPTH_MAX => Query::And(Vec::new()),
             TermSearch::And(parts) => Query::And(each(parts)?),
             TermSearch::Or(parts) => Query::Or(each(parts)?),
+            TermSearch::Test { operator: datum::inverted::TermOperator::Similar, .. }
+                if !datum::extensions::trigram::has_thresholds(&cx.eval()) =>
+            {
+                Query::And(Vec::new())
+            }
             TermSearch::Test { key, operator, operand: Expr::Const(operand, _), any } => {
                 Query::of_test(index, *key, *operator, operand, *any)?
             }
             // An operand that fails is left to the filter, which may never evaluate it.
             TermSearch::Test { key, operator, operand, any } => {
-                match operand.is_immutable().then(|| operand.eval(&[], &cx.eval())) {
+                // It may depend on settings, as to_tsquery does. A call of a routine would have to wait.
+                let is_ready = !operand.any(&|part| datum::routine::called(part).is_some());
+                match is_ready.then(|| operand.eval(&[], &cx.eval())) {
                     Some(Ok(operand)) => Query::of_test(index, *key, *operator, &operand, *any)?,
                     _ => Query::And(Vec::new()),
                 }

@@ -163,6 +163,12 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         (sql::MAY_RESET_STATEMENTS, _) => {
             session.node.require_version(Version::PLACEMENT, sql::RESET_STATEMENTS).map(|()| Datum::Null)?
         }
+        (datum::extensions::SECRET_BYTES, _) => {
+            // The generator of `Env` has a seed of only 64 bits, so secrets come from the operating system.
+            let new = security::token::secret_bytes();
+            let new = new.ok_or_else(|| Error::internal("could not generate random values"))?;
+            Datum::Uuid(session.recorded.uuid(|| new))
+        }
         ("pg_backend_pid", _) => Datum::Int4(session.pid),
         ("pg_cancel_backend", [pid]) => session.signal(pid, SessionSignal::Cancel)?,
         ("pg_terminate_backend", [pid, ..]) => session.signal(pid, SessionSignal::Terminate)?,

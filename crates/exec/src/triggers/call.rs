@@ -31,6 +31,9 @@ pub(super) async fn call(
     tables: Vec<TransitionTable>,
     cx: &mut Cx<'_>,
 ) -> Result<Datum> {
+    if matches!(trigger.function.0, super::tsvector::BY_NAME | super::tsvector::BY_COLUMN) {
+        return Ok(record(table, &super::tsvector::updated(table, trigger, new)?, cx));
+    }
     if trigger.function.0 < FIRST_USER_ID {
         return suppress_redundant_updates(table, trigger, (old, new), cx);
     }

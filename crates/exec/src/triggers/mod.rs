@@ -11,6 +11,7 @@
 
 mod call;
 pub(crate) mod queue;
+mod tsvector;
 
 use std::sync::Arc;
 

@@ -51,6 +51,10 @@ impl ShownNames for Reader<'_> {
         Some((super::routine_text::name(self.catalog, &routine), is_variadic))
     }
 
+    fn extension_schema(&self, extension: &datum::extensions::Extension) -> Option<String> {
+        super::extensions::schema_to_show(self.catalog, extension)
+    }
+
     fn user_type(&self, name: &[Name]) -> Option<String> {
         // Stored expressions name types of the schema `public` without their schema.
         let (schema, name) = match name {
@@ -97,6 +101,10 @@ impl<'a> Reader<'a> {
     fn object(&self, id: DescriptorId) -> Option<String> {
         if let Some((name, _)) = self.routine(id) {
             return Some(name);
+        }
+
+        if let Some(member) = super::extensions::member_name(self.catalog, id.0) {
+            return Some(member);
         }
         match self.catalog.table_by_id(id) {
             Some(table) => Some(relation_name(self.catalog, table.schema, &table.name)),

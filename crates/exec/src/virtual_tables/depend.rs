@@ -34,6 +34,8 @@ const NORMAL: &str = "n";
 const AUTO: &str = "a";
 /// The dependent object is a part of the referenced one.
 const INTERNAL: &str = "i";
+/// The dependent object is a member of the referenced extension.
+const MEMBER: &str = "e";
 
 struct Edges<'a> {
     ctx: &'a VirtualContext<'a>,
@@ -70,7 +72,7 @@ impl Edges<'_> {
     /// Built-in types always exist, and need no entry.
     fn user_type(&mut self, from: Object, ty: datum::ColumnType) {
         let id = self.catalog.snapshot.type_oid(ty);
-        if catalog::user_type_id(ty).is_some() {
+        if catalog::user_type_id(ty).is_some() || datum::extensions::of_member(id).is_some() {
             self.push(from, Object(TYPE, DescriptorId(id), 0), NORMAL);
         }
     }
@@ -250,6 +252,8 @@ impl Edges<'_> {
                 self.push(rule, Object(PROC, object, 0), NORMAL);
             } else if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
                 self.push(rule, Object(TYPE, object, 0), NORMAL);
+            } else if let Some(Descriptor::Extension(_)) = self.ctx.catalog.snapshot.get(object) {
+                self.push(rule, Object(super::extensions::EXTENSION_CLASS, object, 0), NORMAL);
             } else if !columns.iter().any(|(table, _)| *table == object) {
                 self.push(rule, Object(CLASS, object, 0), NORMAL);
             }
@@ -299,6 +303,14 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
     }
     for routine in ctx.routines() {
         edges.routine(&routine);
+    }
+
+    for found in super::extensions::installed(ctx.catalog).filter(|found| found.id.0 >= FIRST_USER_ID) {
+        let extension = Object(super::extensions::EXTENSION_CLASS, found.id, 0);
+        edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL);
+        for (class, member) in super::extensions::members(found.extension) {
+            edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
+        }
     }
     for sequence in snapshot.sequences(database) {
         edges.sequence(sequence);

@@ -115,6 +115,9 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
                 types.iter().filter_map(|ty| format_type(&session.catalog, ty, &Datum::Null)).collect();
             Datum::text(names.join(", "))
         }
+        ("obj_description", [id, class]) if class.as_str() == Some("pg_ts_config") => optional(
+            datum::search::config::Config::with_oid(oid(id).0).ok().map(super::text_search::description),
+        ),
         ("obj_description", [id, class]) => optional(description(snapshot, oid(id), class.as_str())),
         ("obj_description", [id]) => optional(description(snapshot, oid(id), None)),
         ("col_description", [id, column]) => optional(column.as_i64().and_then(|column| {
@@ -158,11 +161,10 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             "POSIX" => Datum::Oid(951),
             _ => return Err(missing(sqlstate::UNDEFINED_OBJECT, "collation", text)),
         },
-        ("regconfigin", [text]) => {
-            return Err(missing(sqlstate::UNDEFINED_OBJECT, "text search configuration", text));
-        }
-        ("regdictionaryin", [text]) => {
-            return Err(missing(sqlstate::UNDEFINED_OBJECT, "text search dictionary", text));
+        ("regconfigin" | "regdictionaryin", [text]) => {
+            let ty = if name == "regconfigin" { Type::RegConfig } else { Type::RegDictionary };
+            let found = text.as_str().and_then(|text| datum::search::config::object_oid(ty, text));
+            found.transpose()?.map_or(Datum::Null, Datum::Oid)
         }
         ("to_regprocedure" | "regprocedurein", [text]) => {
             match procedure(text.as_str().unwrap_or_default()) {
@@ -330,7 +332,6 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             | "pg_partition_tree",
             _,
         ) => super::inheritance::call(reader, name, oid(first)),
-        ("ts_token_type", _) => Datum::array(Type::Record, Vec::new()),
         ("pg_options_to_table", [options]) => {
             let options = options.as_array().map_or(&[][..], |array| &array.items);
             rows_of(
@@ -436,6 +437,9 @@ pub fn rule_oid(table: &TableDescriptor) -> u32 {
 /// Whether the search path finds an object without its schema; NULL if the OID is unknown.
 fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
     let id = args.first().map_or(DescriptorId(0), oid);
+    if let Some(visible) = super::extensions::is_visible(catalog, id.0) {
+        return Datum::Bool(visible);
+    }
     let snapshot = &catalog.snapshot;
     match object {
         "pg_table" => {
@@ -481,7 +485,9 @@ fn is_visible(catalog: &SessionCatalog, object: &str, args: &[Datum]) -> Datum {
 
 /// The name of a type, built-in or user-defined.
 pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
-    system_type_name(id).or_else(|| super::user_types::type_name(catalog, id))
+    super::extensions::member_name(catalog, id)
+        .or_else(|| system_type_name(id))
+        .or_else(|| super::user_types::type_name(catalog, id))
 }
 
 fn system_type_name(id: u32) -> Option<String> {
@@ -505,7 +511,9 @@ fn format_type(catalog: &SessionCatalog, ty: &Datum, typmod: &Datum) -> Option<S
     }
     let modifier = typmod.as_i64().and_then(|n| i32::try_from(n).ok());
     Some(match (Type::from_oid(id), modifier) {
-        (Some(known), Some(typmod)) => ColumnType::with_typmod(known, typmod).to_string(),
+        (Some(known), Some(typmod)) if datum::extensions::of_member(id).is_none() => {
+            ColumnType::with_typmod(known, typmod).to_string()
+        }
         _ => type_name(catalog, id).unwrap_or_else(|| "???".to_owned()),
     })
 }
@@ -531,7 +539,9 @@ fn named_type(name: &Datum) -> Option<Type> {
 
 /// The OID of a type by name, including pseudo-types and user-defined types.
 pub fn type_oid(catalog: &SessionCatalog, name: &Datum) -> Option<u32> {
-    system_type_oid(name).or_else(|| super::user_types::type_oid(catalog, name.as_str()?))
+    system_type_oid(name)
+        .or_else(|| super::extensions::type_oid(catalog, name.as_str()?))
+        .or_else(|| super::user_types::type_oid(catalog, name.as_str()?))
 }
 
 fn system_type_oid(name: &Datum) -> Option<u32> {
@@ -647,6 +657,7 @@ fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) -> String {
                 }
             })
         }
+        Type::RegConfig | Type::RegDictionary => datum::search::config::object_name(ty, id.0),
         Type::RegCollation => match id.0 {
             100 => Some("\"default\"".to_owned()),
             950 => Some("\"C\"".to_owned()),
@@ -668,6 +679,9 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
     match class {
         Some("pg_class") => of_table().or_else(other),
         Some("pg_proc") => snapshot.routine_by_id(id).and_then(|_| other()),
+        Some("pg_extension") => {
+            snapshot.object(id).filter(|object| object.noun == "extension").and_then(|_| other())
+        }
         Some("pg_namespace") => snapshot.schema_by_id(id).and_then(|_| other()),
         Some("pg_type") => snapshot.type_by_id(id).and_then(|_| other()),
         Some("pg_constraint") if snapshot.index_by_oid(id).is_some() => {
@@ -738,6 +752,11 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             let sequence = snapshot.sequence_by_id(id)?;
             Some(format!("sequence {}", relation_name(catalog, sequence.schema, &sequence.name)))
         }
+        2617 => Some(format!("operator {}", object_name(catalog, Type::RegOperator, id))),
+        3600 => Some(format!("text search dictionary {}", object_name(catalog, Type::RegDictionary, id))),
+        super::extensions::EXTENSION_CLASS => super::extensions::installed(catalog)
+            .find(|e| e.id == id)
+            .map(|e| format!("extension {}", e.extension.name)),
         NAMESPACE_CLASS => snapshot.schema_by_id(id).map(|s| format!("schema {}", s.name)),
         DATABASE_CLASS => snapshot.database_by_id(id).map(|d| format!("database {}", d.name)),
         ROLE_CLASS => snapshot.role_by_id(id).map(|r| format!("role {}", r.name)),

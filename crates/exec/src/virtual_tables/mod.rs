@@ -12,6 +12,7 @@ mod definitions;
 mod depend;
 mod empty;
 mod enums;
+mod extensions;
 mod functions;
 mod grants;
 mod information_schema;
@@ -26,6 +27,7 @@ mod routines;
 mod rows;
 mod statements;
 mod statistics;
+mod text_search;
 mod triggers;
 mod type_views;
 mod types;
@@ -103,6 +105,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     depend::TABLES,
     empty::TABLES,
     enums::TABLES,
+    extensions::TABLES,
     grants::TABLES,
     information_schema::TABLES,
     inheritance::TABLES,
@@ -114,6 +117,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     statistics::TABLES,
     type_views::TABLES,
     triggers::TABLES,
+    text_search::TABLES,
     types::TABLES,
     views::TABLES,
 ];

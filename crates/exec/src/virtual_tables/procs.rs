@@ -227,6 +227,7 @@ pub(super) fn oid_vector(items: &[u32]) -> Datum {
 fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_PROC);
     for p in PROCS.iter() {
+        let Some(schema) = super::extensions::schema_of(ctx.catalog, p.oid) else { continue };
         let variadic = match (p.variadic, p.args.last()) {
             (true, Some(&ANY)) => ANY,
             (true, Some(last)) => Type::from_oid(*last).and_then(Type::element).map_or(ANY, Type::oid),
@@ -235,7 +236,7 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let mut row = vec![
             ("oid", Datum::Oid(p.oid)),
             ("proname", text(p.name)),
-            ("pronamespace", oid(system::PG_CATALOG)),
+            ("pronamespace", oid(schema)),
             ("proowner", oid(system::ROOT)),
             ("prolang", Datum::Oid(12)),
             ("procost", Datum::Float4(1.0)),
@@ -298,7 +299,7 @@ fn aggregate(_: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn operator(_: &VirtualContext<'_>) -> Result<Batch> {
+fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPERATOR);
     let sides = |o: &datum::function::Operator| (o.left.map_or(0, argument), argument(o.right));
     let by_sides: HashMap<(&str, u32, u32), u32> = all_operators()
@@ -309,6 +310,7 @@ fn operator(_: &VirtualContext<'_>) -> Result<Batch> {
         })
         .collect();
     for o in all_operators() {
+        let Some(schema) = super::extensions::schema_of(ctx.catalog, o.oid) else { continue };
         let (left, right) = sides(o);
         let find = |symbol: Option<&'static str>, left: u32, right: u32| {
             symbol.and_then(|symbol| by_sides.get(&(symbol, left, right))).copied().unwrap_or(0)
@@ -317,7 +319,7 @@ fn operator(_: &VirtualContext<'_>) -> Result<Batch> {
         rows.push([
             ("oid", Datum::Oid(o.oid)),
             ("oprname", text(o.symbol)),
-            ("oprnamespace", oid(system::PG_CATALOG)),
+            ("oprnamespace", oid(schema)),
             ("oprowner", oid(system::ROOT)),
             ("oprkind", text(if o.left.is_some() { "b" } else { "l" })),
             ("oprcanmerge", Datum::Bool(equality)),

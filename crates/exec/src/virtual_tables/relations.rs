@@ -449,6 +449,12 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             push(table.id, CLASS_OID, *column, comment);
         }
     }
+    for config in &datum::search::config::CONFIGS {
+        push(catalog::DescriptorId(config.oid), 3602, 0, &super::text_search::description(config));
+    }
+    for found in super::extensions::installed(ctx.catalog) {
+        found.comment.inspect(|comment| push(found.id, super::extensions::EXTENSION_CLASS, 0, comment));
+    }
     let snapshot = &ctx.catalog.snapshot;
     for ty in snapshot.types(ctx.catalog.database) {
         if let Some(composite) = ty.composite() {

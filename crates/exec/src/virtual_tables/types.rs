@@ -43,11 +43,12 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
 fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TYPE);
     for facts in all_types() {
+        let Some(schema) = super::extensions::schema_of(ctx.catalog, facts.oid) else { continue };
         let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown);
         rows.push([
             ("oid", Datum::Oid(facts.oid)),
             ("typname", text(facts.name)),
-            ("typnamespace", CATALOG),
+            ("typnamespace", Datum::Oid(schema.0)),
             ("typowner", ROOT),
             ("typlen", Datum::Int2(facts.len)),
             ("typbyval", Datum::Bool(facts.by_value)),
@@ -73,7 +74,7 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
             rows.push([
                 ("oid", Datum::Oid(facts.array_oid)),
                 ("typname", text(format!("_{}", facts.name))),
-                ("typnamespace", CATALOG),
+                ("typnamespace", Datum::Oid(schema.0)),
                 ("typowner", ROOT),
                 ("typlen", Datum::Int2(-1)),
                 ("typtype", text("b")),
@@ -201,7 +202,7 @@ pub fn operator_class(ty: Type) -> u32 {
     found.map_or(ARRAY_OPERATORS.0, |class| class.oid)
 }
 
-fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
+fn opclass(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPCLASS);
     let all = operator_classes().map(|c| (c.oid, c.family, c.name, c.ty.oid()));
     let shared = [
@@ -209,6 +210,9 @@ fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
         (ENUM_OPERATORS.0, ENUM_OPERATORS.1, "enum_ops", ANY_ENUM),
     ];
     for (oid, family, name, ty) in all.chain(shared) {
+        if super::extensions::schema_of(ctx.catalog, ty).is_none() {
+            continue;
+        }
         rows.push([
             ("oid", Datum::Oid(oid)),
             ("opcmethod", BTREE),
@@ -221,6 +225,12 @@ fn opclass(_: &VirtualContext<'_>) -> Result<Batch> {
         ]);
     }
     for class in catalog::OPERATOR_CLASSES {
+        if class
+            .extension
+            .is_some_and(|name| ctx.catalog.snapshot.extension(ctx.catalog.database, name).is_none())
+        {
+            continue;
+        }
         let method = catalog::INDEX_METHODS.iter().find(|(name, _)| *name == class.method);
         rows.push([
             ("oid", Datum::Oid(class.oid)),

@@ -31,20 +31,19 @@ impl Binder<'_> {
                 _ => symbol,
             }
         };
-        let all = if op.schema.as_ref().is_none_or(|s| s == "pg_catalog") {
-            function::operators(&op.symbol)
-        } else {
-            &[]
-        };
+        let all = function::operators(&op.symbol);
         let candidates: Vec<Candidate<'_>> = all
             .iter()
             .enumerate()
-            .filter(|(_, o)| o.function.args.len() == types.len())
+            .filter(|(_, o)| {
+                o.function.args.len() == types.len() && self.sees_operator(o, op.schema.as_deref(), types)
+            })
             .map(|(index, o)| Candidate { args: o.function.args, variadic: false, index })
             .collect();
         match choose(&candidates, types, true) {
             Choice::One(index) => {
                 let function = all[index].function;
+                self.use_operator(&all[index], op);
                 let resolved = resolve_polymorphic(function.args, types)
                     .ok_or_else(|| Error::internal("the chosen operator does not accept the operands"))?;
                 Ok((function, resolved))
@@ -111,11 +110,13 @@ impl Binder<'_> {
         let candidates: Vec<Candidate<'_>> = all
             .iter()
             .enumerate()
+            .filter(|(_, f)| self.sees_function(f.oid))
             .map(|(index, f)| Candidate { args: f.args, variadic: f.variadic, index })
             .collect();
         match choose(&candidates, &types, false) {
             Choice::One(index) => {
                 let function = &all[index];
+                self.use_member(function.oid, Some((pos, pos)));
                 let wanted = resolve_polymorphic(function.args, &types)
                     .ok_or_else(|| Error::internal("the chosen function does not accept the arguments"))?;
                 let mut out = Vec::with_capacity(args.len());
@@ -155,7 +156,11 @@ impl Binder<'_> {
             [schema, name] | [_, schema, name] => (Some(schema), name),
             _ => return Err(Error::new(sqlstate::SYNTAX_ERROR, "improper qualified name").at(pos as usize)),
         };
-        let known_schema = schema.is_none_or(|s| s.text == "pg_catalog" || s.text == "information_schema");
+        if let Some(found) = self.member_call(call)? {
+            return Ok(found);
+        }
+        let known_schema = self.is_member_set_function(&call.name)?
+            || schema.is_none_or(|s| s.text == "pg_catalog" || s.text == "information_schema");
         // A built-in aggregate is tried before the user's functions of its name.
         let may_aggregate = known_schema
             && !(function::aggregates(name).is_empty() && function::window_functions(name).is_empty());
@@ -286,6 +291,7 @@ impl Binder<'_> {
         let candidates: Vec<Candidate<'_>> = all
             .iter()
             .enumerate()
+            .filter(|(_, f)| self.has_function(f.oid))
             .map(|(index, f)| Candidate { args: f.args, variadic: f.variadic, index })
             .collect();
         match choose(&candidates, types, false) {

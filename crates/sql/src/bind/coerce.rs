@@ -455,6 +455,10 @@ impl Binder<'_> {
                 if let Ok(oid) = text.parse::<u32>() {
                     return Ok(Expr::Const(Datum::Oid(oid), to.ty));
                 }
+                // These are built in. As constants they can be used in indexes.
+                if let Some(oid) = datum::search::config::object_oid(to.ty, text) {
+                    return Ok(Expr::Const(Datum::Oid(oid?), to.ty));
+                }
                 // A default holds OIDs: they stay the same when objects are renamed.
                 let is_default = self.levels.last().is_some_and(|level| level.clause == Clause::Default);
                 if to.ty == Type::RegClass && is_default && !self.stored_text {

@@ -387,8 +387,9 @@ impl Binder<'_> {
                 let positional = self.without_names(call, at)?;
                 let call = positional.as_ref().unwrap_or(call);
                 let name = call.name.last().map(|n| n.text.clone()).unwrap_or_default();
-                let in_catalog =
-                    call.name.len() == 1 || call.name.first().is_some_and(|s| s.text == "pg_catalog");
+                let in_catalog = self.is_member_set_function(&call.name)?
+                    || call.name.len() == 1
+                    || call.name.first().is_some_and(|s| s.text == "pg_catalog");
                 if in_catalog && !function::set_functions(&name).is_empty() {
                     if call.distinct
                         || call.filter.is_some()

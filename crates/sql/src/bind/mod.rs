@@ -25,6 +25,7 @@ pub(crate) mod extension;
 mod from;
 mod join;
 pub(crate) mod locking;
+mod members;
 mod merge;
 mod named_arguments;
 pub(crate) mod nested;

@@ -242,8 +242,14 @@ impl Binder<'_> {
         if call.args.iter().any(|arg| arg.name.is_some()) {
             return Ok(None);
         }
-        let scalars = function::functions(name).iter().map(|f| (f.args, f.variadic));
-        let sets = function::set_functions(name).iter().map(|f| (f.args, f.variadic));
+        let scalars = function::functions(name)
+            .iter()
+            .filter(|f| self.sees_function(f.oid))
+            .map(|f| (f.args, f.variadic));
+        let sets = function::set_functions(name)
+            .iter()
+            .filter(|f| self.sees_function(f.oid))
+            .map(|f| (f.args, f.variadic));
         let built_in =
             scalars.chain(sets).map(|(args, variadic)| Candidate { args, variadic, index: usize::MAX });
         let mut built_in: Vec<Candidate<'_>> = built_in.collect();

@@ -179,6 +179,7 @@ impl Binder<'_> {
                 value: value.clone(),
             }),
             Ast::Grant(grant) => self.grant(grant),
+            Ast::Extension(change) => Ok(Statement::Extension(change.clone())),
             Ast::Policy(policy) => self.policy(policy),
             Ast::Trigger(trigger) => self.trigger(trigger),
             Ast::Owned { roles, new_owner, cascade } => Ok(Statement::Owned {

@@ -14,7 +14,11 @@ use crate::logical::ColId;
 use crate::parse::{ast, parse_expr};
 
 /// The trigger functions in pg_catalog, with their OIDs.
-pub const BUILT_IN_TRIGGERS: &[(u32, &str)] = &[(1291, "suppress_redundant_updates_trigger")];
+pub const BUILT_IN_TRIGGERS: &[(u32, &str)] = &[
+    (1291, "suppress_redundant_updates_trigger"),
+    (3752, "tsvector_update_trigger"),
+    (3753, "tsvector_update_trigger_column"),
+];
 
 /// Binds the stored text of a WHEN condition.
 ///

@@ -76,6 +76,8 @@ pub(crate) struct Mentions {
     outputs: Vec<Pos>,
     /// Literals of enums.
     labels: Vec<(u32, Pos)>,
+    /// Extensions whose members it uses.
+    extensions: Vec<DescriptorId>,
     /// Columns that are named without their table, and the name of the table there.
     bare: BTreeMap<Pos, SmolStr>,
     /// Literals (true) and columns that are read as another type than their own.
@@ -238,7 +240,13 @@ impl<'t> ViewText<'t> {
     /// Tables, views and types, those of literals too.
     pub fn objects(&self) -> BTreeSet<DescriptorId> {
         let literals = self.mentions.labels.iter().map(|(ty, _)| DescriptorId(*ty));
-        self.mentions.objects.iter().map(|object| object.0).chain(literals).collect()
+        self.mentions
+            .objects
+            .iter()
+            .map(|object| object.0)
+            .chain(literals)
+            .chain(self.mentions.extensions.clone())
+            .collect()
     }
 
     /// Columns of tables and views.
@@ -278,7 +286,9 @@ impl<'t> ViewText<'t> {
             }
             let range = *pos as usize..end as usize;
             let operand = self.text.get(range.clone()).unwrap_or_default();
-            let users = Some(DescriptorId(ty.oid())).filter(|id| id.0 >= FIRST_USER_ID).and_then(name);
+            let users = Some(DescriptorId(ty.oid()))
+                .filter(|id| id.0 >= FIRST_USER_ID || datum::extensions::of_member(id.0).is_some())
+                .and_then(name);
             let ty = users.unwrap_or_else(|| ColumnType::plain(*ty).to_string());
             let new = match bare.remove(pos) {
                 Some(owner) => format!("({}.{operand})::{ty}", quote_identifier(&owner)),
@@ -373,6 +383,14 @@ impl Binder<'_> {
     /// The record of names. `None` while a view in the text is bound.
     fn noted(&mut self) -> Option<&mut Mentions> {
         if self.view_depth > 0 || self.stored_text { None } else { self.mentions.as_deref_mut() }
+    }
+
+    /// A member of an extension, and the first and last part of its name.
+    pub(super) fn note_member(&mut self, extension: DescriptorId, oid: u32, name: Option<(Pos, Pos)>) {
+        if let Some(mentions) = self.noted() {
+            mentions.extensions.push(extension);
+            mentions.objects.extend(name.map(|(first, last)| (DescriptorId(oid), first, last, false)));
+        }
     }
 
     pub(super) fn note_column(&mut self, id: ColId, pos: Pos) {

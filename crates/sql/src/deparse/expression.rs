@@ -24,6 +24,14 @@ pub fn expression(expr: &Expr, names: Names<'_>) -> String {
     out
 }
 
+/// An operator, with its extension if the OID is that of a member of one.
+fn operator(symbol: &str, oid: u32) -> String {
+    match datum::extensions::of_member(oid) {
+        Some(extension) => format!("OPERATOR({}.{symbol})", extension.qualifier()),
+        None => symbol.to_owned(),
+    }
+}
+
 struct Show<'a> {
     names: Names<'a>,
     out: &'a mut String,
@@ -64,7 +72,9 @@ impl Show<'_> {
     fn constant(&mut self, value: &Datum, ty: Type) {
         let text = match (value, ty) {
             (Datum::Oid(oid), object) if object.is_object() => {
-                let name = (self.names.object)(ty, *oid).unwrap_or_else(|| oid.to_string());
+                let name =
+                    (self.names.object)(ty, *oid).or_else(|| datum::search::config::object_name(ty, *oid));
+                let name = name.unwrap_or_else(|| oid.to_string());
                 format!("{}::{ty}", quote_string(&name))
             }
             (Datum::Null, Type::Unknown) => "NULL".to_owned(),
@@ -90,7 +100,8 @@ impl Show<'_> {
         self.push(open);
         self.show(left, true);
         self.push(close);
-        self.push(if negated { " <> ALL (" } else { " = ANY (" });
+        let (symbol, word) = if negated { ("<>", "ALL") } else { ("=", "ANY") };
+        self.push(&format!(" {} {word} (", operator(symbol, left.ty().oid())));
         self.push(if as_text { "(ARRAY[" } else { "ARRAY[" });
         self.list(items);
         self.push("]");
@@ -133,11 +144,16 @@ impl Show<'_> {
                 self.push(")");
             }
             Expr::Call { function, args, .. } => match (function.operator, function.name, args.as_slice()) {
-                (Some(symbol), _, [left, right]) => self.infix(left, &format!(" {symbol} "), right),
+                (Some(symbol), _, [left, right]) => {
+                    self.infix(left, &format!(" {} ", operator(symbol, function.oid)), right)
+                }
                 (Some(symbol), _, [right]) => {
-                    self.push(&format!("({symbol} "));
+                    self.push(&format!("({} ", operator(symbol, function.oid)));
                     self.show(right, true);
                     self.push(")");
+                }
+                (_, name, args) if let Some(extension) = datum::extensions::of_member(function.oid) => {
+                    self.call(&format!("{}.{}", extension.qualifier(), quote_identifier(name)), args);
                 }
                 (_, "timezone", [zone, time]) => self.infix(time, " AT TIME ZONE ", zone),
                 (_, "extract", [Expr::Const(Datum::Text(field), _), from]) => {
@@ -236,7 +252,7 @@ impl Show<'_> {
             Expr::AnyAll { left, function, array, all } => {
                 self.push("(");
                 self.show(left, true);
-                let symbol = function.operator.unwrap_or(function.name);
+                let symbol = operator(function.operator.unwrap_or(function.name), function.oid);
                 self.push(&format!(" {symbol} {} (", if *all { "ALL" } else { "ANY" }));
                 self.show(array, true);
                 self.push("))");

@@ -218,6 +218,28 @@ impl<'a> Printer<'a> {
         self.close();
     }
 
+    /// The schema of an extension, if it has to be shown.
+    fn extension_schema(&self, extension: &datum::extensions::Extension) -> Option<String> {
+        self.style.names?.extension_schema(extension)
+    }
+
+    fn extension_member(&mut self, extension: &datum::extensions::Extension, name: &str) {
+        if let Some(schema) = self.extension_schema(extension) {
+            self.push(&format!("{schema}."));
+        }
+        self.name(name);
+    }
+
+    /// An operator, with its schema unless that is pg_catalog.
+    fn operator(&self, op: &crate::parse::ast::OpName) -> String {
+        let written = op.schema.as_deref().filter(|schema| *schema != "pg_catalog");
+        let schema = match written.and_then(datum::extensions::with_qualifier) {
+            Some(extension) => self.extension_schema(extension),
+            None => written.map(super::quote_identifier),
+        };
+        schema.map_or_else(|| op.symbol.to_string(), |schema| format!("OPERATOR({schema}.{})", op.symbol))
+    }
+
     fn junction(&mut self, parts: &[Expr], word: &str, parent: Parent<'_>) {
         self.open();
         for (i, part) in parts.iter().enumerate() {
@@ -270,11 +292,11 @@ impl<'a> Printer<'a> {
             Cast(inner, ty) => self.cast(inner, ty),
             Unary(op, inner) => {
                 self.open();
-                self.push(&format!("{} ", op.symbol));
+                self.push(&format!("{} ", self.operator(op)));
                 self.part(inner, Parent::Operator("", false));
                 self.close();
             }
-            Binary(op, left, right) => self.infix(left, &op.symbol, right),
+            Binary(op, left, right) => self.infix(left, &self.operator(op), right),
             And(parts) => self.junction(parts, " AND ", Parent::And),
             Or(parts) => self.junction(parts, " OR ", Parent::Or),
             Not(inner) => {
@@ -352,7 +374,7 @@ impl<'a> Printer<'a> {
             AnyAll { left, op, all, right } => {
                 self.open();
                 self.part(left, Parent::Other);
-                self.push(&format!(" {} {} (", op.symbol, if *all { "ALL" } else { "ANY" }));
+                self.push(&format!(" {} {} (", self.operator(op), if *all { "ALL" } else { "ANY" }));
                 match right {
                     AnyRight::Array(array) => self.part(array, Parent::Other),
                     AnyRight::Query(query) => self.subquery(query),
@@ -525,7 +547,12 @@ impl<'a> Printer<'a> {
             }
             None => match self.style.names.and_then(|names| names.user_type(&ty.name)) {
                 Some(shown) => self.push(&shown),
-                None => self.qname(&ty.name),
+                None => match ty.name.as_slice() {
+                    [name] if let Some(extension) = datum::extensions::named(name) => {
+                        self.extension_member(extension, name)
+                    }
+                    name => self.qname(name),
+                },
             },
         }
         if ty.array {
@@ -603,9 +630,12 @@ impl<'a> Printer<'a> {
         }
         let stored = crate::bind::routine_call::stored_routine_id(call);
         let routine = stored.and_then(|id| self.style.names?.routine(id));
-        match &routine {
-            Some((name, _)) => self.push(name),
-            None => self.qname(&call.name),
+        match (&routine, call.name.as_slice()) {
+            (Some((name, _)), _) => self.push(name),
+            (None, [schema, name]) if let Some(extension) = datum::extensions::with_qualifier(schema) => {
+                self.extension_member(extension, name);
+            }
+            (None, name) => self.qname(name),
         }
         let variadic = call.variadic || routine.is_some_and(|(_, variadic)| variadic);
         self.push("(");

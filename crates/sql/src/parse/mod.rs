@@ -293,6 +293,7 @@ pub(crate) fn kind_of(statement: &ast::Statement) -> StatementKind {
             (_, true) => "REVOKE",
         }),
         S::Trigger(trigger) => StatementKind::Ddl(trigger.action.tag()),
+        S::Extension(change) => StatementKind::Ddl(change.tag()),
         S::Policy(policy) => StatementKind::Ddl(match policy.action {
             PolicyAction::Create { .. } => "CREATE POLICY",
             PolicyAction::Alter | PolicyAction::Rename(_) => "ALTER POLICY",

@@ -6,6 +6,7 @@
 
 mod alter;
 mod copy;
+mod extension;
 mod inheritance;
 mod kind;
 mod objects;
@@ -17,6 +18,7 @@ mod trigger;
 
 pub use alter::*;
 pub use copy::*;
+pub use extension::ExtensionChange;
 pub use inheritance::*;
 pub use kind::*;
 pub use objects::*;
@@ -290,6 +292,8 @@ pub enum Statement {
     Policy(Box<PolicyChange>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<TriggerChange>),
+    /// CREATE, ALTER, DROP or COMMENT ON EXTENSION.
+    Extension(ExtensionChange),
     /// REASSIGN OWNED, DROP OWNED.
     Owned {
         /// The owners.

@@ -98,7 +98,7 @@ impl Binder<'_> {
 
     /// Whether the operator classes of an extension exist.
     fn has_classes(&self, extension: Option<&str>) -> bool {
-        extension.is_none()
+        extension.is_none_or(|name| self.catalog.extension(name).is_some())
     }
 }
 

@@ -27,7 +27,7 @@ impl Binder<'_> {
             }
             _ => None,
         };
-        let named = match base {
+        let named = match base.or(self.member_type(&ty.name)?) {
             Some(base) => ColumnType::plain(base),
             None => self.user_type(&ty.name)?.ok_or_else(missing)?,
         };

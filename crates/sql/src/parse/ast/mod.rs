@@ -243,6 +243,7 @@ pub enum Statement {
     Policy(Box<Policy>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<Trigger>),
+    Extension(crate::statement::ExtensionChange),
     /// REASSIGN OWNED BY … TO; without a new owner, DROP OWNED BY
     Owned {
         roles: Vec<Name>,

@@ -37,6 +37,7 @@ impl Parser<'_> {
                 }
             }
             K::FUNCTION | K::PROCEDURE | K::ROUTINE => return self.comment_on_routine(t.kw),
+            K::EXTENSION => return self.comment_on_extension(),
             K::IDENT => return Err(self.error_at(t)),
             _ => {
                 self.refuse("comment")?;

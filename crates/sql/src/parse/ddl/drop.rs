@@ -30,7 +30,10 @@ impl Parser<'_> {
                 self.next();
                 return self.drop_trigger();
             }
-            K::EXTENSION => return self.refuse("DROP EXTENSION"),
+            K::EXTENSION => {
+                self.next();
+                return self.drop_extension();
+            }
             K::POLICY => {
                 self.next();
                 return self.drop_policy();

@@ -9,6 +9,7 @@ mod create_table;
 mod database;
 mod domain;
 mod drop;
+mod extension;
 mod grant;
 mod index;
 mod inheritance;
@@ -208,6 +209,7 @@ impl Parser<'_> {
             K::DEFAULT => self.default_privileges(),
             K::POLICY => self.alter_policy(),
             K::TRIGGER => self.alter_trigger(),
+            K::EXTENSION => self.alter_extension(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
@@ -216,7 +218,6 @@ impl Parser<'_> {
             | K::OPERATOR
             | K::COLLATION
             | K::CONVERSION
-            | K::EXTENSION
             | K::LANGUAGE
             | K::LARGE
             | K::PUBLICATION
@@ -240,17 +241,6 @@ impl Parser<'_> {
         self.expect(K::OWNER)?;
         self.expect(K::TO)?;
         Ok(AlterAction::OwnerTo(self.role()?))
-    }
-
-    /// Every PostgreSQL database has PL/pgSQL, and schema dumps of tools create it first. It is accepted, but
-    /// functions cannot be written here. pg_stat_statements is built in.
-    fn create_extension(&mut self) -> Result<Statement> {
-        let if_not_exists = self.if_not_exists();
-        let is_there = self
-            .col_id()
-            .is_ok_and(|name| name.text == "pg_stat_statements" || (if_not_exists && name.text == "plpgsql"));
-        let refused = self.refuse("CREATE EXTENSION")?;
-        Ok(if is_there { Statement::Nothing("CREATE EXTENSION") } else { refused })
     }
 
     /// Skips to the end of a statement that is known but not supported.

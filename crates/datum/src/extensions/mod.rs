@@ -1,0 +1,111 @@
+//! The extensions that CREATE EXTENSION can make visible in a database.
+//!
+//! Their functions, operators and types, the *members*, are always in the registry, so that each node can evaluate
+//! them. Each extension has a block of OIDs, by which the binder and the catalog tables recognize its members.
+//! Descriptors and rows contain the OIDs of types, and GRANT stores those of functions: never change one.
+
+pub(crate) mod citext;
+mod crypto;
+pub(crate) mod hstore;
+mod password;
+pub(crate) mod registry;
+pub mod trigram;
+pub mod unaccent;
+mod uuid;
+
+use crate::builtin::Builtin;
+use crate::error::{Error, Result};
+use crate::expr::EvalContext;
+use crate::types::Type;
+use crate::value::Datum;
+
+/// An extension that is built in.
+#[derive(Debug)]
+pub struct Extension {
+    /// Its name.
+    pub name: &'static str,
+    /// Its only version, which is that of PostgreSQL 15.
+    pub version: &'static str,
+    /// A role with CREATE on the database may create it.
+    pub is_trusted: bool,
+    /// The comment that it is created with.
+    pub comment: &'static str,
+    /// The first OID of its block.
+    pub first_oid: u32,
+}
+
+const FIRST_OID: u32 = 14_000;
+const BLOCK: u32 = 100;
+
+const fn trusted(block: u32, name: &'static str, version: &'static str, comment: &'static str) -> Extension {
+    Extension { name, version, is_trusted: true, comment, first_oid: FIRST_OID + block * BLOCK }
+}
+
+/// The extension that each database has from its creation.
+pub const PLPGSQL: Extension = trusted(8, "plpgsql", "1.0", "PL/pgSQL procedural language");
+
+/// All extensions, in the order of their blocks.
+#[rustfmt::skip]
+pub static EXTENSIONS: &[Extension] = &[
+    trusted(0, "pgcrypto", "1.3", "cryptographic functions"),
+    trusted(1, "uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+    trusted(2, "pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
+    trusted(3, "unaccent", "1.1", "text search dictionary that removes accents"),
+    trusted(4, "citext", "1.6", "data type for case-insensitive character strings"),
+    trusted(5, "hstore", "1.8", "data type for storing sets of (key, value) pairs"),
+    trusted(6, "btree_gin", "1.3", "support for indexing common datatypes in GIN"),
+    trusted(7, "btree_gist", "1.7", "support for indexing common datatypes in GiST"),
+    PLPGSQL,
+    Extension { is_trusted: false, ..trusted(9, "pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed") },
+];
+
+/// What a [`Extension::qualifier`] begins with. No schema can have such a name.
+const QUALIFIER: &str = "pg_extension:";
+
+impl Extension {
+    /// Whether the function, operator or type with this OID is its member.
+    pub fn has(&self, oid: u32) -> bool {
+        oid.wrapping_sub(self.first_oid) < BLOCK
+    }
+
+    /// What stored expressions have in place of its schema, as SQL. So they stay valid when the schema changes.
+    pub fn qualifier(&self) -> String {
+        format!("\"{QUALIFIER}{}\"", self.name)
+    }
+}
+
+/// The extension with this name.
+pub fn named(name: &str) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.name == name)
+}
+
+/// The extension whose [`Extension::qualifier`] is this identifier.
+pub fn with_qualifier(schema: &str) -> Option<&'static Extension> {
+    named(schema.strip_prefix(QUALIFIER)?)
+}
+
+/// The extension of a function, operator or type.
+#[inline]
+pub fn of_member(oid: u32) -> Option<&'static Extension> {
+    EXTENSIONS.get((oid.checked_sub(FIRST_OID)? / BLOCK) as usize)
+}
+
+/// The type of an extension with this name, or its array type. It has the name of its extension.
+pub fn type_named(name: &str) -> Option<Type> {
+    match name {
+        "citext" => Some(Type::Builtin(Builtin::Citext)),
+        "hstore" => Some(Type::Builtin(Builtin::Hstore)),
+        "_citext" | "_hstore" => type_named(&name[1..])?.array_of(),
+        _ => None,
+    }
+}
+
+/// The name under which a session is asked for 16 bytes that cannot be predicted, as a uuid.
+pub const SECRET_BYTES: &str = "secret bytes";
+
+fn secret_bytes(ctx: &EvalContext<'_>) -> Result<[u8; 16]> {
+    match ctx.session.call(SECRET_BYTES, &[])? {
+        Datum::Uuid(bytes) => Ok(bytes),
+        _ => Err(Error::internal("the session gave no random bytes")),
+    }
+}

@@ -1,0 +1,240 @@
+//! Text search configurations and dictionaries: from tokens to lexemes.
+//!
+//! The stemmers are Snowball's, from the crate `rust-stemmers`. The stop words are NLTK's lists, from the crate
+//! `stop-words`, with the changes that make them equal to PostgreSQL's. Indexes store lexemes, so both crates are
+//! pinned: another version could give another lexeme for a stored row.
+
+use std::sync::OnceLock;
+
+use base::map::HashSet;
+use rust_stemmers::{Algorithm, Stemmer};
+
+use super::tokenizer::{Kind, tokens};
+use super::vector::{LEXEME_BYTES_MAX, POSITION_MAX};
+use crate::error::{Error, Result, sqlstate};
+use crate::extensions::unaccent;
+use crate::types::Type;
+
+/// A configuration, and the dictionary of its language.
+pub struct Config {
+    /// The name of the configuration.
+    pub name: &'static str,
+    /// Its OID. Stored values of the type regconfig contain it.
+    pub oid: u32,
+    /// The OID of its dictionary.
+    pub dictionary_oid: u32,
+    algorithm: Option<Algorithm>,
+    /// The language code of its list of stop words, words to add to the list, and words to remove from it.
+    list: [&'static str; 3],
+    stop_words: OnceLock<HashSet<&'static str>>,
+}
+
+const fn snowball(name: &'static str, oid: u32, algorithm: Algorithm, list: [&'static str; 3]) -> Config {
+    Config {
+        name,
+        oid,
+        dictionary_oid: oid - 1,
+        algorithm: Some(algorithm),
+        list,
+        stop_words: OnceLock::new(),
+    }
+}
+
+const NOT_ENGLISH: &str = "ain aren couldn d didn doesn hadn hasn haven isn ll m ma mightn mustn needn o re shan \
+                           shouldn ve wasn weren won wouldn y";
+
+/// All configurations.
+#[rustfmt::skip]
+pub static CONFIGS: [Config; 19] = [
+    Config { name: "simple", oid: 3748, dictionary_oid: 3765, algorithm: None, list: [""; 3], stop_words: OnceLock::new() },
+    snowball("arabic", 13152, Algorithm::Arabic, [""; 3]),
+    snowball("danish", 13160, Algorithm::Danish, ["da", "", ""]),
+    snowball("dutch", 13162, Algorithm::Dutch, ["nl", "", ""]),
+    snowball("english", 13164, Algorithm::English, ["en", "", NOT_ENGLISH]),
+    snowball("finnish", 13166, Algorithm::Finnish, ["fi", "", ""]),
+    snowball("french", 13168, Algorithm::French, ["fr", "", "ils les"]),
+    snowball("german", 13170, Algorithm::German, ["de", "unse unsem unsen unses", "dass unsere unserem unseren unseres"]),
+    snowball("greek", 13172, Algorithm::Greek, [""; 3]),
+    snowball("hungarian", 13176, Algorithm::Hungarian, ["hu", "első elő először előtt ő ők őket", "elsõ elõ elõször elõtt õ õk õket"]),
+    snowball("italian", 13182, Algorithm::Italian, ["it", "", ""]),
+    snowball("norwegian", 13188, Algorithm::Norwegian, ["no", "", ""]),
+    snowball("portuguese", 13190, Algorithm::Portuguese, ["pt", "", "estar haver ser é"]),
+    snowball("romanian", 13192, Algorithm::Romanian, [""; 3]),
+    snowball("russian", 13194, Algorithm::Russian, ["ru", "", ""]),
+    snowball("spanish", 13198, Algorithm::Spanish, ["es", "vosostras vosostros", "vosotras vosotros"]),
+    snowball("swedish", 13200, Algorithm::Swedish, ["sv", "", ""]),
+    snowball("tamil", 13202, Algorithm::Tamil, [""; 3]),
+    snowball("turkish", 13204, Algorithm::Turkish, ["tr", "", ""]),
+];
+
+/// Configurations of PostgreSQL for which there is no stemmer here.
+const MISSING: [&str; 10] = [
+    "armenian",
+    "basque",
+    "catalan",
+    "hindi",
+    "indonesian",
+    "irish",
+    "lithuanian",
+    "nepali",
+    "serbian",
+    "yiddish",
+];
+
+/// Longer words are not stemmed, as in PostgreSQL.
+const STEMMED_BYTES_MAX: usize = 1000;
+
+/// A name without the schema `pg_catalog`, and without quotes or else in lower case.
+pub(crate) fn plain_name(name: &str) -> String {
+    let part = |part: &str| match part.trim().strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(quoted) => quoted.to_owned(),
+        None => part.trim().to_ascii_lowercase(),
+    };
+    match name.split_once('.') {
+        Some((schema, name)) if part(schema) == "pg_catalog" => part(name),
+        _ => part(name),
+    }
+}
+
+/// A text in lower case. Each character is mapped by itself, to one character.
+pub(crate) fn lower(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+    text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect()
+}
+
+/// The OID for the name of a configuration (regconfig) or a dictionary (regdictionary). `None` for other types.
+pub fn object_oid(ty: Type, name: &str) -> Option<Result<u32>> {
+    let number = name.parse::<u32>().ok().or((name == "-").then_some(0));
+    match ty {
+        Type::RegConfig | Type::RegDictionary if number.is_some() => number.map(Ok),
+        Type::RegConfig => Some(Config::named(name).map(|config| config.oid)),
+        Type::RegDictionary => {
+            let name = plain_name(name);
+            let found = CONFIGS.iter().find(|config| config.dictionary_name() == name);
+            // The dictionary of the extension unaccent is found in any schema.
+            let unaccent = (name.rsplit('.').next() == Some("unaccent")).then_some(unaccent::DICTIONARY_OID);
+            Some(found.map(|config| config.dictionary_oid).or(unaccent).ok_or_else(|| {
+                let message = format!("text search dictionary \"{name}\" does not exist");
+                Error::new(sqlstate::UNDEFINED_OBJECT, message)
+            }))
+        }
+        _ => None,
+    }
+}
+
+/// The inverse of [`object_oid`].
+pub fn object_name(ty: Type, oid: u32) -> Option<String> {
+    match ty {
+        Type::RegConfig => Config::with_oid(oid).ok().map(|config| config.name.to_owned()),
+        Type::RegDictionary if oid == unaccent::DICTIONARY_OID => Some("unaccent".to_owned()),
+        Type::RegDictionary => {
+            CONFIGS.iter().find(|config| config.dictionary_oid == oid).map(Config::dictionary_name)
+        }
+        _ => None,
+    }
+}
+
+impl Config {
+    /// The configuration with this name.
+    ///
+    /// # Errors
+    /// 42704; 0A000 if only PostgreSQL has it.
+    pub fn named(name: &str) -> Result<&'static Config> {
+        let name = plain_name(name);
+        CONFIGS.iter().find(|config| config.name == name).ok_or_else(|| {
+            let what = format!("text search configuration \"{name}\"");
+            match MISSING.contains(&name.as_str()) {
+                true => Error::unsupported(what),
+                false => Error::new(sqlstate::UNDEFINED_OBJECT, format!("{what} does not exist")),
+            }
+        })
+    }
+
+    /// The configuration with this OID.
+    ///
+    /// # Errors
+    /// 42704.
+    pub fn with_oid(oid: u32) -> Result<&'static Config> {
+        CONFIGS.iter().find(|config| config.oid == oid).ok_or_else(|| {
+            let message = format!("text search configuration with OID {oid} does not exist");
+            Error::new(sqlstate::UNDEFINED_OBJECT, message)
+        })
+    }
+
+    /// The name of its dictionary.
+    pub fn dictionary_name(&self) -> String {
+        if self.algorithm.is_some() { format!("{}_stem", self.name) } else { self.name.to_owned() }
+    }
+
+    /// Whether its dictionary has stop words.
+    pub fn has_stop_words(&self) -> bool {
+        !self.list[0].is_empty()
+    }
+
+    /// For each kind of token that is indexed: its number, and the OID of its dictionary.
+    pub fn mapping(&self) -> impl Iterator<Item = (i32, u32)> {
+        let kinds = super::tokenizer::KINDS.into_iter();
+        kinds.filter_map(|(kind, ..)| Some((kind as i32, self.dictionary(kind)?.dictionary_oid)))
+    }
+
+    /// The dictionary for a kind of token; `None` if such tokens are not indexed.
+    pub(crate) fn dictionary(&self, kind: Kind) -> Option<&Config> {
+        match kind {
+            Kind::Blank | Kind::Tag | Kind::Protocol | Kind::Entity => None,
+            Kind::AsciiWord | Kind::AsciiHyphenated | Kind::AsciiPart if self.name == "russian" => {
+                CONFIGS.iter().find(|config| config.name == "english")
+            }
+            Kind::AsciiWord | Kind::AsciiHyphenated | Kind::AsciiPart => Some(self),
+            Kind::Word | Kind::Hyphenated | Kind::Part => Some(self),
+            _ => CONFIGS.first(),
+        }
+    }
+
+    /// The lexeme that its dictionary gives for a word; `None` for a stop word.
+    pub(crate) fn lexeme(&self, word: &str) -> Option<String> {
+        let word = lower(word);
+        if word.is_empty() || self.stop_words().contains(word.as_str()) {
+            return None;
+        }
+        let Some(algorithm) = self.algorithm.filter(|_| word.len() <= STEMMED_BYTES_MAX) else {
+            return Some(word);
+        };
+        // PostgreSQL has a later version of the Russian stemmer, which begins with this step.
+        let word = if algorithm == Algorithm::Russian { word.replace('ё', "е") } else { word };
+        let stem = Stemmer::create(algorithm).stem(&word).into_owned();
+        Some(if stem.is_empty() { word } else { stem })
+    }
+
+    fn stop_words(&self) -> &HashSet<&'static str> {
+        self.stop_words.get_or_init(|| {
+            let [language, added, removed] = self.list;
+            let listed = stop_words::lookup(language).unwrap_or_default().iter().map(|word| word.trim());
+            let kept =
+                listed.filter(|word| !word.contains('\'') && !removed.split(' ').any(|other| other == *word));
+            kept.chain(added.split_whitespace()).collect()
+        })
+    }
+
+    /// All tokens of a text, with their positions and lexemes.
+    pub(crate) fn analyze<'t>(&self, text: &'t str) -> impl Iterator<Item = Analyzed<'t>> {
+        let mut position = 0;
+        tokens(text).filter(|(_, token)| token.len() <= LEXEME_BYTES_MAX).map(move |(kind, token)| {
+            let dictionary = self.dictionary(kind);
+            position = (position + u16::from(dictionary.is_some())).min(POSITION_MAX);
+            let lexeme = dictionary.and_then(|dictionary| dictionary.lexeme(token));
+            let lexeme = lexeme.filter(|lexeme| (1..=LEXEME_BYTES_MAX).contains(&lexeme.len()));
+            Analyzed { kind, token, position, lexeme }
+        })
+    }
+}
+
+/// A token of a text.
+pub(crate) struct Analyzed<'t> {
+    pub kind: Kind,
+    pub token: &'t str,
+    /// The number of words up to here, stop words included.
+    pub position: u16,
+    pub lexeme: Option<String>,
+}

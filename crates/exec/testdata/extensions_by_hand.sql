@@ -1,0 +1,31 @@
+-- recorded-by-hand: where extensions, text search and regular expressions differ from PostgreSQL.
+CREATE EXTENSION postgis;
+CREATE EXTENSION citext VERSION '1.4';
+DROP EXTENSION plpgsql;
+CREATE SCHEMA tools;
+CREATE EXTENSION citext SCHEMA tools;
+CREATE EXTENSION pgcrypto;
+CREATE TABLE users (id int PRIMARY KEY, email tools.citext, salt text DEFAULT gen_salt('bf'), CHECK (digest(salt, 'md5') <> ''));
+CREATE INDEX ON users (digest(salt, 'sha1'));
+CREATE VIEW hashes AS SELECT md5(salt), hmac(salt, 'key', 'md5') FROM users;
+CREATE POLICY p ON users USING (crypt('x', salt) <> '');
+CREATE FUNCTION shout(tools.citext) RETURNS text LANGUAGE sql AS 'SELECT upper($1)';
+-- The operators of citext need no search path.
+SELECT 'a'::tools.citext = 'A';
+DROP SCHEMA tools;
+DROP EXTENSION citext;
+DROP EXTENSION pgcrypto;
+ALTER EXTENSION pgcrypto SET SCHEMA tools;
+SELECT crypt('a', gen_salt('bf', 20));
+SELECT gen_salt('des');
+SELECT pgp_sym_encrypt('a', 'b');
+SELECT encrypt('text', 'a longer key', 'bf'), decrypt(encrypt('text', 'k', 'bf'), 'k', 'bf');
+DROP EXTENSION pgcrypto CASCADE;
+DROP SCHEMA tools CASCADE;
+INSERT INTO users VALUES (1) RETURNING *;
+SELECT to_tsvector('irish', 'x');
+SELECT * FROM ts_stat('SELECT 1');
+SELECT numnode(plainto_tsquery('simple', repeat('a ', 16000)));
+SELECT numnode(plainto_tsquery('simple', repeat('a ', 17000)));
+SELECT numnode(to_tsquery(repeat('(', 20000) || 'a'));
+SELECT repeat('a', 40) ~ '^(a*)*\1b(?=c)';
