@@ -97,7 +97,7 @@ fn receive(reader: &mut Reader<'_>, ty: Type) -> Result<Datum> {
         Type::Float4 => Datum::Float4(f32::from_bits(reader.i32()? as u32)),
         Type::Float8 => Datum::Float8(f64::from_bits(reader.i64()? as u64)),
         Type::Numeric => Datum::Numeric(numeric(reader)?),
-        Type::Text | Type::Varchar | Type::Bpchar | Type::Unknown => {
+        Type::Text | Type::Varchar | Type::Bpchar | Type::Unknown | Type::RefCursor => {
             Datum::Text(SmolStr::new(utf8(reader.rest())?))
         }
         Type::Name => {

@@ -51,6 +51,30 @@ pub mod sqlstate {
         LOCK_NOT_AVAILABLE = "55P03"; CANT_CHANGE_RUNTIME_PARAM = "55P02";
         QUERY_CANCELED = "57014"; ADMIN_SHUTDOWN = "57P01"; CANNOT_CONNECT_NOW = "57P03"; IDLE_SESSION_TIMEOUT = "57P05";
         SYSTEM_ERROR = "58000"; IO_ERROR = "58030"; SNAPSHOT_TOO_OLD = "72000"; INTERNAL_ERROR = "XX000"; DATA_CORRUPTED = "XX001";
+        STACKED_DIAGNOSTICS_WITHOUT_HANDLER = "0Z002"; CASE_NOT_FOUND = "20000"; ERROR_IN_ASSIGNMENT = "22005";
+        FUNCTION_WITHOUT_RETURN = "2F005"; INVALID_CURSOR_DEFINITION = "42P11"; RAISE_EXCEPTION = "P0001";
+        NO_DATA_FOUND = "P0002"; TOO_MANY_ROWS = "P0003"; ASSERT_FAILURE = "P0004"; INVALID_FUNCTION_DEFINITION = "42P13";
+    }
+
+    /// A code that a routine has chosen. The process keeps it until it ends.
+    ///
+    /// # Errors
+    /// 54000 if the process keeps too many.
+    pub fn intern(code: &str) -> super::Result<&'static str> {
+        use std::collections::BTreeSet;
+        use std::sync::{Mutex, PoisonError};
+        const CHOSEN_MAX: usize = 1 << 20;
+        static CHOSEN: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+        let mut chosen = CHOSEN.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = ALL.iter().find(|known| **known == code).or_else(|| chosen.get(code)) {
+            return Ok(known);
+        }
+        if chosen.len() >= CHOSEN_MAX {
+            return Err(super::Error::new(PROGRAM_LIMIT_EXCEEDED, "too many different SQLSTATE codes"));
+        }
+        let kept: &'static str = Box::leak(code.into());
+        chosen.insert(kept);
+        Ok(kept)
     }
 }
 
@@ -86,6 +110,16 @@ pub struct Fields {
     pub constraint: Option<String>,
     /// CONTEXT.
     pub context: Option<String>,
+    /// A statement inside of a routine, and the character position of the error in it.
+    pub internal_query: Option<(String, usize)>,
+    /// It comes from RAISE. Its code is the routine's choice, and says nothing about the transaction or the session.
+    pub is_raised: bool,
+}
+
+impl From<Fields> for Error {
+    fn from(fields: Fields) -> Error {
+        Error(Box::new(fields))
+    }
 }
 
 impl Error {
@@ -134,6 +168,24 @@ impl Error {
     /// With a position, unless it has one.
     pub fn at(mut self, position: usize) -> Error {
         self.0.position.get_or_insert(position);
+        self
+    }
+
+    /// With one more line of CONTEXT.
+    pub fn within(mut self, line: impl AsRef<str>) -> Error {
+        let context = self.0.context.get_or_insert_default();
+        if !context.is_empty() {
+            context.push('\n');
+        }
+        context.push_str(line.as_ref());
+        self
+    }
+
+    /// Its position, if it has one, is in this statement of a routine and not in the client's statement.
+    pub fn in_query(mut self, text: &str) -> Error {
+        if let Some(position) = self.0.position.take() {
+            self.0.internal_query = Some((text.to_owned(), position));
+        }
         self
     }
 

@@ -47,6 +47,7 @@ pub fn is_indexable(ty: Type) -> bool {
         | Type::Void
         | Type::Unknown
         | Type::NodeTree
+        | Type::RefCursor
         | Type::Xid
         | Type::Int2Vector => false,
         _ => true,

@@ -87,6 +87,8 @@ pub enum Type {
     NodeTree,
     /// inet, bit, a range type or another type whose values are [`crate::Datum::Packed`].
     Builtin(Builtin),
+    /// refcursor: the name of a cursor
+    RefCursor,
     /// A row value.
     Record,
     /// void
@@ -195,6 +197,7 @@ pub static TYPES: &[TypeFacts] = &[
     f(Type::Interval, "interval", 1186, 1187, 16, false, 'T', true, ["interval_in", "interval_out", "interval_recv", "interval_send"], 'd', 'p', 0, "interval"),
     f(Type::TimeTz, "timetz", 1266, 1270, 12, false, 'D', false, ["timetz_in", "timetz_out", "timetz_recv", "timetz_send"], 'd', 'p', 0, "time with time zone"),
     f(Type::Numeric, "numeric", 1700, 1231, -1, false, 'N', false, ["numeric_in", "numeric_out", "numeric_recv", "numeric_send"], 'i', 'm', 0, "numeric"),
+    f(Type::RefCursor, "refcursor", 1790, 2201, -1, false, 'U', false, ["textin", "textout", "textrecv", "textsend"], 'i', 'x', 0, "refcursor"),
     f(Type::RegProcedure, "regprocedure", 2202, 2207, 4, true, 'N', false, ["regprocedurein", "regprocedureout", "regprocedurerecv", "regproceduresend"], 'i', 'p', 0, "regprocedure"),
     f(Type::RegOper, "regoper", 2203, 2208, 4, true, 'N', false, ["regoperin", "regoperout", "regoperrecv", "regopersend"], 'i', 'p', 0, "regoper"),
     f(Type::RegOperator, "regoperator", 2204, 2209, 4, true, 'N', false, ["regoperatorin", "regoperatorout", "regoperatorrecv", "regoperatorsend"], 'i', 'p', 0, "regoperator"),
@@ -322,7 +325,7 @@ impl Type {
     /// Whether it is text, varchar, bpchar, name, "char", unknown or pg_node_tree: held as [`crate::Datum::Text`].
     pub fn is_textual(self) -> bool {
         use Type::*;
-        matches!(self, Text | Varchar | Bpchar | Char | Name | Unknown | NodeTree)
+        matches!(self, Text | Varchar | Bpchar | Char | Name | Unknown | NodeTree | RefCursor)
     }
 
     /// Whether it is one of the types held as [`crate::Datum::Oid`].

@@ -65,6 +65,10 @@ pub enum Severity {
     Warning,
     /// INFO
     Info,
+    /// LOG
+    Log,
+    /// DEBUG
+    Debug,
 }
 
 /// How the execution of a statement or portal ended.

@@ -97,5 +97,5 @@ pub(crate) fn client_gone(_: crate::api::ClientGone) -> Error {
 
 /// Whether a retry of the transaction may succeed.
 pub(crate) fn is_retryable(error: &Error) -> bool {
-    matches!(error.code(), code::SERIALIZATION_FAILURE | code::DEADLOCK_DETECTED)
+    matches!(error.code(), code::SERIALIZATION_FAILURE | code::DEADLOCK_DETECTED) && !error.fields().is_raised
 }

@@ -43,6 +43,7 @@ pub mod notify;
 mod observer;
 mod operators;
 pub mod planted;
+mod plpgsql;
 mod pushdown;
 mod rmw_prediction;
 mod routines;

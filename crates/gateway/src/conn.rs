@@ -384,7 +384,9 @@ where
 
     /// Sends an error. Some errors end the session, and so the connection.
     fn error(&mut self, error: &Error) -> Result<(), Closing> {
-        if matches!(error.code(), sqlstate::ADMIN_SHUTDOWN | sqlstate::TRANSACTION_TIMEOUT) {
+        if matches!(error.code(), sqlstate::ADMIN_SHUTDOWN | sqlstate::TRANSACTION_TIMEOUT)
+            && !error.fields().is_raised
+        {
             return Err(Closing::Fatal(error.clone()));
         }
         self.sink.out.error(ErrorSeverity::Error, &with_hint(error));

@@ -17,7 +17,10 @@ pub enum ErrorSeverity {
 /// Adds a HINT to an error of a session if the cluster could not serve its statement. Not for errors of the gateway
 /// itself: there, the same code means that the node is stopping.
 pub fn with_hint(error: &Error) -> Error {
-    if error.code() != sqlstate::CANNOT_CONNECT_NOW || error.fields().hint.is_some() {
+    if error.code() != sqlstate::CANNOT_CONNECT_NOW
+        || error.fields().hint.is_some()
+        || error.fields().is_raised
+    {
         return error.clone();
     }
     error.clone().hint(
@@ -41,6 +44,8 @@ pub fn notice_response(severity: Severity, notice: &Error) -> NoticeResponse {
         Severity::Notice => "NOTICE",
         Severity::Warning => "WARNING",
         Severity::Info => "INFO",
+        Severity::Log => "LOG",
+        Severity::Debug => "DEBUG",
     };
     NoticeResponse::new(fields(severity, notice))
 }
@@ -66,6 +71,9 @@ fn fields(severity: &str, error: &Error) -> Vec<(u8, String)> {
     out.extend(optional.into_iter().filter_map(|(code, text)| Some((code, without_nul(text.as_deref()?)))));
     if let Some(position) = f.position {
         out.push((b'P', position.to_string()));
+    }
+    if let Some((query, position)) = &f.internal_query {
+        out.extend([(b'p', position.to_string()), (b'q', without_nul(query))]);
     }
     out
 }

@@ -24,6 +24,7 @@ pub(crate) mod logical;
 pub mod optimize;
 pub mod parse;
 pub mod plan;
+pub mod plpgsql;
 mod stack;
 pub mod statement;
 mod term_search;

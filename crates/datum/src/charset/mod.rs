@@ -252,6 +252,7 @@ fn convert_binary<'b>(ty: Type, bytes: &'b [u8], convert: Convert<'_>) -> Result
         | Type::Varchar
         | Type::Bpchar
         | Type::Name
+        | Type::RefCursor
         | Type::Json
         | Type::Unknown
         | Type::Enum(_) => convert(bytes),

@@ -39,7 +39,7 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
             let value = Numeric::parse(text)?;
             Datum::Numeric(if typmod < 4 { value } else { value.apply_typmod(typmod)? })
         }
-        Type::Text | Type::Unknown => Datum::Text(SmolStr::new(text)),
+        Type::Text | Type::Unknown | Type::RefCursor => Datum::Text(SmolStr::new(text)),
         Type::Varchar | Type::Bpchar => Datum::Text(apply_length(SmolStr::new(text), ty, false)?),
         Type::Char => Datum::Text(scalar::first_char(text)?),
         Type::Name => Datum::Text(SmolStr::new(truncate_name(text))),

@@ -120,19 +120,17 @@ impl Ddl<'_> {
         if !settings.is_on("check_function_bodies") {
             return Ok(());
         }
+        // The names in the body are those of its own search path.
+        let own_path = routine.settings.iter().find(|(name, _)| name == "search_path");
+        if let Some((name, path)) = own_path {
+            settings.set(name, Some(path))?;
+            self.shared.change_settings(|now| std::mem::swap(now, &mut settings));
+            self.refresh();
+            self.shared.change_settings(|now| *now = settings);
+        }
         match routine.language {
-            Language::Sql => {
-                // The names in the body are those of its own search path.
-                let own_path = routine.settings.iter().find(|(name, _)| name == "search_path");
-                if let Some((name, path)) = own_path {
-                    settings.set(name, Some(path))?;
-                    self.shared.change_settings(|now| std::mem::swap(now, &mut settings));
-                    self.refresh();
-                    self.shared.change_settings(|now| *now = settings);
-                }
-                crate::routines::sql_body::validate(routine, &self.state.session)
-            }
-            Language::PlPgSql => Ok(()),
+            Language::Sql => crate::routines::sql_body::validate(routine, &self.state.session),
+            Language::PlPgSql => crate::plpgsql::validate(routine, &self.state.session),
         }
     }
 }

@@ -70,7 +70,7 @@ pub(crate) fn invoke<'a>(session: &'a mut Session, call: &'a Invocation<'a>) -> 
 async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
     match call.routine.language {
         Language::Sql => super::sql_body::call(frame, call).await,
-        Language::PlPgSql => Err(Error::unsupported("LANGUAGE plpgsql")),
+        Language::PlPgSql => crate::plpgsql::call(frame, call).await,
     }
 }
 

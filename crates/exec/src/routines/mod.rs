@@ -20,6 +20,7 @@ use catalog::{RoutineDescriptor, TableDescriptor};
 use datum::{Batch, ColumnType, Datum, Type};
 
 pub(crate) use call::{call_trigger, call_wanted};
+pub(crate) use stack::Deep;
 
 /// One call of a routine.
 pub(crate) struct Invocation<'a> {

@@ -345,6 +345,18 @@ impl<'a> Frame<'a> {
         self.followed(opened.map(drop)).await
     }
 
+    /// A name that no cursor has, and that the transaction has not generated before.
+    pub fn new_cursor_name(&mut self) -> Result<String> {
+        loop {
+            let (tx, _) = self.session.parts()?;
+            tx.unnamed_cursors += 1;
+            let name = format!("<unnamed portal {}>", tx.unnamed_cursors);
+            if !self.has_cursor(&name) {
+                return Ok(name);
+            }
+        }
+    }
+
     pub fn has_cursor(&self, name: &str) -> bool {
         self.session.portals.contains_key(name)
     }
@@ -403,7 +415,7 @@ impl<'a> Frame<'a> {
     pub fn may_catch(&self, error: &Error) -> bool {
         self.session.tx.is_some()
             && !is_retryable(error)
-            && error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN
+            && (error.code() != sqlstate::STATEMENT_COMPLETION_UNKNOWN || error.fields().is_raised)
             && self.session.shared.cancel.check().is_ok()
     }
 

@@ -294,7 +294,11 @@ impl Session {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
         let Some(query) = bound.query.clone() else {
-            let completion = Box::pin(self.utility(portal, kind, &bound, run, output)).await?;
+            let completion = Box::pin(self.utility(portal, kind, &bound, run, output)).await;
+            let completion = completion.map_err(|error| match &portal.prepared.parsed {
+                Some(parsed) => parsed.locate(error),
+                None => error,
+            })?;
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
         };
         let mut state = self.statement_state(portal.params.clone())?;

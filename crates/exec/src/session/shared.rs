@@ -73,6 +73,7 @@ pub struct SessionShared {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
     pub(crate) compiled: crate::routines::compiled::Compiled,
+    pub(crate) call_stack: crate::plpgsql::CallStack,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     temporary: OnceLock<DescriptorId>,
@@ -114,6 +115,7 @@ impl SessionShared {
             lastval: Mutex::default(),
             mailbox: Arc::default(),
             advisory,
+            call_stack: Default::default(),
             compiled: Default::default(),
             txn: Mutex::default(),
             temporary: OnceLock::new(),
@@ -246,8 +248,10 @@ impl SessionShared {
         let level = self.settings.lock().get("client_min_messages").unwrap_or_default();
         let shown = match level.as_str() {
             "error" | "fatal" | "panic" => severity == Severity::Info,
-            "warning" => severity != Severity::Notice,
-            _ => true,
+            "warning" => matches!(severity, Severity::Info | Severity::Warning),
+            "log" => severity != Severity::Debug,
+            level if level.starts_with("debug") => true,
+            _ => !matches!(severity, Severity::Log | Severity::Debug),
         };
         if !shown {
             return;

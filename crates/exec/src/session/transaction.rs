@@ -75,6 +75,8 @@ pub(crate) struct Tx {
     pub notifications: Vec<Notification>,
     /// The number of statements that have succeeded.
     pub statements: u64,
+    /// The number of cursor names that routines have generated. A replay generates the same names.
+    pub unnamed_cursors: u64,
 }
 
 /// A named savepoint, and the state that it restores.
@@ -155,6 +157,7 @@ impl Tx {
             savepoints: Vec::new(),
             notifications: Vec::new(),
             statements: 0,
+            unnamed_cursors: 0,
         }
     }
 

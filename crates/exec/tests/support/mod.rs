@@ -289,7 +289,9 @@ impl Client {
 pub fn show_error(severity: &str, error: &Error, sql: &str) -> String {
     let f = error.fields();
     let mut out = format!("{severity}:  {}: {}\n", f.code, f.message);
-    if let Some(position) = f.position {
+    let query = f.internal_query.as_ref().map(|(query, _)| query.clone());
+    let internal = f.internal_query.as_ref().map(|(query, position)| (query.as_str(), *position));
+    if let Some((sql, position)) = f.position.map(|position| (sql, position)).or(internal) {
         let before: String = sql.chars().take(position - 1).collect();
         let line = before.matches('\n').count();
         let column = before.chars().rev().take_while(|c| *c != '\n').count();
@@ -297,7 +299,8 @@ pub fn show_error(severity: &str, error: &Error, sql: &str) -> String {
         let head = format!("LINE {}: ", line + 1);
         out.push_str(&format!("{head}{text}\n{}^\n", " ".repeat(head.len() + column)));
     }
-    for (what, text) in [("DETAIL", &f.detail), ("HINT", &f.hint), ("CONTEXT", &f.context)] {
+    let context = f.context.clone().filter(|_| severity == "ERROR");
+    for (what, text) in [("DETAIL", &f.detail), ("HINT", &f.hint), ("QUERY", &query), ("CONTEXT", &context)] {
         if let Some(text) = text {
             out.push_str(&format!("{what}:  {text}\n"));
         }
@@ -393,6 +396,8 @@ impl Sink for Shown {
             Severity::Notice => "NOTICE",
             Severity::Warning => "WARNING",
             Severity::Info => "INFO",
+            Severity::Log => "LOG",
+            Severity::Debug => "DEBUG",
         };
         // psql prints rows when it has all of them, and notices immediately.
         let at = if self.in_rows.is_some() { self.rows_from } else { self.out.len() };

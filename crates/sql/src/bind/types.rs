@@ -28,7 +28,7 @@ impl Binder<'_> {
 
     /// The type of an expression or column by name: a type, a domain, or the row type of a table. `_name` means its
     /// array type.
-    pub(super) fn user_type(&mut self, name: &[Name]) -> Result<Option<ColumnType>> {
+    pub(crate) fn user_type(&mut self, name: &[Name]) -> Result<Option<ColumnType>> {
         if let Some((id, found)) = self.type_or_table(name)? {
             self.note_object(id, name, false);
             return Ok(Some(found));

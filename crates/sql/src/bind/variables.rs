@@ -81,11 +81,18 @@ impl<'a> Binder<'a> {
             ExprKind::Column(name) => self.variable(name, false, e.pos),
             ExprKind::Star(name) if !name.is_empty() => self.variable(name, true, e.pos),
             ExprKind::Param(n) => match self.visible_variables() {
-                Some(variables) => variables.lookup(&[&format!("${n}")]),
+                Some(variables) => {
+                    variables.lookup(&[&format!("${n}")]).map_err(|error| error.at(e.pos as usize))
+                }
                 None => Ok(None),
             },
             _ => Ok(None),
         }
+    }
+
+    /// The value of a variable after an assignment to an element or a field of it.
+    pub(crate) fn variable_with_part(&mut self, part: &ast::Expr, _value: &ast::Expr) -> Result<Expr> {
+        Err(Error::unsupported("assignment to a part of a value").at(part.pos as usize))
     }
 
     /// One reference for each field, if the expression is `name.*` or `(name).*` of a record variable.

@@ -463,7 +463,7 @@ impl<'a> Printer<'a> {
             }
             Grouping(items) => self.call("GROUPING", items),
             Default => self.push("DEFAULT"),
-            CurrentOf(_) | Bound(_) => self.gave_up = true,
+            CurrentOf(_) | Bound(_) | AssignPart(..) => self.gave_up = true,
         }
     }
 

@@ -87,6 +87,25 @@ impl Parsed {
         self.source.get(self.start..self.end).unwrap_or("")
     }
 
+    /// The whole string that it was part of. Positions of errors refer to this.
+    pub fn source(&self) -> &str {
+        &self.source
+    }
+
+    /// Moves the position of an error in a routine's body to this statement, if the statement contains the body as it
+    /// is. Errors of a running routine have a context, and stay as they are.
+    pub fn locate(&self, mut error: Error) -> Error {
+        let fields = error.fields_mut();
+        if let (Some((body, position)), None) = (&fields.internal_query, &fields.context)
+            && let Some(before) =
+                self.text().rfind(body.as_str()).and_then(|at| self.source.get(..self.start + at))
+        {
+            fields.position = Some(before.chars().count() + position);
+            fields.internal_query = None;
+        }
+        error
+    }
+
     /// A number that is the same for statements that differ only in constants, spaces, comments and the case of words.
     pub fn fingerprint(&self) -> u64 {
         // The parser sets it, except for the statement inside a PREPARE.

@@ -66,7 +66,7 @@ enum Stop {
 
 /// Errors that do not depend on the data: a cancelled statement, a lock timeout, a full disk.
 fn is_outside(error: &Error) -> bool {
-    let code = error.code();
+    let code = if error.fields().is_raised { sqlstate::RAISE_EXCEPTION } else { error.code() };
     matches!(code, sqlstate::LOCK_NOT_AVAILABLE | sqlstate::CONNECTION_FAILURE)
         || ["53", "57", "58", "XX"].iter().any(|class| code.starts_with(class))
 }

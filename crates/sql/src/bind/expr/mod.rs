@@ -305,6 +305,7 @@ impl Binder<'_> {
                 Ok(bound)
             }
             ExprKind::SqlValue(what, precision) => self.sql_value(*what, *precision, pos),
+            ExprKind::AssignPart(part, value) => self.variable_with_part(part, value),
             ExprKind::Grouping(items) => self.grouping(items, pos),
             ExprKind::Default => {
                 Err(Error::new(sqlstate::SYNTAX_ERROR, "DEFAULT is not allowed in this context")

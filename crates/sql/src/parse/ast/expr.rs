@@ -93,6 +93,8 @@ pub enum ExprKind {
     Collate(Box<Expr>, QName),
     /// CURRENT_DATE …; with a precision.
     SqlValue(SqlValue, Option<i32>),
+    /// `a[1].f := value` in PL/pgSQL: the variable `a` with this part replaced.
+    AssignPart(Box<Expr>, Box<Expr>),
     /// GROUPING(…)
     Grouping(Vec<Expr>),
     /// DEFAULT in VALUES and SET.

@@ -1,0 +1,230 @@
+//! LOOP, WHILE, FOR and FOREACH. Each round checks for cancellation.
+
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use sql::plpgsql::{Iteration, Loop, Sql, Targets, VariableId};
+use sql::statement::FetchDirection;
+
+use super::assign::Columns;
+use super::statements::Flow;
+use super::variables::find_field;
+use super::{Interpreter, Value};
+
+/// How many rows a loop over a query reads at a time.
+const FETCH_ROWS: i64 = 50;
+
+impl Interpreter<'_, '_> {
+    pub(super) async fn run_loop(&mut self, repeated: &Loop) -> Result<Flow> {
+        match &repeated.over {
+            Iteration::Forever => self.repeat_while(repeated, None).await,
+            Iteration::While(condition) => self.repeat_while(repeated, Some(condition)).await,
+            Iteration::Integers { variable, from, to, step, reverse } => {
+                let from = self.bound(from, "lower bound").await?;
+                let to = self.bound(to, "upper bound").await?;
+                let step = match step {
+                    Some(step) => self.bound(step, "BY value").await?,
+                    None => 1,
+                };
+                if step <= 0 {
+                    let message = "BY value of FOR loop must be greater than zero";
+                    return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+                }
+                self.count(repeated, *variable, from, to, if *reverse { -step } else { step }).await
+            }
+            Iteration::Rows { targets, query } => {
+                let ready = self.query(query).await?;
+                let name = self.frame.new_cursor_name()?;
+                self.open_cursor(&name, &ready, Some(false)).await?;
+                self.over_cursor(repeated, targets, &name, FETCH_ROWS).await
+            }
+            Iteration::Cursor { record, cursor, args } => {
+                let before = self.variables[*cursor].clone();
+                let name = self.open_bound(*cursor, args).await?;
+                // The body can use the cursor too, so it must stand on the current row.
+                let flow = self.over_cursor(repeated, &Targets::Record(*record), &name, 1).await?;
+                if before.datum.is_null() {
+                    self.variables[*cursor] = before;
+                }
+                Ok(flow)
+            }
+            Iteration::Array { targets, slice, array } => {
+                self.over_array(repeated, targets, *slice, array).await
+            }
+        }
+    }
+
+    /// Runs the body once. Returns how control leaves the loop, if it does.
+    async fn round(&mut self, repeated: &Loop) -> Result<Option<Flow>> {
+        self.frame.yield_point().await?;
+        Ok(match self.statements(&repeated.body).await? {
+            Flow::Next => None,
+            Flow::Continue(label) if label == repeated.label => None,
+            Flow::Exit(label) if label == repeated.label => Some(Flow::Next),
+            outer => Some(outer),
+        })
+    }
+
+    async fn repeat_while(&mut self, repeated: &Loop, condition: Option<&Sql>) -> Result<Flow> {
+        loop {
+            if let Some(condition) = condition
+                && !self.holds(condition).await?
+            {
+                return Ok(Flow::Next);
+            }
+            if let Some(flow) = self.round(repeated).await? {
+                return Ok(flow);
+            }
+        }
+    }
+
+    async fn bound(&mut self, sql: &Sql, what: &str) -> Result<i32> {
+        match self.eval_as(sql, Type::Int4).await? {
+            Datum::Int4(value) => Ok(value),
+            _ => Err(Error::new(
+                sqlstate::NULL_VALUE_NOT_ALLOWED,
+                format!("{what} of FOR loop cannot be null"),
+            )),
+        }
+    }
+
+    async fn count(
+        &mut self,
+        repeated: &Loop,
+        variable: VariableId,
+        from: i32,
+        to: i32,
+        step: i32,
+    ) -> Result<Flow> {
+        let is_within = |value: &i32| if step < 0 { *value >= to } else { *value <= to };
+        let (mut next, mut left) = (Some(from), None);
+        while let Some(value) = next.filter(|value| left.is_none() && is_within(value)) {
+            self.variables[variable].datum = Datum::Int4(value);
+            left = self.round(repeated).await?;
+            next = value.checked_add(step);
+        }
+        self.set_found(is_within(&from));
+        Ok(left.unwrap_or(Flow::Next))
+    }
+
+    /// Runs the body for each row of a cursor, and closes the cursor.
+    async fn over_cursor(
+        &mut self,
+        repeated: &Loop,
+        targets: &Targets,
+        name: &str,
+        rows: i64,
+    ) -> Result<Flow> {
+        self.frame.hold_cursor(name);
+        let flow = self.over_rows(repeated, targets, name, rows).await;
+        if self.frame.has_cursor(name) {
+            self.frame.close_cursor(name)?;
+        }
+        flow
+    }
+
+    async fn over_rows(&mut self, repeated: &Loop, targets: &Targets, name: &str, rows: i64) -> Result<Flow> {
+        let (mut found, mut left, mut is_last) = (false, None, false);
+        while left.is_none() && !is_last {
+            let outcome = self.fetch_rows(name, FetchDirection::Forward(Some(rows)), false).await?;
+            let columns = Columns::of(outcome.columns.as_deref().map_or(&[], Vec::as_slice));
+            if !found && outcome.rows.is_empty() {
+                self.assign_row(targets, &columns, None).await?;
+            }
+            is_last = outcome.count < rows.unsigned_abs();
+            for row in outcome.rows {
+                found = true;
+                self.assign_row(targets, &columns, Some(row)).await?;
+                left = self.round(repeated).await?;
+                if left.is_some() {
+                    break;
+                }
+            }
+        }
+        self.set_found(found);
+        Ok(left.unwrap_or(Flow::Next))
+    }
+
+    /// FOREACH: over the elements, or over the parts of the array that have `slice` dimensions.
+    async fn over_array(
+        &mut self,
+        repeated: &Loop,
+        targets: &Targets,
+        slice: usize,
+        sql: &Sql,
+    ) -> Result<Flow> {
+        let mismatch = |message: &str| Error::new(sqlstate::DATATYPE_MISMATCH, message);
+        let value = self.eval(sql).await?;
+        let (array, element) = match (&value.datum, value.ty.element()) {
+            (Datum::Null, _) => {
+                return Err(Error::new(
+                    sqlstate::NULL_VALUE_NOT_ALLOWED,
+                    "FOREACH expression must not be null",
+                ));
+            }
+            (Datum::Array(array), Some(element)) => (array, element),
+            _ => {
+                return Err(mismatch(&format!(
+                    "FOREACH expression must yield an array, not type {}",
+                    value.ty
+                )));
+            }
+        };
+        let dimensions = usize::from(!array.items.is_empty());
+        if slice > dimensions {
+            let message = format!("slice dimension ({slice}) is out of the valid range 0..{dimensions}");
+            return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, message));
+        }
+        match (slice > 0, self.is_array_variable(targets)?) {
+            (true, false) => {
+                return Err(mismatch("FOREACH ... SLICE loop variable must be of an array type"));
+            }
+            (false, true) => return Err(mismatch("FOREACH loop variable must not be of an array type")),
+            _ => {}
+        }
+        let (items, ty) = match slice {
+            0 => (array.items.clone(), element),
+            _ => (vec![value.datum.clone()], value.ty),
+        };
+        let mut left = None;
+        for datum in items {
+            self.assign_element(targets, Value { datum, ty }).await?;
+            left = self.round(repeated).await?;
+            if left.is_some() {
+                break;
+            }
+        }
+        self.set_found(!array.items.is_empty());
+        Ok(left.unwrap_or(Flow::Next))
+    }
+
+    fn is_array_variable(&self, targets: &Targets) -> Result<bool> {
+        let Targets::List(list) = targets else { return Ok(false) };
+        let [target] = list.as_slice() else { return Ok(false) };
+        let value = &self.variables[target.variable];
+        let ty = match &target.field {
+            Some(field) => find_field(&self.program.variables[target.variable].name, value, field)?.1.ty,
+            None => value.ty,
+        };
+        Ok(ty.element().is_some())
+    }
+
+    /// Stores an element. Several targets get the fields of a row.
+    async fn assign_element(&mut self, targets: &Targets, value: Value) -> Result<()> {
+        let list = match targets {
+            Targets::Record(id) => return self.assign_variable(*id, value).await,
+            Targets::List(list) => list,
+        };
+        match (list.as_slice(), &value.datum) {
+            ([target], _) => self.assign(target, value).await,
+            (_, Datum::Null) => self.assign_row(targets, &Columns::of(&[]), None).await,
+            (_, Datum::Record(row)) => {
+                let columns = Columns { names: None, types: row.types.clone() };
+                self.assign_row(targets, &columns, Some(row.fields.clone())).await
+            }
+            _ => Err(Error::new(
+                sqlstate::DATATYPE_MISMATCH,
+                "cannot assign non-composite value to a row variable",
+            )),
+        }
+    }
+}

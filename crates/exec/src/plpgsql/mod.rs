@@ -1,0 +1,219 @@
+//! The interpreter of PL/pgSQL. It walks the tree that [`sql::plpgsql`] has parsed, and runs SQL through a [`Frame`].
+//!
+//! A session keeps the tree of a routine and the plans of its statements until the catalog changes. An expression that
+//! reads no table is evaluated without operators. The interpreter has no input of its own: time, random numbers and
+//! rows come through the frame, so a replay of the calling statement takes the same path or is detected.
+//!
+//! `statements` and `loops` are the control flow, and `errors` raises and catches. `queries` runs SQL, `variables` binds
+//! its names, `assign` stores values, and `results` makes what the routine returns.
+
+mod assign;
+mod call_stack;
+mod cursors;
+mod errors;
+mod loops;
+mod queries;
+mod results;
+mod statements;
+mod variables;
+
+use std::sync::{Arc, Weak};
+
+use base::memory::Reservation;
+use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType, Snapshot};
+use datum::value::Array;
+use datum::{ColumnType, Datum, Error, Result, Type};
+use parking_lot::Mutex;
+use sql::plpgsql::{Header, Parameter, Program};
+
+pub(crate) use self::call_stack::CallStack;
+use self::call_stack::{Entered, Place};
+use self::queries::Plan;
+use crate::routines::{Invocation, TriggerData};
+use crate::session::{Frame, StatementSession};
+
+/// Runs a routine. Returns one value for each row of its result.
+pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
+    let session = frame.session();
+    let code = compiled(frame, call, &session)?;
+    let mut variables: Vec<Value> = code.program.variables.iter().map(|v| Value::null(v.ty.ty)).collect();
+    for (variable, arg) in variables.iter_mut().zip(&call.args) {
+        variable.datum = arg.clone();
+    }
+    if let (Some(first), Some(trigger)) = (code.program.trigger, call.trigger) {
+        let values = trigger_values(trigger, variables[first].ty, &session);
+        variables.iter_mut().skip(first).zip(values).for_each(|(variable, value)| variable.datum = value);
+    }
+    let mut interpreter = Interpreter {
+        memory: frame.memory().reservation(),
+        stack: CallStack::enter(&session.shared, &code.signature),
+        frame,
+        call,
+        program: &code.program,
+        plans: &code.plans,
+        variables,
+        place: Place::Outside,
+        row_count: 0,
+        handled: None,
+        has_context: false,
+        returned: None,
+        rows: Vec::new(),
+    };
+    drop(session);
+    interpreter.set_found(false);
+    let result = interpreter.routine().await;
+    result.map_err(|error| interpreter.with_context(error))
+}
+
+/// Checks the syntax of a routine that is being created, and the types of its variables.
+pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {
+    let example = |ty: RoutineType| match ty {
+        RoutineType::Polymorphic(which) if which.is_array() => Type::Array(&Type::Int4),
+        RoutineType::Polymorphic(_) => Type::Int4,
+        _ => ty.exact().map_or(Type::Record, |ty| session.catalog.snapshot.present_type(ty)),
+    };
+    let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();
+    let trigger_row = (routine.returns == RoutineType::Trigger).then_some(Type::Record);
+    parse(routine, &types, example(routine.returns), trigger_row, session).map(drop)
+}
+
+/// One call of a routine.
+struct Interpreter<'a, 'f> {
+    frame: &'a mut Frame<'f>,
+    call: &'a Invocation<'a>,
+    program: &'a Program,
+    plans: &'a [Mutex<Option<Arc<Plan>>>],
+    /// The values of [`Program::variables`].
+    variables: Vec<Value>,
+    /// What runs now. After an error: what has failed.
+    place: Place,
+    stack: Entered,
+    /// ROW_COUNT
+    row_count: u64,
+    /// The error whose handler runs.
+    handled: Option<Error>,
+    /// The error that is on its way out was raised again, so it has its line of CONTEXT already.
+    has_context: bool,
+    /// The value of RETURN. It is converted after all blocks have ended, so no handler catches an error of that.
+    returned: Option<Value>,
+    /// The rows of RETURN NEXT and RETURN QUERY.
+    rows: Vec<Datum>,
+    /// The memory of `rows`.
+    memory: Reservation,
+}
+
+/// A value with its type.
+#[derive(Clone, Debug)]
+struct Value {
+    datum: Datum,
+    ty: Type,
+}
+
+impl Value {
+    fn null(ty: Type) -> Value {
+        Value { datum: Datum::Null, ty }
+    }
+
+    fn text(text: &str) -> Value {
+        Value { datum: Datum::text(text), ty: Type::Text }
+    }
+}
+
+/// A parsed routine, and the plans of those of its statements that have run.
+struct Compiled {
+    program: Program,
+    plans: Vec<Mutex<Option<Arc<Plan>>>>,
+    /// What CONTEXT calls the routine.
+    signature: Arc<str>,
+    /// The catalog in which the types of the variables were found. A change of the catalog moves it to another address.
+    catalog: Weak<Snapshot>,
+}
+
+fn compiled(
+    frame: &mut Frame<'_>,
+    call: &Invocation<'_>,
+    session: &StatementSession,
+) -> Result<Arc<Compiled>> {
+    let kept = frame.cached(call, || Ok(Mutex::new(None::<Arc<Compiled>>)))?;
+    let mut kept = kept.lock();
+    let snapshot = &session.catalog.snapshot;
+    if let Some(code) = kept.as_ref().filter(|code| code.catalog.as_ptr() == Arc::as_ptr(snapshot)) {
+        return Ok(code.clone());
+    }
+    let trigger_row = call.trigger.map(|trigger| session.catalog.row_type(&trigger.table));
+    let program = parse(&call.routine, &call.types, call.result, trigger_row, session)?;
+    let code = Compiled {
+        plans: (0..program.sql_count).map(|_| Mutex::default()).collect(),
+        program,
+        signature: signature(&call.routine, session).into(),
+        catalog: Arc::downgrade(snapshot),
+    };
+    Ok(kept.insert(Arc::new(code)).clone())
+}
+
+fn parse(
+    routine: &RoutineDescriptor,
+    types: &[Type],
+    result: Type,
+    trigger_row: Option<Type>,
+    session: &StatementSession,
+) -> Result<Program> {
+    let params = routine.params.iter().zip(types).map(|(param, ty)| Parameter {
+        name: &param.name,
+        ty: declared(param.ty, *ty),
+        is_output: param.mode.is_output(),
+    });
+    let header = Header {
+        name: &routine.name,
+        params: params.collect(),
+        result,
+        is_polymorphic: matches!(routine.returns, RoutineType::Polymorphic(_)),
+        is_set: routine.set,
+        is_procedure: routine.kind == RoutineKind::Procedure,
+        trigger_row,
+    };
+    sql::plpgsql::parse(&routine.body, &header, &session.catalog, &session.bind_context(&[]))
+}
+
+/// The type of a parameter or result in a call, with its domain if it has one.
+fn declared(written: RoutineType, resolved: Type) -> ColumnType {
+    ColumnType::with_typmod(resolved, written.declared().map_or(-1, |ty| ty.typmod))
+}
+
+/// The name and the input types. The name has its schema unless that is on the search path.
+fn signature(routine: &RoutineDescriptor, session: &StatementSession) -> String {
+    let Some(schema) = session.catalog.snapshot.schema_by_id(routine.schema).filter(|_| routine.id.0 != 0)
+    else {
+        return routine.name.clone();
+    };
+    match session.catalog.search_path().iter().any(|visible| visible.id == schema.id) {
+        true => routine.signature(),
+        false => format!("{}.{}", catalog::names::quote(&schema.name), routine.signature()),
+    }
+}
+
+/// The values of [`sql::plpgsql::TRIGGER_VARIABLES`].
+fn trigger_values(trigger: &TriggerData, row_type: Type, session: &StatementSession) -> [Datum; 12] {
+    let row = |row: &Option<Datum>| match (row, row_type.composite()) {
+        (Some(Datum::Record(row)), Some(composite)) => composite.value(row.fields.clone()),
+        _ => Datum::Null,
+    };
+    let table = &trigger.table;
+    let schema = session.catalog.snapshot.schema_by_id(table.schema);
+    let mut args = Array::new(Type::Text, trigger.args.iter().map(Datum::text).collect());
+    args.lower = 0;
+    [
+        row(&trigger.new),
+        row(&trigger.old),
+        Datum::text(&trigger.name),
+        Datum::text(trigger.when),
+        Datum::text(trigger.level),
+        Datum::text(trigger.op),
+        Datum::Oid(table.id.0),
+        Datum::text(&table.name),
+        Datum::text(&table.name),
+        schema.map_or(Datum::Null, |schema| Datum::text(&schema.name)),
+        Datum::Int4(i32::try_from(trigger.args.len()).unwrap_or(i32::MAX)),
+        if trigger.args.is_empty() { Datum::Null } else { Datum::Array(Arc::new(args)) },
+    ]
+}
