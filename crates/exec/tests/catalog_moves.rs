@@ -120,3 +120,21 @@ async fn one_who_takes_back_a_change_of_the_catalog_has_not_seen_half_of_another
     let both = v.contains("\n5\n") && count.contains("\n0\n");
     assert!(both || ended.contains("40001") || count.contains("40001"), "{v}{count}{ended}");
 }
+
+/// Airflow's migration creates its tables on one connection, and fills them in an older transaction on another.
+#[tokio::test]
+async fn a_transaction_finds_a_table_that_was_created_after_it_began() {
+    for (change, code) in [("SELECT 1", "00000"), ("UPDATE a SET n = 1", "42P01")] {
+        let world = World::new().await;
+        let (mut one, mut two) = (world.client().await, world.client().await);
+        one.rows("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 0)").await;
+        one.rows("BEGIN").await;
+        assert_eq!(one.one("SELECT n FROM a").await, "0");
+        world.advance(Duration::from_secs(1));
+        two.rows("CREATE TABLE later (id int PRIMARY KEY)").await;
+        // If a row that the transaction has read changes too, no serial order lets it see the table.
+        two.rows(change).await;
+        assert_eq!(one.code("INSERT INTO later VALUES (1)").await, code);
+        assert_eq!(one.code("COMMIT").await, "00000");
+    }
+}

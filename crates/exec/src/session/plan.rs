@@ -58,7 +58,7 @@ impl Session {
             self.enter_block();
             self.ensure_tx_for(parsed.kind()).await?;
         }
-        let versions = self.versions();
+        let mut versions = self.versions();
         // The columns of FETCH depend on its cursor.
         if versions.local == 0
             && parsed.kind() != StatementKind::Fetch
@@ -69,6 +69,12 @@ impl Session {
         let _span = trace::span(Kind::Plan);
         let hints = self.hints(prepared)?;
         let mut bound = self.bind_with(parsed, &hints, versions, None).await;
+        if let Err(error) = &bound
+            && Box::pin(self.find_newer_catalog(error.code())).await?
+        {
+            versions = self.versions();
+            bound = self.bind_with(parsed, &hints, versions, None).await;
+        }
         if let Some(params) = prepared.earlier_params(&bound) {
             // The client sends values of the types that it was told, even if a column has another type now.
             bound = self.bind_with(parsed, &params, versions, None).await;
@@ -78,6 +84,25 @@ impl Session {
         let bound = Arc::new(bound);
         prepared.keep(&bound);
         Ok(bound)
+    }
+
+    /// After binding has failed with this code: returns whether the transaction has a newer catalog now.
+    ///
+    /// In PostgreSQL, a transaction finds objects that others have created since it began. So if a name is unknown, the
+    /// snapshot moves to the present. It stays if something that the transaction has read has changed.
+    async fn find_newer_catalog(&mut self, code: &str) -> Result<bool> {
+        use datum::error::sqlstate::{
+            INVALID_SCHEMA_NAME, UNDEFINED_COLUMN, UNDEFINED_FUNCTION, UNDEFINED_OBJECT, UNDEFINED_TABLE,
+        };
+        let unknown =
+            [UNDEFINED_TABLE, UNDEFINED_COLUMN, UNDEFINED_FUNCTION, UNDEFINED_OBJECT, INVALID_SCHEMA_NAME];
+        let may_move = self.block == Block::Explicit && unknown.contains(&code);
+        // With DDL of its own, a newer catalog would be a conflict.
+        let Some(tx) = self.tx.as_mut().filter(|tx| may_move && !tx.has_ddl()) else { return Ok(false) };
+        let before = tx.catalog.version;
+        tx.txn.catch_up_if_possible().await?;
+        tx.follow_catalog().await?;
+        Ok(tx.catalog.version != before)
     }
 
     /// Binds a statement with these parameter types, as far as they are known.
