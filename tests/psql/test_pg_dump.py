@@ -63,3 +63,10 @@ def test_one_table_is_dumped(shop):
     text = dump(shop, "--table", "shop.items")
     assert "CREATE TABLE shop.items (" in text and "1\t10\tfirst\t\\N\n" in text
     assert "shop.customers" not in text
+
+
+def test_several_jobs_dump_and_restore(shop, empty, tmp_path):
+    archive = tmp_path / "shop"
+    run("pg_dump", "--format=directory", "--jobs=3", f"--file={archive}", shop)
+    run("pg_restore", "--exit-on-error", "--jobs=3", f"--dbname={empty}", str(archive))
+    assert dump(empty) == dump(shop)

@@ -4,6 +4,7 @@
 //! for the other transaction.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::Env;
@@ -27,11 +28,19 @@ const UNLOCK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Keys that the transaction has locked without being asked. `None` once a statement has requested a lock.
 type GuardedKeys = Arc<Mutex<Option<Vec<Key>>>>;
 
+/// What the functions of a session know about the snapshot of its transaction.
+pub(crate) struct SharedSnapshot {
+    /// The read timestamp.
+    pub read_ts: Mutex<Timestamp>,
+    /// Other transactions read at `read_ts` too, so it must not move in later statements.
+    pub is_exported: AtomicBool,
+}
+
 /// A transaction whose operations return SQL errors.
 pub(crate) struct Txn {
     inner: Transaction,
     /// The read timestamp, shared with the session.
-    pub snapshot: Arc<Mutex<Timestamp>>,
+    pub snapshot: Arc<SharedSnapshot>,
     conflict: Option<txn::Error>,
     /// The number of puts and deletes.
     pub writes: u64,
@@ -53,7 +62,10 @@ pub(crate) struct Txn {
 impl Txn {
     pub fn new(inner: Transaction) -> Txn {
         Txn {
-            snapshot: Arc::new(Mutex::new(inner.read_ts().unwrap_or_default())),
+            snapshot: Arc::new(SharedSnapshot {
+                read_ts: Mutex::new(inner.read_ts().unwrap_or_default()),
+                is_exported: AtomicBool::new(false),
+            }),
             inner,
             conflict: None,
             writes: 0,
@@ -138,7 +150,7 @@ impl Txn {
 
     fn note<T>(&mut self, result: txn::Result<T>) -> Result<T> {
         // Any read may move the snapshot.
-        *self.snapshot.lock() = self.read_ts();
+        *self.snapshot.read_ts.lock() = self.read_ts();
         result.map_err(|error| {
             let sql = from_txn(&error);
             if error.is_retryable() {
@@ -163,6 +175,9 @@ impl Txn {
 
     /// A statement begins.
     pub fn begin_statement(&mut self) -> Result<()> {
+        if self.snapshot.is_exported.load(Ordering::Relaxed) {
+            self.inner.fix_snapshot();
+        }
         self.fresh = self.inner.read_ts().is_none();
         let begun = self.inner.begin_statement();
         self.note(begun)

@@ -169,3 +169,36 @@ async fn a_read_below_the_gc_threshold_reports_the_threshold() {
     assert!(said.starts_with(told), "{said}");
     assert_eq!(client.one("SELECT count(*) FROM t AS OF SYSTEM TIME '2023-11-14 22:14:20+00'").await, "0");
 }
+
+#[tokio::test]
+async fn transactions_share_an_exported_snapshot() {
+    let world = World::new().await;
+    let (mut leader, mut worker) = (world.client().await, world.client().await);
+    worker.run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)").await;
+    leader.run("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY").await;
+    let name = leader.one("SELECT pg_export_snapshot()").await;
+    // This write is within the leader's uncertainty interval.
+    worker.run("UPDATE t SET n = 2; ALTER TABLE t ADD m int").await;
+    let import = format!("SET TRANSACTION SNAPSHOT '{name}'");
+    worker.run("BEGIN ISOLATION LEVEL REPEATABLE READ").await;
+    worker.run(&import).await;
+    for client in [&mut leader, &mut worker] {
+        client.run("LOCK TABLE t IN ACCESS SHARE MODE NOWAIT").await;
+        assert_eq!(client.one("SELECT t::text FROM t").await, "(1,1)");
+        assert_eq!(client.one("SELECT pg_export_snapshot()").await, name);
+        assert_eq!(client.code("DELETE FROM t").await, "25006");
+        client.run("ROLLBACK").await;
+        assert_eq!(client.one("SELECT t::text FROM t").await, "(1,2,)");
+    }
+    for (before, statement, code) in [
+        ("BEGIN; SELECT 1", import.as_str(), "25001"),
+        ("BEGIN", "SET TRANSACTION SNAPSHOT '00000003-0000001B-1'", "22023"),
+        ("BEGIN", "SET TRANSACTION SNAPSHOT 'FFFFFFFFFFFFFFFF-00000000-1'", "22023"),
+        ("BEGIN", "SELECT pg_export_snapshot()", "0A000"),
+        ("BEGIN; DELETE FROM t; SET TRANSACTION READ ONLY", "SELECT pg_export_snapshot()", "0A000"),
+    ] {
+        worker.run(before).await;
+        assert_eq!(worker.code(statement).await, code, "{before}; {statement}");
+        worker.run("ROLLBACK").await;
+    }
+}

@@ -135,6 +135,17 @@ impl Transaction {
         self.snapshot.map(|s| s.read_ts)
     }
 
+    /// From now on reads at exactly the present read_ts, as with [`TxnOptions::read_at`]. Does nothing if the
+    /// transaction has written: its commit must validate its reads.
+    pub fn fix_snapshot(&mut self) {
+        if let Some(snapshot) = &mut self.snapshot
+            && self.buffer.is_empty()
+        {
+            snapshot.limit = snapshot.read_ts;
+            (self.fixed, self.stays, self.read_only) = (true, false, true);
+        }
+    }
+
     /// The coordinator that it belongs to.
     pub fn coordinator(&self) -> &Arc<Coordinator> {
         &self.coordinator

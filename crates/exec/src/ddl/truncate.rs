@@ -6,6 +6,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
 use crate::sequence::SequenceState;
@@ -80,10 +81,7 @@ impl Ddl<'_> {
         self.fire_truncate(&wanted, TriggerTiming::Before).await?;
         for &id in &wanted {
             let old = self.table(id)?;
-            let mut new = (*old).clone();
-            new.storage_id = self.next_id().await?.0;
-            self.put_table(new)?;
-            self.discard(keys::storage_span(old.storage_id));
+            self.replace_storage(&old).await?;
             if restart_identity {
                 for sequence in old.columns.iter().filter_map(|column| column.owned_sequence) {
                     let sequence = self.catalog().sequence_by_id(sequence).cloned();
@@ -95,5 +93,22 @@ impl Ddl<'_> {
             }
         }
         self.fire_truncate(&wanted, TriggerTiming::After).await
+    }
+
+    /// An empty table keeps its storage, so the catalog does not change. Otherwise the workers of `pg_restore --jobs`,
+    /// which truncate each new table before they fill it, would conflict with each other.
+    async fn replace_storage(&mut self, old: &TableDescriptor) -> Result<()> {
+        let rows = keys::storage_span(old.storage_id);
+        let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
+        // The snapshot of an earlier statement could miss rows that were committed before this one.
+        if self.tx.statements == 0 && self.tx.txn.scan_keys(rows.clone(), first).await?.is_empty() {
+            self.tx.add_table_reads(&[(old.id, old.version)]);
+            return Ok(());
+        }
+        let mut new = old.clone();
+        new.storage_id = self.next_id().await?.0;
+        self.put_table(new)?;
+        self.discard(rows);
+        Ok(())
     }
 }

@@ -55,17 +55,22 @@ impl Session {
             return Err(Error::unsupported("a function that waits or writes in AS OF SYSTEM TIME"));
         }
         let at = to_timestamp(value?, time.value.ty(), time.bound, &eval)?;
-        let clock = self.node.coordinator.clock();
-        let mut now = clock.now().map_err(|error| from_txn(&error.into()))?;
-        if at > now && at <= now.add(clock.max_offset()) {
-            // The timestamp may come from a node whose clock is ahead of this one.
-            now = clock.observe(at).unwrap_or(now);
-        }
-        if at > now {
+        if !self.has_passed(at).map_err(|error| from_txn(&error))? {
             let at = shown(at, &session.format);
             return Err(invalid(format!("cannot specify timestamp in the future ({at})")));
         }
         Ok(Some(if time.bound == TimeBound::Exact { Moment::At(at) } else { Moment::Since(at) }))
+    }
+
+    /// Whether a timestamp is not in the future.
+    pub(super) fn has_passed(&self, at: Timestamp) -> txn::Result<bool> {
+        let clock = self.node.coordinator.clock();
+        let mut now = clock.now()?;
+        if at > now && at <= now.add(clock.max_offset()) {
+            // The timestamp may come from a node whose clock is ahead of this one.
+            now = clock.observe(at).unwrap_or(now);
+        }
+        Ok(at <= now)
     }
 
     /// The expression of AS OF SYSTEM TIME, not evaluated yet.
@@ -324,7 +329,7 @@ impl StatementSession {
     /// The read timestamp, in the format that AS OF SYSTEM TIME takes.
     pub fn logical_timestamp(&self) -> Result<Datum> {
         let at = match &self.snapshot {
-            Some(at) => *at.lock(),
+            Some(snapshot) => *snapshot.read_ts.lock(),
             None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
         };
         let text = format!("{}.{:010}", at.wall, at.logical);

@@ -116,8 +116,8 @@ impl Session {
     /// Sets the modes of the current transaction, and the timestamp that it reads at. Every isolation level runs as
     /// serializable.
     pub(super) fn set_modes(&mut self, modes: &TransactionModes, read_at: Option<Timestamp>) -> Result<()> {
-        if modes.snapshot.is_some() {
-            return Err(Error::unsupported("SET TRANSACTION SNAPSHOT"));
+        if let Some(name) = &modes.snapshot {
+            self.import_snapshot(name)?;
         }
         let begun = self.tx.as_ref().is_some_and(|tx| tx.statements > 0);
         if modes.isolation.is_some() && begun {

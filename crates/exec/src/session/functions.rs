@@ -177,6 +177,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         ("pg_is_in_recovery", _) => Datum::Bool(false),
         ("txid_current" | "pg_current_xact_id", _) => Datum::Int8(session.transaction_ts),
         ("cluster_logical_timestamp", _) => session.logical_timestamp()?,
+        ("pg_export_snapshot", _) => session.export_snapshot()?,
         ("follower_read_timestamp", _) => session.follower_read_timestamp(),
         ("pg_sleep", [Datum::Float8(seconds)]) => {
             // As in PostgreSQL: NaN does not sleep, and very long times are cut to a limit.

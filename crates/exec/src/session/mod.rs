@@ -18,6 +18,7 @@ mod control;
 mod counted;
 mod current_of;
 mod cursor;
+mod exported_snapshot;
 mod frame;
 mod functions;
 pub(crate) mod identity;

@@ -487,6 +487,8 @@ impl Session {
             self.recorded.clone(),
         );
         session.read_only = self.read_only;
+        session.may_export =
+            self.read_only && self.tx.as_ref().is_some_and(|tx| tx.in_past || tx.has_only_read());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());
         Arc::new(session)
     }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::Timestamp;
 use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog};
 use datum::error::sqlstate;
@@ -78,7 +77,9 @@ pub(crate) struct StatementSession {
     /// The transaction is read-only.
     pub read_only: bool,
     /// The read timestamp of the transaction, if there is one.
-    pub snapshot: Option<Arc<Mutex<Timestamp>>>,
+    pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
+    /// The transaction is read-only, and has neither written nor locked anything.
+    pub may_export: bool,
     /// Notifications that this statement sends.
     pub notifications: Mutex<Vec<Notification>>,
     /// Which rows are locked before they are returned.
@@ -120,6 +121,7 @@ impl StatementSession {
             statement_ts,
             read_only: false,
             snapshot: None,
+            may_export: false,
             notifications: Mutex::default(),
             guard,
             recorded,
