@@ -38,6 +38,7 @@ use datum::{Error, Expr, FormatSettings, Result, Type};
 
 pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
+pub use crate::bind::index_key_name;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::routine_body::{
     ExpectedResult, RoutineParameters, bind_result, parse_body, result_columns,

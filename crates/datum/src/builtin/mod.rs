@@ -18,6 +18,7 @@ pub mod macaddr;
 pub mod money;
 pub mod range;
 pub mod registry;
+pub mod tid;
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -60,6 +61,7 @@ builtins! {
     Macaddr8 => macaddr::MACADDR8,
     Money => money::MONEY,
     Lsn => lsn::LSN,
+    Tid => tid::TID,
     Int4Range => range::INT4,
     Int4Multirange => range::INT4_MULTI,
     Int8Range => range::INT8,
@@ -82,7 +84,7 @@ builtins! {
 
 /// The tables that [`crate::function`] merges into the registry.
 pub(crate) static PARTS: &[&Part] =
-    &[&registry::PART, &crate::search::registry::PART, &crate::extensions::registry::PART];
+    &[&registry::PART, &tid::PART, &crate::search::registry::PART, &crate::extensions::registry::PART];
 
 /// A table of functions, in any order.
 pub(crate) struct Part {

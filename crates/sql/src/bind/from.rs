@@ -99,9 +99,12 @@ impl Binder<'_> {
                     )
                     .at(only.pos as usize));
                 }
-                CteKind::Work(id) => Rel::WorkScan { id, cols: cols.clone() },
+                CteKind::Work(id, _) => Rel::WorkScan { id, cols: cols.clone() },
             };
-            let item = self.item(Some(&only.text), cols, alias, only.pos)?;
+            let mut item = self.item(Some(&only.text), cols, alias, only.pos)?;
+            if let CteKind::Work(_, added) = entry.kind {
+                item.cols.iter_mut().rev().take(added).for_each(|col| col.hidden = true);
+            }
             return Ok((rel, vec![item]));
         }
         let table = match self.find_table(name)? {

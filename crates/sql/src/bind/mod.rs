@@ -15,6 +15,7 @@ mod coerce;
 mod composite;
 mod conditional_subqueries;
 mod copy;
+mod ctid;
 pub(crate) mod current_of;
 mod ddl;
 mod dml;
@@ -51,6 +52,7 @@ pub(crate) mod writable;
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
 pub(crate) use ddl::expression_name;
+pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;
 pub use view_text::{PolicyText, Renaming, ViewText, rename as rename_in_view};
 
@@ -86,7 +88,8 @@ pub(crate) enum CteKind {
     /// Data modification without RETURNING: it may not be read.
     Silent,
     /// The rows of the last iteration of a recursive query.
-    Work(u32),
+    /// The second field counts the columns of SEARCH and CYCLE at the end, which `*` leaves out.
+    Work(u32, usize),
 }
 
 pub(crate) struct Binder<'a> {

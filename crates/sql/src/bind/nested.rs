@@ -43,7 +43,7 @@ pub fn bind_in_routine(
         binder.path = Some(binder.policy_path());
     }
     for (at, (name, columns)) in names.tables.iter().enumerate() {
-        let kind = CteKind::Work(transition_table_id(at));
+        let kind = CteKind::Work(transition_table_id(at), 0);
         binder.cte_scope.push(CteEntry { name: (*name).into(), columns: columns.to_vec(), kind });
     }
     let statement = binder

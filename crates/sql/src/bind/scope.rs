@@ -272,6 +272,8 @@ pub(crate) enum Found {
     Row(WholeRow),
     /// The system column tableoid: the table, and what [`WholeRow::absent`] says.
     TableOid(DescriptorId, Vec<ColId>),
+    /// The system column ctid: the columns that identify a row, if the table has such.
+    Ctid(Option<Vec<ColId>>),
 }
 
 impl Binder<'_> {
@@ -318,10 +320,10 @@ impl Binder<'_> {
                 self.note_bare(id, column);
                 return Ok(Found::Column(id));
             }
-            if column.text == "tableoid" {
+            if matches!(column.text.as_str(), "tableoid" | "ctid") {
                 let shown =
                     level.items.iter().filter(|i| i.cols_visible && (!i.lateral_only || self.lateral));
-                let mut found = shown.filter_map(|item| self.table_oid(item));
+                let mut found = shown.filter_map(|item| self.system_value(item, column));
                 if let Some(first) = found.next() {
                     return if found.next().is_some() {
                         Err(ambiguous(&column.text, pos))
@@ -385,8 +387,8 @@ impl Binder<'_> {
                 }
                 let mut hits = item.cols.iter().filter(|c| c.name == column.text);
                 let Some(hit) = hits.next() else {
-                    if column.text == "tableoid"
-                        && let Some(found) = self.table_oid(item)
+                    if matches!(column.text.as_str(), "tableoid" | "ctid")
+                        && let Some(found) = self.system_value(item, column)
                     {
                         return Ok(found);
                     }
@@ -419,11 +421,14 @@ impl Binder<'_> {
         Err(self.missing_from(&table.text, invisible, pos))
     }
 
-    /// The system column tableoid of an item. Views do not have it.
-    fn table_oid(&self, item: &ScopeItem) -> Option<Found> {
+    /// The system column tableoid or ctid of an item. Views do not have them.
+    fn system_value(&self, item: &ScopeItem, column: &Name) -> Option<Found> {
         let table = self.catalog.table_by_id(item.table?)?;
         let has_rows = !matches!(table.kind, RelationKind::View { .. });
-        has_rows.then(|| Found::TableOid(table.id, self.whole_row(item).absent))
+        has_rows.then(|| match column.text.as_str() {
+            "ctid" => Found::Ctid(self.ctid_key(item)),
+            _ => Found::TableOid(table.id, self.whole_row(item).absent),
+        })
     }
 
     pub(crate) fn missing_from(&self, table: &str, invisible: bool, pos: Pos) -> Error {

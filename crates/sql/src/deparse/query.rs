@@ -111,6 +111,7 @@ impl Printer<'_> {
             }
             self.push("(");
             self.line();
+            self.gave_up |= cte.search.is_some() || cte.cycle.is_some();
             match &cte.body {
                 CteBody::Query(query) => self.subquery(query),
                 CteBody::Insert(_) | CteBody::Update(_) | CteBody::Delete(_) => self.gave_up = true,

@@ -26,6 +26,7 @@ mod prepare;
 mod query;
 mod ranges;
 mod redact;
+mod search_cycle;
 mod settings;
 mod statement;
 pub(crate) mod system_time;

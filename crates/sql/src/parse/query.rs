@@ -145,10 +145,14 @@ impl Parser<'_> {
             p.expect_punct(b'(')?;
             let body = p.nested(|p| p.cte_body())?;
             p.expect_punct(b')')?;
-            if p.is(K::SEARCH) || p.is(K::CYCLE) {
-                return Err(Error::unsupported("SEARCH or CYCLE clause").at(p.pos() as usize));
-            }
-            Ok(CteDef { name, columns, materialized, body })
+            Ok(CteDef {
+                name,
+                columns,
+                materialized,
+                body,
+                search: p.search_clause()?,
+                cycle: p.cycle_clause()?,
+            })
         })?;
         Ok(Some(Box::new(With { recursive, ctes })))
     }

@@ -119,3 +119,8 @@ pub(crate) fn expression_name(e: &ast::Expr) -> String {
         name => name,
     }
 }
+
+/// The name that a stored key expression has as a column of its index.
+pub fn index_key_name(text: &str) -> String {
+    crate::parse::parse_expr(text).map_or_else(|_| "expr".to_owned(), |e| expression_name(&e))
+}

@@ -128,6 +128,8 @@ impl Binder<'_> {
             None => None,
         };
         self.level().items = vec![self.target_item(&target, insert.alias.as_ref(), &cols)];
+        let is_upsert = on_conflict.is_some() && !insert.returning.is_empty();
+        let xmax = if is_upsert { self.add_xmax(&table, &existing) } else { None };
         let (mut returning, mut wrap) = self.returning(&insert.returning, &cols)?;
         let mut updates = None;
         let may_update = matches!(on_conflict, Some(OnConflict::Update { .. }));
@@ -156,6 +158,9 @@ impl Binder<'_> {
                 wrap = wrap.or(Some((Vec::new(), shown)));
                 updates = Some(policies);
             }
+        }
+        if let Some(xmax) = xmax {
+            xmax.compute(&mut returning, wrap.is_some());
         }
         let ids = (existing.clone(), cols.clone());
         let mut rel = Rel::Insert {

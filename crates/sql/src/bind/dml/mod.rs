@@ -3,6 +3,7 @@
 mod insert;
 mod on_conflict;
 mod update;
+mod xmax;
 
 use catalog::access::Privileges;
 use catalog::{ColumnDescriptor, RelationKind, TableDescriptor, TriggerEvent};

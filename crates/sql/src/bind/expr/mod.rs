@@ -34,6 +34,7 @@ impl Binder<'_> {
             ExprKind::Column(name) => Ok(match self.resolve(name, pos)? {
                 Found::Column(id) => self.column(id),
                 Found::Row(row) => self.row_value(&row),
+                Found::Ctid(key) => self.ctid(key, pos)?,
                 Found::TableOid(table, absent) => {
                     self.unless_absent(Expr::Const(Datum::Oid(table.0), Type::Oid), &absent)
                 }

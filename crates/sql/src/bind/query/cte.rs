@@ -32,6 +32,12 @@ impl Binder<'_> {
     fn cte(&mut self, cte: &ast::CteDef, recursive: bool) -> Result<CteEntry> {
         let name = cte.name.text.clone();
         let mut writes = false;
+        if (cte.search.is_some() || cte.cycle.is_some())
+            && !matches!(&cte.body, CteBody::Query(query) if recursive && mentions_query(query, &name))
+        {
+            let error = Error::new(sqlstate::SYNTAX_ERROR, "WITH query is not recursive");
+            return Err(error.at(cte.name.pos as usize));
+        }
         let rel = match &cte.body {
             CteBody::Query(query) => {
                 if recursive && mentions_query(query, &name) {

@@ -3,6 +3,7 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
 
+use super::search_cycle::{added_names, with_previous};
 use crate::bind::{Binder, CteEntry, CteKind};
 use crate::logical::{ApplyUse, ColId, Rel};
 use crate::parse::ast::{self, CteBody, ExprKind, NO_POS, SetExpr, SetOperator};
@@ -41,6 +42,10 @@ impl Binder<'_> {
         self.with(query.with.as_deref())?;
         let mut start = self.set_expr(left)?;
         self.settle_unknown(&mut start)?;
+        let added = added_names(cte).count();
+        if added > 0 {
+            start = self.add_first_values(cte, start)?;
+        }
         let start_cols = start.cols();
         let columns: Vec<(String, ColumnType)> = start_cols
             .iter()
@@ -55,9 +60,12 @@ impl Binder<'_> {
         self.cte_scope.push(CteEntry {
             name: name.clone(),
             columns: columns.clone(),
-            kind: CteKind::Work(id),
+            kind: CteKind::Work(id, added),
         });
-        let step = self.set_expr(right);
+        let step = match added {
+            0 => self.set_expr(right),
+            _ => with_previous(cte, right).and_then(|right| self.set_expr(&right)),
+        };
         let own = self.cte_scope.split_off(mark);
         let mut step = step?;
         let step_cols = step.cols();
@@ -120,6 +128,11 @@ impl Binder<'_> {
                     .hint("Cast the output of the non-recursive term to the correct type."));
                 }
             }
+        }
+        if added > 0 {
+            let names: Vec<String> =
+                columns.iter().take(columns.len() - added).map(|(name, _)| name.clone()).collect();
+            step = self.add_values(cte, step, &names)?;
         }
         let cols: Vec<ColId> =
             columns.iter().map(|(n, ty)| self.new_col(n.clone(), ColumnType::plain(ty.ty))).collect();

@@ -165,6 +165,36 @@ pub struct CteDef {
     pub materialized: Option<bool>,
     /// Body.
     pub body: CteBody,
+    /// SEARCH
+    pub search: Option<Box<SearchClause>>,
+    /// CYCLE
+    pub cycle: Option<Box<CycleClause>>,
+}
+
+/// SEARCH … FIRST BY … SET …
+#[derive(Clone, Debug)]
+pub struct SearchClause {
+    /// BREADTH, not DEPTH.
+    pub is_breadth_first: bool,
+    /// The columns that order the rows of one level.
+    pub by: Vec<Name>,
+    /// The added column.
+    pub order: Name,
+}
+
+/// CYCLE … SET … TO … DEFAULT … USING …
+#[derive(Clone, Debug)]
+pub struct CycleClause {
+    /// The columns that identify a row.
+    pub by: Vec<Name>,
+    /// The added column that marks a repeated row.
+    pub mark: Name,
+    /// Its value for a repeated row.
+    pub to: Expr,
+    /// Its value for other rows.
+    pub default: Expr,
+    /// The added column with the rows that were visited.
+    pub path: Name,
 }
 
 /// Body of a common table expression.

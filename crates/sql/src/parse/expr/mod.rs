@@ -256,13 +256,23 @@ impl Parser<'_> {
                 let right = self.expr_above(COMPARE)?;
                 return Ok((expr(ExprKind::IsDistinct(left, Box::new(right), negated), pos), IS));
             }
-            K::DOCUMENT | K::NORMALIZED | K::NFC | K::NFD | K::NFKC | K::NFKD => {
-                return Err(Error::unsupported("IS DOCUMENT or IS NORMALIZED").at(pos as usize));
+            K::DOCUMENT => return Err(Error::unsupported("IS DOCUMENT").at(pos as usize)),
+            K::NORMALIZED | K::NFC | K::NFD | K::NFKC | K::NFKD => {
+                let args = std::iter::once(*left).chain(self.normal_form()).collect();
+                self.expect(K::NORMALIZED)?;
+                let test = call("is_normalized", args, pos);
+                return Ok((if negated { expr(ExprKind::Not(Box::new(test)), pos) } else { test }, 0));
             }
             _ => return Err(self.error()),
         };
         self.next();
         Ok((expr(kind, pos), 0))
+    }
+
+    /// NFC or another form of Unicode normalization, as a string.
+    fn normal_form(&mut self) -> Option<Expr> {
+        let form = matches!(self.kw(), K::NFC | K::NFD | K::NFKC | K::NFKD).then(|| self.next())?;
+        Some(string_expr(&form.kw.text().to_ascii_uppercase(), form.pos))
     }
 
     fn between_suffix(&mut self, left: Expr) -> Result<Expr> {

@@ -385,6 +385,13 @@ impl Parser<'_> {
                 }
                 call(name, args, pos)
             }
+            K::NORMALIZE => {
+                let mut args = vec![self.expr()?];
+                if self.eat_punct(b',') {
+                    args.push(self.normal_form().ok_or_else(|| self.error())?);
+                }
+                call("normalize", args, pos)
+            }
             _ => return Err(Error::unsupported(format!("{}()", t.kw.text())).at(pos as usize)),
         };
         self.expect_punct(b')')?;

@@ -1,0 +1,48 @@
+//! The system column xmax in RETURNING of INSERT … ON CONFLICT. Programs test `xmax = 0` to learn whether the row was
+//! inserted or updated. Rows have no transaction ids here, so it is 0 for an inserted row and 1 for an updated row.
+
+use catalog::{IndexKeyKind, TableDescriptor};
+use datum::{ColumnType, Datum, Expr, Type};
+
+use crate::bind::Binder;
+use crate::bind::scope::ScopeCol;
+use crate::logical::ColId;
+
+/// The column xmax, and its value.
+pub(super) struct Xmax {
+    id: ColId,
+    value: Expr,
+}
+
+impl Binder<'_> {
+    /// Adds xmax to the target, which is the only item in scope. `existing` is the replaced row, or all NULL.
+    pub(super) fn add_xmax(&mut self, table: &TableDescriptor, existing: &[ColId]) -> Option<Xmax> {
+        if self.level().items.first()?.table != Some(table.id) {
+            return None;
+        }
+        let IndexKeyKind::Column(key) = table.indexes.first()?.keys.first()?.what else { return None };
+        let is_inserted = Expr::IsNull(Box::new(self.column(*existing.get(table.column_ordinal(key)?)?)));
+        let xid = |number| Expr::Const(Datum::Oid(number), Type::Xid);
+        let value = Expr::Case {
+            whens: vec![(is_inserted, xid(0))],
+            otherwise: Some(Box::new(xid(1))),
+            ty: Type::Xid,
+        };
+        let id = self.new_col("xmax", ColumnType::plain(Type::Xid));
+        self.level().items.first_mut()?.cols.push(ScopeCol { name: "xmax".into(), id, hidden: true });
+        Some(Xmax { id, value })
+    }
+}
+
+impl Xmax {
+    /// Makes the output of the insert compute xmax. `is_wrapped`: a projection above the insert computes RETURNING.
+    pub(super) fn compute(self, output: &mut Vec<(ColId, Expr)>, is_wrapped: bool) {
+        if is_wrapped {
+            output.push((self.id, self.value));
+            return;
+        }
+        for (_, expr) in output {
+            *expr = expr.replace_columns(&|id| (id == self.id).then(|| self.value.clone()));
+        }
+    }
+}
