@@ -1,5 +1,6 @@
 """psql as people use it: a schema loaded from a file, questions, backslash commands."""
 
+import re
 import subprocess
 
 from conftest import psql, shared
@@ -82,3 +83,19 @@ def test_errors_carry_code_detail_hint_and_position(database):
         out = psql(database, *verbose, sql, check=False)
         for part in expected:
             assert part in out, f"{sql}: {out}"
+
+
+def test_a_verbose_error_names_its_source_line(database):
+    out = psql(database, "-v", "VERBOSITY=verbose", "-c", "SELECT 1 / 0", check=False)
+    assert re.search(r"^LOCATION:  \S+\.rs:\d+$", out, re.MULTILINE), out
+
+
+def test_a_template_with_objects_is_refused(node, database):
+    """CREATE DATABASE used to make an empty database instead of a copy."""
+    name = database.rpartition("/")[2]
+    create = f"CREATE DATABASE {name}_2 TEMPLATE {name}"
+    psql(node.url(), "-c", create, "-c", f"DROP DATABASE {name}_2")
+    for kind, rest in [("TABLE", "(a int)"), ("SCHEMA", ""), ("SEQUENCE", ""), ("TYPE", "AS ENUM ()")]:
+        psql(database, "-c", f"CREATE {kind} x {rest}")
+        assert "copying a database is not supported" in psql(node.url(), "-c", create, check=False)
+        psql(database, "-c", f"DROP {kind} x")

@@ -1,6 +1,7 @@
 //! [`Error`]: an SQL error as PostgreSQL reports it. It reaches the client unchanged.
 
 use std::fmt;
+use std::panic::Location;
 
 /// SQLSTATE codes in use. Five characters each, as PostgreSQL assigns them.
 pub mod sqlstate {
@@ -110,6 +111,8 @@ pub struct Fields {
     pub constraint: Option<String>,
     /// CONTEXT.
     pub context: Option<String>,
+    /// LOCATION.
+    pub origin: Origin,
     /// A statement inside of a routine, and the character position of the error in it.
     pub internal_query: Option<(String, usize)>,
     /// It comes from RAISE. Its code is the routine's choice, and says nothing about the transaction or the session.
@@ -122,18 +125,32 @@ impl From<Fields> for Error {
     }
 }
 
+/// The line of source code that made an error. It does not count when errors are compared.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Origin(pub Option<&'static Location<'static>>);
+
+impl PartialEq for Origin {
+    fn eq(&self, _: &Origin) -> bool {
+        true
+    }
+}
+
 impl Error {
     /// An error of this code and message.
+    #[track_caller]
     pub fn new(code: &'static str, message: impl Into<String>) -> Error {
-        Error(Box::new(Fields { code, message: message.into(), ..Fields::default() }))
+        let origin = Origin(Some(Location::caller()));
+        Error(Box::new(Fields { code, message: message.into(), origin, ..Fields::default() }))
     }
 
     /// 0A000.
+    #[track_caller]
     pub fn unsupported(what: impl fmt::Display) -> Error {
         Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("{what} is not supported"))
     }
 
     /// XX000: a bug that does not require the node to stop.
+    #[track_caller]
     pub fn internal(what: impl Into<String>) -> Error {
         Error::new(sqlstate::INTERNAL_ERROR, what)
     }

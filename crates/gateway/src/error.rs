@@ -75,6 +75,9 @@ fn fields(severity: &str, error: &Error) -> Vec<(u8, String)> {
     if let Some((query, position)) = &f.internal_query {
         out.extend([(b'p', position.to_string()), (b'q', without_nul(query))]);
     }
+    if let Some(origin) = f.origin.0 {
+        out.extend([(b'F', origin.file().to_owned()), (b'L', origin.line().to_string())]);
+    }
     out
 }
 

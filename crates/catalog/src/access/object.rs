@@ -142,6 +142,7 @@ impl<'a> Object<'a> {
     /// Its privileges until the first GRANT or REVOKE.
     fn first_acl(&self) -> Acl {
         let to_public = match self.kind {
+            ObjectKind::Database if self.is_template() => Privileges::CONNECT,
             ObjectKind::Schema if self.is_open_schema() => Privileges::USAGE,
             ObjectKind::Table if self.database.is_none() && !SECRET_TABLES.contains(&self.name) => {
                 Privileges::SELECT
@@ -152,6 +153,11 @@ impl<'a> Object<'a> {
             kind => return kind.default_acl(self.owner),
         };
         granted(self.owner, [(self.owner, self.kind.privileges()), (PUBLIC, to_public)])
+    }
+
+    /// Whether it is the database template0 or template1.
+    pub fn is_template(&self) -> bool {
+        self.kind == ObjectKind::Database && [system::TEMPLATE0, system::TEMPLATE1].contains(&self.id)
     }
 }
 

@@ -274,7 +274,7 @@ impl Ddl<'_> {
                 format!("database \"{name}\" already exists"),
             ));
         }
-        let mut owner = self.user();
+        let (mut owner, mut template) = (self.user(), None);
         for (option, value) in options {
             match option.as_str() {
                 "owner" => owner = self.owner(value)?,
@@ -283,15 +283,11 @@ impl Ddl<'_> {
                 {
                     return Err(bad(format!("encoding \"{value}\" is not supported: databases are UTF8")));
                 }
-                "template" if self.catalog().database(value).is_none() => {
-                    return Err(Error::new(
-                        sqlstate::INVALID_CATALOG_NAME,
-                        format!("template database \"{value}\" does not exist"),
-                    ));
-                }
+                "template" if !value.eq_ignore_ascii_case("default") => template = Some(value.as_str()),
                 _ => {}
             }
         }
+        self.check_template(template)?;
         let id = self.next_id().await?;
         let database = DatabaseDescriptor { id, name: name.to_owned(), owner };
         self.put(id, Descriptor::Database(Arc::new(database)))?;

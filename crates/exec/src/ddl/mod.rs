@@ -28,6 +28,7 @@ mod roles;
 mod routine_dependencies;
 mod routines;
 mod sample;
+mod templates;
 mod temporary;
 mod triggers;
 mod truncate;

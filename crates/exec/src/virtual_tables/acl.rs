@@ -54,6 +54,19 @@ pub fn of_schema(snapshot: &Snapshot, id: DescriptorId) -> Datum {
     }
 }
 
+/// pg_database.datacl. NULL would hide that PUBLIC may not create temporary tables in the templates.
+pub fn of_database(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+    match snapshot.object(id).filter(|database| database.is_template()) {
+        Some(database) => {
+            let mut acl = snapshot.acl(&database).into_owned();
+            // PostgreSQL lists PUBLIC first.
+            acl.0.sort_by_key(|item| item.grantee != PUBLIC);
+            shown(snapshot, &acl)
+        }
+        None => of_object(snapshot, id),
+    }
+}
+
 /// acldefault("char", oid): the default privileges on an object of this kind, also of kinds that only PostgreSQL has.
 pub fn default(snapshot: &Snapshot, kind: &str, owner: DescriptorId) -> Result<Datum> {
     let (to_public, own) = match kind {

@@ -57,7 +57,7 @@ fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("dattablespace", Datum::Oid(DEFAULT_TABLESPACE)),
             ("datcollate", text(setting(ctx, "lc_collate"))),
             ("datctype", text(setting(ctx, "lc_ctype"))),
-            ("datacl", super::acl::of_object(&ctx.catalog.snapshot, d.id)),
+            ("datacl", super::acl::of_database(&ctx.catalog.snapshot, d.id)),
         ]);
     }
     Ok(rows.done())

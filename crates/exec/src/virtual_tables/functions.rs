@@ -10,6 +10,7 @@ use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::deparse::{self, quote_identifier};
 
 use super::definitions::{Reader, relation_name};
+use super::descriptions::{BUILT_IN, OPERATOR_CLASS, PROC_CLASS};
 use super::privileges::Inquiry;
 use super::procs::{PROCS, Proc, proc_by_oid};
 use super::rows::{shown_columns, shown_indexes};
@@ -678,6 +679,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
     let other = || snapshot.comment(id).map(|(_, text)| text);
     match class {
         Some("pg_class") => of_table().or_else(other),
+        Some("pg_proc") if id.0 < catalog::FIRST_USER_ID => BUILT_IN.get(&(PROC_CLASS, id.0)).copied(),
         Some("pg_proc") => snapshot.routine_by_id(id).and_then(|_| other()),
         Some("pg_extension") => {
             snapshot.object(id).filter(|object| object.noun == "extension").and_then(|_| other())
@@ -688,6 +690,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
             snapshot.comment(constraint_of(id)).map(|(_, text)| text)
         }
         Some("pg_constraint" | "pg_trigger") => other(),
+        Some("pg_operator") => BUILT_IN.get(&(OPERATOR_CLASS, id.0)).copied(),
         None => of_table().or_else(other),
         Some(_) => None,
     }

@@ -10,6 +10,7 @@ mod cursors;
 mod default_acls;
 mod definitions;
 mod depend;
+mod descriptions;
 mod empty;
 mod enums;
 mod extensions;

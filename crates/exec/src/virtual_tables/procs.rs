@@ -25,6 +25,8 @@ pub static TABLES: &[VirtualTable] = &[
 
 const ANY: u32 = 2276;
 const ANY_ARRAY: u32 = 2277;
+const ANY_COMPATIBLE: u32 = 5077;
+const ANY_COMPATIBLE_ARRAY: u32 = 5078;
 const ANY_ELEMENT: u32 = 2283;
 const ANY_ENUM: u32 = 3500;
 const ANY_NON_ARRAY: u32 = 2776;
@@ -122,6 +124,19 @@ fn result(ret: ReturnType) -> u32 {
     }
 }
 
+/// The functions that PostgreSQL declares with anycompatible and anycompatiblearray, such as array_append. The registry
+/// does not distinguish these types from anyelement and anyarray.
+const COMPATIBLE: [u32; 11] = [378, 379, 383, 3108, 3111, 3167, 3168, 3218, 3277, 3278, 3279];
+
+/// The type of a parameter or result of a function, as PostgreSQL declares it.
+fn declared(function: u32, ty: u32) -> u32 {
+    match ty {
+        ANY_ELEMENT if COMPATIBLE.contains(&function) => ANY_COMPATIBLE,
+        ANY_ARRAY if COMPATIBLE.contains(&function) => ANY_COMPATIBLE_ARRAY,
+        other => other,
+    }
+}
+
 /// The type of a variadic parameter is an array.
 fn arguments(args: &[ArgType], variadic: bool) -> Vec<u32> {
     let mut out: Vec<u32> = args.iter().map(|arg| argument(*arg)).collect();
@@ -190,6 +205,11 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         scalar.chain(sets).chain(aggregates).chain(windows).chain(io).filter(|proc| proc.oid != 0).collect();
     all.sort_by_key(|proc| proc.oid);
     all.dedup_by_key(|proc| proc.oid);
+    for proc in &mut all {
+        for ty in proc.args.iter_mut().chain([&mut proc.result]) {
+            *ty = declared(proc.oid, *ty);
+        }
+    }
     all
 });
 
@@ -324,9 +344,9 @@ fn operator(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("oprkind", text(if o.left.is_some() { "b" } else { "l" })),
             ("oprcanmerge", Datum::Bool(equality)),
             ("oprcanhash", Datum::Bool(equality)),
-            ("oprleft", Datum::Oid(left)),
-            ("oprright", Datum::Oid(right)),
-            ("oprresult", Datum::Oid(result(o.function.ret))),
+            ("oprleft", Datum::Oid(declared(o.function.oid, left))),
+            ("oprright", Datum::Oid(declared(o.function.oid, right))),
+            ("oprresult", Datum::Oid(declared(o.function.oid, result(o.function.ret)))),
             ("oprcom", Datum::Oid(find(o.commutator, right, left))),
             ("oprnegate", Datum::Oid(find(o.negator, left, right))),
             ("oprcode", Datum::Oid(o.function.oid)),

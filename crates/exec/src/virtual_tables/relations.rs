@@ -159,12 +159,18 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Relation::Index(t, i) => {
                 let column = |id| t.columns.iter().find(|c| c.id == id);
                 let keys = i.keys.iter().map(|key| match &key.what {
-                    IndexKeyKind::Column(id) => column(*id).map(|c| (c.name.as_str(), c.ty)),
-                    IndexKeyKind::Expression(_, ty) => Some(("expr", *ty)),
+                    IndexKeyKind::Column(id) => column(*id).map(|c| (c.name.clone(), c.ty)),
+                    IndexKeyKind::Expression(text, ty) => Some((sql::index_key_name(text), *ty)),
                 });
-                let include = i.include.iter().map(|id| column(*id).map(|c| (c.name.as_str(), c.ty)));
-                for ((name, ty), number) in keys.chain(include).flatten().zip(1..) {
-                    push(i.oid, name, ty, number, false, false, "", "");
+                let include = i.include.iter().map(|id| column(*id).map(|c| (c.name.clone(), c.ty)));
+                let mut taken = Vec::new();
+                for ((stem, ty), number) in keys.chain(include).flatten().zip(1..) {
+                    let numbered = (1..).map(|n: u32| format!("{stem}{n}"));
+                    let name =
+                        std::iter::once(stem.clone()).chain(numbered).find(|name| !taken.contains(name));
+                    let name = name.unwrap_or_default();
+                    push(i.oid, &name, ty, number, false, false, "", "");
+                    taken.push(name);
                 }
             }
             Relation::Sequence(s) => {
@@ -444,6 +450,9 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("description", text(comment)),
         ]);
     };
+    for ((class, id), comment) in super::descriptions::BUILT_IN.iter() {
+        push(catalog::DescriptorId(*id), *class, 0, comment);
+    }
     for table in ctx.tables() {
         for (column, comment) in &table.comments {
             push(table.id, CLASS_OID, *column, comment);

@@ -1,0 +1,49 @@
+//! The TEMPLATE of CREATE DATABASE. Databases are not copied, so a template must be empty.
+
+use catalog::{DescriptorId, system};
+use datum::error::sqlstate;
+use datum::{Error, Result};
+
+use super::Ddl;
+use crate::api::Severity;
+
+const COPY_HINT: &str =
+    "Create the database with TEMPLATE template0, and restore a dump of the template in it.";
+
+impl Ddl<'_> {
+    /// Refuses a named template that has objects. If no template is named, objects in template1 cause a warning.
+    pub(super) fn check_template(&self, name: Option<&str>) -> Result<()> {
+        let Some(name) = name else {
+            if self.has_objects(system::TEMPLATE1) {
+                let warning = Error::new(sqlstate::WARNING, "the objects in template1 are not copied");
+                self.shared.notice(Severity::Warning, warning.hint(COPY_HINT));
+            }
+            return Ok(());
+        };
+        let template = self.catalog().database(name).ok_or_else(|| {
+            Error::new(sqlstate::INVALID_CATALOG_NAME, format!("template database \"{name}\" does not exist"))
+        })?;
+        if self.has_objects(template.id) {
+            return Err(Error::unsupported("copying a database")
+                .detail(format!("Template database \"{name}\" is not empty."))
+                .hint(COPY_HINT));
+        }
+        Ok(())
+    }
+
+    /// Whether a database differs from a new one by more than temporary objects.
+    fn has_objects(&self, database: DescriptorId) -> bool {
+        let catalog = self.catalog();
+        let Some(public) = catalog.schema(database, "public").map(|schema| schema.id) else { return true };
+        let is_added = |schema: &catalog::SchemaDescriptor| {
+            schema.database == database && schema.id != public && schema.temporary.is_none()
+        };
+        catalog.schemas(database).any(|schema| is_added(schema))
+            || catalog.tables(database).any(|table| table.schema == public)
+            || catalog.sequences(database).any(|sequence| sequence.schema == public)
+            || catalog.types(database).any(|ty| ty.schema == public)
+            || catalog.routines(database).any(|routine| routine.schema == public)
+            || catalog.default_privileges().any(|defaults| defaults.database == database)
+            || catalog.access(public).is_some()
+    }
+}
