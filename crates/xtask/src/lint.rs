@@ -56,7 +56,7 @@ fn javascript() -> Result<()> {
     let settings = serde_json::json!({
         "extends": sources.join("tsconfig.json"),
         "compilerOptions": { "typeRoots": [modules.join("@types")], "paths": { "*": [modules.join("@types/*")] } },
-        "include": [sources.join("*.js")],
+        "include": [sources.join("*.js"), root().join("tests/applications/scripts/*")],
     });
     std::fs::write(&project, settings.to_string())?;
     run_command(Command::new(modules.join(".bin/tsc")).arg("--project").arg(project))?;

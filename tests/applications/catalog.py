@@ -1,0 +1,37 @@
+"""The applications: their versions, and the function that uses each."""
+
+import pathlib
+from collections.abc import Callable
+
+from applications import libraries, pipelines, servers
+from applications.install import Debian, Npm, PyPI, Source, install
+from applications.run import Run
+
+PG = "pg@8.23.1"
+PSYCOPG2 = "psycopg2-binary==2.9.13"
+
+APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
+    "knex": (Npm(["knex@3.3.0", PG]), libraries.knex),
+    "sequelize": (Npm(["sequelize@6.37.8", "sequelize-cli@6.6.5", PG]), libraries.sequelize),
+    "typeorm": (Npm(["typeorm@1.1.4", PG]), libraries.typeorm),
+    "drizzle": (Npm(["drizzle-orm@0.45.4", "drizzle-kit@0.31.11", PG]), libraries.drizzle),
+    "pg-boss": (Npm(["pg-boss@12.40.0"], node=22), libraries.pg_boss),
+    "graphile-worker": (Npm(["graphile-worker@0.18.0"], node=22), libraries.graphile_worker),
+    "airflow": (PyPI(["apache-airflow[postgres]==3.3.2"]), pipelines.airflow),
+    "dagster": (PyPI(["dagster==1.13.27", "dagster-postgres==0.29.27"]), pipelines.dagster),
+    "mlflow": (PyPI(["mlflow==3.18.2", PSYCOPG2]), pipelines.mlflow),
+    "prefect": (PyPI(["prefect==3.9.8"]), pipelines.prefect),
+    "directus": (Npm(["directus@12.4.0"], node=22, native="isolated-vm"), servers.directus),
+    "redmine": (Debian(["redmine", "redmine-pgsql", "ruby-webrick"]), servers.redmine),
+    # Superset imports rich and cachetools without listing them, and does not start with the newest flask-caching.
+    "superset": (PyPI(["apache-superset==6.1.0", PSYCOPG2, "rich==15.0.0", "cachetools==8.0.5", "flask-caching==2.3.1"]), servers.superset),
+    "synapse": (PyPI(["matrix-synapse==1.163.2", PSYCOPG2]), servers.synapse),
+    "unleash": (Npm(["unleash-server@8.2.0"], node=22), servers.unleash),
+    "wagtail": (PyPI(["wagtail==8.1.1", "psycopg[binary]==3.3.9"]), servers.wagtail),
+}
+
+
+def run_application(name: str, directory: pathlib.Path, url: str) -> None:
+    """Installs the application if needed, and uses it on the empty database at `url`."""
+    source, use = APPLICATIONS[name]
+    use(Run(install(name, source), directory, url))

@@ -1,0 +1,92 @@
+"""Installs an application from its registry into the cache directory, once for each list of versions."""
+
+import dataclasses
+import fcntl
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+CACHE = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast")) / "applications"
+
+
+class Unavailable(Exception):
+    """The machine lacks something that the application needs. The text says what to install."""
+
+
+@dataclasses.dataclass(frozen=True)
+class PyPI:
+    """A virtual environment. uv fills it if it is on the PATH, otherwise pip."""
+
+    packages: list[str]
+
+    def install(self, directory: pathlib.Path) -> None:
+        python = directory / "bin/python"
+        subprocess.run([sys.executable, "-m", "venv", "--without-pip", directory], check=True)
+        if shutil.which("uv"):
+            command = ["uv", "pip", "install", "--quiet", "--python", str(python)]
+        else:
+            command = [sys.executable, "-m", "pip", "--python", str(python), "install", "--quiet", "--no-compile"]
+        subprocess.run([*command, *self.packages], check=True)
+
+    def check(self) -> None:
+        """The Python that runs the tests is enough."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Npm:
+    """A `node_modules` directory."""
+
+    packages: list[str]
+    # The oldest major version of Node.js that the packages accept.
+    node: int = 20
+    # The only package whose install script runs. Others compile drivers of other databases, or report the installation.
+    native: str | None = None
+
+    def install(self, directory: pathlib.Path) -> None:
+        (directory / "package.json").write_text('{"private": true}')
+        options = ["--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--save-exact"]
+        subprocess.run(["npm", "install", *options, *self.packages], cwd=directory, check=True)
+        if self.native:
+            subprocess.run(["npm", "rebuild", "--loglevel=error", self.native], cwd=directory, check=True)
+
+    def check(self) -> None:
+        version = subprocess.check_output(["node", "--version"], text=True).strip()
+        if int(version.lstrip("v").split(".")[0]) < self.node:
+            raise Unavailable(f"needs Node.js {self.node} or later on the PATH, not {version}")
+
+
+@dataclasses.dataclass(frozen=True)
+class Debian:
+    """Packages of the system. They change the machine, so the user installs them."""
+
+    packages: list[str]
+
+    def install(self, directory: pathlib.Path) -> None:
+        """`check` has found the packages."""
+
+    def check(self) -> None:
+        command = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ", *self.packages]
+        states = subprocess.run(command, capture_output=True, text=True).stdout.split() if shutil.which(command[0]) else []
+        if states != ["installed"] * len(self.packages):
+            raise Unavailable(f"needs Debian's packages: apt-get install {' '.join(self.packages)}")
+
+
+Source = PyPI | Npm | Debian
+
+
+def install(name: str, source: Source) -> pathlib.Path:
+    """Returns the directory that has the packages."""
+    source.check()
+    directory = CACHE / name
+    CACHE.mkdir(parents=True, exist_ok=True)
+    wanted, installed = "\n".join(source.packages), directory / "installed.txt"
+    with open(CACHE / f"{name}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not installed.exists() or installed.read_text() != wanted:
+            shutil.rmtree(directory, ignore_errors=True)
+            directory.mkdir()
+            source.install(directory)
+            installed.write_text(wanted)
+    return directory
