@@ -734,7 +734,7 @@ impl Accumulator {
             State::Items(items) if self.kind == Collect => crate::builtin::aggregate::collect(items)?,
             State::Items(items) if items.is_empty() => Datum::Null,
             State::Items(items) => {
-                Datum::array(self.types.first().copied().unwrap_or(Type::Text), items.clone())
+                crate::value::Array::collected(self.types.first().copied().unwrap_or(Type::Text), items.clone())?.into()
             }
             State::JsonText { text } if text.is_empty() => Datum::Null,
             State::JsonText { text } => {

@@ -281,22 +281,13 @@ fn array(reader: &mut Reader<'_>, element: Type) -> Result<Datum> {
             ),
         ));
     }
-    if dimensions == 0 {
-        return Ok(Datum::array(element, Vec::new()));
+    let mut shape = Vec::new();
+    for _ in 0..dimensions {
+        // A negative length is too large.
+        let (len, lower) = (reader.i32()? as u32 as usize, reader.i32()?);
+        shape.push(crate::arrays::Dimension { lower, len });
     }
-    if dimensions > 1 {
-        return Err(Error::unsupported("an array of more than one dimension"));
-    }
-    let (count, lower) = (reader.i32()?, reader.i32()?);
-    let count = usize::try_from(count).map_err(|_| {
-        Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, "array size exceeds the maximum allowed (134217727)")
-    })?;
-    if lower.checked_add(count as i32).is_none() {
-        return Err(Error::new(
-            sqlstate::PROGRAM_LIMIT_EXCEEDED,
-            format!("array lower bound is too large: {lower}"),
-        ));
-    }
+    let count = crate::arrays::item_count(&shape)?;
     let mut items = Vec::with_capacity(count.min(reader.0.len() / 4));
     for i in 0..count {
         items.push(match sized(reader)? {
@@ -312,8 +303,7 @@ fn array(reader: &mut Reader<'_>, element: Type) -> Result<Datum> {
             })?,
         });
     }
-    let lower = if items.is_empty() { 1 } else { lower };
-    Ok(Datum::Array(Arc::new(Array { element, lower, items })))
+    Ok(Array::shaped(element, &shape, items).into())
 }
 
 /// A vector: an array from 0, without NULLs.
@@ -329,7 +319,7 @@ fn vector(reader: &mut Reader<'_>, element: Type, name: &str) -> Result<Datum> {
                 && !array.items.contains(&Datum::Null) =>
         {
             let items = array.items.clone();
-            Ok(Datum::Array(Arc::new(Array { element, lower: 0, items })))
+            Ok(Array { lower: 0, ..Array::new(element, items) }.into())
         }
         _ => Err(bad(format!("invalid {name} data"))),
     }
@@ -417,13 +407,16 @@ fn send_sized(datum: &Datum, ty: Type, out: &mut Vec<u8>) -> Result<()> {
 fn send_array(array: &Array, vector: bool, out: &mut Vec<u8>) -> Result<()> {
     let has_null = array.items.iter().any(Datum::is_null);
     // Vectors have their dimension even if they are empty.
-    let dimensions = i32::from(vector || !array.items.is_empty());
-    out.extend_from_slice(&dimensions.to_be_bytes());
+    let mut dimensions = array.dimensions();
+    if vector && dimensions.is_empty() {
+        dimensions.push(crate::arrays::Dimension { lower: array.lower, len: 0 });
+    }
+    out.extend_from_slice(&(dimensions.len() as i32).to_be_bytes());
     out.extend_from_slice(&i32::from(has_null).to_be_bytes());
     out.extend_from_slice(&array.element.oid().to_be_bytes());
-    if dimensions == 1 {
-        out.extend_from_slice(&(array.items.len() as i32).to_be_bytes());
-        out.extend_from_slice(&array.lower.to_be_bytes());
+    for dimension in dimensions {
+        out.extend_from_slice(&(dimension.len as i32).to_be_bytes());
+        out.extend_from_slice(&dimension.lower.to_be_bytes());
     }
     array.items.iter().try_for_each(|item| send_sized(item, array.element, out))
 }

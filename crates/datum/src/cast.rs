@@ -12,7 +12,6 @@ use crate::datetime;
 use crate::error::{Error, Result, sqlstate};
 use crate::function::Volatility;
 use crate::settings::FormatSettings;
-use crate::value::Array;
 use crate::{ColumnType, Datum, Interval, Jsonb, Numeric, Type, text};
 
 /// Where a cast is applied.
@@ -326,11 +325,7 @@ pub fn apply_typmod(datum: Datum, ty: ColumnType, explicit: bool) -> Result<Datu
         (Datum::Array(array), Type::Array(element)) => {
             let element = ColumnType { ty: *element, typmod: ty.typmod };
             let items = array.items.iter().map(|item| apply_typmod(item.clone(), element, explicit));
-            Datum::Array(Arc::new(Array {
-                element: array.element,
-                lower: array.lower,
-                items: items.collect::<Result<_>>()?,
-            }))
+            array.with_items(array.element, items.collect::<Result<_>>()?).into()
         }
         (other, _) => other,
     })
@@ -487,11 +482,7 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
             let element = ColumnType { ty: *element, typmod: to.typmod };
             let items =
                 array.items.iter().map(|item| cast(item.clone(), array.element, element, explicit, s));
-            D::Array(Arc::new(Array {
-                element: element.ty,
-                lower: array.lower,
-                items: items.collect::<Result<_>>()?,
-            }))
+            array.with_items(element.ty, items.collect::<Result<_>>()?).into()
         }
         (other, _) => return through_text(&other, from, to, explicit, s),
     })

@@ -168,6 +168,10 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
             put_varint(&mut body, zigzag(i64::from(array.lower)));
             put_varint(&mut body, array.items.len() as u64);
             array.items.iter().for_each(|item| put_entry(&mut body, 0, item));
+            for dimension in &array.inner {
+                put_varint(&mut body, zigzag(i64::from(dimension.lower)));
+                put_varint(&mut body, dimension.len as u64);
+            }
             put_bytes(out, &body);
         }
         Datum::Record(record) => {
@@ -335,7 +339,14 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
                 let header = take_varint(input)?;
                 items.push(take_body(input, header & 7, element, depth + 1)?);
             }
-            Datum::Array(Arc::new(Array { element, lower, items }))
+            let mut inner = Vec::new();
+            while !input.is_empty() {
+                let (lower, len) = (unzigzag(take_varint(input)?), take_varint(input)?);
+                let both = i32::try_from(lower).ok().zip(usize::try_from(len).ok());
+                let (lower, len) = both.ok_or(DecodeError("bound out of range"))?;
+                inner.push(crate::arrays::Dimension { lower, len });
+            }
+            Array::checked(element, lower, inner, items).ok_or(DecodeError("invalid array dimensions"))?.into()
         }
         Type::Composite(composite) => {
             let by_position = take_varint(input)?;

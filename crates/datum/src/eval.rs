@@ -16,7 +16,7 @@ use crate::error::{Error, Result, sqlstate};
 use crate::expr::{EvalContext, Expr, with_stack};
 use crate::function::{Comparison, Function};
 use crate::types::Type;
-use crate::value::Datum;
+use crate::value::{Array, Datum};
 use crate::value_limit::{too_large, value_bytes_max};
 
 /// Arguments of a call, on the stack where they are few.
@@ -185,19 +185,22 @@ impl Expr {
                 Ok(if unknown { Datum::Null } else { Datum::Bool(false) })
             }
             Expr::Array(items, element) => {
-                let items = eval_all(items, row, ctx)?;
-                Datum::array(**element, items).bounded()
+                let values: Vec<Datum> = eval_all(items, row, ctx)?;
+                match items.first().map(Expr::ty) {
+                    Some(Type::Array(_)) => Datum::from(Array::stacked(**element, &values)?).bounded(),
+                    _ => Datum::array(**element, values).bounded(),
+                }
             }
             Expr::Subscript { array, index, .. } => {
                 let (mut s, mut t) = (Datum::Null, Datum::Null);
                 let array_value = array.eval_ref(row, ctx, &mut s)?;
                 let index_value = index.eval_ref(row, ctx, &mut t)?;
-                subscript(array_value, index_value)
+                Ok(subscript(array_value, index_value).cloned().unwrap_or_default())
             }
             Expr::Slice { array, lower, upper, .. } => {
                 let array = array.eval(row, ctx)?;
                 let bound = |e: &Option<Box<Expr>>| e.as_ref().map(|e| e.eval(row, ctx)).transpose();
-                slice(array, bound(lower)?, bound(upper)?)
+                Ok(slice(&array, bound(lower)?, bound(upper)?).unwrap_or_default())
             }
             Expr::Row(items, names) => {
                 let types = items.iter().map(Expr::ty).collect();
@@ -390,43 +393,23 @@ fn any_all(
     Ok(if unknown { Datum::Null } else { Datum::Bool(all) })
 }
 
-fn subscript(array: &Datum, index: &Datum) -> Result<Datum> {
-    let index = match index {
-        Datum::Int4(i) => i64::from(*i),
-        Datum::Int2(i) => i64::from(*i),
-        Datum::Int8(i) => *i,
-        _ => return Ok(Datum::Null),
-    };
-    match array {
-        Datum::Array(array) => {
-            let at = index - i64::from(array.lower);
-            Ok(usize::try_from(at).ok().and_then(|at| array.items.get(at)).cloned().unwrap_or(Datum::Null))
-        }
-        _ => Ok(Datum::Null),
+fn subscript<'a>(array: &'a Datum, index: &Datum) -> Option<&'a Datum> {
+    let array = array.as_array()?;
+    match index {
+        Datum::Array(subscripts) => array.items.get(array.offset(&subscripts.items)?),
+        one => array.get(one.as_i64()?),
     }
 }
 
-fn slice(array: Datum, lower: Option<Datum>, upper: Option<Datum>) -> Result<Datum> {
-    let Datum::Array(array) = array else { return Ok(Datum::Null) };
-    let first = i64::from(array.lower);
-    let last = first + array.items.len() as i64 - 1;
-    let bound = |d: Option<Datum>, default: i64| match d {
-        None => Some(default),
-        Some(Datum::Int4(i)) => Some(i64::from(i)),
-        Some(Datum::Int8(i)) => Some(i),
-        Some(Datum::Int2(i)) => Some(i64::from(i)),
-        Some(_) => None,
+fn slice(array: &Datum, lower: Option<Datum>, upper: Option<Datum>) -> Option<Datum> {
+    let number = |bound: &Datum| bound.as_i64().map(|n| n.clamp(i32::MIN.into(), i32::MAX.into()) as i32);
+    let numbers = |bound: Option<Datum>, omitted: i32| match bound {
+        None => Some(vec![omitted]),
+        Some(Datum::Array(all)) => all.items.iter().map(number).collect(),
+        Some(one) => Some(vec![number(&one)?]),
     };
-    let (Some(lower), Some(upper)) = (bound(lower, first), bound(upper, last)) else {
-        return Ok(Datum::Null);
-    };
-    let (lower, upper) = (lower.max(first), upper.min(last));
-    let items = if lower > upper {
-        Vec::new()
-    } else {
-        array.items[(lower - first) as usize..=(upper - first) as usize].to_vec()
-    };
-    Ok(Datum::array(array.element, items))
+    let bounds: Vec<(i32, i32)> = numbers(lower, i32::MIN)?.into_iter().zip(numbers(upper, i32::MAX)?).collect();
+    Some(array.as_array()?.slice(&bounds).into())
 }
 
 /// The constants of an IN list, as a set.

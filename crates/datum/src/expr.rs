@@ -99,18 +99,19 @@ pub enum Expr {
         /// The list.
         list: Arc<InList>,
     },
-    /// ARRAY[…].
+    /// ARRAY[…], with the element type. Members that are arrays make an array with one more dimension.
     Array(Vec<Expr>, &'static Type),
     /// array[i]
     Subscript {
         /// The array.
         array: Box<Expr>,
-        /// The subscript (integer).
+        /// The subscript (integer), or an array with one for each dimension.
         index: Box<Expr>,
         /// Element type.
         ty: Type,
     },
-    /// array[lower:upper]
+    /// array[lower:upper]. For several dimensions, both bounds are arrays, in which the smallest and the largest
+    /// integer stand for omitted bounds.
     Slice {
         /// The array.
         array: Box<Expr>,

@@ -461,6 +461,7 @@ pub fn return_type(ret: ReturnType, params: &[ArgType], args: &[Type]) -> Option
     match ret {
         ReturnType::Exact(ty) => Some(ty),
         ReturnType::AnyElement => element(),
-        ReturnType::AnyArray => element()?.array_of(),
+        // array_agg of arrays has the type of its argument.
+        ReturnType::AnyArray => element()?.innermost().array_of(),
     }
 }

@@ -9,6 +9,7 @@
 //! inet, bit … as bytea: the bytes that [`crate::builtin::Builtin::key`] gives
 //! interval    its length as one number (16 bytes)
 //! arrays      elements, each with its tag, end 04 · lower bound
+//!             of several dimensions: elements, end 06 · their number · lengths · lower bounds
 //! jsonb       class, then by class; see `encode_jsonb`
 //! ```
 //!
@@ -33,6 +34,7 @@ const NULL_FIRST: u8 = 0x05;
 const VALUE: u8 = 0x10;
 const NULL_LAST: u8 = 0xf0;
 const ARRAY_END: u8 = 0x04;
+const DIMENSIONS: u8 = 0x06;
 
 type Decoded<T> = std::result::Result<T, DecodeError>;
 
@@ -104,6 +106,13 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
         Datum::Array(array) => {
             for item in &array.items {
                 encode(item, false, false, out)?;
+            }
+            if !array.inner.is_empty() {
+                let dimensions = array.dimensions();
+                out.extend([DIMENSIONS, dimensions.len() as u8]);
+                dimensions.iter().for_each(|d| enc::put_u32(out, d.len as u32));
+                dimensions.iter().for_each(|d| enc::put_u32(out, (d.lower as u32) ^ (1 << 31)));
+                return Ok(());
             }
             out.push(ARRAY_END);
             let lower = if array.items.is_empty() { 1 } else { array.lower };
@@ -272,6 +281,7 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
             loop {
                 match input.first() {
                     Some(&ARRAY_END) => break,
+                    Some(&DIMENSIONS) => return decode_dimensions(input, element, items),
                     Some(_) => items.push(decode_tagged(input, element, false, false)?),
                     None => return Err(DecodeError("unterminated array")),
                 }
@@ -280,11 +290,25 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
             let lower = i32_of(fixed(input, false)?);
             // Empty ones have no bounds in a key; vectors always begin at 0.
             let lower = if items.is_empty() && ty == Type::OidVector { 0 } else { lower };
-            Datum::Array(Arc::new(Array { element, lower, items }))
+            Array { lower, ..Array::new(element, items) }.into()
         }
         other if other.is_oid() => Datum::Oid(u32::from_be_bytes(fixed(input, desc)?)),
         _ => return Err(DecodeError("type cannot be part of a key")),
     })
+}
+
+/// Reads the end of an array of several dimensions.
+fn decode_dimensions(input: &mut &[u8], element: Type, items: Vec<Datum>) -> Decoded<Datum> {
+    let [_, count] = fixed(input, false)?;
+    let mut dimensions = Vec::new();
+    for _ in 0..count {
+        dimensions.push(crate::arrays::Dimension { lower: 0, len: u32::from_be_bytes(fixed(input, false)?) as usize });
+    }
+    for dimension in &mut dimensions {
+        dimension.lower = (u32::from_be_bytes(fixed(input, false)?) ^ (1 << 31)) as i32;
+    }
+    let array = dimensions.split_first().and_then(|(first, inner)| Array::checked(element, first.lower, inner.to_vec(), items));
+    array.map(Datum::from).ok_or(DecodeError("invalid array dimensions"))
 }
 
 /// Decodes a nested value from a copy with the inversion undone.

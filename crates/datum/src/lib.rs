@@ -2,6 +2,7 @@
 //! expressions and partial aggregates that a leaseholder can evaluate. Knows no catalog, no names, no I/O.
 
 pub mod aggregate;
+pub mod arrays;
 pub mod batch;
 pub mod binary;
 pub mod builtin;

@@ -115,13 +115,15 @@ impl Record {
     }
 }
 
-/// A one-dimensional array (PostgreSQL's lower bound may be other than 1). An empty one has no bounds.
+/// An array (PostgreSQL's lower bound may be other than 1). An empty one has no bounds. See [`crate::arrays`].
 #[derive(Clone, Debug)]
 pub struct Array {
     /// Element type.
     pub element: crate::Type,
     /// Subscript of the first element, usually 1.
     pub lower: i32,
+    /// The dimensions after the first one.
+    pub inner: Vec<crate::arrays::Dimension>,
     /// The elements.
     pub items: Vec<Datum>,
 }
@@ -129,17 +131,18 @@ pub struct Array {
 impl Array {
     /// An array with the usual lower bound.
     pub fn new(element: crate::Type, items: Vec<Datum>) -> Array {
-        Array { element, lower: 1, items }
+        Array { element, lower: 1, inner: Vec::new(), items }
     }
 
     /// An array with the same bounds and other elements, as many.
     pub fn with_items(&self, element: crate::Type, items: Vec<Datum>) -> Array {
-        Array { element, lower: self.lower, items }
+        Array { element, lower: self.lower, inner: self.inner.clone(), items }
     }
 
-    /// The element of this subscript, if there is one.
+    /// The element of this subscript, if there is one and the array has one dimension.
     pub fn get(&self, subscript: i64) -> Option<&Datum> {
-        usize::try_from(subscript - i64::from(self.lower)).ok().and_then(|at| self.items.get(at))
+        let at = usize::try_from(subscript.checked_sub(self.lower.into())?).ok()?;
+        self.items.get(at).filter(|_| self.inner.is_empty())
     }
 }
 
@@ -462,10 +465,17 @@ fn compare_timetz(a: i64, za: i32, b: i64, zb: i32) -> Ordering {
     moment(a, za).cmp(&moment(b, zb)).then(za.cmp(&zb))
 }
 
-/// Element by element, then the shorter first, then by lower bound.
+/// Element by element, then the shorter first, then by the number, lengths and lower bounds of the dimensions.
 fn compare_arrays(a: &Array, b: &Array) -> Ordering {
-    compare_slices(&a.items, &b.items)
-        .then_with(|| if a.items.is_empty() { Ordering::Equal } else { a.lower.cmp(&b.lower) })
+    compare_slices(&a.items, &b.items).then_with(|| {
+        if a.inner.is_empty() && b.inner.is_empty() {
+            return if a.items.is_empty() { Ordering::Equal } else { a.lower.cmp(&b.lower) };
+        }
+        let (a, b) = (a.dimensions(), b.dimensions());
+        let lengths = a.iter().map(|d| d.len).cmp(b.iter().map(|d| d.len));
+        let bounds = a.iter().map(|d| d.lower).cmp(b.iter().map(|d| d.lower));
+        a.len().cmp(&b.len()).then(lengths).then(bounds)
+    })
 }
 
 /// Element by element, then the shorter first: how arrays, records and keys of several columns compare.

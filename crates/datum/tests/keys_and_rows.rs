@@ -107,7 +107,7 @@ fn value(ty: Type) -> BoxedStrategy<Datum> {
         )
             .prop_map(move |(items, lower)| {
                 let lower = if items.is_empty() { 1 } else { lower };
-                Datum::Array(Arc::new(Array { element: *element, lower, items }))
+                Datum::Array(Arc::new(Array { element: *element, lower, inner: Vec::new(), items }))
             })
             .boxed(),
         _ => string().prop_map(Datum::text).boxed(),

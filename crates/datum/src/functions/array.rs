@@ -2,24 +2,22 @@
 
 use std::sync::Arc;
 
+use crate::arrays::{Dimension, item_count, subscript_error};
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
 use crate::functions::{gather, get, invalid, scalars, to_text, too_large, value_bytes_max};
 use crate::types::Type;
 use crate::value::{Array, Datum};
 
-/// Elements that an array may have, as in PostgreSQL.
-const ITEMS_MAX: usize = 134_217_727;
-
 scalars! {
     arraycontains(a: arr, b: arr) => contains(a, b);
     arraycontained(a: arr, b: arr) => contains(b, a);
     arrayoverlap(a: arr, b: arr) => overlaps(a, b);
-    array_length(a: arr, dimension: i4) => if dimension == 1 && !a.items.is_empty() { Some(a.items.len() as i32) } else { None };
-    array_lower(a: arr, dimension: i4) => if dimension == 1 && !a.items.is_empty() { Some(a.lower) } else { None };
-    array_upper(a: arr, dimension: i4) => if dimension == 1 && !a.items.is_empty() { Some(last(a)) } else { None };
-    array_ndims(a: arr) => if a.items.is_empty() { None } else { Some(1) };
-    array_dims(a: arr) => if a.items.is_empty() { None } else { Some(format!("[{}:{}]", a.lower, last(a))) };
+    array_length(a: arr, n: i4) => dimension(a, n.into()).map(|d| d.len as i32);
+    array_lower(a: arr, n: i4) => dimension(a, n.into()).map(|d| d.lower);
+    array_upper(a: arr, n: i4) => dimension(a, n.into()).map(Dimension::upper);
+    array_ndims(a: arr) => (!a.items.is_empty()).then(|| a.inner.len() as i32 + 1);
+    array_dims(a: arr) => (!a.items.is_empty()).then(|| a.dimensions().iter().map(|d| format!("[{}:{}]", d.lower, d.upper())).collect::<String>());
     array_cardinality(a: arr) => a.items.len() as i32;
     array_remove(a: any, item: any) => remove(a, item);
     array_replace(a: any, from: any, to: any) => replace(a, from, to);
@@ -31,9 +29,26 @@ scalars! {
     text_to_array_null(s: any, delimiter: any, null: any) => split(s, delimiter, null);
 }
 
-/// Subscript of the last element.
-fn last(a: &Array) -> i32 {
-    a.lower.saturating_add(a.items.len() as i32 - 1)
+/// A dimension by its number, from 1.
+fn dimension(a: &Array, number: i64) -> Option<Dimension> {
+    a.dimensions().get(usize::try_from(number - 1).ok()?).copied()
+}
+
+/// The array in a value. 0A000 if it has several dimensions.
+fn flat<'a>(a: &'a Datum, action: &str) -> Result<&'a Array> {
+    let array = get::arr(a)?;
+    if array.inner.is_empty() {
+        return Ok(array);
+    }
+    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("{action} multidimensional arrays is not supported")))
+}
+
+/// Returns 22000 if an element cannot be added to an array.
+fn check_growth(array: &Array) -> Result<()> {
+    if !array.inner.is_empty() {
+        return Err(Error::new(sqlstate::DATA_EXCEPTION, "argument must be empty or one-dimensional array"));
+    }
+    item_count(&[Dimension { lower: array.lower, len: array.items.len() + 1 }]).map(|_| ())
 }
 
 fn contains(a: &Array, b: &Array) -> bool {
@@ -49,12 +64,12 @@ fn remove(a: &Datum, item: &Datum) -> Result<Datum> {
     if a.is_null() {
         return Ok(Datum::Null);
     }
-    let array = get::arr(a)?;
+    let array = flat(a, "removing elements from")?;
     let items: Vec<Datum> = array.items.iter().filter(|x| *x != item).cloned().collect();
     if items.len() == array.items.len() {
         return Ok(a.clone());
     }
-    Ok(Datum::Array(Arc::new(Array { element: array.element, lower: array.lower, items })))
+    Ok(array.with_items(array.element, items).into())
 }
 
 fn replace(a: &Datum, from: &Datum, to: &Datum) -> Result<Datum> {
@@ -63,7 +78,7 @@ fn replace(a: &Datum, from: &Datum, to: &Datum) -> Result<Datum> {
     }
     let array = get::arr(a)?;
     let items = array.items.iter().map(|x| if x == from { to.clone() } else { x.clone() }).collect();
-    Ok(Datum::Array(Arc::new(Array { element: array.element, lower: array.lower, items })))
+    Ok(array.with_items(array.element, items).into())
 }
 
 fn start_position(a: &Datum, item: &Datum, start: &Datum) -> Result<Datum> {
@@ -77,7 +92,7 @@ fn position(a: &Datum, item: &Datum, start: &Datum) -> Result<Datum> {
     if a.is_null() {
         return Ok(Datum::Null);
     }
-    let array = get::arr(a)?;
+    let array = flat(a, "searching for elements in")?;
     let first = start.as_i64().map_or(0, |s| (s - i64::from(array.lower)).max(0) as usize);
     let found = array.items.iter().enumerate().skip(first).find(|(_, x)| *x == item);
     Ok(found.map_or(Datum::Null, |(i, _)| Datum::Int4(array.lower.saturating_add(i as i32))))
@@ -87,7 +102,7 @@ fn positions(a: &Datum, item: &Datum) -> Result<Datum> {
     if a.is_null() {
         return Ok(Datum::Null);
     }
-    let array = get::arr(a)?;
+    let array = flat(a, "searching for elements in")?;
     let found = array.items.iter().enumerate().filter(|(_, x)| *x == item);
     Ok(Datum::array(
         Type::Int4,
@@ -96,13 +111,14 @@ fn positions(a: &Datum, item: &Datum) -> Result<Datum> {
 }
 
 fn trim(a: &Array, n: i32) -> Result<Datum> {
-    if n < 0 || n as usize > a.items.len() {
+    let first = dimension(a, 1).unwrap_or(Dimension { lower: 1, len: 0 });
+    if n < 0 || n as usize > first.len {
         return Err(Error::new(
             sqlstate::ARRAY_SUBSCRIPT_ERROR,
-            format!("number of elements to trim must be between 0 and {}", a.items.len()),
+            format!("number of elements to trim must be between 0 and {}", first.len),
         ));
     }
-    Ok(Datum::array(a.element, a.items[..a.items.len() - n as usize].to_vec()))
+    Ok(a.slice(&[(first.lower, first.upper().saturating_sub(n))]).into())
 }
 
 /// The element type of an array parameter: that of the value, else that of the declared type.
@@ -117,9 +133,7 @@ pub(crate) fn array_append(args: &[Datum], types: &[Type], _: &EvalContext<'_>) 
         Datum::Null => Array::new(element_type(types, 0, 1), Vec::new()),
         other => (**get::arr(other)?).clone(),
     };
-    if array.items.len() >= ITEMS_MAX {
-        return Err(too_many());
-    }
+    check_growth(&array)?;
     array.items.push(item.clone());
     Ok(Datum::Array(Arc::new(array)))
 }
@@ -131,9 +145,7 @@ pub(crate) fn array_prepend(args: &[Datum], types: &[Type], _: &EvalContext<'_>)
         Datum::Null => Array::new(element_type(types, 1, 0), Vec::new()),
         other => (**get::arr(other)?).clone(),
     };
-    if array.items.len() >= ITEMS_MAX {
-        return Err(too_many());
-    }
+    check_growth(&array)?;
     array.items.insert(0, item.clone());
     Ok(Datum::Array(Arc::new(array)))
 }
@@ -154,27 +166,28 @@ pub(crate) fn array_cat(args: &[Datum], _: &[Type], _: &EvalContext<'_>) -> Resu
     if right.items.is_empty() {
         return Ok(a.clone());
     }
-    check_items(left.items.len() + right.items.len())?;
-    let items: Vec<Datum> = left.items.iter().chain(&right.items).cloned().collect();
-    Ok(Datum::Array(Arc::new(Array { element: left.element, lower: left.lower, items })))
-}
-
-/// Fails if an array of this length would be larger than a value may be.
-fn check_items(items: usize) -> Result<()> {
-    if items.saturating_mul(size_of::<Datum>()) > value_bytes_max() {
-        return Err(Error::new(
-            too_large().code(),
-            format!("array size exceeds the maximum allowed ({})", value_bytes_max() / size_of::<Datum>()),
-        ));
+    // The result has the bounds of the array with more dimensions. The other one can be a single member.
+    let (outer, other) = if right.inner.len() > left.inner.len() { (right, left) } else { (left, right) };
+    let (mut dimensions, added) = (outer.dimensions(), other.dimensions());
+    let problem = match dimensions.len() - added.len() {
+        0 if other.inner == outer.inner => None,
+        1 if added == outer.inner => None,
+        0 => Some("Arrays with differing element dimensions are not compatible for concatenation.".to_owned()),
+        1 => Some("Arrays with differing dimensions are not compatible for concatenation.".to_owned()),
+        _ => Some(format!(
+            "Arrays of {} and {} dimensions are not compatible for concatenation.",
+            left.inner.len() + 1,
+            right.inner.len() + 1
+        )),
+    };
+    if let Some(detail) = problem {
+        return Err(subscript_error("cannot concatenate incompatible arrays").detail(detail));
     }
-    Ok(())
-}
-
-fn too_many() -> Error {
-    Error::new(
-        sqlstate::PROGRAM_LIMIT_EXCEEDED,
-        format!("array size exceeds the maximum allowed ({ITEMS_MAX})"),
-    )
+    if let Some(first) = dimensions.first_mut() {
+        first.len += other.items.len() / outer.stride();
+    }
+    item_count(&dimensions)?;
+    Ok(Array::shaped(left.element, &dimensions, left.items.iter().chain(&right.items).cloned().collect()).into())
 }
 
 /// array_fill(anyelement, integer[] [, integer[]])
@@ -188,37 +201,28 @@ pub(crate) fn array_fill(args: &[Datum], types: &[Type], _: &EvalContext<'_>) ->
     if sizes.is_null() || lowers.is_some_and(Datum::is_null) {
         return Err(null("dimension array or low bound array cannot be null"));
     }
-    let sizes = get::arr(sizes)?;
-    let element = types.first().copied().unwrap_or(Type::Text);
-    if sizes.items.is_empty() {
-        return Ok(Datum::array(element, Vec::new()));
-    }
-    if sizes.items.len() > 1 {
-        return Err(Error::unsupported("an array of more than one dimension"));
-    }
-    let Some(size) = sizes.items[0].as_i64() else { return Err(null("dimension values cannot be null")) };
-    let lower = match lowers {
-        None => 1,
-        Some(lowers) => match get::arr(lowers)?.items.as_slice() {
-            [one] => one.as_i64().ok_or_else(|| null("dimension values cannot be null"))? as i32,
-            _ => {
-                return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts")
-                    .detail("Low bound array has different size than dimensions array."));
-            }
-        },
+    let wrong = |detail: &str| subscript_error("wrong number of array subscripts").detail(detail);
+    let numbers = |list: &Datum| -> Result<Vec<i32>> {
+        let list = get::arr(list)?;
+        if !list.inner.is_empty() {
+            return Err(wrong("Dimension array must be one dimensional."));
+        }
+        list.items.iter().map(|n| get::i4(n).map_err(|_| null("dimension values cannot be null"))).collect()
     };
-    if size < 0 || size as usize > ITEMS_MAX / 8 {
-        return Err(too_many());
+    let sizes = numbers(sizes)?;
+    let lowers = lowers.map_or_else(|| Ok(vec![1; sizes.len()]), numbers)?;
+    if lowers.len() != sizes.len() {
+        return Err(wrong("Low bound array has different size than dimensions array."));
     }
-    if i64::from(lower) + size > i64::from(i32::MAX) {
-        return Err(Error::new(
-            sqlstate::PROGRAM_LIMIT_EXCEEDED,
-            format!("array lower bound is too large: {lower}"),
-        ));
+    let element = types.first().copied().unwrap_or(Type::Text);
+    if let Type::Array(_) = element {
+        let message = format!("could not find array type for data type {element}");
+        return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
     }
-    check_items(size as usize)?;
-    let items = vec![item.clone(); size as usize];
-    Ok(Datum::Array(Arc::new(Array { element, lower, items })))
+    // A negative size is too large.
+    let dimensions: Vec<Dimension> =
+        sizes.into_iter().zip(lowers).map(|(len, lower)| Dimension { lower, len: len as u32 as usize }).collect();
+    Ok(Array::shaped(element, &dimensions, vec![item.clone(); item_count(&dimensions)?]).into())
 }
 
 /// The parts of a text, as string_to_array and string_to_table return them.
@@ -280,11 +284,8 @@ pub(crate) fn array_to_string(args: &[Datum], types: &[Type], ctx: &EvalContext<
 pub(crate) fn subscripts(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
     let Some((array, rest)) = args.split_first() else { return Err(invalid("no array")) };
     let array = get::arr(array)?;
-    let dimension = rest.first().and_then(Datum::as_i64);
-    if dimension != Some(1) || array.items.is_empty() {
-        return Ok(Vec::new());
-    }
+    let Some(found) = rest.first().and_then(|n| dimension(array, n.as_i64()?)) else { return Ok(Vec::new()) };
     let reverse = rest.get(1).and_then(Datum::as_bool) == Some(true);
-    let all = (0..array.items.len()).map(|i| vec![Datum::Int4(array.lower.saturating_add(i as i32))]);
+    let all = (found.lower..=found.upper()).map(|i| vec![Datum::Int4(i)]);
     Ok(if reverse { all.rev().collect() } else { all.collect() })
 }

@@ -90,7 +90,7 @@ fn push_parts(value: &Datum, separator: &str, out: &mut String, ctx: &EvalContex
     match value {
         Datum::Array(array) => {
             out.push('[');
-            for (i, item) in array.items.iter().enumerate() {
+            for (i, item) in array.members().iter().enumerate() {
                 if i > 0 {
                     out.push_str(separator);
                 }
@@ -143,7 +143,7 @@ pub(crate) fn to_jsonb_value(value: &Datum, ty: Type, ctx: &EvalContext<'_>) -> 
         Datum::Jsonb(j) => (**j).clone(),
         Datum::Array(array) => Jsonb::Array(
             array
-                .items
+                .members()
                 .iter()
                 .map(|item| with_stack(|| to_jsonb_value(item, array.element, ctx)))
                 .collect::<Result<_>>()?,
@@ -292,6 +292,12 @@ fn pair(key: &Datum, value: &Datum) -> Result<(SmolStr, Option<SmolStr>)> {
 }
 
 fn from_pairs(pairs: &Array) -> Result<Pairs> {
+    match pairs.inner.as_slice() {
+        [] => {}
+        [columns] if columns.len == 2 => {}
+        [_] => return Err(crate::arrays::subscript_error("array must have two columns")),
+        _ => return Err(crate::arrays::subscript_error("wrong number of array subscripts")),
+    }
     if pairs.items.len() % 2 == 1 {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have even number of elements"));
     }
@@ -299,6 +305,9 @@ fn from_pairs(pairs: &Array) -> Result<Pairs> {
 }
 
 fn from_arrays(keys: &Array, values: &Array) -> Result<Pairs> {
+    if !keys.inner.is_empty() || !values.inner.is_empty() {
+        return Err(crate::arrays::subscript_error("wrong number of array subscripts"));
+    }
     if keys.items.len() != values.items.len() {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "mismatched array dimensions"));
     }

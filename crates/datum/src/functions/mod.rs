@@ -13,6 +13,7 @@
 
 pub mod arithmetic;
 pub mod array;
+pub mod assign;
 pub mod bytes;
 pub mod compare;
 pub mod datetime;
@@ -25,6 +26,7 @@ pub mod json_text;
 pub mod math;
 pub mod misc;
 pub mod pattern;
+pub mod populate;
 pub mod regexp;
 pub(crate) mod regexp_engine;
 pub mod registry;

@@ -1,47 +1,41 @@
 //! Text formats of arrays, int2vector and oidvector, and of rows.
 
-use std::sync::Arc;
-
 use super::scalar::{is_space, trim};
 use super::{from_text, to_text};
+use crate::arrays::{Dimension, check_dimensions, item_count};
 use crate::error::{Error, Result, sqlstate};
 use crate::settings::FormatSettings;
 use crate::value::{Array, Record};
 use crate::{ColumnType, Datum, Type};
 
-/// Most elements of an array.
-const ELEMENTS_MAX: usize = 134_217_727;
-
-/// An array: `{a,"b c",NULL}`, with bounds before it if they are unusual: `[0:1]={a,b}`. Arrays of arrays are 0A000.
+/// An array: `{a,"b c",NULL}` or `{{1,2},{3,4}}`, with bounds before it if they are unusual: `[0:1]={a,b}`.
 pub fn parse(text: &str, element: ColumnType, settings: &FormatSettings) -> Result<Datum> {
     let mut parser = Parser { text, bytes: text.as_bytes(), at: 0 };
     parser.blanks();
     let bounds = parser.bounds()?;
     // The whole has to be well formed before any element is looked at.
     let start = parser.at;
-    let mut count = 0;
-    parser.items(|_| {
-        count += 1;
-        Ok(())
-    })?;
+    let lengths = parser.list(1, &mut |_| Ok(()))?;
+    parser.end()?;
+    let dimensions = match bounds {
+        Some(bounds) if bounds.iter().map(|d| d.len).eq(lengths.iter().copied()) => bounds,
+        Some(_) => return Err(parser.malformed("Specified array dimensions do not match array contents.")),
+        None => lengths.into_iter().map(|len| Dimension { lower: 1, len }).collect(),
+    };
     parser.at = start;
-    let mut items = Vec::with_capacity(count);
-    parser.items(|item| {
+    let mut items = Vec::with_capacity(item_count(&dimensions)?);
+    parser.list(1, &mut |item| {
         items.push(match item {
             Some(bytes) => from_text(as_str(bytes)?, element, settings)?,
             None => Datum::Null,
         });
         Ok(())
     })?;
-    let mut lower = 1;
-    if let Some((from, to)) = bounds {
-        if i64::from(to) - i64::from(from) + 1 != items.len() as i64 {
-            return Err(parser.malformed("Specified array dimensions do not match array contents."));
-        }
-        lower = from;
-    }
-    Ok(Datum::Array(Arc::new(Array { element: element.ty, lower, items })))
+    Ok(Array::shaped(element.ty, &dimensions, items).into())
 }
+
+/// Takes an element without its quotes; `None` is NULL.
+type Found<'f> = dyn FnMut(Option<&[u8]>) -> Result<()> + 'f;
 
 struct Parser<'a> {
     text: &'a str,
@@ -79,13 +73,31 @@ impl Parser<'_> {
         self.text[start..self.at].parse().ok()
     }
 
-    fn bounds(&mut self) -> Result<Option<(i32, i32)>> {
+    fn bounds(&mut self) -> Result<Option<Vec<Dimension>>> {
         if self.peek() != Some(b'[') {
             if self.peek() != Some(b'{') {
                 return Err(self.malformed("Array value must start with \"{\" or dimension information."));
             }
             return Ok(None);
         }
+        let mut dimensions = Vec::new();
+        while self.peek() == Some(b'[') {
+            check_dimensions(dimensions.len() + 1)?;
+            dimensions.push(self.dimension()?);
+            self.blanks();
+        }
+        if self.peek() != Some(b'=') {
+            return Err(self.malformed("Missing \"=\" after array dimensions."));
+        }
+        self.at += 1;
+        self.blanks();
+        if self.peek() != Some(b'{') {
+            return Err(self.malformed("Array contents must start with \"{\"."));
+        }
+        Ok(Some(dimensions))
+    }
+
+    fn dimension(&mut self) -> Result<Dimension> {
         self.at += 1;
         let Some(first) = self.number() else {
             return Err(self.malformed("\"[\" must introduce explicitly-specified array dimensions."));
@@ -109,53 +121,46 @@ impl Parser<'_> {
                 "upper bound cannot be less than lower bound",
             ));
         }
-        self.blanks();
-        match self.peek() {
-            Some(b'=') => self.at += 1,
-            Some(b'[') => return Err(nested()),
-            _ => return Err(self.malformed("Missing \"=\" after array dimensions.")),
-        }
-        self.blanks();
-        if self.peek() != Some(b'{') {
-            return Err(self.malformed("Array contents must start with \"{\"."));
-        }
-        Ok(Some((lower, upper)))
+        Ok(Dimension::between(lower, upper))
     }
 
-    /// Hands each element to `found`, without quotes; `None` is NULL.
-    fn items(&mut self, mut found: impl FnMut(Option<&[u8]>) -> Result<()>) -> Result<()> {
-        let mut count = 0;
+    /// Reads a list in braces at this level, from 1. Returns the lengths of its dimensions.
+    fn list(&mut self, level: usize, found: &mut Found<'_>) -> Result<Vec<usize>> {
+        check_dimensions(level)?;
         self.at += 1;
         self.blanks();
-        if self.peek() == Some(b'}') {
+        if level == 1 && self.peek() == Some(b'}') {
             self.at += 1;
-            return self.end();
+            return Ok(Vec::new());
         }
-        let mut unescaped = Vec::new();
+        let is_nested = self.peek() == Some(b'{');
+        let (mut lengths, mut unescaped) = (vec![0], Vec::new());
         loop {
             self.blanks();
-            count += 1;
-            if count > ELEMENTS_MAX {
-                return Err(Error::new(
-                    sqlstate::PROGRAM_LIMIT_EXCEEDED,
-                    format!("array size exceeds the maximum allowed ({ELEMENTS_MAX})"),
-                ));
-            }
-            let null = match self.peek() {
-                Some(b'{') => return Err(nested()),
-                Some(b'"') => {
-                    self.quoted(&mut unescaped)?;
-                    false
+            lengths[0] += 1;
+            match self.peek() {
+                Some(b'{') if is_nested => {
+                    let inner = self.list(level + 1, found)?;
+                    if lengths.len() == 1 {
+                        lengths.extend(inner);
+                    } else if lengths[1..] != inner {
+                        return Err(self.malformed("Multidimensional arrays must have sub-arrays with matching dimensions."));
+                    }
                 }
-                _ => self.bare(&mut unescaped)?,
-            };
-            found(if null { None } else { Some(&unescaped) })?;
+                next => {
+                    let null = if next == Some(b'"') { self.quoted(&mut unescaped).map(|()| false)? } else { self.bare(&mut unescaped)? };
+                    if is_nested {
+                        return Err(self.malformed("Unexpected array element."));
+                    }
+                    found(if null { None } else { Some(&unescaped) })?;
+                }
+            }
             self.blanks();
             match self.peek() {
                 Some(b',') => self.at += 1,
                 Some(b'}') => {
                     self.at += 1;
-                    return self.end();
+                    return Ok(lengths);
                 }
                 Some(b'"') => return Err(self.malformed("Unexpected array element.")),
                 Some(b'{') => return Err(self.malformed("Unexpected \"{\" character.")),
@@ -241,10 +246,6 @@ impl Parser<'_> {
     }
 }
 
-fn nested() -> Error {
-    Error::unsupported("an array of more than one dimension")
-}
-
 fn as_str(bytes: &[u8]) -> Result<&str> {
     // Removing a backslash leaves valid text: it only stands before whole characters.
     std::str::from_utf8(bytes).map_err(|_| {
@@ -263,7 +264,7 @@ pub fn parse_vector(text: &str, ty: Type) -> Result<Datum> {
         });
     }
     let element = if ty == Type::Int2Vector { Type::Int2 } else { Type::Oid };
-    Ok(Datum::Array(Arc::new(Array { element, lower: 0, items })))
+    Ok(Array { lower: 0, ..Array::new(element, items) }.into())
 }
 
 pub(super) fn write_vector(array: &Array, settings: &FormatSettings, out: &mut Vec<u8>) {
@@ -276,19 +277,27 @@ pub(super) fn write_vector(array: &Array, settings: &FormatSettings, out: &mut V
 }
 
 pub(super) fn write(array: &Array, settings: &FormatSettings, out: &mut Vec<u8>) {
-    if array.lower != 1 && !array.items.is_empty() {
-        let upper = i64::from(array.lower) + array.items.len() as i64 - 1;
-        out.push(b'[');
-        super::write_i64(i64::from(array.lower), out);
-        out.push(b':');
-        super::write_i64(upper, out);
-        out.extend_from_slice(b"]=");
+    if array.lower != 1 && !array.items.is_empty() || array.inner.iter().any(|d| d.lower != 1) {
+        for dimension in array.dimensions() {
+            out.extend_from_slice(format!("[{}:{}]", dimension.lower, dimension.upper()).as_bytes());
+        }
+        out.push(b'=');
     }
+    write_list(array, &array.items, &array.inner, settings, out);
+}
+
+/// Writes some elements of an array, whose members have the dimensions `inner`.
+fn write_list(array: &Array, items: &[Datum], inner: &[Dimension], settings: &FormatSettings, out: &mut Vec<u8>) {
     out.push(b'{');
-    for (i, item) in array.items.iter().enumerate() {
+    let stride = inner.iter().map(|d| d.len).product::<usize>().max(1);
+    for (i, member) in items.chunks(stride).enumerate() {
         if i > 0 {
             out.push(b',');
         }
+        let ([item], []) = (member, inner) else {
+            write_list(array, member, inner.get(1..).unwrap_or_default(), settings, out);
+            continue;
+        };
         if item.is_null() {
             out.extend_from_slice(b"NULL");
             continue;

@@ -101,6 +101,8 @@ const PACKED: u8 = 20;
 const ITEMS: u8 = 200;
 const RECORD: u8 = 201;
 const COMPOSITE_VALUE: u8 = 202;
+/// An array of several dimensions: those after the first one follow its elements.
+const SHAPED: u8 = 203;
 
 /// The kind of a value that is neither an array nor a row, and a type that reads it back.
 fn kind(datum: &Datum) -> Option<u8> {
@@ -166,10 +168,13 @@ impl Wire for Datum {
                 put_entry(out, 0, value);
             }
             (None, Datum::Array(array)) => {
-                out.push(ITEMS);
+                out.push(if array.inner.is_empty() { ITEMS } else { SHAPED });
                 array.element.put(out);
                 array.lower.put(out);
                 put_list(&array.items, out);
+                if !array.inner.is_empty() {
+                    array.inner.iter().map(|d| (d.lower, d.len)).collect::<Vec<_>>().put(out);
+                }
             }
             (None, Datum::Record(record)) => {
                 if let Some(composite) = record.composite {
@@ -198,9 +203,12 @@ fn take_datum(input: &mut &[u8], depth: usize) -> Decoded<Datum> {
     }
     match take_u8(input)? {
         NULL => Ok(Datum::Null),
-        ITEMS => {
+        tag @ (ITEMS | SHAPED) => {
             let (element, lower) = (Type::take(input)?, i32::take(input)?);
-            Ok(Datum::Array(Arc::new(Array { element, lower, items: take_data(input, depth + 1)? })))
+            let items = take_data(input, depth + 1)?;
+            let inner: Vec<(i32, usize)> = if tag == SHAPED { Wire::take(input)? } else { Vec::new() };
+            let inner = inner.into_iter().map(|(lower, len)| crate::arrays::Dimension { lower, len }).collect();
+            Array::checked(element, lower, inner, items).map(Datum::from).ok_or(DecodeError("invalid array dimensions"))
         }
         COMPOSITE_VALUE => {
             let composite = Type::take(input)?.composite().ok_or(DecodeError("not a composite type"))?;

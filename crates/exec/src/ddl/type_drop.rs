@@ -8,7 +8,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::Ddl;
-use super::type_users::{texts, texts_name, type_id};
+use super::type_users::{texts_name, type_id};
 
 /// An object that depends on a type.
 enum Dependent {
@@ -120,7 +120,7 @@ impl Ddl<'_> {
                 self.alter_drop_column(&table, column, true).await?;
             }
         }
-        self.refuse_if_named(ty, named)
+        self.drop_expressions_with(ty, cascade, named, along).await
     }
 
     /// The dependents with their descriptions and the names of the types that they have.
@@ -171,29 +171,63 @@ impl Ddl<'_> {
         found
     }
 
-    /// Returns 2BP01 if a stored expression still names the type.
-    fn refuse_if_named(&self, ty: &Dropped<'_>, named: &BTreeSet<DescriptorId>) -> Result<()> {
-        let has_it =
-            |bound: Result<Expr>| bound.is_ok_and(|expr| expr.any(&|part| type_id(part) == Some(ty.id)));
-        let in_table = |table: &&Arc<TableDescriptor>| {
-            let binds = |text: &mut String| has_it(crate::expressions::over_table(text, table, ty.catalog));
-            texts_name(table, ty.name) && texts(&mut (***table).clone()).into_iter().any(binds)
+    /// Drops the defaults, constraints, indexes and generated columns whose expressions still name the type.
+    async fn drop_expressions_with(&mut self, ty: &Dropped<'_>, cascade: bool, named: &BTreeSet<DescriptorId>, along: &mut Vec<String>) -> Result<()> {
+        let has_it = |bound: Result<Expr>| bound.is_ok_and(|expr| expr.any(&|part| type_id(part) == Some(ty.id)));
+        let mut note = |what: String| match cascade {
+            true => {
+                along.push(what);
+                Ok(())
+            }
+            false => Err(still_needed(&ty.what, [(&what, &ty.shown)])),
         };
-        let in_domain = |other: &&Arc<TypeDescriptor>| {
-            other.domain().filter(|_| other.id != ty.id && !named.contains(&other.id)).is_some_and(|domain| {
-                let base = ColumnType { ty: self.catalog().type_of(other), ..domain.base };
-                let mut texts = domain.checks.iter().map(|check| &check.expr).chain(&domain.default);
-                texts.any(|text| {
-                    text.contains(ty.name) && has_it(sql::bind_domain_expr(text, base, ty.catalog))
-                })
-            })
-        };
-        let table = self.catalog().tables(self.database()).find(in_table).map(|table| table.id);
-        match table.or_else(|| self.catalog().types(self.database()).find(in_domain).map(|domain| domain.id))
-        {
-            Some(user) => Err(still_needed(&ty.what, [(&self.describe(user), &ty.shown)])),
-            None => Ok(()),
+        let tables = self.catalog().tables(self.database()).filter(|table| texts_name(table, ty.name));
+        for table in tables.cloned().collect::<Vec<Arc<TableDescriptor>>>() {
+            let names = |text: &String| has_it(crate::expressions::over_table(text, &table, ty.catalog));
+            let (mut new, owner) = ((*self.table(table.id)?).clone(), self.describe(table.id));
+            for column in new.columns.iter_mut().filter(|column| column.default.as_ref().is_some_and(names)) {
+                note(format!("default value for column {} of {owner}", column.name))?;
+                column.default = None;
+            }
+            for check in table.checks.iter().filter(|check| names(&check.expr)) {
+                note(format!("constraint {} on {owner}", check.name))?;
+                new.checks.retain(|other| other.oid != check.oid);
+                self.remove_attachments(check.oid)?;
+            }
+            self.put_table(new)?;
+            for index in &table.indexes {
+                let in_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
+                if index.predicate.as_ref().is_some_and(names) || index.keys.iter().any(in_key) {
+                    note(format!("index {}", index.name))?;
+                    self.remove_index(table.id, index.id)?;
+                }
+            }
+            for column in &table.columns {
+                if matches!(&column.generated, Generated::Stored { expr } if names(expr)) {
+                    note(format!("column {} of {owner}", column.name))?;
+                    let current = self.table(table.id)?;
+                    self.alter_drop_column(&current, column.id, true).await?;
+                }
+            }
         }
+        let others = self.catalog().types(self.database()).filter(|other| other.id != ty.id && !named.contains(&other.id));
+        for old in others.cloned().collect::<Vec<Arc<TypeDescriptor>>>() {
+            let mut new = (*old).clone();
+            let TypeKind::Domain(domain) = &mut new.kind else { continue };
+            let base = ColumnType { ty: self.catalog().type_of(&old), ..domain.base };
+            let names = |text: &String| text.contains(ty.name) && has_it(sql::bind_domain_expr(text, base, ty.catalog));
+            if domain.default.take_if(|text| names(text)).is_some() {
+                note(format!("default value of {}", self.describe(old.id)))?;
+            }
+            for check in domain.checks.extract_if(.., |check| names(&check.expr)) {
+                note(format!("constraint {}", check.name))?;
+                self.remove_attachments(check.oid)?;
+            }
+            if new != *old {
+                self.put_type(new)?;
+            }
+        }
+        Ok(())
     }
 }
 

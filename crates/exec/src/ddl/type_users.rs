@@ -233,7 +233,7 @@ fn composite_of(catalog: &Snapshot, id: DescriptorId) -> Option<&'static Composi
 }
 
 /// The stored expressions of a table.
-pub(super) fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
+fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
     let mut out: Vec<&mut String> = table.checks.iter_mut().map(|check| &mut check.expr).collect();
     for column in &mut table.columns {
         out.extend(&mut column.default);

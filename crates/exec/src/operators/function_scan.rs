@@ -53,18 +53,25 @@ pub(super) fn call(
 /// Converts a row to its declared columns: a function may return all of them as one record.
 fn fields(values: Vec<Datum>, types: &[Type]) -> Result<Vec<Datum>> {
     let mut fields = match &values[..] {
-        [Datum::Record(record)] if types.len() > 1 => record.fields.clone(),
+        [row @ Datum::Record(record)] if !matches!(types, [only] if row.is_of(*only)) => {
+            // The types in a column definition list are not known to be right.
+            if record.fields.iter().zip(types).any(|(field, ty)| !field.is_of(*ty)) {
+                return Err(mismatch());
+            }
+            record.fields.clone()
+        }
         [Datum::Null] if types.len() > 1 => vec![Datum::Null; types.len()],
         _ => values,
     };
     if fields.len() < types.len() {
-        return Err(Error::new(
-            sqlstate::DATATYPE_MISMATCH,
-            "function return row and query-specified return row do not match",
-        ));
+        return Err(mismatch());
     }
     fields.truncate(types.len());
     Ok(fields)
+}
+
+fn mismatch() -> Error {
+    Error::new(sqlstate::DATATYPE_MISMATCH, "function return row and query-specified return row do not match")
 }
 
 /// Reserves memory for rows that are already in memory.

@@ -217,6 +217,7 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
             put_bytes(18, &bytes, out);
         }
         Datum::Oid(o) => fixed(19, &o.to_le_bytes(), out),
+        Datum::Array(array) if !array.inner.is_empty() => return Ok(false),
         Datum::Array(array) => {
             fixed(20, &array.element.oid().to_le_bytes(), out);
             out.extend_from_slice(&array.lower.to_le_bytes());
@@ -286,7 +287,7 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
             let lower = i32::from_le_bytes(take_n(bytes)?);
             let count = u32::from_le_bytes(take_n(bytes)?);
             let items = (0..count).map(|_| take(bytes)).collect::<Result<Vec<Datum>>>()?;
-            Datum::Array(Arc::new(datum::value::Array { element, lower, items }))
+            Datum::Array(Arc::new(datum::value::Array { element, lower, inner: Vec::new(), items }))
         }
         _ => return Err(corrupt()),
     })

@@ -603,7 +603,7 @@ pub(crate) fn named_object(catalog: &SessionCatalog, ty: Type, value: &Datum) ->
         (Type::Array(element), Datum::Array(array)) => {
             let items = array.items.iter().map(|item| named_object(catalog, *element, item)).collect();
             let mut named = datum::value::Array::new(Type::Text, items);
-            named.lower = array.lower;
+            (named.lower, named.inner) = (array.lower, array.inner.clone());
             Datum::Array(std::sync::Arc::new(named))
         }
         (ty, Datum::Oid(id)) if ty.is_object() => Datum::text(object_name(catalog, ty, DescriptorId(*id))),

@@ -170,6 +170,9 @@ impl Binder<'_> {
         if let Some(call) = self.without_names(call, pos)? {
             return self.call(&call, pos);
         }
+        if let Some(found) = self.populate_value(call, pos)? {
+            return Ok(found);
+        }
         if known_schema {
             let name = name.text.as_str();
             let is_window = !function::window_functions(name).is_empty();

@@ -322,7 +322,7 @@ impl Binder<'_> {
         let (bound, names) = out?;
         let pending = std::mem::take(&mut self.level().pending);
         let mut cols = Vec::new();
-        let only_scalar = bound.len() == 1 && bound[0].2.len() == 1;
+        let only_scalar = bound.len() == 1 && bound[0].2.len() == 1 && !super::populate::is_expanded(&bound[0], calls);
         // Some functions name their result, as `value`.
         let is_named = |name: &str| match &calls[0].call.kind {
             ast::ExprKind::Function(call) => call.name.last().is_some_and(|own| own.text != name),
@@ -376,6 +376,11 @@ impl Binder<'_> {
         let mut bound = Vec::new();
         let mut names = Vec::new();
         for table_function in calls {
+            if let Some((function, columns)) = self.populate_in_from(table_function)? {
+                bound.push(function);
+                names.push(columns);
+                continue;
+            }
             let at = table_function.call.pos;
             let mut definitions = Vec::new();
             for (name, ty) in &table_function.columns {
@@ -447,8 +452,9 @@ impl Binder<'_> {
             let value = self.resolve_unknown(value)?;
             let name = crate::bind::query::column_name(&table_function.call);
             let ty = value.ty();
-            names.push(vec![name]);
-            bound.push(("", vec![value], vec![ty]));
+            let (columns, types) = super::populate::composite_columns(ty).unwrap_or(vec![(name, ty)]).into_iter().unzip();
+            names.push(columns);
+            bound.push(("", vec![value], types));
         }
         Ok((bound, names))
     }
@@ -476,7 +482,12 @@ impl Binder<'_> {
             .iter()
             .map(|(n, ret)| (n.to_string(), result_type(*ret, function.args, &wanted)))
             .collect();
-        if function.columns.len() == 1 && columns[0].1 == Type::Record && !definitions.is_empty() {
+        if let ([_], Some(fields)) = (function.columns, super::populate::composite_columns(columns[0].1)) {
+            if !definitions.is_empty() {
+                return Err(super::populate::list_redundant(pos));
+            }
+            columns = fields;
+        } else if function.columns.len() == 1 && columns[0].1 == Type::Record && !definitions.is_empty() {
             columns = definitions.to_vec();
         } else if !definitions.is_empty() {
             return Err(Error::new(

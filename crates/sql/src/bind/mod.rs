@@ -8,6 +8,7 @@
 //! relation (as an Apply) before the clause that reads the column.
 
 mod aggregate;
+mod assign;
 mod bound;
 mod by_row;
 mod call;
@@ -30,6 +31,7 @@ mod members;
 mod merge;
 mod named_arguments;
 pub(crate) mod nested;
+mod populate;
 mod prepare;
 mod query;
 mod ranges;

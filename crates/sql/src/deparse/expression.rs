@@ -268,21 +268,25 @@ impl Show<'_> {
             }
             Expr::Subscript { array, index, .. } => {
                 self.subscripted(array);
-                self.push("[");
-                self.show(index, false);
-                self.push("]");
+                for index in per_dimension(Some(index)).into_iter().flatten() {
+                    self.push("[");
+                    self.show(index, false);
+                    self.push("]");
+                }
             }
             Expr::Slice { array, lower, upper, .. } => {
                 self.subscripted(array);
-                self.push("[");
-                if let Some(lower) = lower {
-                    self.show(lower, false);
+                for (lower, upper) in per_dimension(lower.as_deref()).into_iter().zip(per_dimension(upper.as_deref())) {
+                    for (before, bound, omitted) in [("[", lower, i32::MIN), (":", upper, i32::MAX)] {
+                        self.push(before);
+                        match bound {
+                            Some(Expr::Const(Datum::Int4(n), _)) if *n == omitted => {}
+                            Some(bound) => self.show(bound, false),
+                            None => {}
+                        }
+                    }
+                    self.push("]");
                 }
-                self.push(":");
-                if let Some(upper) = upper {
-                    self.show(upper, false);
-                }
-                self.push("]");
             }
             Expr::Row(items, _) => self.call("ROW", items),
             Expr::Field(inner, i, _) => {
@@ -297,7 +301,7 @@ impl Show<'_> {
     }
 
     fn subscripted(&mut self, array: &Expr) {
-        let bare = matches!(array, Expr::Column(..) | Expr::Subscript { .. } | Expr::Slice { .. });
+        let bare = matches!(array, Expr::Column(..) | Expr::Field(..));
         if !bare {
             self.push("(");
         }
@@ -305,5 +309,13 @@ impl Show<'_> {
         if !bare {
             self.push(")");
         }
+    }
+}
+
+/// The subscript or bound of each dimension.
+fn per_dimension(bound: Option<&Expr>) -> Vec<Option<&Expr>> {
+    match bound {
+        Some(Expr::Array(all, _)) => all.iter().map(Some).collect(),
+        one => vec![one],
     }
 }

@@ -68,14 +68,16 @@ impl Parser<'_> {
 
     pub(super) fn target(&mut self) -> Result<Target> {
         let name = self.col_id()?;
-        let mut field = false;
-        if self.is_punct(b'.') {
-            field = true;
-            self.next();
-            self.col_label()?;
+        let mut path = Vec::new();
+        loop {
+            if self.eat_punct(b'.') {
+                path.push(Indirection::Field(self.col_label()?));
+            } else if self.is_punct(b'[') {
+                path.push(Indirection::Subscripts(self.subscripts()?));
+            } else {
+                return Ok(Target { name, path });
+            }
         }
-        let subscripts = self.subscripts()?;
-        Ok(Target { name, subscripts, field })
     }
 
     /// OVERRIDING SYSTEM VALUE (`true`) or USER VALUE (`false`).

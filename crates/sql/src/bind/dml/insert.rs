@@ -30,7 +30,8 @@ impl Binder<'_> {
         let mut targets: Vec<usize> = Vec::with_capacity(columns.len());
         for column in columns {
             let ordinal = self.target_column(&target.shown, column)?;
-            if targets.contains(&ordinal) {
+            let is_whole = |other: &Target| other.path.is_empty() || column.path.is_empty();
+            if columns.iter().zip(&targets).any(|(other, at)| *at == ordinal && is_whole(other)) {
                 return Err(duplicate_column(&column.name.text).at(column.name.pos as usize));
             }
             targets.push(ordinal);
@@ -47,6 +48,8 @@ impl Binder<'_> {
         let table = target.table.clone();
         let targets = self.insert_targets(&target, &insert.columns)?;
         let explicit = !insert.columns.is_empty();
+        let mut places = targets.clone();
+        let with_parts = self.table_with_parts(&table, insert, &mut places)?;
         // Values that were written as DEFAULT do not count as given.
         let mut defaulted: Vec<bool> = vec![false; targets.len()];
         let (input, given): (Rel, Vec<ColId>) = match &insert.source {
@@ -61,7 +64,7 @@ impl Binder<'_> {
                     let rows = self.rows_with_variable_fields(rows)?;
                     let width = rows.first().map_or(0, Vec::len).min(targets.len());
                     target.require_stored(&targets[..width], "insert into")?;
-                    self.insert_values(&table, &rows, &targets, explicit, insert, &mut defaulted)?
+                    self.insert_values(&with_parts, &rows, &places, explicit, insert, &mut defaulted)?
                 }
                 _ => {
                     let mut rel = {
@@ -76,7 +79,7 @@ impl Binder<'_> {
                     let mut given = Vec::with_capacity(cols.len());
                     let mut exprs = Vec::with_capacity(cols.len());
                     for (i, id) in cols.iter().enumerate() {
-                        let column = &table.columns[targets[i]];
+                        let column = &with_parts.columns[places[i]];
                         if self.cols[*id as usize].ty.ty == Type::Unknown {
                             self.coerce_output(&mut rel, i, ColumnType::plain(column.ty.ty), NO_POS)?;
                         }
@@ -92,7 +95,9 @@ impl Binder<'_> {
             },
         };
         self.need(&target, Privileges::INSERT, &targets[..given.len()]);
-        let values: Vec<Expr> = given.iter().map(|id| self.column(*id)).collect();
+        let mut values: Vec<Expr> = given.iter().map(|id| self.column(*id)).collect();
+        self.join_parts(&table, &insert.columns, &targets, &mut values)?;
+        let input = self.attach(input);
         let mut row = self.complete_row(&table, &targets, &values, &defaulted, insert.overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
         let mut input = input;

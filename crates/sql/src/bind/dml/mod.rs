@@ -57,13 +57,7 @@ impl Binder<'_> {
     }
 
     fn target_column(&self, table: &TableDescriptor, target: &Target) -> Result<usize> {
-        if !target.subscripts.is_empty() {
-            return Err(Error::unsupported("assignment to an array element").at(target.name.pos as usize));
-        }
         let found = table.columns.iter().position(|c| c.name == target.name.text.as_str() && !c.hidden);
-        if found.is_some() && target.field {
-            return Err(Error::unsupported("assignment to a field").at(target.name.pos as usize));
-        }
         found.ok_or_else(|| missing_column(&target.name.text, &table.name).at(target.name.pos as usize))
     }
 

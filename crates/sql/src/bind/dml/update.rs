@@ -99,9 +99,7 @@ impl Binder<'_> {
             }
             match clause {
                 SetClause::One(target, e) => {
-                    let ordinal = self.target_column(&written.shown, target)?;
-                    let value = self.assigned(table, ordinal, e)?;
-                    self.push_assignment(table, &mut out, ordinal, value)?;
+                    self.set_target(written, target, e, old, &mut out)?;
                 }
                 SetClause::Many(targets, e) => match &e.kind {
                     ExprKind::Row(items) => {
@@ -113,9 +111,7 @@ impl Binder<'_> {
                             .at(e.pos as usize));
                         }
                         for (target, item) in targets.iter().zip(items) {
-                            let ordinal = self.target_column(&written.shown, target)?;
-                            let value = self.assigned(table, ordinal, item)?;
-                            self.push_assignment(table, &mut out, ordinal, value)?;
+                            self.set_target(written, target, item, old, &mut out)?;
                         }
                     }
                     ExprKind::Subquery(query) => {
@@ -132,15 +128,17 @@ impl Binder<'_> {
                         })?;
                         for (target, value) in targets.iter().zip(inner) {
                             let ordinal = self.target_column(&written.shown, target)?;
+                            if !target.path.is_empty() {
+                                self.push_part(table, &mut out, (ordinal, target), value, old)?;
+                                continue;
+                            }
                             let column = &table.columns[ordinal];
                             let value = self.coerce_assignment(value, e.pos, column.ty, &column.name)?;
                             self.push_assignment(table, &mut out, ordinal, value)?;
                         }
                     }
                     _ if targets.len() == 1 => {
-                        let ordinal = self.target_column(&written.shown, &targets[0])?;
-                        let value = self.assigned(table, ordinal, e)?;
-                        self.push_assignment(table, &mut out, ordinal, value)?;
+                        self.set_target(written, &targets[0], e, old, &mut out)?;
                     }
                     _ => {
                         return Err(Error::new(
@@ -179,6 +177,28 @@ impl Binder<'_> {
             }
         }
         Ok(out)
+    }
+
+    fn set_target(&mut self, written: &Writable, target: &ast::Target, e: &ast::Expr, old: &[ColId], out: &mut Vec<(usize, Expr)>) -> Result<()> {
+        let (table, ordinal) = (&written.table, self.target_column(&written.shown, target)?);
+        crate::bind::assign::refuse_default(target, e)?;
+        if target.path.is_empty() || matches!(table.columns[ordinal].generated, Generated::Stored { .. }) {
+            let value = self.assigned(table, ordinal, e)?;
+            return self.push_assignment(table, out, ordinal, value);
+        }
+        let value = self.expr(e)?;
+        self.push_part(table, out, (ordinal, target), value, old)
+    }
+
+    /// Adds an assignment to a part of a column. It applies to the result of earlier ones for the same column.
+    fn push_part(&mut self, table: &TableDescriptor, out: &mut Vec<(usize, Expr)>, (ordinal, target): (usize, &ast::Target), value: Expr, old: &[ColId]) -> Result<()> {
+        let column = &table.columns[ordinal];
+        let whole = match out.iter().position(|(at, value)| *at == ordinal && datum::functions::assign::is_assign_call(value)) {
+            Some(earlier) => out.remove(earlier).1,
+            None => self.column(old[ordinal]),
+        };
+        let value = self.assign_part(whole, column.ty, &column.name, &target.path, value, target.name.pos)?;
+        self.push_assignment(table, out, ordinal, value)
     }
 
     fn assigned(&mut self, table: &TableDescriptor, ordinal: usize, e: &ast::Expr) -> Result<Expr> {

@@ -6,6 +6,7 @@ use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;
 use crate::parse::ast::{self, ExprKind, OpName, Pos};
+use crate::stack::with_stack;
 
 impl Binder<'_> {
     /// ARRAY[…] with elements of their common type, or cast to a given one.
@@ -17,12 +18,14 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let mut bound = Vec::with_capacity(items.len());
         for item in items {
-            if matches!(item.kind, ExprKind::Array(_)) {
-                return Err(Error::unsupported("an array of more than one dimension").at(item.pos as usize));
-            }
-            bound.push(self.expr(item)?);
+            bound.push(match &item.kind {
+                ExprKind::Array(inner) => with_stack(|| self.array(inner, item.pos, element))?,
+                _ => self.expr(item)?,
+            });
         }
-        if let Some(to) = element {
+        let is_nested = bound.iter().any(|item| matches!(item.ty(), Type::Array(_)));
+        if let Some(element) = element {
+            let to = ColumnType { ty: element.ty.array_of().filter(|_| is_nested).unwrap_or(element.ty), ..element };
             let mut out = Vec::with_capacity(items.len());
             for (expr, item) in bound.into_iter().zip(items) {
                 let from = expr.ty();
@@ -37,7 +40,7 @@ impl Binder<'_> {
                     }
                 }
             }
-            let Some(Type::Array(element)) = to.ty.array_of() else {
+            let Some(Type::Array(element)) = element.ty.array_of() else {
                 return Err(Error::internal("an array type without an element type"));
             };
             return Ok(Expr::Array(out, element));
@@ -49,10 +52,7 @@ impl Binder<'_> {
         }
         let pairs: Vec<(&Expr, Pos)> = bound.iter().zip(items).map(|(b, i)| (b, i.pos)).collect();
         let ty = self.common_type(&pairs, "ARRAY")?;
-        if ty.element().is_some() {
-            return Err(Error::unsupported("an array of more than one dimension").at(pos as usize));
-        }
-        let Some(Type::Array(element)) = ty.array_of() else {
+        let Some(Type::Array(element)) = ty.innermost().array_of() else {
             return Err(Error::new(
                 sqlstate::UNDEFINED_OBJECT,
                 format!("could not find array type for data type {ty}"),
@@ -118,58 +118,89 @@ impl Binder<'_> {
         subscripts: &[ast::Subscript],
         pos: Pos,
     ) -> Result<Expr> {
-        let mut value = self.expr(array)?;
-        for subscript in subscripts {
-            let ty = value.ty();
-            if ty == Type::Jsonb {
-                let ast::Subscript::Index(index) = subscript else {
-                    return Err(Error::new(
-                        sqlstate::DATATYPE_MISMATCH,
-                        "jsonb subscript does not support slices",
-                    )
-                    .at(pos as usize));
-                };
-                let key = self.expr(index)?;
-                let key = if matches!(key.ty(), Type::Int2 | Type::Int4 | Type::Int8) {
-                    self.coerce_assignment(key, index.pos, ColumnType::plain(Type::Int4), "subscript")?
-                } else {
-                    self.coerce(key, index.pos, Type::Text)?
-                };
-                let op = OpName { symbol: "->".into(), schema: None, pos };
-                value = self.operator_call(&op, vec![(value, pos), (key, index.pos)])?;
-                continue;
+        let value = self.expr(array)?;
+        self.subscripted(value, subscripts, pos)
+    }
+
+    fn subscripted(&mut self, mut value: Expr, subscripts: &[ast::Subscript], pos: Pos) -> Result<Expr> {
+        let ty = value.ty();
+        if ty == Type::Jsonb {
+            for subscript in subscripts {
+                let key = self.jsonb_key(subscript)?;
+                // A number is also a key of an object, and a text is also a position in an array.
+                let is_word = matches!(&key, Expr::Const(Datum::Text(text), _) if text.parse::<i32>().is_err());
+                let text = |key| Expr::Cast { expr: Box::new(key), to: Type::Text.into(), explicit: true };
+                let (symbol, key) = if is_word { ("->", key) } else { ("#>", Expr::Array(vec![text(key)], &Type::Text)) };
+                let op = OpName { symbol: symbol.into(), schema: None, pos };
+                value = self.operator_call(&op, vec![(value, pos), (key, pos)])?;
             }
-            if let (Type::Name, ast::Subscript::Index(index)) = (ty, subscript) {
-                value = self.byte_of_name(value, index, pos)?;
-                continue;
-            }
-            let Some(element) = ty.element() else {
-                return Err(Error::new(
-                    sqlstate::DATATYPE_MISMATCH,
-                    format!("cannot subscript type {ty} because it does not support subscripting"),
-                )
-                .at(pos as usize));
-            };
-            let mut bound = |e: &ast::Expr| -> Result<Expr> {
-                let found = self.expr(e)?;
-                self.coerce_to(found, e.pos, Type::Int4, "array subscript").map_err(|_| {
-                    Error::new(sqlstate::DATATYPE_MISMATCH, "array subscript must have type integer")
-                        .at(e.pos as usize)
-                })
-            };
-            value = match subscript {
-                ast::Subscript::Index(index) => {
-                    let index = Box::new(bound(index)?);
-                    Expr::Subscript { array: Box::new(value), index, ty: element }
-                }
-                ast::Subscript::Slice(lower, upper) => {
-                    let lower = lower.as_ref().map(|e| bound(e)).transpose()?.map(Box::new);
-                    let upper = upper.as_ref().map(|e| bound(e)).transpose()?.map(Box::new);
-                    Expr::Slice { array: Box::new(value), lower, upper, ty }
-                }
-            };
+            return Ok(value);
         }
-        Ok(value)
+        if let (Type::Name, [ast::Subscript::Index(index)]) = (ty, subscripts) {
+            return self.byte_of_name(value, index, pos);
+        }
+        let element = ty.element().ok_or_else(|| cannot_subscript(ty, pos))?;
+        // A string after the first subscript of an array of jsonb is a key in the element.
+        if let (Type::Jsonb, [first @ ast::Subscript::Index(_), ast::Subscript::Index(key), ..]) = (element, subscripts)
+            && matches!(key.kind, ExprKind::String(_))
+        {
+            let document = self.subscripted(value, std::slice::from_ref(first), pos)?;
+            return self.subscripted(document, &subscripts[1..], pos);
+        }
+        datum::arrays::check_dimensions(subscripts.len())?;
+        let (mut lowers, mut uppers) = (Vec::new(), Vec::new());
+        for subscript in subscripts {
+            let (lower, upper) = self.slice_bounds(subscript)?;
+            lowers.push(lower);
+            uppers.push(upper);
+        }
+        let joined = |mut bounds: Vec<Option<Expr>>, omitted: i32| {
+            if bounds.len() == 1 {
+                return bounds.pop().flatten().map(Box::new);
+            }
+            let bounds = bounds.into_iter().map(|bound| bound.unwrap_or(Expr::Const(Datum::Int4(omitted), Type::Int4)));
+            Some(Box::new(Expr::Array(bounds.collect(), &Type::Int4)))
+        };
+        let (array, lower) = (Box::new(value), joined(lowers, i32::MIN));
+        Ok(match joined(uppers, i32::MAX) {
+            Some(index) if !is_slice(subscripts) => Expr::Subscript { array, index, ty: element },
+            upper => Expr::Slice { array, lower, upper, ty },
+        })
+    }
+
+    pub(in crate::bind) fn array_subscript(&mut self, e: &ast::Expr) -> Result<Expr> {
+        let found = self.expr(e)?;
+        let found = self.try_coerce(found, e.pos, Type::Int4.into(), Coercion::Assignment)?;
+        found.ok_or_else(|| Error::new(sqlstate::DATATYPE_MISMATCH, "array subscript must have type integer").at(e.pos as usize))
+    }
+
+    /// The bounds of one dimension of a slice, in which `[n]` means `[1:n]`.
+    pub(in crate::bind) fn slice_bounds(&mut self, subscript: &ast::Subscript) -> Result<(Option<Expr>, Option<Expr>)> {
+        let mut bound = |e: &ast::Expr| self.array_subscript(e);
+        Ok(match subscript {
+            ast::Subscript::Index(index) => (Some(Expr::Const(Datum::Int4(1), Type::Int4)), Some(bound(index)?)),
+            ast::Subscript::Slice(lower, upper) => {
+                (lower.as_deref().map(&mut bound).transpose()?, upper.as_deref().map(&mut bound).transpose()?)
+            }
+        })
+    }
+
+    /// A subscript of jsonb, as integer or text.
+    pub(in crate::bind) fn jsonb_key(&mut self, subscript: &ast::Subscript) -> Result<Expr> {
+        let ast::Subscript::Index(index) = subscript else {
+            return Err(Error::new(sqlstate::DATATYPE_MISMATCH, "jsonb subscript does not support slices"));
+        };
+        let key = self.expr(index)?;
+        let from = key.ty();
+        let (to, how) = match from {
+            Type::Int2 | Type::Int4 | Type::Int8 => (Type::Int4, Coercion::Assignment),
+            _ => (Type::Text, Coercion::Implicit),
+        };
+        self.try_coerce(key, index.pos, to.into(), how)?.ok_or_else(|| {
+            Error::new(sqlstate::DATATYPE_MISMATCH, format!("subscript type {from} is not supported"))
+                .hint("jsonb subscript must be coercible to either integer or text.")
+                .at(index.pos as usize)
+        })
     }
 
     /// `name[i]`: the type name can be used as an array of "char" whose first index is 0.
@@ -181,4 +212,14 @@ impl Binder<'_> {
         let byte = self.function_by_name("substr", vec![(name, pos), (from, at), one()], pos)?;
         Ok(Expr::Cast { expr: Box::new(byte), to: ColumnType::plain(Type::Char), explicit: true })
     }
+}
+
+/// Whether subscripts select a slice: at least one of them has a colon.
+pub(in crate::bind) fn is_slice(subscripts: &[ast::Subscript]) -> bool {
+    subscripts.iter().any(|subscript| matches!(subscript, ast::Subscript::Slice(..)))
+}
+
+pub(in crate::bind) fn cannot_subscript(ty: Type, pos: Pos) -> Error {
+    let message = format!("cannot subscript type {ty} because it does not support subscripting");
+    Error::new(sqlstate::DATATYPE_MISMATCH, message).at(pos as usize)
 }

@@ -1,6 +1,6 @@
 //! Expressions: from syntax to bound [`Expr`], over columns by id.
 
-mod array;
+pub(super) mod array;
 mod case;
 mod compare;
 mod subquery;
@@ -179,7 +179,7 @@ impl Binder<'_> {
             ExprKind::ArrayQuery(query) => {
                 let (inner, only) = self.one_column_subquery(query, pos)?;
                 let ty = self.cols[only as usize].ty;
-                let Some(array @ Type::Array(element)) = ty.ty.array_of() else {
+                let Some(array @ Type::Array(element)) = ty.ty.innermost().array_of() else {
                     return Err(Error::new(
                         sqlstate::UNDEFINED_OBJECT,
                         format!("could not find array type for data type {}", ty.ty),

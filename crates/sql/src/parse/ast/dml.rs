@@ -30,10 +30,17 @@ pub struct Insert {
 pub struct Target {
     /// Column.
     pub name: Name,
-    /// Subscripts.
-    pub subscripts: Vec<Subscript>,
-    /// `.field` follows.
-    pub field: bool,
+    /// The way to the part of the column that is set; empty for the whole column.
+    pub path: Vec<Indirection>,
+}
+
+/// A step from a value to a part of it.
+#[derive(Clone, Debug)]
+pub enum Indirection {
+    /// `.name`
+    Field(Name),
+    /// `[1][2:3]`
+    Subscripts(Vec<Subscript>),
 }
 
 /// ON CONFLICT.
