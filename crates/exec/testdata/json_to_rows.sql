@@ -1,0 +1,24 @@
+-- JSON as rows: json_populate_record, json_to_record and their variants.
+CREATE DOMAIN positive AS int CHECK (VALUE > 0);
+CREATE TYPE spot AS (x int, y positive);
+CREATE TABLE job (id int, name varchar(5), at timestamp, tags text[], spot spot, data jsonb);
+SELECT * FROM json_populate_record(NULL::job, '{"id": 1, "name": "a\"b", "at": "2020-01-02", "tags": [["a", null], [1, true]], "spot": {"x": "3"}, "data": "text", "other": 1}');
+SELECT jsonb_populate_record(ROW(1, 2)::spot, '{"x": null}'), json_populate_record(ROW(1, 2), '{"f2": 5}'), json_populate_record(ROW(1, 2)::spot, NULL);
+INSERT INTO job SELECT * FROM jsonb_populate_recordset(NULL::job, '[{"id": 1, "tags": "{a,b}"}, {"id": 2, "spot": "(1,2)", "data": {"b": [1]}}]') RETURNING *;
+SELECT (json_populate_recordset(ROW(0, 9)::spot, '[{"x": 1}, {"y": 2}]')).*;
+SELECT id, r.* FROM job, jsonb_to_record(data) AS r (b int[], c text) ORDER BY id;
+SELECT r, r.n FROM json_to_recordset('[{"n": 1.25}, {}]') AS r (n numeric(3, 1));
+SELECT * FROM ROWS FROM (jsonb_to_recordset('[{"a": 1}, {"a": 2}]') AS (a int), generate_series(5, 7)) WITH ORDINALITY;
+SELECT * FROM json_populate_record(NULL::record, '{"a": 1}') AS (a int, b spot);
+SELECT * FROM unnest(ARRAY[ROW(1, 'a'::text)]) AS u (n int, t text);
+SELECT * FROM json_to_record('{"a": 1}');
+SELECT * FROM json_populate_record(NULL::spot, '{}') AS (a int);
+SELECT json_to_record('{"a": 1}');
+SELECT * FROM json_populate_record(NULL::spot, '{"y": 0}');
+SELECT * FROM json_populate_record(NULL::job, '{"name": "too long"}');
+SELECT * FROM json_populate_record(NULL::job, '{"tags": 1}');
+SELECT * FROM json_populate_record(NULL::job, '{"tags": [[1], 2]}');
+SELECT * FROM json_populate_record(NULL::job, '{"tags": [[1], [2, 3]]}');
+SELECT * FROM jsonb_populate_record(NULL::job, '[1]');
+SELECT * FROM jsonb_populate_recordset(NULL::job, '[1]');
+SELECT * FROM json_populate_recordset(NULL::job, '{}');
