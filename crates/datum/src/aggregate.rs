@@ -733,9 +733,11 @@ impl Accumulator {
             State::Bytes { bytes, .. } => Datum::bytea(bytes.clone()),
             State::Items(items) if self.kind == Collect => crate::builtin::aggregate::collect(items)?,
             State::Items(items) if items.is_empty() => Datum::Null,
-            State::Items(items) => {
-                crate::value::Array::collected(self.types.first().copied().unwrap_or(Type::Text), items.clone())?.into()
-            }
+            State::Items(items) => crate::value::Array::collected(
+                self.types.first().copied().unwrap_or(Type::Text),
+                items.clone(),
+            )?
+            .into(),
             State::JsonText { text } if text.is_empty() => Datum::Null,
             State::JsonText { text } => {
                 let close = if self.kind == JsonAgg { "]" } else { " }" };

@@ -47,7 +47,8 @@ pub fn check_dimensions(count: usize) -> Result<()> {
     if count <= DIMENSIONS_MAX {
         return Ok(());
     }
-    let message = format!("number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})");
+    let message =
+        format!("number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})");
     Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message))
 }
 
@@ -90,9 +91,15 @@ impl Array {
     }
 
     /// The same for dimensions that were read from somewhere. `None` if they do not fit the elements.
-    pub(crate) fn checked(element: Type, lower: i32, inner: Vec<Dimension>, items: Vec<Datum>) -> Option<Array> {
+    pub(crate) fn checked(
+        element: Type,
+        lower: i32,
+        inner: Vec<Dimension>,
+        items: Vec<Datum>,
+    ) -> Option<Array> {
         let stride = inner.iter().try_fold(1usize, |n, d| n.checked_mul(d.len))?;
-        let fits = inner.len() < DIMENSIONS_MAX && !items.is_empty() && items.len().checked_rem(stride) == Some(0);
+        let fits =
+            inner.len() < DIMENSIONS_MAX && !items.is_empty() && items.len().checked_rem(stride) == Some(0);
         (inner.is_empty() || fits).then_some(Array { element, lower, inner, items })
     }
 
@@ -148,11 +155,14 @@ impl Array {
         let shape = |member: &Datum| member.as_array().map_or_else(Vec::new, Array::dimensions);
         let mut dimensions = members.first().map_or_else(Vec::new, shape);
         if members.iter().any(|member| shape(member) != dimensions) {
-            return Err(subscript_error("multidimensional arrays must have array expressions with matching dimensions"));
+            return Err(subscript_error(
+                "multidimensional arrays must have array expressions with matching dimensions",
+            ));
         }
         dimensions.insert(0, Dimension { lower: 1, len: members.len() });
         item_count(&dimensions)?;
-        let items = members.iter().filter_map(Datum::as_array).flat_map(|member| member.items.iter().cloned());
+        let items =
+            members.iter().filter_map(Datum::as_array).flat_map(|member| member.items.iter().cloned());
         Ok(Array::shaped(element, &dimensions, items.collect()))
     }
 
@@ -166,7 +176,9 @@ impl Array {
             return Err(subscript_error("cannot accumulate empty arrays"));
         }
         Array::stacked(*element, &values).map_err(|error| match error.code() {
-            sqlstate::ARRAY_SUBSCRIPT_ERROR => subscript_error("cannot accumulate arrays of different dimensionality"),
+            sqlstate::ARRAY_SUBSCRIPT_ERROR => {
+                subscript_error("cannot accumulate arrays of different dimensionality")
+            }
             _ => error,
         })
     }

@@ -346,7 +346,9 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
                 let (lower, len) = both.ok_or(DecodeError("bound out of range"))?;
                 inner.push(crate::arrays::Dimension { lower, len });
             }
-            Array::checked(element, lower, inner, items).ok_or(DecodeError("invalid array dimensions"))?.into()
+            Array::checked(element, lower, inner, items)
+                .ok_or(DecodeError("invalid array dimensions"))?
+                .into()
         }
         Type::Composite(composite) => {
             let by_position = take_varint(input)?;

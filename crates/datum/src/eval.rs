@@ -408,7 +408,8 @@ fn slice(array: &Datum, lower: Option<Datum>, upper: Option<Datum>) -> Option<Da
         Some(Datum::Array(all)) => all.items.iter().map(number).collect(),
         Some(one) => Some(vec![number(&one)?]),
     };
-    let bounds: Vec<(i32, i32)> = numbers(lower, i32::MIN)?.into_iter().zip(numbers(upper, i32::MAX)?).collect();
+    let bounds: Vec<(i32, i32)> =
+        numbers(lower, i32::MIN)?.into_iter().zip(numbers(upper, i32::MAX)?).collect();
     Some(array.as_array()?.slice(&bounds).into())
 }
 

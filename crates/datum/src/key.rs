@@ -10,6 +10,7 @@
 //! interval    its length as one number (16 bytes)
 //! arrays      elements, each with its tag, end 04 · lower bound
 //!             of several dimensions: elements, end 06 · their number · lengths · lower bounds
+//! composite   fields up to the last one that is not NULL, each with its tag, end f1
 //! jsonb       class, then by class; see `encode_jsonb`
 //! ```
 //!
@@ -35,17 +36,19 @@ const VALUE: u8 = 0x10;
 const NULL_LAST: u8 = 0xf0;
 const ARRAY_END: u8 = 0x04;
 const DIMENSIONS: u8 = 0x06;
+/// All further fields of a row are NULL. So a key stays the same when its type gets another field.
+const ROW_END: u8 = 0xf1;
 
 type Decoded<T> = std::result::Result<T, DecodeError>;
 
-/// Whether keys can contain values of the type. All types with a B-tree order can be in a key, except rows.
+/// Whether keys can contain values of the type. All types with a B-tree order can be in a key, except `record`.
 pub fn is_indexable(ty: Type) -> bool {
     match ty {
         Type::Array(element) => is_indexable(*element),
+        Type::Composite(found) => found.fields().iter().all(|field| is_indexable(field.ty.ty)),
         Type::Builtin(found) => found.definition().order != Order::None,
         Type::Json
         | Type::Record
-        | Type::Composite(_)
         | Type::Void
         | Type::Unknown
         | Type::NodeTree
@@ -60,6 +63,7 @@ pub fn is_indexable(ty: Type) -> bool {
 pub fn is_lossless(ty: Type) -> bool {
     match ty {
         Type::Array(element) => is_lossless(*element),
+        Type::Composite(found) => found.fields().iter().all(|field| is_lossless(field.ty.ty)),
         Type::Builtin(found) => found.definition().order != Order::Keyed,
         Type::Float4 | Type::Float8 | Type::Numeric | Type::Interval | Type::Jsonb => false,
         _ => true,
@@ -119,6 +123,11 @@ fn encode_body(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
             enc::put_u32(out, (lower as u32) ^ (1 << 31));
         }
         Datum::Null => {}
+        Datum::Record(row) if row.composite.is_some() => {
+            let used = row.fields.iter().rposition(|field| !field.is_null()).map_or(0, |last| last + 1);
+            row.fields.iter().take(used).try_for_each(|field| encode(field, false, false, out))?;
+            out.push(ROW_END);
+        }
         Datum::Json(_) | Datum::Record(_) => {
             return Err(Error::new(
                 sqlstate::UNDEFINED_OBJECT,
@@ -147,7 +156,11 @@ pub fn skip(input: &mut &[u8], ty: Type, desc: bool) -> Result<bool> {
         }
         match fixed_width(ty) {
             Some(width) => take(input, width).map(|_| false),
-            None if matches!(ty, Type::Array(_) | Type::OidVector | Type::Numeric | Type::Jsonb) => {
+            None if matches!(
+                ty,
+                Type::Array(_) | Type::Composite(_) | Type::OidVector | Type::Numeric | Type::Jsonb
+            ) =>
+            {
                 decode_body(input, ty, desc).map(|_| false)
             }
             None => terminated(input, desc).map(|_| false),
@@ -272,6 +285,17 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
             }
             Datum::Jsonb(Arc::new(decode_jsonb(input, 0)?))
         }
+        Type::Composite(_) if desc => return inverted(input, ty),
+        Type::Composite(composite) => {
+            let mut fields = Vec::new();
+            while input.first() != Some(&ROW_END) {
+                let field =
+                    composite.fields().get(fields.len()).ok_or(DecodeError("too many fields in a key"))?;
+                fields.push(decode_tagged(input, field.ty.ty, false, false)?);
+            }
+            take_u8(input)?;
+            composite.value(fields)
+        }
         Type::Array(_) | Type::OidVector => {
             if desc {
                 return inverted(input, ty);
@@ -302,12 +326,17 @@ fn decode_dimensions(input: &mut &[u8], element: Type, items: Vec<Datum>) -> Dec
     let [_, count] = fixed(input, false)?;
     let mut dimensions = Vec::new();
     for _ in 0..count {
-        dimensions.push(crate::arrays::Dimension { lower: 0, len: u32::from_be_bytes(fixed(input, false)?) as usize });
+        dimensions.push(crate::arrays::Dimension {
+            lower: 0,
+            len: u32::from_be_bytes(fixed(input, false)?) as usize,
+        });
     }
     for dimension in &mut dimensions {
         dimension.lower = (u32::from_be_bytes(fixed(input, false)?) ^ (1 << 31)) as i32;
     }
-    let array = dimensions.split_first().and_then(|(first, inner)| Array::checked(element, first.lower, inner.to_vec(), items));
+    let array = dimensions
+        .split_first()
+        .and_then(|(first, inner)| Array::checked(element, first.lower, inner.to_vec(), items));
     array.map(Datum::from).ok_or(DecodeError("invalid array dimensions"))
 }
 

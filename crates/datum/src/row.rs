@@ -270,6 +270,7 @@ fn loses_in_key(datum: &Datum) -> bool {
         }
         Datum::Packed(ty, bytes) => ty.key(bytes).len() < bytes.len(),
         Datum::Jsonb(j) => loses_jsonb(j),
+        Datum::Record(row) => row.fields.iter().any(loses_in_key),
         Datum::Array(array) => {
             array.items.iter().any(loses_in_key) || (array.items.is_empty() && array.lower != 1)
         }

@@ -40,7 +40,10 @@ fn flat<'a>(a: &'a Datum, action: &str) -> Result<&'a Array> {
     if array.inner.is_empty() {
         return Ok(array);
     }
-    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, format!("{action} multidimensional arrays is not supported")))
+    Err(Error::new(
+        sqlstate::FEATURE_NOT_SUPPORTED,
+        format!("{action} multidimensional arrays is not supported"),
+    ))
 }
 
 /// Returns 22000 if an element cannot be added to an array.
@@ -172,7 +175,9 @@ pub(crate) fn array_cat(args: &[Datum], _: &[Type], _: &EvalContext<'_>) -> Resu
     let problem = match dimensions.len() - added.len() {
         0 if other.inner == outer.inner => None,
         1 if added == outer.inner => None,
-        0 => Some("Arrays with differing element dimensions are not compatible for concatenation.".to_owned()),
+        0 => {
+            Some("Arrays with differing element dimensions are not compatible for concatenation.".to_owned())
+        }
         1 => Some("Arrays with differing dimensions are not compatible for concatenation.".to_owned()),
         _ => Some(format!(
             "Arrays of {} and {} dimensions are not compatible for concatenation.",
@@ -187,7 +192,8 @@ pub(crate) fn array_cat(args: &[Datum], _: &[Type], _: &EvalContext<'_>) -> Resu
         first.len += other.items.len() / outer.stride();
     }
     item_count(&dimensions)?;
-    Ok(Array::shaped(left.element, &dimensions, left.items.iter().chain(&right.items).cloned().collect()).into())
+    Ok(Array::shaped(left.element, &dimensions, left.items.iter().chain(&right.items).cloned().collect())
+        .into())
 }
 
 /// array_fill(anyelement, integer[] [, integer[]])
@@ -220,8 +226,11 @@ pub(crate) fn array_fill(args: &[Datum], types: &[Type], _: &EvalContext<'_>) ->
         return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
     }
     // A negative size is too large.
-    let dimensions: Vec<Dimension> =
-        sizes.into_iter().zip(lowers).map(|(len, lower)| Dimension { lower, len: len as u32 as usize }).collect();
+    let dimensions: Vec<Dimension> = sizes
+        .into_iter()
+        .zip(lowers)
+        .map(|(len, lower)| Dimension { lower, len: len as u32 as usize })
+        .collect();
     Ok(Array::shaped(element, &dimensions, vec![item.clone(); item_count(&dimensions)?]).into())
 }
 

@@ -49,16 +49,19 @@ const KEY: u8 = b'k';
 
 /// The expression for `whole` with a new part.
 pub fn assign_call(whole: Expr, steps: Vec<Step>, part: Expr) -> Expr {
-    let bound = |bound: Option<Expr>| bound.map_or((OMITTED, Expr::Const(Datum::Null, Type::Int4)), |e| (BOUND, e));
+    let bound =
+        |bound: Option<Expr>| bound.map_or((OMITTED, Expr::Const(Datum::Null, Type::Int4)), |e| (BOUND, e));
     let operands = steps.into_iter().flat_map(|step| match step {
         Step::Field(at) => vec![(FIELD, Expr::Const(Datum::Int4(at as i32), Type::Int4))],
         Step::Index(index) => vec![(INDEX, index)],
         Step::Slice(lower, upper) => vec![bound(lower), bound(upper)],
         Step::Key(key) => vec![(KEY, key)],
     });
-    let (letters, operands): (String, Vec<Expr>) = operands.map(|(letter, e)| (char::from(letter), e)).unzip();
+    let (letters, operands): (String, Vec<Expr>) =
+        operands.map(|(letter, e)| (char::from(letter), e)).unzip();
     let ty = whole.ty();
-    let args = [whole, part, Expr::Const(Datum::text(letters), Type::Text)].into_iter().chain(operands).collect();
+    let args =
+        [whole, part, Expr::Const(Datum::text(letters), Type::Text)].into_iter().chain(operands).collect();
     Expr::Call { function: &ASSIGN, args, ty }
 }
 
@@ -69,7 +72,9 @@ pub fn is_assign_call(expr: &Expr) -> bool {
 }
 
 fn assign(args: &[Datum], types: &[Type], _: &EvalContext<'_>) -> Result<Datum> {
-    let ([whole, part, letters, operands @ ..], [ty, ..]) = (args, types) else { return Err(arity("assign_part")) };
+    let ([whole, part, letters, operands @ ..], [ty, ..]) = (args, types) else {
+        return Err(arity("assign_part"));
+    };
     let path: Vec<(u8, &Datum)> = get::txt(letters)?.bytes().zip(operands).collect();
     assigned(whole, *ty, &path, part)
 }
@@ -88,11 +93,15 @@ fn assigned(whole: &Datum, ty: Type, path: &[(u8, &Datum)], part: &Datum) -> Res
         }
         return Ok(composite.value(fields));
     }
-    let (own, rest) = path.split_at(path.iter().take_while(|step| matches!(step.0, INDEX | BOUND | OMITTED)).count());
+    let (own, rest) =
+        path.split_at(path.iter().take_while(|step| matches!(step.0, INDEX | BOUND | OMITTED)).count());
     let number = |(letter, value): &(u8, &Datum)| match value {
         Datum::Int4(n) => Ok(Some(*n)),
         _ if *letter == OMITTED => Ok(None),
-        _ => Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "array subscript in assignment must not be null")),
+        _ => Err(Error::new(
+            sqlstate::NULL_VALUE_NOT_ALLOWED,
+            "array subscript in assignment must not be null",
+        )),
     };
     let numbers: Vec<Option<i32>> = own.iter().map(number).collect::<Result<_>>()?;
     let element = ty.element().ok_or_else(|| arity("assign_part"))?;
@@ -142,7 +151,9 @@ fn with_slice(mut array: Array, bounds: &[Option<i32>], source: &[Datum]) -> Res
             let old = *only;
             *only = Dimension::between(old.lower.min(part.lower), old.upper().max(part.upper()));
             item_count(&[*only])?;
-            array.items.splice(0..0, std::iter::repeat_n(Datum::Null, only.offset(old.lower.into()).unwrap_or(0)));
+            array
+                .items
+                .splice(0..0, std::iter::repeat_n(Datum::Null, only.offset(old.lower.into()).unwrap_or(0)));
         }
         _ => {}
     }
@@ -164,7 +175,10 @@ fn in_document(whole: &Datum, path: &[(u8, &Datum)], part: &Datum) -> Result<Dat
     let key = |(_, key): &(u8, &Datum)| match key {
         Datum::Text(text) => Ok(text.clone()),
         Datum::Int4(n) => Ok(SmolStr::from(n.to_string())),
-        _ => Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "jsonb subscript in assignment must not be null")),
+        _ => Err(Error::new(
+            sqlstate::NULL_VALUE_NOT_ALLOWED,
+            "jsonb subscript in assignment must not be null",
+        )),
     };
     let keys: Vec<SmolStr> = path.iter().map(key).collect::<Result<_>>()?;
     if keys.len() > crate::json::DEPTH_MAX {
@@ -178,10 +192,12 @@ fn in_document(whole: &Datum, path: &[(u8, &Datum)], part: &Datum) -> Result<Dat
         let missing = keys.get(position).map_or(Jsonb::Null, |next| empty(next.parse::<i32>().is_ok()));
         place = match place {
             Jsonb::Object(fields) => {
-                let at = fields.binary_search_by(|(other, _)| crate::json::compare_keys(other, key)).unwrap_or_else(|at| {
-                    fields.insert(at, (key.clone(), missing));
-                    at
-                });
+                let at = fields
+                    .binary_search_by(|(other, _)| crate::json::compare_keys(other, key))
+                    .unwrap_or_else(|at| {
+                        fields.insert(at, (key.clone(), missing));
+                        at
+                    });
                 &mut fields[at].1
             }
             Jsonb::Array(items) => {
@@ -189,8 +205,11 @@ fn in_document(whole: &Datum, path: &[(u8, &Datum)], part: &Datum) -> Result<Dat
                     let message = format!("path element at position {position} is not an integer: \"{key}\"");
                     Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, message)
                 })?;
-                let at = usize::try_from(index).ok().or(items.len().checked_sub(index.unsigned_abs() as usize));
-                let at = at.ok_or_else(|| invalid(format!("path element at position {position} is out of range: {index}")))?;
+                let at =
+                    usize::try_from(index).ok().or(items.len().checked_sub(index.unsigned_abs() as usize));
+                let at = at.ok_or_else(|| {
+                    invalid(format!("path element at position {position} is out of range: {index}"))
+                })?;
                 if at >= items.len() {
                     // All steps together may add as much as one value holds.
                     if at.saturating_mul(size_of::<Jsonb>() * keys.len()) > super::value_bytes_max() {

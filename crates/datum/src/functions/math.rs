@@ -90,7 +90,7 @@ scalars! {
     numeric_trim_scale(a: num) => a.trim_scale();
     width_bucket_numeric(x: num, low: num, high: num, count: i4) => x.width_bucket(low, high, count);
     width_bucket_float8(x: f8, low: f8, high: f8, count: i4) => width_bucket(x, low, high, count);
-    width_bucket_array(x: any, thresholds: arr) => bucket_of(x, &thresholds.items);
+    width_bucket_array(x: any, thresholds: arr) => bucket_of(x, thresholds);
 }
 
 /// sqrt
@@ -364,7 +364,11 @@ fn width_bucket(x: f64, low: f64, high: f64, count: i32) -> Result<i32> {
 }
 
 /// The number of sorted thresholds that are not above a value.
-fn bucket_of(x: &Datum, thresholds: &[Datum]) -> Result<i32> {
+fn bucket_of(x: &Datum, thresholds: &crate::value::Array) -> Result<i32> {
+    if !thresholds.inner.is_empty() {
+        return Err(crate::arrays::subscript_error("thresholds must be one-dimensional array"));
+    }
+    let thresholds = &thresholds.items;
     if thresholds.iter().any(Datum::is_null) {
         return Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, "thresholds array must not contain NULLs"));
     }

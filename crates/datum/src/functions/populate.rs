@@ -102,16 +102,27 @@ impl<'a> Shape<'a> {
         let (names, types) = match (ty.composite(), row) {
             (Some(composite), _) => {
                 let fields = composite.fields().iter();
-                (fields.clone().map(|field| field.name.clone()).collect(), fields.map(|field| field.ty).collect())
+                (
+                    fields.clone().map(|field| field.name.clone()).collect(),
+                    fields.map(|field| field.ty).collect(),
+                )
             }
             (None, Some(row)) => {
-                let typmod = |at: usize| typmods?.as_array()?.items.get(at)?.as_i64().map(|typmod| typmod as i32);
-                let types = row.types.iter().enumerate().map(|(at, ty)| ColumnType::with_typmod(*ty, typmod(at).unwrap_or(-1)));
+                let typmod =
+                    |at: usize| typmods?.as_array()?.items.get(at)?.as_i64().map(|typmod| typmod as i32);
+                let types = row
+                    .types
+                    .iter()
+                    .enumerate()
+                    .map(|(at, ty)| ColumnType::with_typmod(*ty, typmod(at).unwrap_or(-1)));
                 ((0..row.fields.len()).map(|at| row.name(at)).collect(), types.collect())
             }
             (None, None) if ty == Type::Record => return Err(unknown_row_type(name)),
             (None, None) => {
-                return Err(Error::new(sqlstate::DATATYPE_MISMATCH, format!("first argument of {name} must be a row type")));
+                return Err(Error::new(
+                    sqlstate::DATATYPE_MISMATCH,
+                    format!("first argument of {name} must be a row type"),
+                ));
             }
         };
         Ok(Shape { ty, names, types, defaults: row.map_or(&[], |row| &row.fields) })
@@ -135,7 +146,11 @@ impl<'a> Shape<'a> {
         }
         Ok(match self.ty.composite() {
             Some(composite) => composite.value(fields),
-            None => Datum::named_record(fields, self.types.iter().map(|ty| ty.ty).collect(), Some(self.names.clone())),
+            None => Datum::named_record(
+                fields,
+                self.types.iter().map(|ty| ty.ty).collect(),
+                Some(self.names.clone()),
+            ),
         })
     }
 }
@@ -152,8 +167,12 @@ fn value(json: Raw<'_>, key: &str, ty: ColumnType, default: &Datum, ctx: &EvalCo
         (Kind::Null, _) => Ok(Datum::Null),
         (_, Type::Json | Type::Jsonb) => text::from_text(json.0, ty, ctx.settings()),
         (Kind::String, _) => text::from_text(&json.text()?.unwrap_or_default(), ty, ctx.settings()),
-        (_, Type::Array(element)) => array(json, key, ColumnType { ty: *element, typmod: ty.shown_typmod() }, ctx),
-        (_, Type::Composite(_) | Type::Record) => Shape::of("populate_composite", default, ty.ty, None)?.row(json, ctx),
+        (_, Type::Array(element)) => {
+            array(json, key, ColumnType { ty: *element, typmod: ty.shown_typmod() }, ctx)
+        }
+        (_, Type::Composite(_) | Type::Record) => {
+            Shape::of("populate_composite", default, ty.ty, None)?.row(json, ctx)
+        }
         _ => text::from_text(json.0, ty, ctx.settings()),
     }
 }
@@ -189,5 +208,6 @@ fn not_an_array(key: &str, dimensions: &[Dimension], mut at: usize) -> Error {
         at /= len;
     }
     let what = if place.is_empty() { "value".to_owned() } else { format!("array element {place}") };
-    Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, "expected JSON array").hint(format!("See the {what} of key \"{key}\"."))
+    Error::new(sqlstate::INVALID_TEXT_REPRESENTATION, "expected JSON array")
+        .hint(format!("See the {what} of key \"{key}\"."))
 }

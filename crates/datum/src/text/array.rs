@@ -144,11 +144,17 @@ impl Parser<'_> {
                     if lengths.len() == 1 {
                         lengths.extend(inner);
                     } else if lengths[1..] != inner {
-                        return Err(self.malformed("Multidimensional arrays must have sub-arrays with matching dimensions."));
+                        return Err(self.malformed(
+                            "Multidimensional arrays must have sub-arrays with matching dimensions.",
+                        ));
                     }
                 }
                 next => {
-                    let null = if next == Some(b'"') { self.quoted(&mut unescaped).map(|()| false)? } else { self.bare(&mut unescaped)? };
+                    let null = if next == Some(b'"') {
+                        self.quoted(&mut unescaped).map(|()| false)?
+                    } else {
+                        self.bare(&mut unescaped)?
+                    };
                     if is_nested {
                         return Err(self.malformed("Unexpected array element."));
                     }
@@ -287,7 +293,13 @@ pub(super) fn write(array: &Array, settings: &FormatSettings, out: &mut Vec<u8>)
 }
 
 /// Writes some elements of an array, whose members have the dimensions `inner`.
-fn write_list(array: &Array, items: &[Datum], inner: &[Dimension], settings: &FormatSettings, out: &mut Vec<u8>) {
+fn write_list(
+    array: &Array,
+    items: &[Datum],
+    inner: &[Dimension],
+    settings: &FormatSettings,
+    out: &mut Vec<u8>,
+) {
     out.push(b'{');
     let stride = inner.iter().map(|d| d.len).product::<usize>().max(1);
     for (i, member) in items.chunks(stride).enumerate() {

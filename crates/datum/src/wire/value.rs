@@ -207,8 +207,11 @@ fn take_datum(input: &mut &[u8], depth: usize) -> Decoded<Datum> {
             let (element, lower) = (Type::take(input)?, i32::take(input)?);
             let items = take_data(input, depth + 1)?;
             let inner: Vec<(i32, usize)> = if tag == SHAPED { Wire::take(input)? } else { Vec::new() };
-            let inner = inner.into_iter().map(|(lower, len)| crate::arrays::Dimension { lower, len }).collect();
-            Array::checked(element, lower, inner, items).map(Datum::from).ok_or(DecodeError("invalid array dimensions"))
+            let inner =
+                inner.into_iter().map(|(lower, len)| crate::arrays::Dimension { lower, len }).collect();
+            Array::checked(element, lower, inner, items)
+                .map(Datum::from)
+                .ok_or(DecodeError("invalid array dimensions"))
         }
         COMPOSITE_VALUE => {
             let composite = Type::take(input)?.composite().ok_or(DecodeError("not a composite type"))?;

@@ -135,7 +135,10 @@ impl Ddl<'_> {
                             "column \"{}\" of table \"{}\" contains {problem}",
                             column.name, table.name
                         );
-                        return Err(Error::new(code, message).column(&column.name));
+                        let schema = snapshot.schema_by_id(table.schema).map(|schema| schema.name.clone());
+                        return Err(Error::new(code, message)
+                            .table(schema.unwrap_or_default(), &table.name)
+                            .column(&column.name));
                     }
                 }
             }

@@ -172,8 +172,15 @@ impl Ddl<'_> {
     }
 
     /// Drops the defaults, constraints, indexes and generated columns whose expressions still name the type.
-    async fn drop_expressions_with(&mut self, ty: &Dropped<'_>, cascade: bool, named: &BTreeSet<DescriptorId>, along: &mut Vec<String>) -> Result<()> {
-        let has_it = |bound: Result<Expr>| bound.is_ok_and(|expr| expr.any(&|part| type_id(part) == Some(ty.id)));
+    async fn drop_expressions_with(
+        &mut self,
+        ty: &Dropped<'_>,
+        cascade: bool,
+        named: &BTreeSet<DescriptorId>,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        let has_it =
+            |bound: Result<Expr>| bound.is_ok_and(|expr| expr.any(&|part| type_id(part) == Some(ty.id)));
         let mut note = |what: String| match cascade {
             true => {
                 along.push(what);
@@ -196,7 +203,8 @@ impl Ddl<'_> {
             }
             self.put_table(new)?;
             for index in &table.indexes {
-                let in_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
+                let in_key =
+                    |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
                 if index.predicate.as_ref().is_some_and(names) || index.keys.iter().any(in_key) {
                     note(format!("index {}", index.name))?;
                     self.remove_index(table.id, index.id)?;
@@ -210,12 +218,17 @@ impl Ddl<'_> {
                 }
             }
         }
-        let others = self.catalog().types(self.database()).filter(|other| other.id != ty.id && !named.contains(&other.id));
+        let others = self
+            .catalog()
+            .types(self.database())
+            .filter(|other| other.id != ty.id && !named.contains(&other.id));
         for old in others.cloned().collect::<Vec<Arc<TypeDescriptor>>>() {
             let mut new = (*old).clone();
             let TypeKind::Domain(domain) = &mut new.kind else { continue };
             let base = ColumnType { ty: self.catalog().type_of(&old), ..domain.base };
-            let names = |text: &String| text.contains(ty.name) && has_it(sql::bind_domain_expr(text, base, ty.catalog));
+            let names = |text: &String| {
+                text.contains(ty.name) && has_it(sql::bind_domain_expr(text, base, ty.catalog))
+            };
             if domain.default.take_if(|text| names(text)).is_some() {
                 note(format!("default value of {}", self.describe(old.id)))?;
             }

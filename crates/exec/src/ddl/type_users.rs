@@ -33,7 +33,14 @@ impl Ddl<'_> {
 
     /// Checks a table or view that has just been written as a type.
     pub(super) fn check_row_type(&self, table: &TableDescriptor) -> Result<()> {
-        if self.catalog().user_type(table.schema, &table.name).is_some_and(|ty| ty.kind != TypeKind::Enum) {
+        let other = self.catalog().user_type(table.schema, &table.name);
+        if other.is_some_and(|ty| ty.composite().is_some()) {
+            return Err(Error::new(
+                sqlstate::DUPLICATE_TABLE,
+                format!("relation \"{}\" already exists", table.name),
+            ));
+        }
+        if other.is_some_and(|ty| ty.domain().is_some()) {
             return Err(Error::new(
                 sqlstate::DUPLICATE_OBJECT,
                 format!("type \"{}\" already exists", table.name),
@@ -127,6 +134,25 @@ impl Ddl<'_> {
                     "cannot alter {what} because column \"{}.{}\" uses {it}",
                     table.name, column.name
                 );
+                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+            }
+        }
+        // A key has the fields by position, and must be able to hold each of them.
+        let keeps_keys =
+            old.fields().iter().all(|was| new.fields().iter().any(|is| is.id == was.id && is.ty == was.ty))
+                && datum::key::is_indexable(Type::Composite(new));
+        for table in self.catalog().tables(self.database()).filter(|table| !keeps_keys && table.id != id) {
+            let has_it = |key: &IndexKey| {
+                let ty = match &key.what {
+                    IndexKeyKind::Column(column) => {
+                        table.columns.iter().find(|c| c.id == *column).map(|c| c.ty)
+                    }
+                    IndexKeyKind::Expression(_, ty) => Some(*ty),
+                };
+                ty.and_then(user_type_id).is_some_and(|ty| ty == id || users.contains(&ty))
+            };
+            if let Some(index) = table.indexes.iter().find(|index| index.keys.iter().any(has_it)) {
+                let message = format!("cannot alter {what} because index \"{}\" uses it", index.name);
                 return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
             }
         }

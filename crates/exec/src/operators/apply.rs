@@ -128,7 +128,8 @@ impl<'p> Apply<'p> {
             ApplyKind::Array(element) => {
                 let rows = self.inner_rows(row, usize::MAX, cx).await?;
                 let values: Vec<Datum> = rows.rows().map(|row| row[0].clone()).collect();
-                let is_nested = element.element().is_none() && values.iter().any(|value| value.as_array().is_some());
+                let is_nested =
+                    element.element().is_none() && values.iter().any(|value| value.as_array().is_some());
                 let ty = if is_nested { datum::Type::Array(element) } else { **element };
                 Ok(datum::value::Array::collected(ty, values)?.into())
             }

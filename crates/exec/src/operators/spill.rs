@@ -7,12 +7,15 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::sync::Arc;
 
+use datum::wire::Wire;
 use datum::{Datum, Error, Interval, Result, Type};
 
 use super::Cx;
 use crate::node::Node;
 
 const CHUNK_BYTES: usize = 256 << 10;
+/// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
+const WITH_TYPES: u8 = 21;
 
 pub(crate) fn io(error: std::io::Error) -> Error {
     let code = match error.kind() {
@@ -217,7 +220,9 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
             put_bytes(18, &bytes, out);
         }
         Datum::Oid(o) => fixed(19, &o.to_le_bytes(), out),
-        Datum::Array(array) if !array.inner.is_empty() => return Ok(false),
+        Datum::Array(array) if !array.inner.is_empty() || catalog::is_users(array.element) => {
+            put_bytes(WITH_TYPES, &datum.to_bytes(), out);
+        }
         Datum::Array(array) => {
             fixed(20, &array.element.oid().to_le_bytes(), out);
             out.extend_from_slice(&array.lower.to_le_bytes());
@@ -228,6 +233,7 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
                 }
             }
         }
+        Datum::Record(row) if row.composite.is_some() => put_bytes(WITH_TYPES, &datum.to_bytes(), out),
         Datum::Record(_) => return Ok(false),
     }
     Ok(true)
@@ -282,6 +288,7 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
         17 => Datum::Json(take_text(bytes)?.as_str().into()),
         18 => datum::binary::from_binary(take_bytes(bytes)?, Type::Jsonb)?,
         19 => Datum::Oid(u32::from_le_bytes(take_n(bytes)?)),
+        WITH_TYPES => Datum::from_bytes(take_bytes(bytes)?).map_err(|_| corrupt())?,
         20 => {
             let element = Type::from_oid(u32::from_le_bytes(take_n(bytes)?)).ok_or_else(corrupt)?;
             let lower = i32::from_le_bytes(take_n(bytes)?);

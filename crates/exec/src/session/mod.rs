@@ -295,7 +295,13 @@ impl Session {
         let mut hints = Vec::with_capacity(param_oids.len());
         for oid in param_oids {
             let known = match Type::from_oid(*oid) {
-                None if *oid != 0 => self.present_catalog().await?.snapshot.type_by_oid(*oid),
+                None if *oid != 0 => {
+                    let found = self.present_catalog().await?.snapshot.column_type_by_oid(*oid);
+                    if let (Some(parsed), Some(found)) = (parsed.last_mut(), found) {
+                        parsed.declare_param(hints.len(), found);
+                    }
+                    found.map(|found| found.ty)
+                }
                 known => known,
             };
             if known.is_none() && *oid != 0 {

@@ -41,9 +41,15 @@ fn domains(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_DOMAINS);
     for (ty, domain) in all_domains(ctx) {
         let own = [("domain_default", shown(ctx, domain.default.as_deref())?), ("dtd_identifier", text("1"))];
+        // Unlike the other views, this one has the name of an array type.
+        let array = domain
+            .base
+            .element()
+            .filter(|_| datum::Type::from_oid(ctx.catalog.snapshot.type_oid(domain.base)).is_some());
+        let array = array.map(|_| ("data_type", text(domain.base.ty.to_string())));
         let names =
             names(ctx, DOMAIN, ty.schema, &ty.name).into_iter().chain(type_names(ctx, UDT, domain.base));
-        rows.push(names.chain(type_columns(domain.base)).chain(own));
+        rows.push(names.chain(type_columns(domain.base)).chain(own).chain(array));
     }
     Ok(rows.done())
 }

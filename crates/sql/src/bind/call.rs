@@ -258,6 +258,12 @@ impl Binder<'_> {
             {
                 return self.set_call(function, args, wanted, pos);
             }
+            // `name(row)` is `(row).name`.
+            if let ([(row, _)], [field]) = (args.as_slice(), call.name.as_slice())
+                && row.ty().composite().is_some_and(|composite| composite.position(name).is_some())
+            {
+                return self.field(row.clone(), field, pos);
+            }
             // `int4(x)`: a cast in the form of a call.
             if let ([(_, at)], Some(ty)) = (args.as_slice(), Type::from_name(name))
                 && let at = *at

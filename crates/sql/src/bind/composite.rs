@@ -143,14 +143,28 @@ impl Binder<'_> {
         to: ColumnType,
         how: Coercion,
     ) -> Result<Option<Expr>> {
-        let is_checked = self.column_type(&expr) == to
-            && (matches!(expr, Expr::Column(..) | Expr::Field(..)) || as_check_call(&expr).is_some());
+        let is_checked = match &expr {
+            // The client's values have not been checked.
+            Expr::Param(..) if self.variables.is_none() => false,
+            _ if to.named_domain().is_none() => expr.ty() == to.ty,
+            Expr::Column(..) | Expr::Field(..) => self.column_type(&expr) == to,
+            other => as_check_call(other).is_some_and(|call| call.to == to),
+        };
         if is_checked {
             return Ok(Some(expr));
         }
         self.depend_on_type_of(to);
         let value = self.coerce_to_base(expr, pos, to.ty.into(), how)?;
         Ok(value.map(|value| check_call(value, to, how == Coercion::Explicit, &self.catalog.type_name(to))))
+    }
+
+    /// A parameter, with the check of its domain if the client has declared one.
+    pub(super) fn with_declared_domain(&mut self, index: u32, ty: Type) -> Expr {
+        let param = Expr::Param(index, ty);
+        let Some(&(_, typmod)) = self.param_domains.iter().find(|(at, _)| *at == index) else { return param };
+        let to = ColumnType { ty, typmod };
+        self.depend_on_type_of(to);
+        check_call(param, to, false, &self.catalog.type_name(to))
     }
 
     /// The OID of an expression's type, if that is a domain or an array of one.

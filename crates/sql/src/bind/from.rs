@@ -322,7 +322,8 @@ impl Binder<'_> {
         let (bound, names) = out?;
         let pending = std::mem::take(&mut self.level().pending);
         let mut cols = Vec::new();
-        let only_scalar = bound.len() == 1 && bound[0].2.len() == 1 && !super::populate::is_expanded(&bound[0], calls);
+        let only_scalar =
+            bound.len() == 1 && bound[0].2.len() == 1 && !super::populate::is_expanded(&bound[0], calls);
         // Some functions name their result, as `value`.
         let is_named = |name: &str| match &calls[0].call.kind {
             ast::ExprKind::Function(call) => call.name.last().is_some_and(|own| own.text != name),
@@ -452,7 +453,8 @@ impl Binder<'_> {
             let value = self.resolve_unknown(value)?;
             let name = crate::bind::query::column_name(&table_function.call);
             let ty = value.ty();
-            let (columns, types) = super::populate::composite_columns(ty).unwrap_or(vec![(name, ty)]).into_iter().unzip();
+            let (columns, types) =
+                super::populate::composite_columns(ty).unwrap_or(vec![(name, ty)]).into_iter().unzip();
             names.push(columns);
             bound.push(("", vec![value], types));
         }

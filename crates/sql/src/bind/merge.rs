@@ -217,7 +217,9 @@ impl Binder<'_> {
         let table = &target.table;
         let targets = self.insert_targets(target, columns)?;
         if let Some(part) = columns.iter().find(|column| !column.path.is_empty()) {
-            return Err(Error::unsupported("inserting a part of a column with MERGE").at(part.name.pos as usize));
+            return Err(
+                Error::unsupported("inserting a part of a column with MERGE").at(part.name.pos as usize)
+            );
         }
         let extra = values.get(targets.len()).map_or(NO_POS, |e| e.pos);
         self.check_width(values.len(), &targets, !columns.is_empty(), columns, extra)?;

@@ -103,6 +103,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) variables: Option<&'a dyn variables::Variables>,
     /// Parameters that are text only because they are fields of ROW(…).
     pub(crate) row_params: Vec<u32>,
+    /// See [`Parsed::declare_param`].
+    pub(crate) param_domains: Vec<(u32, i32)>,
     pub(crate) levels: Vec<Level>,
     /// Column references with their places, for messages.
     pub(crate) seen: Vec<(ColId, Pos)>,
@@ -159,6 +161,7 @@ impl<'a> Binder<'a> {
             params: ctx.params.to_vec(),
             variables: None,
             row_params: Vec::new(),
+            param_domains: Vec::new(),
             levels: Vec::new(),
             seen: Vec::new(),
             lateral: false,
@@ -393,6 +396,7 @@ pub(crate) fn statement(
 ) -> Result<(Bound, uses::Uses)> {
     let mut binder = Binder::new(catalog, ctx, parsed.source.clone());
     binder.variables = variables;
+    binder.param_domains.clone_from(&parsed.param_domains);
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;
     Ok((bound, binder.finish_uses()))

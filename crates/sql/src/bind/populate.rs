@@ -27,26 +27,39 @@ impl Binder<'_> {
 
     /// The same in FROM.
     pub(super) fn populate_in_from(&mut self, function: &ast::TableFunction) -> Result<Option<FromFunction>> {
-        let (ExprKind::Function(call), pos) = (&function.call.kind, function.call.pos) else { return Ok(None) };
+        let (ExprKind::Function(call), pos) = (&function.call.kind, function.call.pos) else {
+            return Ok(None);
+        };
         let Some(rows) = self.populate_call(call, &function.columns, pos)? else { return Ok(None) };
         let fields = match &rows {
             Expr::Call { args, .. } => args.first().and_then(|row| self.fields_of(row)),
             _ => None,
         };
         let fields = fields.filter(|_| !function.columns.is_empty() || rows.ty().innermost() != Type::Record);
-        let (names, types) = fields.ok_or_else(|| list_required(pos))?.iter().map(|(name, ty)| (name.to_string(), *ty)).unzip();
+        let (names, types) = fields
+            .ok_or_else(|| list_required(pos))?
+            .iter()
+            .map(|(name, ty)| (name.to_string(), *ty))
+            .unzip();
         Ok(Some(((if rows.ty().is_row() { "" } else { "unnest" }, vec![rows], types), names)))
     }
 
     /// The row, or the array of all rows.
-    fn populate_call(&mut self, call: &FunctionCall, columns: &[(ast::Name, ast::TypeName)], pos: Pos) -> Result<Option<Expr>> {
+    fn populate_call(
+        &mut self,
+        call: &FunctionCall,
+        columns: &[(ast::Name, ast::TypeName)],
+        pos: Pos,
+    ) -> Result<Option<Expr>> {
         let function = match call.name.as_slice() {
             [name] => populate::function(name),
             [schema, name] if schema.text == "pg_catalog" => populate::function(name),
             _ => None,
         };
-        let is_plain = !call.distinct && call.filter.is_none() && call.over.is_none() && call.order_by.is_empty();
-        let Some(function) = function.filter(|_| is_plain && call.args.iter().all(|arg| arg.name.is_none())) else {
+        let is_plain =
+            !call.distinct && call.filter.is_none() && call.over.is_none() && call.order_by.is_empty();
+        let Some(function) = function.filter(|_| is_plain && call.args.iter().all(|arg| arg.name.is_none()))
+        else {
             return Ok(None);
         };
         let (name, [_, ArgType::Exact(document)]) = (function.name, function.args) else { return Ok(None) };
@@ -69,14 +82,16 @@ impl Binder<'_> {
         let (declared, ty) = (self.column_type(&base), base.ty());
         if !ty.is_row() {
             let message = match ty {
-                Type::Unknown => "could not determine polymorphic type because input has type unknown".to_owned(),
+                Type::Unknown => {
+                    "could not determine polymorphic type because input has type unknown".to_owned()
+                }
                 _ => format!("first argument of {name} must be a row type"),
             };
             return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
         }
         let args = match columns {
             [] => vec![base, json],
-            _ if ty != Type::Record => return Err(list_redundant(pos)),
+            [(first, _), ..] if ty != Type::Record => return Err(list_redundant(first.pos)),
             _ => {
                 let (row, typmods) = self.defined_row(base, columns)?;
                 vec![row, json, typmods]
@@ -94,16 +109,27 @@ impl Binder<'_> {
     /// A row with the columns of a definition list and the values of `base`, and the modifiers of the columns.
     fn defined_row(&mut self, base: Expr, columns: &[(ast::Name, ast::TypeName)]) -> Result<(Expr, Expr)> {
         let mismatch = |detail: String| {
-            Error::new(sqlstate::DATATYPE_MISMATCH, "function return row and query-specified return row do not match").detail(detail)
+            Error::new(
+                sqlstate::DATATYPE_MISMATCH,
+                "function return row and query-specified return row do not match",
+            )
+            .detail(detail)
         };
         let given = match base {
             Expr::Const(Datum::Null, _) => None,
             Expr::Row(items, _) if items.len() == columns.len() => Some(items),
             Expr::Row(items, _) => {
                 let (has, plural) = (items.len(), if items.len() == 1 { "" } else { "s" });
-                return Err(mismatch(format!("Returned row contains {has} attribute{plural}, but query expects {}.", columns.len())));
+                return Err(mismatch(format!(
+                    "Returned row contains {has} attribute{plural}, but query expects {}.",
+                    columns.len()
+                )));
             }
-            _ => return Err(Error::unsupported("a column definition list for a record other than NULL or ROW(…)")),
+            _ => {
+                return Err(Error::unsupported(
+                    "a column definition list for a record other than NULL or ROW(…)",
+                ));
+            }
         };
         let (mut fields, mut typmods) = (Vec::new(), Vec::new());
         for (at, (name, ty)) in columns.iter().enumerate() {
@@ -112,15 +138,26 @@ impl Binder<'_> {
                 return Err(Error::new(sqlstate::DUPLICATE_COLUMN, message));
             }
             let ty = self.type_of(ty)?;
-            let field = given.as_ref().and_then(|items| items.get(at).cloned()).unwrap_or(Expr::Const(Datum::Null, ty.ty));
+            let field = given
+                .as_ref()
+                .and_then(|items| items.get(at).cloned())
+                .unwrap_or(Expr::Const(Datum::Null, ty.ty));
             if field.ty() != ty.ty {
-                return Err(mismatch(format!("Returned type {} at ordinal position {}, but query expects {}.", field.ty(), at + 1, ty.ty)));
+                return Err(mismatch(format!(
+                    "Returned type {} at ordinal position {}, but query expects {}.",
+                    field.ty(),
+                    at + 1,
+                    ty.ty
+                )));
             }
             fields.push(field);
             typmods.push(Datum::Int4(ty.typmod));
         }
         let names = columns.iter().map(|(name, _)| name.text.clone()).collect();
-        Ok((Expr::Row(fields, Some(names)), Expr::Const(Datum::array(Type::Int4, typmods), Type::Array(&Type::Int4))))
+        Ok((
+            Expr::Row(fields, Some(names)),
+            Expr::Const(Datum::array(Type::Int4, typmods), Type::Array(&Type::Int4)),
+        ))
     }
 }
 
@@ -130,16 +167,27 @@ pub(super) fn composite_columns(ty: Type) -> Option<Vec<(String, Type)>> {
 }
 
 /// Whether the columns of a built-in function in FROM are the fields of a row.
-pub(super) fn is_expanded((name, args, _): &(&'static str, Vec<Expr>, Vec<Type>), written: &[ast::TableFunction]) -> bool {
+pub(super) fn is_expanded(
+    (name, args, _): &(&'static str, Vec<Expr>, Vec<Type>),
+    written: &[ast::TableFunction],
+) -> bool {
     let is_composite = |arg: &Expr| arg.ty().innermost().composite().is_some();
-    written.iter().any(|function| !function.columns.is_empty()) || matches!(*name, "" | "unnest") && args.iter().any(is_composite)
+    written.iter().any(|function| !function.columns.is_empty())
+        || matches!(*name, "" | "unnest") && args.iter().any(is_composite)
 }
 
 pub(super) fn list_required(pos: Pos) -> Error {
-    Error::new(sqlstate::SYNTAX_ERROR, "a column definition list is required for functions returning \"record\"").at(pos as usize)
+    Error::new(
+        sqlstate::SYNTAX_ERROR,
+        "a column definition list is required for functions returning \"record\"",
+    )
+    .at(pos as usize)
 }
 
 pub(super) fn list_redundant(pos: Pos) -> Error {
-    Error::new(sqlstate::SYNTAX_ERROR, "a column definition list is redundant for a function returning a named composite type")
-        .at(pos as usize)
+    Error::new(
+        sqlstate::SYNTAX_ERROR,
+        "a column definition list is redundant for a function returning a named composite type",
+    )
+    .at(pos as usize)
 }

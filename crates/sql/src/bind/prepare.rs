@@ -20,15 +20,19 @@ impl Binder<'_> {
         let mut given = Vec::with_capacity(types.len());
         for ty in types {
             let unknown = ty.name.last().is_some_and(|n| n.text == "unknown");
-            given.push(if unknown { None } else { Some(self.type_of(ty)?.ty) });
+            given.push(if unknown { None } else { Some(self.type_of(ty)?) });
         }
-        let inner = Parsed::new(
+        let mut inner = Parsed::new(
             statement.clone(),
             self.source.clone(),
             statement_start(parsed),
             parsed.end,
             parsed.params() as u32,
         );
+        for (index, ty) in given.iter().enumerate() {
+            ty.iter().for_each(|ty| inner.declare_param(index, *ty));
+        }
+        let given = given.into_iter().map(|ty| ty.map(|ty| ty.ty)).collect();
         Ok(Statement::Prepare { name: name.text.to_string(), types: given, statement: Box::new(inner) })
     }
 }

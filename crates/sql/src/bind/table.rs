@@ -286,6 +286,8 @@ impl Binder<'_> {
         };
         // The text omits the cast of the assignment, which the user did not write. A literal is shown with its type.
         let shown = match shown {
+            // With its type, a row can follow changes of the type's fields.
+            _ if ty.ty.innermost().is_row() => expr.clone(),
             Expr::Const(..) if from == Type::Unknown => match &expr {
                 Expr::Cast { expr, .. } => (**expr).clone(),
                 other => other.clone(),

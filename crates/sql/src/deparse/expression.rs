@@ -276,7 +276,9 @@ impl Show<'_> {
             }
             Expr::Slice { array, lower, upper, .. } => {
                 self.subscripted(array);
-                for (lower, upper) in per_dimension(lower.as_deref()).into_iter().zip(per_dimension(upper.as_deref())) {
+                for (lower, upper) in
+                    per_dimension(lower.as_deref()).into_iter().zip(per_dimension(upper.as_deref()))
+                {
                     for (before, bound, omitted) in [("[", lower, i32::MIN), (":", upper, i32::MAX)] {
                         self.push(before);
                         match bound {

@@ -349,7 +349,9 @@ fn sargs(wanted: &Wanted<'_>, cond: &Expr) -> Vec<(usize, Sarg)> {
             let Some(column) = position(left).filter(|_| outside(array)) else { return Vec::new() };
             let ty = wanted.ty(column);
             let items = match &**array {
-                Expr::Array(items, element) if items.iter().all(|item| item.ty() == **element) => Some(items.clone()),
+                Expr::Array(items, element) if items.iter().all(|item| item.ty() == **element) => {
+                    Some(items.clone())
+                }
                 Expr::Const(Datum::Array(array), _) => {
                     Some(array.items.iter().map(|item| Expr::Const(item.clone(), array.element)).collect())
                 }

@@ -109,7 +109,9 @@ impl<'a> Pruner<'a> {
                 if function.comparison == Some(Comparison::Eq) =>
             {
                 match &**array {
-                    Expr::Array(items, element) if items.iter().all(|item| item.ty() == **element) => equals_any(left, items),
+                    Expr::Array(items, element) if items.iter().all(|item| item.ty() == **element) => {
+                        equals_any(left, items)
+                    }
                     Expr::Const(Datum::Array(array), _) => {
                         let items: Vec<Expr> =
                             array.items.iter().map(|item| Expr::Const(item.clone(), array.element)).collect();

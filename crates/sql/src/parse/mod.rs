@@ -56,6 +56,8 @@ pub struct Parsed {
     kind: StatementKind,
     params: u32,
     fingerprint: OnceLock<u64>,
+    /// The parameters that are declared with domains, from 0, and the modifiers that name these.
+    pub(crate) param_domains: Vec<(u32, i32)>,
 }
 
 impl Parsed {
@@ -75,6 +77,14 @@ impl Parsed {
             kind,
             params,
             fingerprint: OnceLock::new(),
+            param_domains: Vec::new(),
+        }
+    }
+
+    /// Records the declared type of a parameter, from 0. If it is a domain, the statement checks the parameter's value.
+    pub fn declare_param(&mut self, index: usize, ty: datum::ColumnType) {
+        if ty.named_domain().is_some() {
+            self.param_domains.push((index as u32, ty.typmod));
         }
     }
 

@@ -219,6 +219,7 @@ impl Binder<'_> {
             )
             .hint("You will need to rewrite or cast the expression.")
         })?;
+        let shown = if ty.ty.is_row() { self.bound_text(expr.clone(), known) } else { shown };
         Ok(BoundText { text: shown.text, expr })
     }
 

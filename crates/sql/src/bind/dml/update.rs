@@ -179,7 +179,14 @@ impl Binder<'_> {
         Ok(out)
     }
 
-    fn set_target(&mut self, written: &Writable, target: &ast::Target, e: &ast::Expr, old: &[ColId], out: &mut Vec<(usize, Expr)>) -> Result<()> {
+    fn set_target(
+        &mut self,
+        written: &Writable,
+        target: &ast::Target,
+        e: &ast::Expr,
+        old: &[ColId],
+        out: &mut Vec<(usize, Expr)>,
+    ) -> Result<()> {
         let (table, ordinal) = (&written.table, self.target_column(&written.shown, target)?);
         crate::bind::assign::refuse_default(target, e)?;
         if target.path.is_empty() || matches!(table.columns[ordinal].generated, Generated::Stored { .. }) {
@@ -191,9 +198,19 @@ impl Binder<'_> {
     }
 
     /// Adds an assignment to a part of a column. It applies to the result of earlier ones for the same column.
-    fn push_part(&mut self, table: &TableDescriptor, out: &mut Vec<(usize, Expr)>, (ordinal, target): (usize, &ast::Target), value: Expr, old: &[ColId]) -> Result<()> {
+    fn push_part(
+        &mut self,
+        table: &TableDescriptor,
+        out: &mut Vec<(usize, Expr)>,
+        (ordinal, target): (usize, &ast::Target),
+        value: Expr,
+        old: &[ColId],
+    ) -> Result<()> {
         let column = &table.columns[ordinal];
-        let whole = match out.iter().position(|(at, value)| *at == ordinal && datum::functions::assign::is_assign_call(value)) {
+        let whole = match out
+            .iter()
+            .position(|(at, value)| *at == ordinal && datum::functions::assign::is_assign_call(value))
+        {
             Some(earlier) => out.remove(earlier).1,
             None => self.column(old[ordinal]),
         };

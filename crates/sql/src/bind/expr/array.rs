@@ -25,7 +25,10 @@ impl Binder<'_> {
         }
         let is_nested = bound.iter().any(|item| matches!(item.ty(), Type::Array(_)));
         if let Some(element) = element {
-            let to = ColumnType { ty: element.ty.array_of().filter(|_| is_nested).unwrap_or(element.ty), ..element };
+            let to = ColumnType {
+                ty: element.ty.array_of().filter(|_| is_nested).unwrap_or(element.ty),
+                ..element
+            };
             let mut out = Vec::with_capacity(items.len());
             for (expr, item) in bound.into_iter().zip(items) {
                 let from = expr.ty();
@@ -128,9 +131,11 @@ impl Binder<'_> {
             for subscript in subscripts {
                 let key = self.jsonb_key(subscript)?;
                 // A number is also a key of an object, and a text is also a position in an array.
-                let is_word = matches!(&key, Expr::Const(Datum::Text(text), _) if text.parse::<i32>().is_err());
+                let is_word =
+                    matches!(&key, Expr::Const(Datum::Text(text), _) if text.parse::<i32>().is_err());
                 let text = |key| Expr::Cast { expr: Box::new(key), to: Type::Text.into(), explicit: true };
-                let (symbol, key) = if is_word { ("->", key) } else { ("#>", Expr::Array(vec![text(key)], &Type::Text)) };
+                let (symbol, key) =
+                    if is_word { ("->", key) } else { ("#>", Expr::Array(vec![text(key)], &Type::Text)) };
                 let op = OpName { symbol: symbol.into(), schema: None, pos };
                 value = self.operator_call(&op, vec![(value, pos), (key, pos)])?;
             }
@@ -141,7 +146,8 @@ impl Binder<'_> {
         }
         let element = ty.element().ok_or_else(|| cannot_subscript(ty, pos))?;
         // A string after the first subscript of an array of jsonb is a key in the element.
-        if let (Type::Jsonb, [first @ ast::Subscript::Index(_), ast::Subscript::Index(key), ..]) = (element, subscripts)
+        if let (Type::Jsonb, [first @ ast::Subscript::Index(_), ast::Subscript::Index(key), ..]) =
+            (element, subscripts)
             && matches!(key.kind, ExprKind::String(_))
         {
             let document = self.subscripted(value, std::slice::from_ref(first), pos)?;
@@ -158,7 +164,9 @@ impl Binder<'_> {
             if bounds.len() == 1 {
                 return bounds.pop().flatten().map(Box::new);
             }
-            let bounds = bounds.into_iter().map(|bound| bound.unwrap_or(Expr::Const(Datum::Int4(omitted), Type::Int4)));
+            let bounds = bounds
+                .into_iter()
+                .map(|bound| bound.unwrap_or(Expr::Const(Datum::Int4(omitted), Type::Int4)));
             Some(Box::new(Expr::Array(bounds.collect(), &Type::Int4)))
         };
         let (array, lower) = (Box::new(value), joined(lowers, i32::MIN));
@@ -171,14 +179,22 @@ impl Binder<'_> {
     pub(in crate::bind) fn array_subscript(&mut self, e: &ast::Expr) -> Result<Expr> {
         let found = self.expr(e)?;
         let found = self.try_coerce(found, e.pos, Type::Int4.into(), Coercion::Assignment)?;
-        found.ok_or_else(|| Error::new(sqlstate::DATATYPE_MISMATCH, "array subscript must have type integer").at(e.pos as usize))
+        found.ok_or_else(|| {
+            Error::new(sqlstate::DATATYPE_MISMATCH, "array subscript must have type integer")
+                .at(e.pos as usize)
+        })
     }
 
     /// The bounds of one dimension of a slice, in which `[n]` means `[1:n]`.
-    pub(in crate::bind) fn slice_bounds(&mut self, subscript: &ast::Subscript) -> Result<(Option<Expr>, Option<Expr>)> {
+    pub(in crate::bind) fn slice_bounds(
+        &mut self,
+        subscript: &ast::Subscript,
+    ) -> Result<(Option<Expr>, Option<Expr>)> {
         let mut bound = |e: &ast::Expr| self.array_subscript(e);
         Ok(match subscript {
-            ast::Subscript::Index(index) => (Some(Expr::Const(Datum::Int4(1), Type::Int4)), Some(bound(index)?)),
+            ast::Subscript::Index(index) => {
+                (Some(Expr::Const(Datum::Int4(1), Type::Int4)), Some(bound(index)?))
+            }
             ast::Subscript::Slice(lower, upper) => {
                 (lower.as_deref().map(&mut bound).transpose()?, upper.as_deref().map(&mut bound).transpose()?)
             }

@@ -70,7 +70,7 @@ impl Binder<'_> {
                 if self.params.len() <= index as usize {
                     self.params.resize(index as usize + 1, None);
                 }
-                Ok(Expr::Param(index, known.unwrap_or(Type::Unknown)))
+                Ok(self.with_declared_domain(index, known.unwrap_or(Type::Unknown)))
             }
             ExprKind::Cast(inner, ty) => self.cast(inner, ty, pos),
             ExprKind::Unary(op, inner) => {
@@ -266,7 +266,7 @@ impl Binder<'_> {
                     }
                 }
                 let whole = self.expr(inner)?;
-                self.field(whole, name, pos)
+                self.field(whole, name, inner.pos)
             }
             ExprKind::FieldStar(_) => Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,
