@@ -28,7 +28,7 @@ UPDATE lists SET a[2:3] = '{7,8,9}', t[2][1] = 'z' RETURNING a, t;
 UPDATE lists SET a[:1] = '{5}' WHERE id = 2;
 UPDATE lists SET t[3][1] = 'z' WHERE id = 1;
 UPDATE lists SET t[1] = 'z' WHERE id = 1;
-UPDATE lists SET t[1][1] = 'long' WHERE id = 1;
+UPDATE lists SET t[1][1] = repeat('x', 3) WHERE id = 1;
 UPDATE lists SET a[NULL] = 1;
 UPDATE lists SET a[1] = now();
 UPDATE lists SET id[1] = 1;

@@ -10,7 +10,7 @@ INSERT INTO customer VALUES (1, ROW('Elm "Street"', '123', '2020-02-01'), NULL),
 INSERT INTO customer (id) VALUES (3);
 INSERT INTO customer (id, home.zip, card.home.street) VALUES (4, '44', 'Oak');
 INSERT INTO customer VALUES (5, ROW('a', 'bad', NULL));
-INSERT INTO customer VALUES (5, ROW('a', 'too long', NULL));
+INSERT INTO customer VALUES (5, ROW('a', repeat('x', 6), NULL));
 SELECT * FROM customer ORDER BY id;
 SELECT id, (home).*, (card).home.zip, (card).others[1].street FROM customer ORDER BY home, id;
 SELECT id FROM customer WHERE (home).zip = '123';
@@ -46,7 +46,7 @@ ALTER TYPE place DROP ATTRIBUTE floor;
 SELECT home FROM customer WHERE id = 6;
 ROLLBACK;
 SELECT home FROM customer WHERE id = 6;
-ALTER TYPE place ALTER ATTRIBUTE floor TYPE text;
+INSERT INTO customer (id) VALUES (8) RETURNING home, code(home);
 ALTER TYPE place ADD ATTRIBUTE owner contact;
 ALTER TYPE place DROP ATTRIBUTE IF EXISTS nothing;
 CREATE TYPE unused AS (a int);
@@ -58,6 +58,20 @@ SELECT typname, typtype, typcategory, relkind FROM pg_type t LEFT JOIN pg_class 
 SELECT attribute_name, data_type, attribute_udt_name FROM information_schema.attributes WHERE udt_name = 'contact' ORDER BY ordinal_position;
 DROP TYPE contact;
 DROP TYPE contact CASCADE;
+-- Keys stay valid when their type gets another field.
+CREATE TYPE version AS (major int, minor numeric);
+CREATE TABLE release (v version PRIMARY KEY, after version[]);
+CREATE INDEX ON release (after DESC);
+CREATE TABLE download (v version REFERENCES release);
+INSERT INTO release VALUES ('(1,2.50)', '{"(1,1)"}'), ('(1,)', '{"(,1)",NULL}'), ('(,)', NULL), ('(0,9)', '{}');
+ALTER TYPE version ADD ATTRIBUTE patch int;
+INSERT INTO release VALUES ('(1,2.5,)');
+INSERT INTO release VALUES ('(1,2.5,3)'), ('(1,,3)');
+INSERT INTO download VALUES ('(1,2.5,)');
+INSERT INTO download VALUES ('(1,2.5,4)');
+SELECT * FROM release ORDER BY v;
+SELECT after FROM release WHERE v >= '(1,2.5,)'::version ORDER BY after DESC;
+ALTER TYPE version ALTER ATTRIBUTE patch TYPE text;
 -- Every table is a type.
 CREATE TABLE item (id int PRIMARY KEY, label text);
 CREATE TABLE history (n int PRIMARY KEY, was item);

@@ -10,11 +10,11 @@ SELECT 3::dozen + 1, 'abcdef'::code, pg_typeof(3::dozen), pg_typeof(3::dozen + 1
 SELECT 0::dozen;
 SELECT 13::dozen;
 SELECT NULL::dozen;
-SELECT '{1,0}'::quantity[];
+SELECT ARRAY[1, 0]::quantity[];
 SELECT ARRAY[2, 1]::pair;
-CREATE TYPE line AS (amount quantity, note text);
-SELECT '(0,a)'::line;
-CREATE TABLE stock (id quantity PRIMARY KEY, eggs dozen, tag code, sizes quantity[], span pair, last line);
+CREATE TYPE entry AS (amount quantity, note text);
+SELECT '(0,a)'::text::entry;
+CREATE TABLE stock (id quantity PRIMARY KEY, eggs dozen, tag code, sizes quantity[], span pair, last entry);
 INSERT INTO stock (id) VALUES (1);
 INSERT INTO stock VALUES (2, 6, 'ab', '{1,2}', '{1,2}', ROW(3, 'x'));
 INSERT INTO stock (id, eggs) VALUES (3, NULL);
@@ -32,12 +32,6 @@ PREPARE add(int) AS INSERT INTO stock (id) VALUES ($1);
 EXECUTE add(-1);
 PREPARE same(quantity) AS SELECT $1;
 EXECUTE same(-1);
-COPY stock (id, eggs) FROM STDIN;
-8	\N
-\.
-COPY stock (id, sizes) FROM STDIN;
-8	{0}
-\.
 SELECT * FROM stock ORDER BY id;
 CREATE TABLE copied AS SELECT eggs FROM stock;
 INSERT INTO copied VALUES (50);
@@ -53,6 +47,8 @@ ALTER TABLE plain ADD COLUMN more dozen;
 CREATE DOMAIN required AS text NOT NULL;
 ALTER TABLE plain ADD COLUMN name required;
 ALTER TABLE plain ALTER COLUMN more TYPE quantity USING more - 1;
+ALTER TABLE plain ALTER COLUMN more SET DEFAULT NULL;
+INSERT INTO plain VALUES (1);
 SELECT * FROM plain;
 DROP TABLE plain;
 -- ALTER DOMAIN checks the stored values.
@@ -77,7 +73,7 @@ INSERT INTO stock (id) VALUES (3) RETURNING tag, pg_typeof(tag);
 SELECT typname, typtype, format_type(typbasetype, typtypmod), typnotnull, typdefault FROM pg_type WHERE typname IN ('dozen', 'label', 'pair') ORDER BY 1;
 SELECT column_name, data_type, udt_name, domain_name, character_maximum_length, is_nullable FROM information_schema.columns WHERE table_name = 'stock' ORDER BY ordinal_position;
 SELECT domain_name, data_type, udt_name, domain_default FROM information_schema.domains WHERE domain_schema = 'public' ORDER BY 1;
-DROP DOMAIN line;
+DROP DOMAIN entry;
 DROP DOMAIN label;
 DROP DOMAIN dozen CASCADE;
 DROP DOMAIN IF EXISTS dozen;

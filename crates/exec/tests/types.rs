@@ -96,3 +96,74 @@ async fn a_type_is_not_dropped_while_a_table_with_it_is_created() {
     }
     assert_eq!(one.one("SELECT 1").await, "1");
 }
+
+/// Another node builds the types from the catalog in whatever order it reads their descriptors.
+#[tokio::test]
+async fn nested_types_are_readable_on_another_node_after_they_change() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE outer_rows (id int PRIMARY KEY); INSERT INTO outer_rows VALUES (1)").await;
+    client.rows("CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE pair AS (gone int, m mood)").await;
+    client.rows("CREATE TABLE inner_rows (p pair, n int)").await;
+    client.rows("ALTER TABLE outer_rows ADD r inner_rows DEFAULT ROW(ROW(1, 'sad'), 2)").await;
+    let other = world.beside(base::NodeId(2), base::ProcessId(1)).await;
+    let mut reader = other.client().await;
+    assert_eq!(reader.one("SELECT r FROM outer_rows").await, r#"("(1,sad)",2)"#);
+    client.rows("ALTER TYPE mood RENAME VALUE 'sad' TO 'calm'").await;
+    client.rows("ALTER TYPE pair DROP ATTRIBUTE gone, ADD ATTRIBUTE extra text").await;
+    client.rows("INSERT INTO outer_rows VALUES (2, DEFAULT)").await;
+    for client in [&mut client, &mut reader] {
+        let rows = client.rows("SELECT r FROM outer_rows WHERE (r).n = 2 ORDER BY id").await;
+        assert_eq!(rows, [row(&[r#"("(calm,)",2)"#]), row(&[r#"("(calm,)",2)"#])]);
+    }
+}
+
+#[tokio::test]
+async fn copy_and_parameters_check_domains() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE DOMAIN positive AS int NOT NULL CHECK (VALUE > 0)").await;
+    client.rows("CREATE TYPE sized AS (n positive); CREATE TABLE t (a positive, b sized[])").await;
+    for (line, code) in [("\\N\t{}", "23502"), ("0\t{}", "23514"), ("1\t{(0)}", "23514")] {
+        let said = client.copy("COPY t FROM STDIN", format!("{line}\n").as_bytes()).await;
+        assert!(said.contains(code), "{line}: {said}");
+    }
+    let oid = client.one("SELECT 'positive'::regtype::oid").await.parse().unwrap();
+    client.session.parse("declared", "SELECT $1", &[oid]).await.unwrap();
+    client.session.parse("nested", "INSERT INTO t VALUES (1, $1)", &[]).await.unwrap();
+    client.session.sync(&mut client.sink).await.unwrap();
+    for (name, value) in [("declared", "0"), ("nested", "{(0)}")] {
+        let session = &mut client.session;
+        let result = match session.bind("", name, &[text(value)], &[Format::Text], &[Format::Text]).await {
+            Ok(_) => session.execute("", 0, true, &mut client.sink).await.map(|_| ()),
+            Err(error) => Err(error),
+        };
+        assert_eq!(result.map_err(|error| error.code()), Err("23514"), "{name}");
+        client.session.sync(&mut client.sink).await.unwrap();
+    }
+    assert_eq!(client.one("SELECT count(*) FROM t").await, "0");
+}
+
+/// A new constraint does not miss a row that another transaction is writing.
+#[tokio::test]
+async fn a_domain_is_not_restricted_while_a_value_is_written() {
+    let world = World::new().await;
+    let (mut one, mut two) = (world.client().await, world.client().await);
+    one.rows("CREATE DOMAIN amount AS int; CREATE TABLE t (a amount)").await;
+    one.rows("BEGIN; INSERT INTO t VALUES (-1)").await;
+    let altered = two.code("ALTER DOMAIN amount ADD CHECK (VALUE > 0)").await;
+    let ended = one.code("COMMIT").await;
+    assert_ne!((altered, ended), ("00000", "00000"), "one of the two must fail");
+}
+
+#[tokio::test]
+async fn a_change_that_breaks_a_view_or_a_key_is_refused() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TYPE pair AS (a int, b int); CREATE TABLE t (p pair)").await;
+    client.rows("CREATE VIEW v AS SELECT (p).a FROM t; CREATE INDEX ON t (p)").await;
+    for change in ["RENAME ATTRIBUTE a TO c", "DROP ATTRIBUTE b", "ADD ATTRIBUTE c json"] {
+        assert_eq!(client.code(&format!("ALTER TYPE pair {change}")).await, "0A000", "{change}");
+    }
+    assert_eq!(client.code("ALTER TYPE pair RENAME ATTRIBUTE b TO c").await, "00000");
+}

@@ -223,7 +223,7 @@ impl Binder<'_> {
                     }
                 }
                 let default = match default {
-                    Some(e) if matches!(e.kind, ExprKind::Null) => None,
+                    Some(e) if matches!(e.kind, ExprKind::Null) && known[i].1.domain().is_none() => None,
                     Some(e) => Some(self.default_text(e, known[i].1, &name.text)?),
                     None => None,
                 };
