@@ -64,7 +64,7 @@ pub trait CatalogView: Send + Sync {
     }
     /// The row type of a table or view.
     fn row_type(&self, table: &TableDescriptor) -> datum::Type {
-        crate::user_types::row_type(table, datum::deparse::quote_name(&table.name), |ty| ty)
+        crate::user_types::row_definition(table, datum::deparse::quote_name(&table.name)).intern()
     }
     /// What SQL calls a type, without a length or a precision. A domain has its own name.
     fn type_name(&self, ty: datum::ColumnType) -> String {

@@ -147,20 +147,12 @@ pub fn renewed_value(value: &Datum, ty: Type) -> datum::Result<Datum> {
     codec::take_datum(&mut bytes.as_slice(), ty)
 }
 
-/// The row type of a table with these types of its columns.
-pub(crate) fn row_type(
-    table: &TableDescriptor,
-    shown: String,
-    mut present: impl FnMut(Type) -> Type,
-) -> Type {
-    let field = |c: &ColumnDescriptor| Field {
-        id: c.id,
-        name: c.name.as_str().into(),
-        ty: ColumnType { ty: present(c.ty.ty), ..c.ty },
-    };
+/// The row type of a table, with the types that its columns have in the descriptor.
+pub(crate) fn row_definition(table: &TableDescriptor, shown: String) -> CompositeDefinition {
+    let field = |c: &ColumnDescriptor| Field { id: c.id, name: c.name.as_str().into(), ty: c.ty };
     let fields = table.columns.iter().filter(|column| !column.hidden).map(field).collect();
     let (oid, array_oid) = (ROW_TYPE_BIT | table.id.0, ROW_ARRAY_BITS | table.id.0);
-    CompositeDefinition { oid, array_oid, name: table.name.clone(), shown, fields }.intern()
+    CompositeDefinition { oid, array_oid, name: table.name.clone(), shown, fields, field_oids: Vec::new() }
 }
 
 /// Looks at each descriptor only once, however often the types contain each other.
@@ -202,15 +194,23 @@ impl<'s> Resolver<'s> {
             TypeKind::Enum => descriptor.ty(shown),
             TypeKind::Domain(domain) => self.present(domain.base.ty),
             TypeKind::Composite(composite) => {
-                let mut fields = composite.fields.clone();
-                fields.iter_mut().for_each(|field| field.ty.ty = self.present(field.ty.ty));
-                let (oid, array_oid) = (descriptor.id.0, descriptor.array_id.0);
-                CompositeDefinition { oid, array_oid, name: descriptor.name.clone(), shown, fields }.intern()
+                let (oid, array_oid, name) =
+                    (descriptor.id.0, descriptor.array_id.0, descriptor.name.clone());
+                let (fields, field_oids) = (composite.fields.clone(), Vec::new());
+                self.complete(CompositeDefinition { oid, array_oid, name, shown, fields, field_oids })
             }
         }
     }
 
     fn of_table(&mut self, table: &TableDescriptor) -> Type {
-        row_type(table, self.snapshot.shown_name(table.schema, &table.name), |ty| self.present(ty))
+        self.complete(row_definition(table, self.snapshot.shown_name(table.schema, &table.name)))
+    }
+
+    fn complete(&mut self, mut definition: CompositeDefinition) -> Type {
+        for field in &mut definition.fields {
+            field.ty.ty = self.present(field.ty.ty);
+            definition.field_oids.push(self.snapshot.type_oid(field.ty));
+        }
+        definition.intern()
     }
 }

@@ -11,6 +11,9 @@ use crate::numeric::Groups;
 use crate::value::{Array, Record};
 use crate::{Datum, Interval, Jsonb, Numeric, Type, json};
 
+/// Types from this OID on are user-defined.
+const FIRST_USER_OID: u32 = 16384;
+
 fn bad(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_BINARY_REPRESENTATION, message)
 }
@@ -269,7 +272,8 @@ fn array(reader: &mut Reader<'_>, element: Type) -> Result<Datum> {
         return Err(bad("invalid array flags"));
     }
     let oid = reader.i32()? as u32;
-    if oid != element.oid() {
+    // The OID of a domain is accepted for its base type.
+    if oid != element.oid() && oid < FIRST_USER_OID {
         let name = |oid: u32| Type::from_oid(oid).map_or_else(|| "???".to_owned(), |ty| ty.to_string());
         return Err(Error::new(
             sqlstate::DATATYPE_MISMATCH,
@@ -424,8 +428,8 @@ fn send_array(array: &Array, vector: bool, out: &mut Vec<u8>) -> Result<()> {
 fn send_record(record: &Record, out: &mut Vec<u8>) -> Result<()> {
     out.extend_from_slice(&(record.fields.len() as i32).to_be_bytes());
     for (at, (field, ty)) in record.fields.iter().zip(&record.types).enumerate() {
-        let domain = record.composite.and_then(|of| of.fields().get(at)?.ty.domain());
-        out.extend_from_slice(&domain.unwrap_or_else(|| ty.oid()).to_be_bytes());
+        let declared = record.composite.and_then(|of| of.definition().field_oids.get(at).copied());
+        out.extend_from_slice(&declared.unwrap_or_else(|| ty.oid()).to_be_bytes());
         send_sized(field, *ty, out)?;
     }
     Ok(())

@@ -52,6 +52,9 @@ pub struct CompositeDefinition {
     pub shown: String,
     /// Its fields in their order.
     pub fields: Vec<Field>,
+    /// The OIDs of the fields' types in pg_type, which are those of domains where the fields have such. If it is empty,
+    /// the binary format has the OIDs of the base types.
+    pub field_oids: Vec<u32>,
 }
 
 /// A composite type. It lives as long as the process, and equals other versions of the same type.
@@ -65,7 +68,7 @@ pub struct CompositeType {
 }
 
 /// Tells definitions apart. Versions of a field's type are equal as types, so the address of its facts is added.
-type Identity = (u32, String, Vec<(u32, SmolStr, u32, i32, usize)>);
+type Identity = (u32, Vec<u32>, String, Vec<(u32, SmolStr, u32, i32, usize)>);
 
 static KNOWN: LazyLock<Mutex<BTreeMap<(u32, Identity), &'static CompositeType>>> =
     LazyLock::new(Mutex::default);
@@ -76,7 +79,15 @@ impl CompositeDefinition {
         let field = |f: &Field| {
             (f.id, f.name.clone(), f.ty.ty.oid(), f.ty.typmod, std::ptr::from_ref(f.ty.ty.facts()).addr())
         };
-        let key = (self.oid, (self.array_oid, self.shown.clone(), self.fields.iter().map(field).collect()));
+        let key = (
+            self.oid,
+            (
+                self.array_oid,
+                self.field_oids.clone(),
+                self.shown.clone(),
+                self.fields.iter().map(field).collect(),
+            ),
+        );
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
         Type::Composite(*known.entry(key).or_insert_with(|| {
             let nested = || self.fields.iter().filter_map(|field| field.ty.ty.innermost().composite());

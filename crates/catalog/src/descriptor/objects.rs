@@ -120,6 +120,7 @@ impl TypeDescriptor {
             TypeKind::Composite(composite) => {
                 let (name, fields) = (self.name.clone(), composite.fields.clone());
                 return CompositeDefinition {
+                    field_oids: Vec::new(),
                     oid: self.id.0,
                     array_oid: self.array_id.0,
                     name,

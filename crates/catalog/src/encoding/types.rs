@@ -87,8 +87,15 @@ impl Reader<'_> {
     pub fn composite_type(&mut self, marker: u32) -> Result<Type> {
         let (oid, array_oid) = (self.small()?, self.small()?);
         let name = format!("type {oid}");
-        let ty =
-            CompositeDefinition { oid, array_oid, shown: name.clone(), name, fields: Vec::new() }.intern();
+        let ty = CompositeDefinition {
+            field_oids: Vec::new(),
+            oid,
+            array_oid,
+            shown: name.clone(),
+            name,
+            fields: Vec::new(),
+        }
+        .intern();
         let ty = if marker == COMPOSITE { Some(ty) } else { ty.array_of() };
         ty.filter(|_| oid >= FIRST_USER_ID)
             .ok_or_else(|| corrupt(format!("descriptor has unknown type {oid}")))

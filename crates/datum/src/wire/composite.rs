@@ -15,6 +15,7 @@ pub(super) fn put(definition: &CompositeDefinition, out: &mut Vec<u8>) {
         (field.id, field.name.clone(), field.ty.typmod).put(out);
         field.ty.ty.put(out);
     }
+    definition.field_oids.put(out);
 }
 
 /// `depth` is the number of types around this one. Each level of composite types can have an array type between.
@@ -29,5 +30,5 @@ pub(super) fn take(input: &mut &[u8], depth: usize) -> Decoded<CompositeDefiniti
         let (id, name, typmod) = Wire::take(input)?;
         fields.push(Field { id, name, ty: ColumnType { ty: take_type(input, depth + 1)?, typmod } });
     }
-    Ok(CompositeDefinition { oid, array_oid, name, shown, fields })
+    Ok(CompositeDefinition { oid, array_oid, name, shown, fields, field_oids: Wire::take(input)? })
 }
