@@ -240,7 +240,10 @@ pub fn encode_statistics(statistics: &TableStatistics) -> Result<Vec<u8>> {
         w.float(*distinct);
         w.float(*nulls);
     });
-    // The first release has none, and refuses further bytes.
+    // The first release has neither a time nor distributions, and refuses further bytes.
+    if statistics.taken > 0 || !statistics.distributions.is_empty() {
+        w.uint(statistics.taken);
+    }
     for distribution in &statistics.distributions {
         w.distribution(distribution)?;
     }
@@ -255,11 +258,12 @@ pub fn decode_statistics(bytes: &[u8]) -> Result<TableStatistics> {
         other => return Err(corrupt(format!("statistics have unknown format version {other}"))),
     }
     let (rows, columns) = (r.float()?, r.list(|r| Ok((r.small()?, r.float()?, r.float()?)))?);
+    let taken = if r.is_at_end() { 0 } else { r.uint()? };
     let mut distributions = Vec::new();
     while !r.is_at_end() {
         distributions.push(r.distribution()?);
     }
-    Ok(TableStatistics { rows, columns, distributions })
+    Ok(TableStatistics { rows, columns, taken, distributions })
 }
 
 /// Encodes an entry of the change log: the ids of the changed descriptors.

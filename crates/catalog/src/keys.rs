@@ -7,6 +7,7 @@
 //!   02 a m                         the last node id that was assigned
 //!   02 a r                         the next free range id
 //!   02 a q <id>                    the state of a sequence
+//!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
@@ -152,6 +153,20 @@ pub fn statistics(id: DescriptorId) -> Key {
 /// All statistics.
 pub fn all_statistics() -> Span {
     Span::prefix(Key::from(system(b't', 0)))
+}
+
+/// The time and the values of the statistics of a table that were taken in the background.
+pub fn background_statistics(id: DescriptorId) -> [Key; 2] {
+    [b't', b's'].map(|kind| {
+        let mut key = apart(kind);
+        put_u32(&mut key, id.0);
+        Key::from(key)
+    })
+}
+
+/// The times of all statistics that were taken in the background.
+pub fn background_statistics_times() -> Span {
+    Span::prefix(Key::from(apart(b't')))
 }
 
 /// The id of the table in a key of statistics.

@@ -28,6 +28,8 @@ pub struct Snapshot {
     pub version: u64,
     /// Increases with each change that only the changing transaction sees.
     pub local: u64,
+    /// Increases when statistics from the background are added. They do not change the version.
+    pub analyzed: u64,
     descriptors: OrdMap<DescriptorId, Descriptor>,
     databases: OrdMap<String, DescriptorId>,
     schemas: OrdMap<(DescriptorId, String), DescriptorId>,

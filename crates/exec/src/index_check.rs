@@ -153,7 +153,7 @@ impl Node {
     }
 
     /// A transaction whose snapshot never moves, and its catalog.
-    async fn read_now(&self) -> Result<(Txn, Arc<Snapshot>)> {
+    pub(crate) async fn read_now(&self) -> Result<(Txn, Arc<Snapshot>)> {
         let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
         let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
         let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
@@ -338,7 +338,7 @@ impl<'a> Checked<'a> {
     }
 }
 
-fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
+pub(crate) fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
     let mut row = Vec::with_capacity(decoder.width());
     decoder.decode(key.as_bytes(), value, &mut row).ok().map(|()| row)
 }

@@ -17,6 +17,7 @@
 mod advisory;
 pub mod api;
 pub mod audit;
+mod auto_analyze;
 pub mod blocking;
 mod bounds;
 pub mod cancel;
@@ -47,6 +48,7 @@ mod plpgsql;
 mod pushdown;
 mod rmw_prediction;
 mod routines;
+mod sample;
 pub mod sequence;
 pub mod session;
 pub mod settings;

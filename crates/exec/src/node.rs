@@ -137,6 +137,8 @@ pub struct Node {
     pub(crate) rmw_prediction: RmwPrediction,
     pub(crate) digest_key: DigestKey,
     pub(crate) garbage: tokio::sync::Notify,
+    /// Which tables need new statistics.
+    pub(crate) changes: crate::auto_analyze::Changes,
     /// When [`Node::follow_catalog`] reads the catalog again, by the monotonic clock.
     pub(crate) catalog_due: Mutex<Duration>,
     /// See [`Node::set_sole_gateway`].
@@ -213,6 +215,7 @@ impl Node {
             rmw_prediction: RmwPrediction::default(),
             digest_key,
             garbage: tokio::sync::Notify::new(),
+            changes: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
             sessions: Mutex::default(),

@@ -16,13 +16,13 @@
 //! DDL changes the transaction's own copy of the snapshot. Its descriptors go into the write buffer at once, the
 //! counter and the log entry at COMMIT.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::env::Env;
 use base::{Key, Span};
-use catalog::{Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, encoding, keys};
+use catalog::{Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
 use parking_lot::Mutex;
 use txn::{Coordinator, LeasedKey, TxnOptions};
@@ -47,6 +47,8 @@ pub(crate) struct StoredCatalog {
     snapshots: Mutex<VecDeque<Arc<Snapshot>>>,
     /// Older snapshots, most recently used first: a session that reads the past usually does so again.
     past: Mutex<VecDeque<Arc<Snapshot>>>,
+    /// Statistics that were taken in the background. Lock `snapshots` first.
+    statistics: Mutex<BTreeMap<DescriptorId, Arc<TableStatistics>>>,
     /// The ids that are left of the last block: the first one, and the one after the last.
     ids: Mutex<(u32, u32)>,
     /// The last version that was given to a descriptor.
@@ -64,6 +66,7 @@ impl StoredCatalog {
             version: LeasedKey::new(coordinator.clone(), keys::catalog_version()),
             snapshots: Mutex::default(),
             past: Mutex::default(),
+            statistics: Mutex::default(),
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
             audited: AtomicBool::new(false),
@@ -101,6 +104,7 @@ impl StoredCatalog {
         let at = snapshots.iter().position(|s| s.version < snapshot.version).unwrap_or(snapshots.len());
         snapshots.insert(at, snapshot.clone());
         if at == 0 {
+            self.apply_statistics(&mut snapshots[0]);
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
         }
         if snapshots.len() > SNAPSHOTS_KEPT
@@ -109,6 +113,32 @@ impl StoredCatalog {
             let mut past = self.past.lock();
             past.push_front(oldest);
             past.truncate(SNAPSHOTS_KEPT);
+        }
+    }
+
+    /// Gives the newest snapshot, and all later ones, statistics that were taken in the background.
+    pub fn add_statistics(&self, table: DescriptorId, statistics: Arc<TableStatistics>) {
+        let mut snapshots = self.snapshots.lock();
+        self.statistics.lock().insert(table, statistics);
+        if let Some(newest) = snapshots.front_mut() {
+            self.apply_statistics(newest);
+        }
+    }
+
+    /// Forgets the background statistics of tables that no longer exist.
+    pub fn forget_dropped_statistics(&self) {
+        let latest = self.latest();
+        self.statistics.lock().retain(|table, _| latest.table_by_id(*table).is_some());
+    }
+
+    fn apply_statistics(&self, snapshot: &mut Arc<Snapshot>) {
+        for (table, statistics) in &*self.statistics.lock() {
+            let is_newer = snapshot.statistics(*table).is_none_or(|known| known.taken < statistics.taken);
+            if is_newer && snapshot.table_by_id(*table).is_some() {
+                let snapshot = Arc::make_mut(snapshot);
+                snapshot.put_statistics(*table, statistics.clone());
+                snapshot.analyzed += 1;
+            }
         }
     }
 

@@ -2,6 +2,8 @@
 
 mod support;
 
+use std::time::Duration;
+
 use support::{Client, World};
 
 /// 40,000 rows, of which the sample has three quarters. Nearly all are done, and every fifth has no owner.
@@ -59,4 +61,43 @@ async fn estimates_follow_the_values_of_a_column() {
     // The values of another type say nothing.
     client.rows("ALTER TABLE jobs ALTER day TYPE text").await;
     assert!(estimate(&mut client, "day < '2020-01-20'").await > 10_000.0);
+}
+
+#[tokio::test]
+async fn tables_with_many_changes_are_analyzed_in_the_background() {
+    let world = World::new().await;
+    let other = world.gateway(2, 1).await;
+    let (mut client, mut migration) = (world.client().await, world.client().await);
+    let mut remote = world.client_of(&other).await;
+    for (table, options, rows) in
+        [("jobs", "", 3000), ("small", "", 900), ("off", "WITH (autovacuum_enabled = off)", 3000)]
+    {
+        client.rows(&format!("CREATE TABLE {table} (id int PRIMARY KEY) {options}")).await;
+        client.rows(&format!("INSERT INTO {table} SELECT generate_series(1, {rows})")).await;
+    }
+    let round = async |client: &mut Client| {
+        world.advance(Duration::from_secs(1));
+        world.node.analyze_changed_tables().await.unwrap();
+        estimate(client, "true").await
+    };
+    client.rows("PREPARE all_jobs AS SELECT * FROM jobs; EXPLAIN EXECUTE all_jobs").await;
+    migration.rows("BEGIN; CREATE TABLE later (id int); SELECT clock_timestamp()").await;
+    let analyzed = "SELECT string_agg(DISTINCT tablename::text, ' ') FROM pg_stats";
+    assert_eq!(round(&mut client).await, 3000.0);
+    assert_eq!(client.one(analyzed).await, "jobs");
+    assert!(client.one("EXPLAIN EXECUTE all_jobs").await.contains("rows=3000"));
+    // The statistics conflict with no DDL, and outlast it.
+    migration.rows("COMMIT; CREATE INDEX ON jobs (id DESC)").await;
+    assert_eq!(estimate(&mut client, "true").await, 3000.0);
+    assert_eq!(estimate(&mut remote, "true").await, 1000.0);
+    other.analyze_changed_tables().await.unwrap();
+    assert_eq!(estimate(&mut remote, "true").await, 3000.0);
+
+    client.rows("DELETE FROM jobs WHERE id <= 700").await;
+    assert_eq!(round(&mut client).await, 3000.0);
+    client.rows("DELETE FROM jobs WHERE id <= 1000").await;
+    assert_eq!(round(&mut client).await, 2000.0);
+    world.advance(Duration::from_secs(1));
+    client.rows("DELETE FROM jobs WHERE id <= 1100; ANALYZE jobs").await;
+    assert_eq!(round(&mut client).await, 1900.0);
 }

@@ -293,6 +293,8 @@ pub struct TableStatistics {
     pub rows: f64,
     /// Distinct values by column id, and the fraction of NULLs.
     pub columns: Vec<(ColumnId, f64, f64)>,
+    /// When they were taken, in wall nanoseconds. 0 if that is not known.
+    pub taken: u64,
     /// The values of some columns.
     pub distributions: Vec<super::Distribution>,
 }

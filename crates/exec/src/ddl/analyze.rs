@@ -11,9 +11,9 @@ use sql::plan::LockWaitPolicy;
 use sql::statement::TableLockMode;
 
 use super::Ddl;
-use super::sample::Sample;
 use crate::api::Severity;
 use crate::error::out_of_memory;
+use crate::sample::Sample;
 
 impl Ddl<'_> {
     /// ANALYZE. Without tables: all tables of the database.
@@ -40,10 +40,11 @@ impl Ddl<'_> {
                 let grown = batch.rows().filter(|row| sample.add(row)).map(Sample::bytes_of).sum();
                 memory.grow(grown).map_err(out_of_memory)?;
             }
-            let mut statistics = sample.statistics(&table);
+            let mut statistics = sample.statistics(&table, self.node.env.clock().wall());
             if !self.node.version.is_active(Version::PLACEMENT) {
-                statistics.distributions.clear();
+                (statistics.taken, statistics.distributions) = Default::default();
             }
+            self.node.changes.reset(table.id);
             self.tx.put_statistics(table.id, statistics)?;
         }
         Ok(())

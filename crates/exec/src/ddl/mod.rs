@@ -27,7 +27,6 @@ mod rewrite;
 mod roles;
 mod routine_dependencies;
 mod routines;
-mod sample;
 mod templates;
 mod temporary;
 mod triggers;

@@ -150,6 +150,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return Box::pin(tree.insert(rows, cx)).await;
         }
+        cx.node.changes.add(self.layout.table.id, rows.len());
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
         let mut seen: HashSet<Key> = HashSet::default();
@@ -227,6 +228,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return tree.delete(row, cx);
         }
+        cx.node.changes.add(self.layout.table.id, 1);
         let mut keys = vec![self.layout.row_key(row)?];
         {
             let eval = cx.eval();
@@ -246,6 +248,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return Box::pin(tree.update(pairs, cx)).await;
         }
+        cx.node.changes.add(self.layout.table.id, pairs.len());
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();

@@ -151,7 +151,7 @@ impl Session {
         let mut fields = fields_of(&query.root);
         fields.truncate(fields.len() - query.cursor_keys().len());
         let bound = Bound {
-            versions: BoundVersions { version: 0, local: 0, present: 0, settings: 0 },
+            versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,
             objects: Default::default(),
             statement: None,

@@ -160,11 +160,13 @@ impl Session {
         match &self.tx {
             Some(tx) => {
                 let present = if tx.in_past { self.node.catalog.latest().version } else { 0 };
-                BoundVersions { version: tx.catalog.version, local: tx.catalog.local, present, settings }
+                let (version, local, analyzed) = (tx.catalog.version, tx.catalog.local, tx.catalog.analyzed);
+                BoundVersions { version, local, present, analyzed, settings }
             }
             None => {
                 let latest = self.node.catalog.latest();
-                BoundVersions { version: latest.version, local: latest.local, present: 0, settings }
+                let (version, local, analyzed) = (latest.version, latest.local, latest.analyzed);
+                BoundVersions { version, local, present: 0, analyzed, settings }
             }
         }
     }

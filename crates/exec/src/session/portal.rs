@@ -105,6 +105,8 @@ pub(super) struct BoundVersions {
     pub local: u64,
     /// In a transaction that reads the past: the version of the catalog that decides about privileges.
     pub present: u64,
+    /// New statistics may lead to another plan.
+    pub analyzed: u64,
     pub settings: u64,
 }
 

@@ -108,6 +108,12 @@ impl Session {
         let Some((key, update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
         let reads =
             query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table)).collect();
+        if let PlanKind::Insert { table, .. }
+        | PlanKind::Update { table, .. }
+        | PlanKind::Delete { table, .. } = &query.root.kind
+        {
+            self.node.changes.add(table.id, 1);
+        }
         Ok(Some(SingleRow { bound, key, update: Arc::new(update), reads }))
     }
 

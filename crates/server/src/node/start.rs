@@ -526,6 +526,10 @@ impl Start {
         self.spawn("dropped-tables", async move {
             stopping.run_until_cancelled(dropped.collect_garbage()).await;
         });
+        let (analyzing, stopping) = (node.clone(), stop.clone());
+        self.spawn("analyze", async move {
+            stopping.run_until_cancelled(analyzing.analyze_in_background()).await;
+        });
         self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
         let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());
         self.spawn("replicas", replicating);

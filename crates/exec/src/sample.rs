@@ -12,7 +12,7 @@ const VALUES_MAX: usize = 300_000;
 /// Larger values are not kept. They count as different from all others.
 const VALUE_BYTES_MAX: usize = 128;
 
-pub(super) struct Sample {
+pub(crate) struct Sample {
     /// `None` stands for a value that is too large.
     rows: Vec<Vec<Option<Datum>>>,
     rows_max: usize,
@@ -48,8 +48,9 @@ impl Sample {
         false
     }
 
-    pub fn statistics(&self, table: &TableDescriptor) -> TableStatistics {
-        let mut statistics = TableStatistics { rows: self.seen as f64, ..TableStatistics::default() };
+    /// `taken` is the time at which the scan began.
+    pub fn statistics(&self, table: &TableDescriptor, taken: u64) -> TableStatistics {
+        let mut statistics = TableStatistics { rows: self.seen as f64, taken, ..TableStatistics::default() };
         for (at, (column, nulls)) in table.columns.iter().zip(&self.nulls).enumerate() {
             let all = self.rows.iter().filter_map(|row| row.get(at));
             let large = all.clone().filter(|value| value.is_none()).count();
