@@ -393,7 +393,7 @@ impl Datum {
     /// # Errors
     /// 54000 for its size, 54001 for its depth.
     #[inline]
-    pub(crate) fn bounded(self) -> Result<Datum> {
+    pub fn bounded(self) -> Result<Datum> {
         match self {
             Datum::Jsonb(_) | Datum::Packed(..) | Datum::Array(_) | Datum::Record(_) => self.check_bounds(),
             plain => Ok(plain),

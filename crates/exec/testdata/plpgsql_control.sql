@@ -2,7 +2,7 @@
 CREATE FUNCTION scopes(n int) RETURNS text LANGUAGE plpgsql AS $$ <<top>> DECLARE a int := n + 1; b CONSTANT int NOT NULL DEFAULT a * 2; m ALIAS FOR $1; BEGIN DECLARE a text := 'inner'; n int := n * 100; BEGIN top.a := top.a + 1; RETURN concat_ws(' ', a, top.a, b, m, n, scopes.n); END; END top $$;
 SELECT scopes(1), scopes(NULL);
 DO $$ DECLARE i int := 2.6; t text := 12; b bool := 'yes'; d date := '2024-02-29'::text; n numeric(4,1) := 1.26; c char(3) := 'a'; r regclass := 'pg_class'; BEGIN RAISE NOTICE '% % % % % "%" %', i, t, b, d, n, c, r; i := '7'::text; b := 0; t := true; RAISE NOTICE '% % %', i, b, t; END $$;
-DO $$ DECLARE v varchar(2); BEGIN v := 'abc'; END $$;
+DO $$ DECLARE v varchar(2); t text := 'abc'; BEGIN v := t; END $$;
 DO $$ DECLARE i int; BEGIN i := now()::date - now()::date || 'x'; END $$;
 DO $$ DECLARE i int NOT NULL := 1; BEGIN i := NULL; END $$;
 DO $$ DECLARE i int NOT NULL := NULL; BEGIN END $$;
@@ -23,6 +23,14 @@ DO $$ DECLARE x text; a int; b text; part int[]; BEGIN FOREACH x IN ARRAY ARRAY[
 DO $$ DECLARE x int; BEGIN FOREACH x IN ARRAY NULL::int[] LOOP END LOOP; END $$;
 DO $$ DECLARE x int; BEGIN FOREACH x IN ARRAY 1 LOOP END LOOP; END $$;
 DO $$ DECLARE x int; BEGIN FOREACH x SLICE 1 IN ARRAY ARRAY[1] LOOP END LOOP; END $$;
+DO $$ DECLARE part int[]; BEGIN FOREACH part SLICE 1 IN ARRAY '[0:1][2:3]={{1,2},{3,4}}'::int[] LOOP RAISE NOTICE '%', part; END LOOP; END $$;
+-- Assignment to a part of a value.
+CREATE TYPE pair AS (tags text[], n int);
+DO $$ DECLARE a int[]; m numeric(3,1)[] := '{{1,2},{3,4}}'; j jsonb; p pair; ps pair[]; r record; BEGIN a[2] := 1.6; a[4] = '7'::text; a[0:1] := '{8,9}'; m[2][1] := 0.26; j['k'][0] := '1'; p.tags[1] := 5; ps[1].n := 3; ps[1].tags[2] := 'b'; SELECT p AS inner_one INTO r; r.inner_one.n := 4; RAISE NOTICE '% % % % % %', a, m, j, p, ps, r; END $$;
+DO $$ DECLARE a int[]; i int; BEGIN a[i] := 1; END $$;
+CREATE DOMAIN positive AS int NOT NULL CHECK (VALUE > 0);
+DO $$ DECLARE p positive; BEGIN END $$;
+DO $$ DECLARE p positive := 1; BEGIN p := p - 1; END $$;
 CREATE FUNCTION factorial_of(n int) RETURNS numeric LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN IF n <= 1 THEN RETURN 1; END IF; RETURN n * factorial_of(n - 1); END $$;
 SELECT factorial_of(25);
 CREATE FUNCTION endless(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN endless(n + 1); END $$;

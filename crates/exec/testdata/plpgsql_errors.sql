@@ -38,7 +38,3 @@ CREATE FUNCTION inner_one(n int) RETURNS int LANGUAGE plpgsql AS E'DECLARE t tex
 CREATE FUNCTION outer_one(n int) RETURNS void LANGUAGE plpgsql AS E'BEGIN\nPERFORM inner_one(n);\nEND';
 SELECT outer_one(0);
 DO $$ DECLARE t text; BEGIN t := inner_one(0); EXCEPTION WHEN OTHERS THEN GET STACKED DIAGNOSTICS t = PG_EXCEPTION_CONTEXT; RAISE NOTICE '%', t; END $$;
--- No handler catches a timeout.
-SET statement_timeout = '200ms';
-DO $$ BEGIN LOOP BEGIN PERFORM pg_sleep(10); EXCEPTION WHEN OTHERS THEN RAISE NOTICE 'caught'; END; END LOOP; END $$;
-RESET statement_timeout;

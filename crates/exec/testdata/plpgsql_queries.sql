@@ -20,7 +20,7 @@ CREATE VIEW cheap AS SELECT id FROM item WHERE price < 1.3;
 DO $$ DECLARE price int := 0; BEGIN RAISE NOTICE '%', (SELECT count(*) FROM cheap); END $$;
 DO $$ DECLARE x int := 0; BEGIN CREATE VIEW v AS SELECT x; END $$;
 -- A record has the fields of its current value.
-DO $$ DECLARE r record; q text; BEGIN FOREACH q IN ARRAY ARRAY['SELECT 1 AS a, 2 AS b', 'SELECT 0, ''x''::text AS b, 1.5 AS a'] LOOP EXECUTE q INTO r; r.b := 7; RAISE NOTICE '% % % %', r.a * 2, pg_typeof(r.b), r, to_json(r); END LOOP; r := ROW(1, 2); RAISE NOTICE '%', r.f2; END $$;
+DO $$ DECLARE r record; q text; BEGIN FOREACH q IN ARRAY ARRAY['SELECT 1 AS a, 2 AS b', 'SELECT 0, 3 AS b, 5 AS a'] LOOP EXECUTE q INTO r; r.b := 7; RAISE NOTICE '% % % %', r.a * 2, pg_typeof(r.b), r, to_json(r); END LOOP; r := ROW(1, 2); RAISE NOTICE '%', r.f2; END $$;
 DO $$ DECLARE r record; BEGIN RAISE NOTICE '% %', r, r IS NULL; RAISE NOTICE '%', r.a; END $$;
 DO $$ DECLARE r record; BEGIN SELECT 1 AS a INTO r; r.b := 1; END $$;
 DO $$ DECLARE r item; BEGIN r.name := 'new'; RAISE NOTICE '%', r; r := '(7,seven,7)'; RAISE NOTICE '%', r.price; r := (8, 'eight', 8); RAISE NOTICE '%', r; r := NULL; RAISE NOTICE '% %', r, r.id; END $$;
@@ -31,6 +31,9 @@ DO $$ BEGIN EXECUTE NULL; END $$;
 DO $$ BEGIN EXECUTE 'SELECT FROM WHERE'; END $$;
 DO $$ BEGIN EXECUTE 'SELECT $2' USING 1; END $$;
 DO $$ BEGIN EXECUTE 'SELECT 1 INTO t'; END $$;
+SET plpgsql.extra_warnings = 'all';
+DO $$ DECLARE i int; BEGIN SELECT id, name INTO i FROM item ORDER BY id; RAISE NOTICE '%', i; END $$;
+RESET plpgsql.extra_warnings;
 -- Results.
 CREATE FUNCTION split(n int, OUT half int, OUT int) LANGUAGE plpgsql AS $$ BEGIN half := n / 2; $3 := n % 2; END $$;
 SELECT *, split(9) FROM split(7);

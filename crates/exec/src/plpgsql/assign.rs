@@ -49,7 +49,8 @@ impl Interpreter<'_, '_> {
             (Some(composite), _) => composite.value(fields),
             (None, Datum::Record(row)) => Datum::named_record(fields, row.types.clone(), row.names.clone()),
             (None, _) => Datum::Null,
-        };
+        }
+        .bounded()?;
         // The variable may be of a domain over the composite type.
         match self.program.variables[id].ty.domain() {
             Some(_) => self.assign_variable(id, record).await,
@@ -85,6 +86,15 @@ impl Interpreter<'_, '_> {
         columns: &Columns,
         row: Option<Vec<Datum>>,
     ) -> Result<()> {
+        let width = match targets {
+            Targets::List(list) => Some(list.len()),
+            Targets::Record(id) => {
+                self.program.variables[*id].ty.ty.composite().map(|row| row.fields().len())
+            }
+        };
+        if let (Some(row), Some(width)) = (&row, width) {
+            self.check_width(row.len(), width)?;
+        }
         let row = row.unwrap_or_else(|| vec![Datum::Null; columns.types.len()]);
         match targets {
             Targets::List(list) => {
@@ -100,7 +110,9 @@ impl Interpreter<'_, '_> {
                 let ty = self.program.variables[*id].ty;
                 let datum = match ty.ty.composite() {
                     Some(_) => self.convert_fields(row, &columns.types, ty.ty).await?,
-                    None => Datum::named_record(row, columns.types.clone(), columns.names.clone()),
+                    None => {
+                        Datum::named_record(row, columns.types.clone(), columns.names.clone()).bounded()?
+                    }
                 };
                 self.assign_variable(*id, Value { datum, ty: ty.ty }).await
             }

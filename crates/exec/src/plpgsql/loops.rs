@@ -1,6 +1,7 @@
 //! LOOP, WHILE, FOR and FOREACH. Each round checks for cancellation.
 
 use datum::error::sqlstate;
+use datum::value::Array;
 use datum::{Datum, Error, Result, Type};
 use sql::plpgsql::{Iteration, Loop, Sql, Targets, VariableId};
 use sql::statement::FetchDirection;
@@ -106,6 +107,13 @@ impl Interpreter<'_, '_> {
         Ok(left.unwrap_or(Flow::Next))
     }
 
+    /// Before a statement that may end the transaction: the loops that are under way must go on after it.
+    pub(super) fn hold_loop_cursors(&mut self) {
+        for name in &self.loop_cursors {
+            self.frame.hold_cursor(name);
+        }
+    }
+
     /// Runs the body for each row of a cursor, and closes the cursor.
     async fn over_cursor(
         &mut self,
@@ -114,8 +122,9 @@ impl Interpreter<'_, '_> {
         name: &str,
         rows: i64,
     ) -> Result<Flow> {
-        self.frame.hold_cursor(name);
+        self.loop_cursors.push(name.to_owned());
         let flow = self.over_rows(repeated, targets, name, rows).await;
+        self.loop_cursors.pop();
         if self.frame.has_cursor(name) {
             self.frame.close_cursor(name)?;
         }
@@ -169,9 +178,10 @@ impl Interpreter<'_, '_> {
                 )));
             }
         };
-        let dimensions = usize::from(!array.items.is_empty());
-        if slice > dimensions {
-            let message = format!("slice dimension ({slice}) is out of the valid range 0..{dimensions}");
+        let dimensions = array.dimensions();
+        if slice > dimensions.len() {
+            let message =
+                format!("slice dimension ({slice}) is out of the valid range 0..{}", dimensions.len());
             return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, message));
         }
         match (slice > 0, self.is_array_variable(targets)?) {
@@ -181,13 +191,18 @@ impl Interpreter<'_, '_> {
             (false, true) => return Err(mismatch("FOREACH loop variable must not be of an array type")),
             _ => {}
         }
-        let (items, ty) = match slice {
-            0 => (array.items.clone(), element),
-            _ => (vec![value.datum.clone()], value.ty),
-        };
+        let inner = &dimensions[dimensions.len() - slice..];
         let mut left = None;
-        for datum in items {
-            self.assign_element(targets, Value { datum, ty }).await?;
+        for items in array.items.chunks(inner.iter().map(|dimension| dimension.len).product::<usize>().max(1))
+        {
+            let part = match items {
+                [item] if slice == 0 => Value { datum: item.clone(), ty: element },
+                _ => Value {
+                    datum: Datum::Array(Array::shaped(element, inner, items.to_vec()).into()),
+                    ty: value.ty,
+                },
+            };
+            self.assign_element(targets, part).await?;
             left = self.round(repeated).await?;
             if left.is_some() {
                 break;

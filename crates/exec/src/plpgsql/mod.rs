@@ -9,6 +9,7 @@
 
 mod assign;
 mod call_stack;
+mod checks;
 mod cursors;
 mod errors;
 mod loops;
@@ -28,7 +29,9 @@ use sql::plpgsql::{Header, Parameter, Program};
 
 pub(crate) use self::call_stack::CallStack;
 use self::call_stack::{Entered, Place};
+use self::checks::Check;
 use self::queries::Plan;
+use crate::api::Severity;
 use crate::routines::{Invocation, TriggerData};
 use crate::session::{Frame, StatementSession};
 
@@ -53,6 +56,7 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
         plans: &code.plans,
         variables,
         place: Place::Outside,
+        loop_cursors: Vec::new(),
         row_count: 0,
         handled: None,
         has_context: false,
@@ -74,7 +78,19 @@ pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) 
     };
     let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();
     let trigger_row = (routine.returns == RoutineType::Trigger).then_some(Type::Record);
-    parse(routine, &types, example(routine.returns), trigger_row, session).map(drop)
+    let program = parse(routine, &types, example(routine.returns), trigger_row, session)?;
+    let Some(check) = Check::named("shadowed_variables", session) else { return Ok(()) };
+    for (name, position) in &program.shadowing {
+        let message = format!("variable \"{name}\" shadows a previously defined variable");
+        let position = routine.body.get(..*position).map_or(0, |before| before.chars().count()) + 1;
+        let finding =
+            Error::new(datum::error::sqlstate::DUPLICATE_ALIAS, message).at(position).in_query(&routine.body);
+        match check {
+            Check::Fails => return Err(finding),
+            Check::Warns => session.shared.notice(Severity::Warning, finding),
+        }
+    }
+    Ok(())
 }
 
 /// One call of a routine.
@@ -88,6 +104,8 @@ struct Interpreter<'a, 'f> {
     /// What runs now. After an error: what has failed.
     place: Place,
     stack: Entered,
+    /// The cursors of the FOR loops that are under way.
+    loop_cursors: Vec<String>,
     /// ROW_COUNT
     row_count: u64,
     /// The error whose handler runs.

@@ -9,6 +9,7 @@ use sql::{Parsed, StatementKind};
 
 use super::assign::Columns;
 use super::call_stack::sql_line;
+use super::checks::Check;
 use super::variables::{Inputs, Lookup, Using};
 use super::{Interpreter, Value};
 use crate::session::{Outcome, Planned};
@@ -19,6 +20,8 @@ pub(super) struct Plan {
     inputs: Inputs,
     /// It is an expression that calls a routine.
     calls: bool,
+    /// The check `too_many_rows`. A change of the settings makes a new plan.
+    too_many_rows: Option<Check>,
 }
 
 /// A statement with the values of its parameters.
@@ -116,21 +119,33 @@ impl Interpreter<'_, '_> {
         let planned = planned.map_err(|error| in_sql(error, sql.form, &sql.parsed))?;
         let calls =
             planned.expression().is_some_and(|expr| expr.any(&|e| datum::routine::called(e).is_some()));
-        let plan = Arc::new(Plan { planned, inputs: lookup.inputs.into_inner(), calls });
+        let inputs = lookup.inputs.into_inner();
+        let too_many_rows = match sql.form {
+            Form::Statement => Check::named("too_many_rows", &self.frame.session()),
+            _ => None,
+        };
+        let plan = Arc::new(Plan { planned, inputs, calls, too_many_rows });
         *self.plans[sql.id].lock() = Some(plan.clone());
         Ok(plan)
     }
 
     async fn run_plan(&mut self, sql: &Sql, plan: &Plan, max_rows: u64) -> Result<Outcome> {
-        self.stack.publish(self.place, Some((sql.form, &sql.parsed)));
+        self.before_statement(sql.form, &sql.parsed);
         let outcome =
             Box::pin(self.frame.run(&plan.planned, plan.inputs.values(&self.variables), max_rows)).await;
         outcome.map_err(|error| in_sql(error, sql.form, &sql.parsed))
     }
 
+    fn before_statement(&mut self, form: Form, parsed: &Parsed) {
+        self.stack.publish(self.place, Some((form, parsed)));
+        if matches!(parsed.kind().command_tag(), "CALL" | "DO") {
+            self.hold_loop_cursors();
+        }
+    }
+
     /// Runs a statement to its end.
     pub(super) async fn run(&mut self, ready: &Ready) -> Result<Outcome> {
-        self.stack.publish(self.place, Some((Form::Statement, &ready.parsed)));
+        self.before_statement(Form::Statement, &ready.parsed);
         let outcome = Box::pin(self.frame.run(&ready.planned, ready.params.clone(), u64::MAX)).await;
         outcome.map_err(|error| in_sql(error, Form::Statement, &ready.parsed))
     }
@@ -150,7 +165,8 @@ impl Interpreter<'_, '_> {
         let kind = plan.planned.kind();
         let writes = matches!(kind, Insert | Update | Delete | Merge);
         let wants_one = writes || into.is_some_and(|into| into.is_strict);
-        let outcome = self.run_plan(sql, &plan, 1 + u64::from(wants_one)).await?;
+        let check = if wants_one { Some(Check::Fails) } else { plan.too_many_rows };
+        let outcome = self.run_plan(sql, &plan, 1 + u64::from(check.is_some())).await?;
         self.row_count = outcome.count;
         if writes || kind == Select {
             self.set_found(outcome.count > 0);
@@ -163,7 +179,7 @@ impl Interpreter<'_, '_> {
             let hint = "If you want to discard the results of a SELECT, use PERFORM instead.";
             return Err(if kind == Select { error.hint(hint) } else { error });
         };
-        if let Some(mut error) = wrong_row_count(&outcome, into.is_strict, wants_one) {
+        if let Some(mut error) = wrong_row_count(&outcome, into.is_strict, check.is_some()) {
             if outcome.count > 0 {
                 error = error.hint("Make sure the query returns a single row, or use LIMIT 1.");
             }
@@ -171,7 +187,8 @@ impl Interpreter<'_, '_> {
             ids.sort_unstable();
             let named = |id: usize| (self.program.variables[id].name.to_string(), self.variables[id].clone());
             let params = ids.into_iter().map(named).collect();
-            return Err(self.with_parameters(error, params));
+            let error = self.with_parameters(error, params);
+            self.report(check.unwrap_or(Check::Fails), error)?;
         }
         self.assign_first_row(into, outcome).await
     }
@@ -179,6 +196,11 @@ impl Interpreter<'_, '_> {
     /// EXECUTE. Its text can have several statements, and the last one gives the result.
     pub(super) async fn execute(&mut self, dynamic: &Dynamic, into: Option<&IntoClause>) -> Result<()> {
         let (statements, using) = self.dynamic_statements(dynamic).await?;
+        if statements.last().is_some_and(sql::plpgsql::is_select_into) {
+            let message = "EXECUTE of SELECT ... INTO is not implemented";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
+                .hint("You might want to use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead."));
+        }
         let mut outcome = Outcome { columns: None, rows: Vec::new(), count: 0 };
         for parsed in statements {
             let ready = self.bind_dynamic(parsed, &using).await?;
@@ -247,7 +269,7 @@ impl Interpreter<'_, '_> {
         for sql in &dynamic.using {
             using.push(self.eval(sql).await?);
         }
-        Ok((sql::plpgsql::parse_dynamic(&text).map_err(|error| error.in_query(&text))?, using))
+        Ok((sql::parse(&text).map_err(|error| error.in_query(&text))?, using))
     }
 
     async fn bind_dynamic(&mut self, parsed: Parsed, using: &[Value]) -> Result<Ready> {

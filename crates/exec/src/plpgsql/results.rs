@@ -82,8 +82,14 @@ impl Interpreter<'_, '_> {
         let ready = self.query(query).await?;
         let failed = |error| in_sql(error, Form::Statement, &ready.parsed);
         let Some(columns) = ready.planned.columns().map(Columns::of) else {
-            let message = format!("{} query does not return tuples", ready.planned.kind().command_tag());
-            return Err(failed(Error::new(sqlstate::SYNTAX_ERROR, message.replace(" 0 ", " "))));
+            let tag = match sql::plpgsql::is_select_into(&ready.parsed) {
+                true => "SELECT INTO",
+                false => ready.planned.kind().command_tag().trim_end_matches(" 0"),
+            };
+            return Err(failed(Error::new(
+                sqlstate::SYNTAX_ERROR,
+                format!("{tag} query does not return tuples"),
+            )));
         };
         let (expected, scalar) = (self.expected(), self.result_type());
         let wanted = match &expected {

@@ -5,6 +5,8 @@ use datum::{Datum, Error, Result, Type};
 use sql::plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
 
 use super::call_stack::Place;
+use super::queries::in_sql;
+use super::variables::find_field;
 use super::{Interpreter, Value};
 use crate::routines::Deep;
 
@@ -46,6 +48,11 @@ impl Interpreter<'_, '_> {
     async fn statement(&mut self, action: &Action) -> Result<Flow> {
         match action {
             Action::Assign(target, sql) => {
+                if let Some(field) = &target.field {
+                    let id = target.variable;
+                    find_field(&self.program.variables[id].name, &self.variables[id], field)
+                        .map_err(|error| in_sql(error, sql.form, &sql.parsed))?;
+                }
                 let value = self.eval(sql).await?;
                 self.assign(target, value).await?;
             }
@@ -101,7 +108,8 @@ impl Interpreter<'_, '_> {
                 self.frame.close_cursor(&name)?;
             }
             Action::EndTransaction { commit, chain } => {
-                Box::pin(self.frame.end_transaction(*commit, *chain)).await?
+                self.hold_loop_cursors();
+                Box::pin(self.frame.end_transaction(*commit, *chain)).await?;
             }
         }
         Ok(Flow::Next)

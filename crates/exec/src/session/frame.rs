@@ -33,6 +33,8 @@ use crate::routines::Invocation;
 const DEPTH_MAX: u32 = 1000;
 /// Notices wait in memory until the client's statement ends. Further ones are dropped.
 const NOTICES_MAX: usize = 100_000;
+/// Most open cursors. No memory account knows them, and a loop could open them without end.
+const CURSORS_MAX: usize = 10_000;
 /// The name of the savepoints of subtransactions. No statement can name it.
 const UNNAMED: &str = "";
 const INVALID_TRANSACTION_TERMINATION: &str = "2D000";
@@ -327,6 +329,10 @@ impl<'a> Frame<'a> {
             return Err(Error::new("42P11", format!("cannot open {tag} query as cursor")));
         }
         self.session.check_name_is_free(name)?;
+        if self.session.portals.len() >= CURSORS_MAX {
+            let message = format!("a routine cannot open more than {CURSORS_MAX} cursors at a time");
+            return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, message));
+        }
         let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
         let opened = self.open(planned, &mut portal).await;
         self.session.audit_in_routine(&planned.prepared, opened.as_ref().err());

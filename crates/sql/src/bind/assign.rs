@@ -52,7 +52,7 @@ impl Binder<'_> {
     }
 
     /// The type of a part, and the name of the last field on the way to it.
-    fn part_type<'n>(
+    pub(super) fn part_type<'n>(
         &self,
         mut ty: ColumnType,
         mut name: &'n str,

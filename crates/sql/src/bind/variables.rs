@@ -6,10 +6,11 @@
 use std::borrow::Cow;
 
 use datum::error::sqlstate;
-use datum::{Error, Expr, Result};
+use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::Binder;
-use crate::parse::ast::{self, ExprKind, Name, Pos};
+use super::coerce::{Coercion, can_coerce};
+use crate::parse::ast::{self, ExprKind, Indirection, Name, Pos};
 
 /// Which one is meant if a name matches both a variable and a column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,6 +41,12 @@ impl<'a> Binder<'a> {
         self.variables.filter(|_| !self.levels.iter().any(|level| level.opaque))
     }
 
+    /// The variable of this name, in a place where no column can be meant.
+    pub(crate) fn variable_named(&self, name: &[Name]) -> Result<Option<Expr>> {
+        let parts: Vec<&str> = name.iter().map(|part| part.text.as_str()).collect();
+        self.visible_variables().map_or(Ok(None), |variables| variables.lookup(&parts))
+    }
+
     /// The variable that a column reference or `name.*` means. `None` if it means a column or a table, or nothing.
     pub(crate) fn variable(&mut self, name: &[Name], is_star: bool, pos: Pos) -> Result<Option<Expr>> {
         let Some(variables) = self.visible_variables() else { return Ok(None) };
@@ -48,7 +55,7 @@ impl<'a> Binder<'a> {
             Ok(Some(value)) if is_star && !is_row(self, &value) => return Ok(None),
             Ok(Some(value)) => Ok(value),
             Ok(None) => return Ok(None),
-            Err(error) => Err(error.at(pos as usize)),
+            Err(error) => Err(error),
         };
         if variables.conflict() == VariableConflict::UseVariable && found.is_ok() {
             return found.map(Some);
@@ -91,8 +98,33 @@ impl<'a> Binder<'a> {
     }
 
     /// The value of a variable after an assignment to an element or a field of it.
-    pub(crate) fn variable_with_part(&mut self, part: &ast::Expr, _value: &ast::Expr) -> Result<Expr> {
-        Err(Error::unsupported("assignment to a part of a value").at(part.pos as usize))
+    pub(crate) fn variable_with_part(&mut self, part: &ast::Expr, value: &ast::Expr) -> Result<Expr> {
+        let (mut base, mut path) = (part, Vec::new());
+        let name = loop {
+            let (inner, step) = match &base.kind {
+                ExprKind::Subscript(inner, subscripts) => {
+                    (inner, Indirection::Subscripts(subscripts.clone()))
+                }
+                ExprKind::Field(inner, field) => (inner, Indirection::Field(field.clone())),
+                ExprKind::Column(name) => break name,
+                _ => return Err(Error::internal("an assignment has no variable")),
+            };
+            base = inner;
+            path.push(step);
+        };
+        path.reverse();
+        let whole =
+            self.variable_named(name)?.ok_or_else(|| Error::internal("an assignment has no variable"))?;
+        let (ty, name) = (ColumnType::plain(whole.ty()), name.last().map_or("", |last| last.text.as_str()));
+        let (to, _) = self.part_type(ty, name, &path, part.pos)?;
+        let mut bound = self.expr(value)?;
+        // Without an assignment cast, PL/pgSQL converts through text.
+        if !can_coerce(bound.ty(), to.ty, Coercion::Assignment) {
+            for to in [Type::Text, to.ty] {
+                bound = Expr::Cast { expr: Box::new(bound), to: to.into(), explicit: false };
+            }
+        }
+        self.assign_part(whole, ty, name, &path, bound, value.pos)
     }
 
     /// One reference for each field, if the expression is `name.*` or `(name).*` of a record variable.
@@ -146,5 +178,5 @@ impl<'a> Binder<'a> {
 }
 
 fn is_row(binder: &Binder<'_>, value: &Expr) -> bool {
-    value.ty() == datum::Type::Record || binder.fields_of(value).is_some()
+    value.ty() == Type::Record || binder.fields_of(value).is_some()
 }

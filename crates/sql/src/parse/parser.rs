@@ -19,6 +19,8 @@ pub(crate) struct Parser<'a> {
     /// is a sum in a sum. The depth is limited because all code that walks a tree recurses, `drop` included.
     pub(crate) height: u32,
     pub(crate) max_param: u32,
+    /// `$0` is a name: that of the result variable of PL/pgSQL.
+    pub(crate) has_result_variable: bool,
     /// The first AS OF SYSTEM TIME behind a FROM of the statement.
     pub(crate) system_time: Option<super::system_time::Clause>,
     /// The index of the closing parenthesis for each opening one. Computed when it is first needed.
@@ -36,6 +38,7 @@ impl<'a> Parser<'a> {
             depth: 0,
             height: 0,
             max_param: 0,
+            has_result_variable: false,
             system_time: None,
             closing: Default::default(),
             skip: 0,

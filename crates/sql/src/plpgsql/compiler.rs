@@ -33,6 +33,7 @@ pub(super) struct Compiler<'a> {
     pub names: Names,
     pub scope: Scope,
     pub sql_count: usize,
+    pub shadowing: Vec<(SmolStr, usize)>,
     /// The number of statements that are open.
     pub depth: u32,
     line_ends: Vec<usize>,
@@ -54,6 +55,7 @@ impl<'a> Compiler<'a> {
             names: Names::default(),
             scope: Scope::default(),
             sql_count: 0,
+            shadowing: Vec::new(),
             depth: 0,
             line_ends: body.match_indices('\n').map(|(at, _)| at).collect(),
             found: 0,
@@ -91,6 +93,7 @@ impl<'a> Compiler<'a> {
             conflict: self.conflict,
             prints_strict_params: self.prints_strict_params,
             sql_count: self.sql_count,
+            shadowing: self.shadowing,
             names: self.names,
         }
     }

@@ -70,6 +70,9 @@ impl Compiler<'_> {
             self.p.i = start;
             return Err(self.near("duplicate declaration"));
         }
+        if self.find(std::slice::from_ref(&name)).is_some() {
+            self.shadowing.push((name.text.clone(), name.pos as usize));
+        }
         Ok(name)
     }
 

@@ -1,6 +1,6 @@
 //! SQL inside of a routine: finds where an expression or a statement ends, and parses it on its own.
 
-use datum::{Error, Result};
+use datum::Result;
 
 use super::compiler::{Compiler, syntax};
 use super::program::*;
@@ -10,18 +10,10 @@ use crate::parse::lexer::{Tok, Token};
 use crate::parse::parser::Parser;
 use crate::parse::{Parsed, leftmost, system_time};
 
-/// Parses the text of EXECUTE, which may have several statements.
-///
-/// # Errors
-/// As [`crate::parse()`]. 0A000 for SELECT … INTO.
-pub fn parse_dynamic(text: &str) -> Result<Vec<Parsed>> {
-    let statements = crate::parse(text)?;
-    if statements.last().is_some_and(|last| has_into(&last.statement)) {
-        let message = "EXECUTE of SELECT ... INTO is not implemented";
-        return Err(Error::new(datum::error::sqlstate::FEATURE_NOT_SUPPORTED, message)
-            .hint("You might want to use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead."));
-    }
-    Ok(statements)
+/// Whether a statement is SELECT … INTO, which creates a table.
+pub fn is_select_into(parsed: &Parsed) -> bool {
+    let ast::Statement::Query(query) = &*parsed.statement else { return false };
+    leftmost(&query.body).is_some_and(|select| select.into.is_some())
 }
 
 impl<'a> Compiler<'a> {
@@ -168,6 +160,7 @@ impl<'a> Compiler<'a> {
         read: impl FnOnce(&mut Parser<'_>) -> Result<ast::Statement>,
     ) -> Result<Sql> {
         let parsed = Parser::new(text).and_then(|mut p| {
+            p.has_result_variable = true;
             let statement = read(&mut p)?;
             if let Some(clause) = p.system_time.take() {
                 system_time::check(&statement, clause)?;
@@ -248,8 +241,4 @@ fn assignment_to_part(p: &mut Parser<'_>, name_tokens: usize) -> Result<ast::Sta
 fn first_item(statement: &ast::Statement) -> Option<&ast::Expr> {
     let ast::Statement::Query(query) = statement else { return None };
     leftmost(&query.body)?.items.first().map(|item| &item.expr)
-}
-
-fn has_into(statement: &ast::Statement) -> bool {
-    matches!(statement, ast::Statement::Query(query) if leftmost(&query.body).is_some_and(|s| s.into.is_some()))
 }

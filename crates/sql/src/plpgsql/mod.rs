@@ -22,7 +22,7 @@ use catalog::CatalogView;
 use datum::{ColumnType, Error, Result, Type};
 
 use self::compiler::Compiler;
-pub use self::embedded::parse_dynamic;
+pub use self::embedded::is_select_into;
 pub use self::names::Scope;
 pub use self::program::*;
 use crate::BindContext;

@@ -30,6 +30,8 @@ pub struct Program {
     pub conflict: VariableConflict,
     /// `#print_strict_params`
     pub prints_strict_params: bool,
+    /// The declarations that hide an outer variable: the name, and its position in bytes.
+    pub shadowing: Vec<(SmolStr, usize)>,
     /// The number of [`Sql`] pieces.
     pub sql_count: usize,
     pub(super) names: Names,

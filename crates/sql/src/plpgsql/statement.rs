@@ -32,10 +32,11 @@ impl Compiler<'_> {
         Ok(list)
     }
 
-    /// Whether a name and `:=`, `=` or `[` follow. Most key words can be names of variables.
+    /// Whether a name and `:=`, `=`, `[` or more fields follow. Most key words can be names of variables.
     fn is_assignment(&mut self) -> Result<bool> {
         let start = self.p.i;
-        let found = !self.path()?.is_empty() && (self.p.is_punct(b'[') || self.eat_assign());
+        let found =
+            !self.path()?.is_empty() && (self.p.is_punct(b'[') || self.p.is_punct(b'.') || self.eat_assign());
         self.p.i = start;
         Ok(found)
     }

@@ -45,6 +45,9 @@ impl Parser<'_> {
                         self.max_param = self.max_param.max(n);
                         Ok(expr(ExprKind::Param(n), pos))
                     }
+                    Some(_) if self.has_result_variable => {
+                        Ok(expr(ExprKind::Column(vec![Name { text: "$0".into(), pos }]), pos))
+                    }
                     _ => Err(Error::new(
                         sqlstate::UNDEFINED_PARAMETER,
                         format!("there is no parameter {}", self.text(t)),
