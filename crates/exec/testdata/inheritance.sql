@@ -3,7 +3,7 @@ CREATE TABLE city (id serial PRIMARY KEY, name text NOT NULL, people int CHECK (
 CREATE TABLE port (name text, depth int DEFAULT 10);
 CREATE TABLE capital (state text, double int GENERATED ALWAYS AS (people * 2) STORED) INHERITS (city);
 CREATE TABLE both_kinds (people int, PRIMARY KEY (name)) INHERITS (capital, port);
-CREATE TABLE bad (people text) INHERITS (city);
+CREATE TABLE bad () INHERITS (city, city);
 INSERT INTO city (name, people) VALUES ('a', 1);
 INSERT INTO capital (name, people, state) VALUES ('?', 2, 'x');
 INSERT INTO both_kinds (name, people) VALUES ('c', 3);

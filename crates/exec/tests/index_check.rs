@@ -135,3 +135,23 @@ async fn many_problems_are_counted_and_not_kept() {
     let check = world.node.check_indexes(table.id, 0).await.unwrap();
     assert_eq!((check.rows, check.count, check.problems.len()), (303, 300, 100));
 }
+
+#[tokio::test]
+async fn an_inverted_index_is_compared_term_by_term() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    for statement in [
+        "CREATE TABLE t (id numeric PRIMARY KEY, tags text[], body jsonb)",
+        "CREATE INDEX by_terms ON t USING gin (tags, body)",
+        "INSERT INTO t VALUES (1, '{a,b}', '{\"k\": [1, 2]}'), (2, '{b}', NULL)",
+        "UPDATE t SET id = 3 - id",
+        "UPDATE t SET id = id + 0.0, body = '{}' WHERE id = 2",
+    ] {
+        client.rows(statement).await;
+    }
+    assert_eq!(problems(&world).await, Vec::<String>::new());
+    run_without(&world, 1, "UPDATE t SET tags = '{c,d}' WHERE id = 1").await;
+    let found = problems(&world).await;
+    let count = |kind: &str| found.iter().filter(|problem| problem.starts_with(kind)).count();
+    assert_eq!((count("by_terms: missing entry"), count("by_terms: dangling entry"), found.len()), (2, 1, 3));
+}

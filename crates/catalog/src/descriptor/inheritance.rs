@@ -27,7 +27,7 @@ pub struct Inheritance {
     pub inherited_checks: Vec<DescriptorId>,
     /// CHECK constraints with NO INHERIT.
     pub private_checks: Vec<DescriptorId>,
-    /// Indexes and foreign keys of a partition that belong to one of the parent: their OID, and that of the parent's.
+    /// The indexes, foreign keys and triggers that copy one of the partition's parent: their OID, and the parent's.
     pub links: Vec<(DescriptorId, DescriptorId)>,
 }
 
@@ -114,6 +114,7 @@ impl TableDescriptor {
         tree.checks.clear();
         tree.foreign_keys.clear();
         tree.referenced_by.clear();
+        tree.triggers.list.retain(|trigger| !trigger.for_each_row);
         Arc::new(tree)
     }
 

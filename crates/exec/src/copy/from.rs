@@ -100,7 +100,7 @@ impl Session {
             }
             let mut cx = Cx::new(&mut *tx, &mut copy.state, node);
             let settings = cx.session().format.clone();
-            if let Some(operation) = triggered(&copy.copy) {
+            if let Some(operation) = triggered(&copy.copy, &cx) {
                 erased(operation.before_statement(&mut cx)).await?;
             }
             loop {
@@ -128,7 +128,7 @@ impl Session {
                 let texts = std::mem::take(&mut copy.texts);
                 let lines = copy.lines;
                 copy.rows += write(&copy.copy, batch, &texts, lines, &mut cx).await?;
-                if let Some(operation) = triggered(&copy.copy) {
+                if let Some(operation) = triggered(&copy.copy, &cx) {
                     erased(operation.after_statement(&mut cx)).await?;
                 }
                 foreign_keys::finish(&mut cx).await?;
@@ -243,10 +243,14 @@ fn values(
 }
 
 /// The operation of a COPY into a table or view that has triggers for it.
-fn triggered(copy: &Copy) -> Option<Operation<'_>> {
+fn triggered<'c>(copy: &'c Copy, cx: &Cx<'_>) -> Option<Operation<'c>> {
     let CopyWhat::From { table, .. } = &copy.what else { return None };
     let event = catalog::TriggerEvent::Insert;
-    let has_triggers = table.triggers.list.iter().any(|trigger| trigger.events.contains(&event));
+    let fires = |table: &Arc<catalog::TableDescriptor>| {
+        table.triggers.list.iter().any(|trigger| trigger.events.contains(&event))
+    };
+    let has_triggers = fires(table)
+        || (table.is_tree() && cx.session().catalog.snapshot.with_descendants(table.id).iter().any(fires));
     has_triggers.then_some(Operation { table, event, assigned: &[] })
 }
 
@@ -269,7 +273,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
         return Ok(0);
     }
     let first_line = last_line.saturating_sub(batch.len() as u64 - 1);
-    if triggered(copy).is_some() {
+    if triggered(copy, cx).is_some() {
         let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
         for (i, line) in batch.rows().enumerate() {
             let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {

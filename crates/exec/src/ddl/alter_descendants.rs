@@ -66,6 +66,7 @@ impl Ddl<'_> {
                 | A::DropConstraint { .. }
                 | A::RenameConstraint { .. }
                 | A::ValidateConstraint(_)
+                | A::EnableTriggers(..)
         );
         if !recurses {
             return self.alter_action(change.bound, change.action).await;
@@ -286,6 +287,10 @@ impl Ddl<'_> {
                         table.name
                     )));
                 }
+                Some(_)
+                    if change.below.iter().any(|above| {
+                        table.inheritance.parents.contains(&above.id) && above.column_named(name).is_some()
+                    }) => {}
                 Some(_) => self.notice(
                     sqlstate::SUCCESSFUL_COMPLETION,
                     format!("merging definition of column \"{name}\" for child \"{}\"", table.name),
@@ -444,6 +449,16 @@ fn for_descendant(change: &Change<'_>, table: &TableDescriptor) -> Option<AlterA
         AlterAction::SetType { using, .. } => {
             let place = |at: u32| table.column_named(&change.bound.columns.get(at as usize)?.name);
             *using = using.remap_columns(&|at| place(at).map_or(u32::MAX, |at| at as u32));
+        }
+        AlterAction::EnableTriggers(which, _) => {
+            let is_copy = |name| {
+                table.triggers.named(name).is_some_and(|own| table.inheritance.parent_of(own.oid).is_some())
+            };
+            if !table.is_partition()
+                || matches!(&*which, sql::statement::Triggers::Named(name) if !is_copy(name))
+            {
+                return None;
+            }
         }
         AlterAction::ValidateConstraint(name) => {
             let is_shared = shared_checks(&change.table).any(|check| check.name == *name);

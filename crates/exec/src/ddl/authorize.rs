@@ -103,7 +103,7 @@ impl Rules<'_> {
                 rights.require_owner(alter.table.id)?;
                 alter.actions.iter().try_for_each(|action| self.alter_table(&alter.table, action))
             }
-            S::Refresh(refresh) => rights.require_owner(refresh.view.id),
+
             S::CreateIndex(create) => self.change_index(&create.table),
             S::RenameIndex { table, .. } => self.change_index(table),
             S::Policy(policy) => rights.require_owner(policy.table),

@@ -46,7 +46,7 @@ impl Ddl<'_> {
     /// Makes a new table the child of its parents.
     pub(super) async fn join_parents(&mut self, id: DescriptorId, new: &NewInheritance) -> Result<()> {
         for notice in &new.notices {
-            self.notice(sqlstate::SUCCESSFUL_COMPLETION, notice.clone());
+            self.shared.notice(crate::api::Severity::Notice, notice.clone());
         }
         let own: Vec<String> = self.table(id)?.checks.iter().map(|check| check.name.clone()).collect();
         for parent in &new.parents {
@@ -198,12 +198,13 @@ impl Ddl<'_> {
         })
     }
 
-    /// The inverse of [`Ddl::link`]. The child keeps its columns, constraints and indexes as its own.
+    /// The inverse of [`Ddl::link`]. The child keeps its columns, constraints and indexes, but no copies of triggers.
     pub(super) fn unlink(&mut self, child: DescriptorId, parent: DescriptorId) -> Result<()> {
         self.change_table(parent, |table| table.inheritance.children.retain(|id| *id != child))?;
         self.change_table(child, |table| {
             table.inheritance.parents.retain(|id| *id != parent);
             table.inheritance.bound = None;
+            table.triggers.list.retain(|trigger| table.inheritance.parent_of(trigger.oid).is_none());
             table.inheritance.links.clear();
         })?;
         let table = self.table(child)?;
@@ -264,7 +265,11 @@ impl Ddl<'_> {
             );
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
-        if exists {
+        if let Some(own) = table.checks.iter().find(|own| own.name == *name) {
+            // A partition does not keep a constraint of its parent as its own.
+            if table.is_partition() && !table.inheritance.inherited_checks.contains(&own.oid) {
+                self.change_table(child, |table| table.inheritance.inherited_checks.push(own.oid))?;
+            }
             return Ok(true);
         }
         if validate {
@@ -336,15 +341,17 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
 /// Before a descriptor is written: forgets what it has noted about objects that are gone, and enforces the rules for
 /// partitioned tables.
 pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
-    if !table.triggers.is_empty() && (table.is_partitioned() || !table.inheritance.parents.is_empty()) {
-        return Err(Error::unsupported("a trigger on a partitioned table, a partition or a child table"));
-    }
-    let TableDescriptor { columns, checks, indexes, foreign_keys, inheritance: family, name, .. } = table;
+    super::partition_triggers::check_transition_tables(table)?;
+    let TableDescriptor {
+        columns, checks, indexes, foreign_keys, triggers, inheritance: family, name, ..
+    } = table;
     family.inherited_columns.retain(|id| columns.iter().any(|column| column.id == *id));
     family.inherited_checks.retain(|oid| checks.iter().any(|check| check.oid == *oid));
     family.private_checks.retain(|oid| checks.iter().any(|check| check.oid == *oid));
     family.links.retain(|(oid, _)| {
-        indexes.iter().any(|index| index.oid == *oid) || foreign_keys.iter().any(|key| key.oid == *oid)
+        indexes.iter().any(|index| index.oid == *oid)
+            || foreign_keys.iter().any(|key| key.oid == *oid)
+            || triggers.list.iter().any(|trigger| trigger.oid == *oid)
     });
     let Some(key) = &family.key else { return Ok(()) };
     if !family.private_checks.is_empty() {

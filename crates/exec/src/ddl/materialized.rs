@@ -14,7 +14,7 @@ use crate::operators::Running;
 
 impl Ddl<'_> {
     /// REFRESH MATERIALIZED VIEW. Other sessions read the old rows until the commit, with or without CONCURRENTLY.
-    pub(super) async fn refresh_view(&mut self, refresh: &Refresh) -> Result<()> {
+    pub(crate) async fn refresh_view(&mut self, refresh: &Refresh) -> Result<()> {
         let old = self.table(refresh.view.id)?;
         if refresh.concurrently {
             self.check_concurrently(&old, refresh.with_data)?;

@@ -21,6 +21,7 @@ mod misc;
 mod mistyped;
 mod names;
 mod owned;
+mod partition_triggers;
 mod partitions;
 mod policies;
 mod rewrite;
@@ -69,7 +70,10 @@ impl Session {
         params: Arc<[datum::Datum]>,
         tag: &str,
     ) -> Result<String> {
-        self.ddl_context(statement, params).await?.run(statement, tag).await
+        let mut ddl = self.ddl_context(statement, params).await?;
+        // Hides the type of the future, which is nested too deeply for the compiler to check in each caller.
+        let run: proto::BoxFuture<'_, Result<String>> = Box::pin(ddl.run(statement, tag));
+        run.await
     }
 }
 
@@ -87,7 +91,7 @@ impl Ddl<'_> {
                     _ => "CREATE TABLE AS".to_owned(),
                 });
             }
-            Statement::Refresh(refresh) => self.refresh_view(refresh).await?,
+
             Statement::AlterTable(alter) => self.alter_table(alter).await?,
             Statement::Drop(drop) => self.drop(drop).await?,
             Statement::CreateIndex(create) => self.create_index(create).await?,
@@ -131,7 +135,7 @@ impl Ddl<'_> {
             Statement::Grant(grant) => self.grant(grant).await?,
             Statement::Extension(change) => self.change_extension(change).await?,
             Statement::Policy(change) => self.policy(change).await?,
-            Statement::Trigger(change) => self.trigger(change).await?,
+            Statement::Trigger(change) => self.trigger_with_partitions(change).await?,
             Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,
             Statement::Owned { roles, new_owner: None, cascade } => self.drop_owned(roles, *cascade).await?,
             Statement::Analyze(tables) => self.analyze(tables).await?,

@@ -88,6 +88,9 @@ impl Ddl<'_> {
         for oid in patterns(&parent) {
             self.add_parts(vec![(id, oid)]).await?;
         }
+        for table in self.catalog().with_descendants(id) {
+            self.copy_triggers(table.id).await?;
+        }
         Ok(())
     }
 
@@ -132,6 +135,9 @@ impl Ddl<'_> {
         let keys = self.keys_over_ancestors(&table);
         self.unlink(id, parent.id)?;
         self.touch_descendants(id)?;
+        for below in self.descendants(id) {
+            self.copy_triggers(below.id).await?;
+        }
         self.refresh();
         for (from, key) in keys {
             let name = key.name.clone();
@@ -212,7 +218,10 @@ impl Ddl<'_> {
                 continue;
             };
             self.change_table(id, |table| table.inheritance.links.push((part, pattern)))?;
-            pending.extend(self.partitions_in_order(id)?.into_iter().rev().map(|below| (below, part)));
+            // An index that was there before keeps its parts, or stays without them.
+            if !patterns(&table).contains(&part) {
+                pending.extend(self.partitions_in_order(id)?.into_iter().rev().map(|below| (below, part)));
+            }
         }
         Ok(())
     }
@@ -405,5 +414,7 @@ fn translated(
 fn can_be_part(own: &IndexDescriptor, pattern: &IndexDescriptor) -> bool {
     (&own.keys, &own.include, &own.predicate, &own.method, own.unique)
         == (&pattern.keys, &pattern.include, &pattern.predicate, &pattern.method, pattern.unique)
+        && own.rules == pattern.rules
+        && (own.buckets == pattern.buckets || pattern.constraint)
         && (own.constraint || !pattern.constraint)
 }

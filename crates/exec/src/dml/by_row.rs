@@ -155,12 +155,12 @@ impl<'p> Running<'p> {
             return Ok(None);
         };
         let Some(old) = conflicting_row(writer, &row, conflict, cx).await? else {
-            self.touched.insert(writer.layout.row_key(&row)?);
+            self.touched.insert(writer.key(&row, cx)?);
             target.insert_proposed(&row, cx).await?;
             return Ok(Some(row));
         };
         let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
-        let (key, read_at) = (writer.layout.row_key(&old)?, ReadAt::now(cx));
+        let (key, read_at) = (writer.key(&old, cx)?, ReadAt::now(cx));
         if self.touched.contains(&key) {
             return Err(updated_twice());
         }
@@ -177,9 +177,10 @@ impl<'p> Running<'p> {
         let mut new = eval_rows(cx, |eval| target.updated_row(set, &both, eval)).await?;
         let values = target.run(RowStep::ConflictSet, (&row, &old), cx).await?.unwrap_or_default();
         set.iter().zip(values).for_each(|((at, _), value)| new[*at] = value);
+        writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
         let new = target.update(&old, new, read_at, cx).await?;
         if let Some(new) = &new {
-            self.touched.insert(writer.layout.row_key(new)?);
+            self.touched.insert(writer.key(new, cx)?);
         }
         Ok(new)
     }
@@ -210,7 +211,7 @@ impl<'p> Running<'p> {
             }
             MergeAction::Delete => None,
         };
-        let key = writer.layout.row_key(old)?;
+        let key = writer.key(old, cx)?;
         if self.touched.contains(&key) {
             return Err(super::merge::changed_twice());
         }

@@ -218,7 +218,8 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
             break;
         }
         for gone in gone {
-            act(gone, &mut unreferenced, cx).await?;
+            let action: proto::BoxFuture<'_, Result<()>> = Box::pin(act(gone, &mut unreferenced, cx));
+            action.await?;
         }
     }
     unique::finish(cx).await?;

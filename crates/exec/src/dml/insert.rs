@@ -166,6 +166,9 @@ pub(super) async fn conflicting_row(
     conflict: &OnConflict,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
+    if let Some(tree) = &writer.tree {
+        return tree.conflicting_row(row, conflict, cx).await;
+    }
     let table = writer.table();
     let arbiter = match conflict {
         OnConflict::Nothing(index) => *index,
@@ -215,7 +218,7 @@ pub(super) fn updated_twice() -> Error {
 
 /// Inserts a row, or runs the ON CONFLICT action. Returns the written row, if there is one, followed by the
 /// row that it has replaced, or by NULLs.
-pub(super) async fn upsert(
+async fn upsert(
     writer: &RowWriter,
     row: &[Datum],
     conflict: &OnConflict,
@@ -223,18 +226,15 @@ pub(super) async fn upsert(
     touched: &mut HashSet<Key>,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Vec<Datum>>> {
-    if let Some(tree) = &writer.tree {
-        return Box::pin(tree.upsert(row, conflict, checks, touched, cx)).await;
-    }
     let table = writer.table().clone();
     let Some(old) = conflicting_row(writer, row, conflict, cx).await? else {
-        touched.insert(writer.layout.row_key(row)?);
+        touched.insert(writer.key(row, cx)?);
         writer.insert(&[row], cx).await?;
         super::foreign_keys::inserted(&table, &[row], cx).await?;
         return Ok(Some(row.iter().cloned().chain(row.iter().map(|_| Datum::Null)).collect()));
     };
     let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
-    let (key, read_at) = (writer.layout.row_key(&old)?, super::changed::ReadAt::now(cx));
+    let (key, read_at) = (writer.key(&old, cx)?, super::changed::ReadAt::now(cx));
     if touched.contains(&key) {
         return Err(updated_twice());
     }
@@ -255,6 +255,7 @@ pub(super) async fn upsert(
     for ((ordinal, _), value) in set.iter().zip(values) {
         new[*ordinal] = value;
     }
+    writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
     cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
     let old = &both[..width];
     read_at.require_unchanged(writer, [old], "updated", cx)?;

@@ -20,6 +20,7 @@ pub(crate) mod merge;
 pub(crate) mod routing;
 pub(crate) mod target;
 mod tree_target;
+mod tree_triggers;
 pub(crate) mod tree_writer;
 pub(crate) mod unique;
 pub(crate) mod update;

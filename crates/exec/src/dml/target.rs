@@ -12,6 +12,7 @@ use sql::plan::{RowPlan, RowStep};
 
 use super::changed::{ReadAt, require_same_layout};
 use super::deferred::{Check, Gone};
+use super::tree_triggers::TreeTriggers;
 use super::{RowWriter, foreign_keys, violation};
 use crate::operators::{Cx, build, eval_rows};
 use crate::triggers::Operation;
@@ -107,7 +108,7 @@ impl<'p> Target<'p> {
             writer.insert(&[row], cx).await?;
             let before = queued(cx);
             foreign_keys::inserted(self.table, &[row], cx).await?;
-            self.operation(Insert).after_row((None, Some(row)), queued_since(before, cx), cx).await?;
+            self.after(Insert, (None, Some(row)), queued_since(before, cx), cx).await?;
         }
         self.check_option(row, cx).await
     }
@@ -131,7 +132,7 @@ impl<'p> Target<'p> {
             writer.update(&[(old, &new)], cx).await?;
             let before = queued(cx);
             foreign_keys::updated(self.table, &[(old, &new)], cx).await?;
-            self.operation(Update).after_row((Some(old), Some(&new)), queued_since(before, cx), cx).await?;
+            self.after(Update, (Some(old), Some(&new)), queued_since(before, cx), cx).await?;
         }
         self.check_option(&new, cx).await?;
         Ok(Some(new))
@@ -152,7 +153,7 @@ impl<'p> Target<'p> {
             cx.waiting(|cx| writer.delete(old, cx)).await?;
             let before = queued(cx);
             foreign_keys::deleted(self.table, &[old], cx).await?;
-            self.operation(Delete).after_row((Some(old), None), queued_since(before, cx), cx).await?;
+            self.after(Delete, (Some(old), None), queued_since(before, cx), cx).await?;
         }
         Ok(true)
     }
@@ -185,10 +186,30 @@ impl<'p> Target<'p> {
         new: Option<&mut Vec<Datum>>,
         cx: &mut Cx<'_>,
     ) -> Result<bool> {
+        if let Some(triggers) = self.tree_triggers() {
+            return super::erased(triggers.before(old, new, cx)).await;
+        }
         let timing = if self.writer.is_some() { TriggerTiming::Before } else { TriggerTiming::InsteadOf };
         let continues = self.operation(event).before_row(timing, old, new, cx).await?;
         require_same_layout(self.table, cx)?;
         Ok(continues)
+    }
+
+    async fn after(
+        &self,
+        event: TriggerEvent,
+        rows: (Option<&[Datum]>, Option<&[Datum]>),
+        keys: (Vec<Check>, Vec<Gone>),
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        match self.tree_triggers() {
+            Some(triggers) => super::erased(triggers.after(self.operation(event), rows, keys, cx)).await,
+            None => self.operation(event).after_row(rows, keys, cx).await,
+        }
+    }
+
+    fn tree_triggers(&self) -> Option<TreeTriggers<'_>> {
+        Some(TreeTriggers { writer: self.writer.as_ref()?.tree.as_ref()?, assigned: &self.assigned })
     }
 
     /// Computes the generated columns and the hidden key of a new row, and checks it.
@@ -218,8 +239,9 @@ impl<'p> Target<'p> {
 }
 
 fn note_written(writer: &RowWriter, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+    let key = cx.state.triggers.written.is_some().then(|| writer.key(row, cx)).transpose()?;
     if let Some(written) = &mut cx.state.triggers.written {
-        written.insert(writer.layout.row_key(row)?);
+        written.extend(key);
     }
     Ok(())
 }

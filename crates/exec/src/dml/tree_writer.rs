@@ -4,13 +4,13 @@
 //! row, its key there, and the whole row there. This converts them to rows of that table, and passes them to its
 //! [`RowWriter`]. So each table enforces its own constraints and foreign keys.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use base::Key;
-use base::map::{HashMap, HashSet};
+use base::map::HashMap;
 use catalog::{DescriptorId, Generated, IndexId, TREE_COLUMNS, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Expr, Result};
 use parking_lot::Mutex;
 use sql::plan::OnConflict;
 
@@ -20,8 +20,6 @@ use super::{RowWriter, foreign_keys};
 use crate::error::corrupt;
 use crate::expressions::over_table;
 use crate::operators::Cx;
-
-type Checks = Vec<(String, Expr)>;
 
 /// Writes rows of a tree.
 pub(crate) struct TreeWriter {
@@ -35,15 +33,13 @@ pub(crate) struct TreeWriter {
 }
 
 /// A table of the tree that stores rows.
-struct Member {
+pub(super) struct Member {
     writer: RowWriter,
     /// For each of its columns, the position in the tree, if the parent has it.
     sources: Vec<Option<usize>>,
-    checks: Checks,
+    checks: Vec<(String, Expr)>,
     /// The generated columns that the parent does not compute.
     generated: Vec<(usize, Expr)>,
-    /// The statement's ON CONFLICT and checks, for its rows.
-    conflict: OnceLock<(OnConflict, Checks)>,
 }
 
 /// Changes for several tables, in the order in which the tables appeared.
@@ -96,7 +92,7 @@ impl TreeWriter {
             .iter()
             .map(|check| Ok((check.name.clone(), over_table(&check.expr, table, catalog)?)));
         let (writer, checks) = (RowWriter::new(table, cx)?, checks.collect::<Result<_>>()?);
-        let member = Arc::new(Member { writer, sources, checks, generated, conflict: OnceLock::new() });
+        let member = Arc::new(Member { writer, sources, checks, generated });
         self.members.lock().insert(id, member.clone());
         Ok(member)
     }
@@ -110,7 +106,7 @@ impl TreeWriter {
     }
 
     /// The table and the stored row that a row of a scan comes from.
-    fn source<'r>(&self, row: &'r [Datum], cx: &Cx<'_>) -> Result<(Arc<Member>, &'r [Datum])> {
+    pub(super) fn source<'r>(&self, row: &'r [Datum], cx: &Cx<'_>) -> Result<(Arc<Member>, &'r [Datum])> {
         match row.get(self.added + 2) {
             Some(Datum::Record(stored)) => Ok((self.member(self.named_table(row), cx)?, &stored.fields)),
             _ => Err(Error::internal("a row to be changed does not come from a table")),
@@ -118,7 +114,7 @@ impl TreeWriter {
     }
 
     /// The table in which a new row has to be stored.
-    fn destination(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Arc<Member>> {
+    pub(super) fn destination(&self, row: &[Datum], cx: &Cx<'_>) -> Result<Arc<Member>> {
         let Some(router) = &self.router else { return self.member(self.named_table(row), cx) };
         self.constraint.check(&self.tree, row, cx)?;
         self.member(router.route(row, cx)?.id, cx)
@@ -130,28 +126,70 @@ impl TreeWriter {
         member.writer.layout.row_key(stored)
     }
 
-    /// Sets `tableoid` of a new row. For a row without a partition, [`TreeWriter::check`] gives the error.
+    /// Makes a new row name the table that will store it. If there is none, [`TreeWriter::check`] gives the error.
     pub fn complete(&self, row: &mut [Datum], cx: &Cx<'_>) {
-        if let (Ok(member), Some(table)) = (self.destination(row, cx), row.get_mut(self.added)) {
-            *table = Datum::Oid(member.table().id.0);
+        if let Ok(member) = self.destination(row, cx) {
+            let stored = member.values(row, self.carried(&member, row), cx);
+            self.adopt(&member, stored, row);
         }
     }
 
-    /// Checks the constraints of the table that a new row belongs to.
+    /// Makes a row of the tree stand for a stored row.
+    pub(super) fn adopt(&self, member: &Member, stored: Vec<Datum>, row: &mut [Datum]) {
+        let table = member.table();
+        let values: Vec<_> = member
+            .sources
+            .iter()
+            .zip(&stored)
+            .filter_map(|(at, value)| Some(((*at)?, value.clone())))
+            .collect();
+        let record = Datum::record(stored, table.columns.iter().map(|column| column.ty.ty).collect());
+        for (at, value) in
+            values.into_iter().chain([(self.added, Datum::Oid(table.id.0)), (self.added + 2, record)])
+        {
+            if let Some(place) = row.get_mut(at) {
+                *place = value;
+            }
+        }
+    }
+
+    /// The stored row that a row of the tree carries, if that is one of this table.
+    fn carried<'r>(&self, member: &Member, row: &'r [Datum]) -> Option<&'r [Datum]> {
+        match row.get(self.added + 2) {
+            Some(Datum::Record(stored)) if self.named_table(row) == member.table().id => Some(&stored.fields),
+            _ => None,
+        }
+    }
+
+    /// A new row of the tree as the row that a table stores.
+    pub(super) fn stored(&self, member: &Member, row: &[Datum], cx: &Cx<'_>) -> Result<Vec<Datum>> {
+        let mut out = member.values(row, self.carried(member, row), cx);
+        for (at, expr) in &member.generated {
+            let value = expr.eval(&out, &cx.eval())?;
+            if let Some(place) = out.get_mut(*at) {
+                *place = value;
+            }
+        }
+        Ok(out)
+    }
+
+    /// Checks the constraints of the table that a new row belongs to. An error shows the row as the statement sees it.
     pub fn check(&self, row: &[Datum], cx: &Cx<'_>) -> Result<()> {
         let member = self.destination(row, cx)?;
-        let old = match row.get(self.added + 2) {
-            Some(Datum::Record(stored)) if self.router.is_none() => Some(stored.fields.as_slice()),
-            _ => None,
-        };
-        member.writer.check(&member.row(row, old, cx)?, &member.checks, cx)
+        member.writer.check(&self.stored(&member, row, cx)?, &member.checks, cx).map_err(|mut error| {
+            if !matches!(error.code(), sqlstate::NOT_NULL_VIOLATION | sqlstate::CHECK_VIOLATION) {
+                return error;
+            }
+            error.fields_mut().detail = None;
+            super::violation::with_failing_row(error, &self.tree, row, cx)
+        })
     }
 
     pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
         let mut inserted = Grouped(Vec::new());
         for row in rows {
             let member = self.destination(row, cx)?;
-            inserted.push(&member, cx.waiting(|cx| member.row(row, None, cx)).await?);
+            inserted.push(&member, cx.waiting(|cx| self.stored(&member, row, cx)).await?);
         }
         insert_all(inserted, cx).await
     }
@@ -166,10 +204,10 @@ impl TreeWriter {
         let (mut updated, mut moved) = (Grouped(Vec::new()), Grouped(Vec::new()));
         for (old, new) in pairs {
             let ((from, old), to) = (self.source(old, cx)?, self.destination(new, cx)?);
+            let new = cx.waiting(|cx| self.stored(&to, new, cx)).await?;
             if Arc::ptr_eq(&from, &to) {
-                updated.push(&to, (old, cx.waiting(|cx| to.row(new, Some(old), cx)).await?));
+                updated.push(&to, (old, new));
             } else {
-                let new = cx.waiting(|cx| to.row(new, None, cx)).await?;
                 cx.waiting(|cx| from.delete(old, Some((to.table(), &new)), cx)).await?;
                 moved.push(&to, new);
             }
@@ -183,93 +221,42 @@ impl TreeWriter {
         insert_all(moved, cx).await
     }
 
-    /// INSERT … ON CONFLICT of one row in its partition. The result is that of [`super::insert::upsert`].
-    pub async fn upsert(
-        &self,
-        row: &[Datum],
-        conflict: &OnConflict,
-        checks: &[(String, Expr)],
-        touched: &mut HashSet<Key>,
-        cx: &mut Cx<'_>,
-    ) -> Result<Option<Vec<Datum>>> {
-        let member = self.destination(row, cx)?;
-        let (conflict, checks) = match member.conflict.get() {
-            Some(known) => known,
-            None => {
-                let made = self.conflict_in(&member, conflict, checks, cx)?;
-                member.conflict.get_or_init(|| made)
-            }
-        };
-        let row = member.row(row, None, cx)?;
-        let written = match super::insert::upsert(&member.writer, &row, conflict, checks, touched, cx).await {
-            Ok(Some(written)) => written,
-            // Only a partition constraint has no name.
-            Err(error)
-                if error.code() == sqlstate::CHECK_VIOLATION && error.fields().constraint.is_none() =>
-            {
-                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
-                    .detail(
-                        "The result tuple would appear in a different partition than the original tuple.",
-                    ));
-            }
-            other => return other,
-        };
-        Ok(Some(written.chunks(row.len().max(1)).flat_map(|stored| self.tree_row(&member, stored)).collect()))
-    }
-
-    /// A stored row as a row of the tree. A row of NULLs stays one.
-    fn tree_row(&self, member: &Member, stored: &[Datum]) -> Vec<Datum> {
-        let mut row = vec![Datum::Null; self.tree.columns.len()];
-        let table =
-            (!stored.iter().all(Datum::is_null)).then_some((self.added, Datum::Oid(member.table().id.0)));
-        let values =
-            member.sources.iter().zip(stored).filter_map(|(at, value)| Some(((*at)?, value.clone())));
-        for (at, value) in values.chain(table) {
-            if let Some(place) = row.get_mut(at) {
-                *place = value;
-            }
-        }
-        row
-    }
-
-    /// ON CONFLICT and the statement's checks, over the rows of a partition.
-    fn conflict_in(
-        &self,
-        member: &Member,
-        conflict: &OnConflict,
-        checks: &[(String, Expr)],
-        cx: &Cx<'_>,
-    ) -> Result<(OnConflict, Checks)> {
-        let place = |at: usize| member.sources.iter().position(|source| *source == Some(at));
-        let width = self.tree.columns.len();
-        // The expressions read the existing row, and then the proposed one.
-        let convert = |expr: &Expr| {
-            expr.transform(&mut |part| match part {
-                Expr::Column(at, ty) => match place(at as usize % width) {
-                    Some(own) => Expr::Column((at as usize / width * member.sources.len() + own) as u32, ty),
-                    None if ty == Type::Oid => Expr::Const(Datum::Oid(member.table().id.0), ty),
-                    None => Expr::Const(Datum::Null, ty),
+    /// The row of a partition that a proposed row conflicts with: see [`super::insert::conflicting_row`].
+    pub fn conflicting_row<'a>(
+        &'a self,
+        row: &'a [Datum],
+        conflict: &'a OnConflict,
+        cx: &'a mut Cx<'_>,
+    ) -> proto::BoxFuture<'a, Result<Option<Vec<Datum>>>> {
+        Box::pin(async move {
+            let member = self.destination(row, cx)?;
+            let conflict = match conflict {
+                OnConflict::Nothing(index) => {
+                    OnConflict::Nothing(index.map(|index| self.index_in(&member, index, cx)).transpose()?)
+                }
+                OnConflict::Update { index, .. } => OnConflict::Update {
+                    index: self.index_in(&member, *index, cx)?,
+                    set: Vec::new(),
+                    filter: None,
                 },
-                other => other,
-            })
-        };
-        let conflict = match conflict {
-            OnConflict::Nothing(index) => {
-                OnConflict::Nothing(index.map(|index| self.index_in(member, index, cx)).transpose()?)
-            }
-            OnConflict::Update { .. } if !member.generated.is_empty() => {
-                return Err(Error::unsupported(
-                    "ON CONFLICT DO UPDATE in a partition with generated columns of its own",
-                ));
-            }
-            OnConflict::Update { index, set, filter } => OnConflict::Update {
-                index: self.index_in(member, *index, cx)?,
-                set: set.iter().filter_map(|(at, value)| Some((place(*at)?, convert(value)))).collect(),
-                filter: filter.as_ref().map(convert),
-            },
-        };
-        let checks = checks.iter().map(|(name, check)| (name.clone(), convert(check)));
-        Ok((conflict, checks.chain(member.checks.iter().cloned()).collect()))
+            };
+            let stored = cx.waiting(|cx| self.stored(&member, row, cx)).await?;
+            let found = super::insert::conflicting_row(&member.writer, &stored, &conflict, cx).await?;
+            Ok(found.map(|found| {
+                let mut old = row.to_vec();
+                self.adopt(&member, found, &mut old);
+                old
+            }))
+        })
+    }
+
+    /// Returns 0A000 if ON CONFLICT DO UPDATE has made a row that belongs to another partition.
+    pub fn refuse_move(&self, new: &[Datum], cx: &Cx<'_>) -> Result<()> {
+        if self.destination(new, cx).is_ok_and(|member| member.table().id == self.named_table(new)) {
+            return Ok(());
+        }
+        Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, "invalid ON UPDATE specification")
+            .detail("The result tuple would appear in a different partition than the original tuple."))
     }
 
     /// A partition's part of an index of the tree.
@@ -289,26 +276,20 @@ impl TreeWriter {
 }
 
 impl Member {
-    fn table(&self) -> &Arc<TableDescriptor> {
+    pub(super) fn table(&self) -> &Arc<TableDescriptor> {
         self.writer.table()
     }
 
     /// A row of the tree as a row of this table. Columns that the parent lacks come from the `old` row.
-    fn row(&self, row: &[Datum], old: Option<&[Datum]>, cx: &Cx<'_>) -> Result<Vec<Datum>> {
+    pub(super) fn values(&self, row: &[Datum], old: Option<&[Datum]>, cx: &Cx<'_>) -> Vec<Datum> {
         let value = |(at, source): (usize, &Option<usize>)| match source {
             Some(source) => row.get(*source),
             None => old?.get(at),
         };
         let mut out: Vec<Datum> =
             self.sources.iter().enumerate().map(|place| value(place).cloned().unwrap_or_default()).collect();
-        for (at, expr) in &self.generated {
-            let value = expr.eval(&out, &cx.eval())?;
-            if let Some(place) = out.get_mut(*at) {
-                *place = value;
-            }
-        }
         self.writer.complete(&mut out, cx);
-        Ok(out)
+        out
     }
 
     /// Deletes a row. `new` is the partition that it moves to, and the row there.
@@ -319,7 +300,10 @@ impl Member {
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         self.writer.delete(row, cx)?;
-        if !self.table().referenced_by.is_empty() {
+        if crate::triggers::is_replica(cx) {
+            return Ok(());
+        }
+        if !self.table().referenced_by.is_empty() && !self.table().triggers.keys_disabled {
             cx.state.triggers.gone.push(Gone { table: self.table().clone(), old: row.to_vec(), new: None });
         }
         routing::note_change(self.table(), row, new, cx)

@@ -170,7 +170,8 @@ impl PushedAggregate {
         cx: &Cx<'_>,
     ) -> Result<Option<PushedAggregate>> {
         let Some((scan, exprs)) = Self::scan(input) else { return Ok(None) };
-        if scan.skips_locked || scan.limit.is_some() {
+        let is_ordered = scan.table.index(scan.index).is_some_and(|index| index.is_ordered());
+        if scan.skips_locked || scan.limit.is_some() || !is_ordered || scan.table.is_unpopulated() {
             return Ok(None);
         }
         let eval = cx.eval();

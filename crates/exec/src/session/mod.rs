@@ -33,6 +33,7 @@ mod portal_rows;
 mod privileges;
 mod procedures;
 mod ranges;
+mod refresh;
 pub(crate) mod replay;
 mod routine_settings;
 mod run;

@@ -90,7 +90,7 @@ pub(crate) struct Calls {
     /// The running query, whose tables a routine must not alter.
     pub query: Option<Arc<sql::plan::Query>>,
     depth: u32,
-    in_definer: bool,
+    pub(super) in_definer: bool,
     /// Between calls it has a transaction that is never used. The mutex only makes this `Sync`.
     session: Mutex<Option<Box<Session>>>,
 }

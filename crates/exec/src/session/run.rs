@@ -524,6 +524,9 @@ impl Session {
                 &bound.statement,
                 Some(Statement::Copy(copy)) if matches!(copy.what, sql::statement::CopyWhat::From { .. })
             ),
+            StatementKind::Explain if matches!(&bound.statement, Some(Statement::Explain(explain)) if explain.analyze && matches!(explain.statement, Statement::CreateTableAs(_))) => {
+                true
+            }
             _ => bound.query.as_ref().is_some_and(|query| query.writes),
         };
         if !writes {

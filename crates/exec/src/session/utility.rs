@@ -226,6 +226,10 @@ impl Session {
                 sqlstate::NO_ACTIVE_SQL_TRANSACTION,
                 "LOCK TABLE can only be used in transaction blocks",
             )),
+            statement @ Statement::Refresh(refresh) => {
+                crate::dml::erased(self.refresh_as_owner(statement, refresh, portal.params.clone())).await?;
+                Ok(Completion::Done(tag.to_owned()))
+            }
             other => self.ddl(other, portal.params.clone(), tag).await.map(Completion::Done),
         }
     }
@@ -422,7 +426,9 @@ impl Session {
             let mut ddl = self.ddl_context(&explain.statement, params).await?;
             ddl.state.profile = Some(Default::default());
             let before = clock.monotonic();
-            Box::pin(ddl.run_explained(&explain.statement, query.clone())).await?;
+            let run: proto::BoxFuture<'_, Result<()>> =
+                Box::pin(ddl.run_explained(&explain.statement, query.clone()));
+            run.await?;
             let (profile, took) =
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
             return crate::explain::render(explain, &query, Some((&profile, took)));

@@ -36,6 +36,8 @@ const AUTO: &str = "a";
 const INTERNAL: &str = "i";
 /// The dependent object is a member of the referenced extension.
 const MEMBER: &str = "e";
+/// The dependent object is a partition of the referenced one.
+const PARTITION: &str = "P";
 
 struct Edges<'a> {
     ctx: &'a VirtualContext<'a>,
@@ -194,6 +196,12 @@ impl Edges<'_> {
         columns.sort_unstable();
         columns.dedup();
         let mut from = Object(CLASS, index.oid, 0);
+        if let Some(whole) = table.inheritance.parent_of(index.oid) {
+            self.push(from, Object(CLASS, whole, 0), PARTITION);
+            if index.constraint {
+                self.push(Object(CONSTRAINT, index.oid, 0), Object(CONSTRAINT, whole, 0), PARTITION);
+            }
+        }
         if index.constraint || index.primary {
             let constraint = Object(CONSTRAINT, index.oid, 0);
             self.push(from, constraint, INTERNAL);

@@ -119,7 +119,8 @@ pub fn constraint_origin(
             )
         }
         None => {
-            (parent.is_none(), usize::from(parent.is_some()), parent.is_none() && !table.is_partitioned())
+            let is_passed_on = table.is_partitioned() && table.foreign_keys.iter().any(|key| key.oid == id);
+            (parent.is_none(), usize::from(parent.is_some()), parent.is_none() && !is_passed_on)
         }
     };
     [

@@ -68,6 +68,7 @@ fn trigger(ctx: &VirtualContext<'_>) -> Result<Batch> {
         rows.push([
             ("oid", oid(trigger.oid)),
             ("tgrelid", oid(table.id)),
+            ("tgparentid", table.inheritance.parent_of(trigger.oid).map_or(Datum::Oid(0), oid)),
             ("tgname", text(&trigger.name)),
             ("tgfoid", oid(trigger.function)),
             ("tgtype", Datum::Int2(kind(trigger))),

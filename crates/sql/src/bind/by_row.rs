@@ -25,11 +25,6 @@ impl Binder<'_> {
         (new, found): (&[ColId], &[ColId]),
         mut plans: RowPlans,
     ) -> Result<Rel> {
-        if target.table.is_tree() {
-            let what =
-                "a trigger, CHECK OPTION or subquery in ON CONFLICT on a table with partitions or children";
-            return Err(datum::Error::unsupported(what));
-        }
         if !new.is_empty()
             && let Some((view, subqueries)) = self.violated_view(target, new)?
         {

@@ -63,6 +63,12 @@ impl Binder<'_> {
                 let Some((_, table)) = self.scans.iter().find(|(scan, _)| *scan == first).cloned() else {
                     continue;
                 };
+                if table.materialized.is_some() {
+                    return Err(Error::new(
+                        sqlstate::WRONG_OBJECT_TYPE,
+                        format!("cannot lock rows in materialized view \"{}\"", table.name),
+                    ));
+                }
                 let owner = self.scan_owners.iter().find(|(scan, _)| *scan == first).map(|(_, owner)| *owner);
                 if let Some(policies) = self.policies(&table, owner)? {
                     self.hide_rows(rel, first, &policies, Privileges::UPDATE)?;

@@ -32,6 +32,8 @@ pub(super) struct Writable {
     pub(super) shown: Arc<TableDescriptor>,
     /// The columns that are seen, in the view's order.
     pub(super) order: Vec<usize>,
+    /// The tables of a tree. Their row triggers fire.
+    members: Vec<Arc<TableDescriptor>>,
     conds: Vec<ViewCond>,
     computed: Vec<ViewExpr>,
     /// Of what the statement names.
@@ -75,7 +77,9 @@ pub(crate) struct Computed {
 impl Writable {
     /// Whether a statement with these operations must run row by row: see [`Rel::ByRow`].
     pub(super) fn is_by_row(&self, events: &[TriggerEvent]) -> bool {
-        let mut enabled = self.table.triggers.list.iter().filter(|t| t.mode != TriggerMode::Disabled);
+        let triggers =
+            std::iter::once(&self.table).chain(&self.members).flat_map(|table| &table.triggers.list);
+        let mut enabled = triggers.filter(|t| t.mode != TriggerMode::Disabled);
         matches!(self.table.kind, RelationKind::View { .. })
             || enabled.any(|trigger| events.iter().any(|event| trigger.events.contains(event)))
             || events != [TriggerEvent::Delete] && self.conds.iter().any(|cond| cond.is_checked)
@@ -136,8 +140,13 @@ impl Binder<'_> {
                 let uses = vec![(self.uses.tables.len(), table.columns.iter().map(|c| Some(c.id)).collect())];
                 self.note_use(table.id, Privileges::NONE);
                 let policies = self.policies(&table, self.view_owner)?;
+                let members = match table.is_tree() {
+                    true => catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id)),
+                    false => Vec::new(),
+                };
                 Ok(Writable {
                     shown: table.clone(),
+                    members,
                     table,
                     order,
                     conds: Vec::new(),

@@ -77,7 +77,7 @@ pub fn constraint(
     let key = Key { parts: key_parts(parent, Style::of(false)), types };
     let not_null = || key.parts.iter().map(|part| format!("({part} IS NOT NULL)"));
     match own {
-        PartitionValues::List(values) => vec![key.list(values)],
+        PartitionValues::List(values) => key.list(values),
         PartitionValues::Range(from, to) => not_null().chain(key.range(from, to)).collect(),
         PartitionValues::Hash { modulus, remainder } => {
             vec![format!(
@@ -98,7 +98,7 @@ pub fn constraint(
             values.sort();
             let others = match (values.is_empty(), ranges.is_empty()) {
                 (true, true) => return Vec::new(),
-                (false, _) => key.list(&values),
+                (false, _) => joined(key.list(&values), " AND "),
                 _ => joined(not_null().chain([joined(ranges, " OR ")]).collect(), " AND "),
             };
             vec![format!("(NOT {others})")]
@@ -126,18 +126,18 @@ impl Key {
         expression(&constant, Names { column: &|_| String::new(), object: &|_, _| None })
     }
 
-    fn list(&self, values: &[Datum]) -> String {
+    fn list(&self, values: &[Datum]) -> Vec<String> {
         let part = self.parts.first().map_or("", String::as_str);
         let known: Vec<String> =
             values.iter().filter(|value| !value.is_null()).map(|value| self.constant(0, value)).collect();
         let test = match known.as_slice() {
-            [] => return format!("({part} IS NULL)"),
+            [] => return vec![format!("({part} IS NULL)")],
             [one] => format!("({part} = {one})"),
             all => format!("({part} = ANY (ARRAY[{}]))", all.join(", ")),
         };
         match known.len() < values.len() {
-            true => format!("(({part} IS NULL) OR {test})"),
-            false => format!("(({part} IS NOT NULL) AND {test})"),
+            true => vec![format!("(({part} IS NULL) OR {test})")],
+            false => vec![format!("({part} IS NOT NULL)"), test],
         }
     }
 

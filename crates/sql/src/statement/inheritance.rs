@@ -19,7 +19,7 @@ pub struct NewInheritance {
     /// The columns that it has only because a parent has them.
     pub inherited_columns: Vec<String>,
     /// Notices about merged columns.
-    pub notices: Vec<String>,
+    pub notices: Vec<datum::Error>,
 }
 
 /// An action of ALTER TABLE or ALTER INDEX that changes parents or children.

@@ -22,7 +22,7 @@ pub(super) struct Inherited {
     pub(super) columns: Vec<ColumnSpec>,
     /// Columns whose parents have different defaults.
     conflicts: Vec<String>,
-    notices: Vec<String>,
+    notices: Vec<Error>,
 }
 
 impl Binder<'_> {
@@ -216,7 +216,7 @@ impl Inherited {
             self.columns.push(column);
             return Ok(());
         };
-        self.notices.push(format!("merging multiple inherited definitions of column \"{name}\""));
+        self.notices.push(notice(format!("merging multiple inherited definitions of column \"{name}\"")));
         same_type("inherited column", name, known.ty, column.ty)?;
         if generation(known) != generation(&column) {
             let message = format!("inherited column \"{name}\" has a generation conflict");
@@ -240,8 +240,12 @@ impl Inherited {
             return Ok(());
         };
         if !is_partition {
-            let verb = if at == place { "merging" } else { "moving and merging" };
-            self.notices.push(format!("{verb} column \"{name}\" with inherited definition"));
+            let merging = format!("merging column \"{name}\" with inherited definition");
+            self.notices.push(match at == place {
+                true => notice(merging),
+                false => notice(format!("moving and {merging}"))
+                    .detail("User-specified column moved to the position of the inherited column."),
+            });
         }
         same_type("column", &name, known.ty, own.ty)?;
         known.not_null |= own.not_null;
@@ -271,6 +275,10 @@ impl Inherited {
         self.conflicts.retain(|conflict| *conflict != name);
         Ok(())
     }
+}
+
+fn notice(message: String) -> Error {
+    Error::new(sqlstate::SUCCESSFUL_COMPLETION, message)
 }
 
 fn generation(column: &ColumnSpec) -> Option<&str> {

@@ -415,11 +415,12 @@ impl Binder<'_> {
     fn depends_on_key(&self, id: ColId, keys: &[(ColId, Expr)]) -> bool {
         self.scans.iter().any(|(first, table)| {
             let range = *first..*first + table.columns.len() as u32;
-            if !range.contains(&id) || !table.indexes.first().is_some_and(|i| i.primary) {
-                return false;
-            }
-            catalog::layout::primary_key_ordinals(table)
+            // The first index of a tree is not one of the table.
+            let first_index = table.indexes.get(usize::from(table.is_tree()));
+            let Some(key) = first_index.filter(|i| i.primary && range.contains(&id)) else { return false };
+            catalog::layout::key_columns(key)
                 .into_iter()
+                .filter_map(|id| table.column_ordinal(id))
                 .all(|o| keys.iter().any(|(_, k)| matches!(k, Expr::Column(c, _) if *c == *first + o as u32)))
         })
     }

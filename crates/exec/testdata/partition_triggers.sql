@@ -1,0 +1,42 @@
+-- Triggers and CHECK OPTION on tables with partitions or children.
+CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE '% % % % on %: % -> %', TG_NAME, TG_WHEN, TG_LEVEL, TG_OP, TG_TABLE_NAME, OLD, NEW; RETURN coalesce(NEW, OLD); END $$;
+CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF NEW.note = 'skip' THEN RETURN NULL; END IF; NEW.note := upper(NEW.note); RETURN NEW; END $$;
+CREATE FUNCTION listed() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'new rows: %', (SELECT array_agg(n ORDER BY k) FROM n); RETURN NULL; END $$;
+CREATE TABLE p (k int PRIMARY KEY, note text) PARTITION BY RANGE (k);
+CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (10);
+CREATE TRIGGER a_stamp BEFORE INSERT OR UPDATE OF note ON p FOR EACH ROW EXECUTE FUNCTION stamp();
+CREATE TRIGGER b_tell AFTER INSERT OR UPDATE OR DELETE ON p FOR EACH ROW EXECUTE FUNCTION tell();
+CREATE TRIGGER c_all AFTER UPDATE ON p REFERENCING NEW TABLE AS n EXECUTE FUNCTION listed();
+CREATE TABLE high (note text, k int NOT NULL);
+CREATE TRIGGER own BEFORE INSERT OR DELETE ON high FOR EACH ROW EXECUTE FUNCTION tell();
+ALTER TABLE p ATTACH PARTITION high FOR VALUES FROM (10) TO (20);
+SELECT tgrelid::regclass::text, tgname, tgparentid <> 0 FROM pg_trigger WHERE NOT tgisinternal ORDER BY 1, 2;
+INSERT INTO p VALUES (1, 'one'), (2, 'skip'), (11, 'eleven') RETURNING *;
+INSERT INTO low VALUES (3, 'direct');
+UPDATE p SET note = 'both' WHERE k IN (1, 11);
+UPDATE p SET k = 12 WHERE k = 1 RETURNING tableoid::regclass, *;
+INSERT INTO p VALUES (12, 'again') ON CONFLICT (k) DO UPDATE SET note = (SELECT p.note || ' twice');
+MERGE INTO p USING (VALUES (3), (4)) s (k) ON p.k = s.k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.k, 'merged');
+COPY p FROM STDIN;
+5	copied
+\.
+DROP TRIGGER b_tell ON low;
+ALTER TABLE p DISABLE TRIGGER b_tell;
+DELETE FROM p WHERE k IN (5, 11);
+ALTER TRIGGER a_stamp ON p RENAME TO stamped;
+DROP TRIGGER b_tell ON p;
+ALTER TABLE p DETACH PARTITION high;
+SELECT tgrelid::regclass::text, tgname FROM pg_trigger WHERE NOT tgisinternal ORDER BY 1, 2;
+CREATE VIEW small AS SELECT * FROM p WHERE k < 5 WITH CHECK OPTION;
+INSERT INTO small VALUES (7, 'big');
+SELECT * FROM p ORDER BY k;
+-- A trigger of a child sees and changes the child's own columns.
+CREATE TABLE base (k int);
+CREATE TABLE child (note text) INHERITS (base);
+INSERT INTO base VALUES (1);
+INSERT INTO child VALUES (2, 'two');
+CREATE TRIGGER stamped BEFORE UPDATE ON child FOR EACH ROW EXECUTE FUNCTION stamp();
+CREATE TRIGGER told AFTER UPDATE ON base FOR EACH ROW EXECUTE FUNCTION tell();
+CREATE TRIGGER whole AFTER UPDATE ON base REFERENCING NEW TABLE AS n EXECUTE FUNCTION listed();
+UPDATE base SET k = k + 10;
+SELECT * FROM child;
