@@ -6,3 +6,6 @@ SELECT oprleft::regtype, oprright::regtype, oprresult::regtype, obj_description(
 SELECT pg_get_function_arguments(oid), pg_get_function_result(oid) FROM pg_proc WHERE proname IN ('array_append', 'array_replace', 'array_length') ORDER BY proname;
 SELECT proname, description FROM pg_proc p JOIN pg_description d ON d.objoid = p.oid AND d.classoid = 'pg_proc'::regclass WHERE proname IN ('bool_and', 'json_agg') ORDER BY 1;
 SELECT datname, split_part(datacl[1]::text, '/', 1) FROM pg_database WHERE datistemplate ORDER BY 1;
+-- Settings that job queues read, and hints for PostgreSQL's planner.
+SELECT current_setting('autovacuum_naptime')::interval, current_setting('autovacuum_vacuum_threshold')::int, current_setting('autovacuum_vacuum_scale_factor')::float8;
+SELECT set_config('enable_memoize', 'off', false), set_config('parallel_setup_cost', '0', false);
