@@ -361,3 +361,20 @@ async fn a_change_of_one_row_counts_as_one_commit() {
         "nothing was written"
     );
 }
+
+/// SQLAlchemy fails an assertion if it reads back another level than it has set.
+#[tokio::test]
+async fn the_requested_isolation_level_is_shown_beside_the_effective_one() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    for (statement, level) in [
+        ("BEGIN ISOLATION LEVEL READ COMMITTED", "read committed"),
+        ("COMMIT AND CHAIN", "read committed"),
+        ("COMMIT", "serializable"),
+        ("SET default_transaction_isolation = 'repeatable read'", "repeatable read"),
+    ] {
+        client.run(statement).await;
+        assert_eq!(client.one("SHOW TRANSACTION ISOLATION LEVEL").await, level, "{statement}");
+        assert_eq!(client.one("SHOW transaction_isolation").await, "serializable", "{statement}");
+    }
+}

@@ -126,6 +126,7 @@ impl Session {
                 "SET TRANSACTION ISOLATION LEVEL must be called before any query",
             ));
         }
+        self.isolation = modes.isolation.or(self.isolation);
         if let Some(read_only) = modes.read_only {
             if !read_only && self.read_only && begun {
                 return Err(Error::new(
@@ -155,7 +156,7 @@ impl Session {
     /// COMMIT or ROLLBACK. Returns the command tag.
     async fn end(&mut self, chain: bool, commit: bool) -> Result<&'static str> {
         let block = self.block;
-        let (read_only, read_at) = (self.read_only, self.read_at);
+        let (read_only, read_at, isolation) = (self.read_only, self.read_at, self.isolation);
         if matches!(block, Block::None | Block::Implicit) {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -178,7 +179,7 @@ impl Session {
         if chain {
             self.enter_block();
             self.block = Block::Explicit;
-            self.read_only = read_only;
+            (self.read_only, self.isolation) = (read_only, isolation);
             // Under default_transaction_use_follower_reads the next transaction gets a new timestamp.
             if read_at.is_none() || self.read_at.is_none() {
                 self.read_at = read_at;
@@ -302,7 +303,7 @@ impl Session {
         self.block = Block::None;
         self.first_attempt = None;
         self.read_only = false;
-        self.read_at = None;
+        (self.read_at, self.isolation) = (None, None);
         self.log = Log::default();
         self.shared.end_frame(committed);
         self.observer.end_transaction();

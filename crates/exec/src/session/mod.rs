@@ -93,6 +93,8 @@ pub struct Session {
     read_only: bool,
     /// The timestamp of AS OF SYSTEM TIME, if the transaction has one.
     read_at: Option<Timestamp>,
+    /// The isolation level that the transaction has asked for. It has no effect.
+    isolation: Option<sql::statement::IsolationLevel>,
     /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
     suspended: Option<SuspendedTx>,
     /// What the next attempt takes over from the first one of this transaction.
@@ -162,6 +164,7 @@ impl Session {
             began: 0,
             read_only: false,
             read_at: None,
+            isolation: None,
             suspended: None,
             first_attempt: None,
             last: None,

@@ -168,6 +168,7 @@ impl Cx<'_> {
             tx: Some(tx.vacant()?),
             began: outer.transaction_ts,
             read_only: outer.read_only,
+            isolation: None,
             read_at: tx.in_past.then(|| tx.txn.read_ts()),
             suspended: None,
             first_attempt: None,

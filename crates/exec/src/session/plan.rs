@@ -203,6 +203,9 @@ impl Session {
                 let names = ["name", "setting", "description"];
                 (Some(names.iter().flat_map(|name| text(name)).collect()), Vec::new())
             }
+            Statement::Show(Some(name)) if name == sql::statement::REQUESTED_ISOLATION => {
+                (Some(text("transaction_isolation")), Vec::new())
+            }
             Statement::Show(Some(name)) => {
                 let name = crate::settings::definition(name).map_or(name.as_str(), |d| d.name);
                 (Some(text(name)), Vec::new())

@@ -309,6 +309,10 @@ impl Session {
 
     fn show(&self, name: &str) -> Result<String> {
         match name {
+            sql::statement::REQUESTED_ISOLATION => match self.isolation {
+                Some(level) => Ok(level.name().to_owned()),
+                None => self.show("default_transaction_isolation"),
+            },
             "transaction_read_only" => Ok(if self.read_only { "on" } else { "off" }.to_owned()),
             name => self.shared.settings().get(name).ok_or_else(|| crate::settings::unknown(name)),
         }

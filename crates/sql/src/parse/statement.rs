@@ -77,6 +77,8 @@ impl Parser<'_> {
                     Ok(zone)
                 } else if self.eat(K::ALL) {
                     Ok(Statement::Show(None))
+                } else if self.eat_all(&[K::TRANSACTION, K::ISOLATION, K::LEVEL]) {
+                    Ok(Statement::Show(Some(crate::statement::REQUESTED_ISOLATION.to_owned())))
                 } else {
                     Ok(Statement::Show(Some(self.setting_name()?)))
                 }

@@ -1,5 +1,9 @@
 //! Transactions, cursors, table locks and DISCARD.
 
+/// What SHOW TRANSACTION ISOLATION LEVEL shows: the level that the transaction asked for. Drivers compare it with the
+/// level that they have set. The setting transaction_isolation has the level that is in effect.
+pub const REQUESTED_ISOLATION: &str = "transaction isolation level";
+
 /// Isolation levels as asked for. All are served as serializable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
@@ -14,7 +18,7 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    /// The name that SHOW transaction_isolation shows.
+    /// The name that SHOW shows.
     pub fn name(self) -> &'static str {
         match self {
             IsolationLevel::ReadUncommitted => "read uncommitted",
