@@ -105,7 +105,7 @@ fn insensitive(args: &[Datum], count: usize) -> Result<Vec<Datum>> {
     Ok(args)
 }
 
-macro_rules! of_text {
+macro_rules! as_for_text {
     ($($name:ident -> $result:ty = $function:path, $convert:expr;)*) => { $(
         pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Result<$result> {
             $function(&$convert(args)?, ctx)
@@ -113,7 +113,7 @@ macro_rules! of_text {
     )* };
 }
 
-of_text! {
+as_for_text! {
     like -> Datum = crate::functions::pattern::texticlike, as_text;
     not_like -> Datum = crate::functions::pattern::texticnlike, as_text;
     matches -> Datum = regexp::texticregexeq, as_text;
@@ -126,6 +126,7 @@ of_text! {
 }
 
 scalars! {
+    of_text(text: txt) => Builtin::Citext.value(pack(text));
     strpos[ctx](s: packed, part: packed) => call(text::textpos, [lower(&spelling(s)?), lower(&spelling(part)?)], ctx);
     replace[ctx](s: packed, part: packed, with: packed) => replaced(spelling(s)?, &spelling(part)?, spelling(with)?, ctx);
     split_part(s: packed, separator: packed, n: i4) => part(&spelling(s)?, &spelling(separator)?, n);

@@ -8,7 +8,7 @@ use crate::builtin::{Builtin, Cast, Definition, Order, facts, send_as_stored};
 use crate::cast::CastContext::Explicit;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
-use crate::functions::{Answer, arity, gather, get, scalars, to_text};
+use crate::functions::{Answer, arity, cast_value, gather, get, scalars, to_text};
 use crate::json::{Jsonb, compare_keys, write_string};
 use crate::search::types::malformed;
 use crate::search::vector::take;
@@ -71,6 +71,7 @@ scalars! {
     keys(h: any) => array(pairs(h)?.into_iter().map(|pair| Some(pair.0)));
     values(h: any) => array(pairs(h)?.into_iter().map(|pair| pair.1));
     to_array(h: any) => array(pairs(h)?.into_iter().flat_map(|(key, value)| [Some(key), value]));
+    to_matrix(h: any) => matrix(&pairs(h)?);
     to_json(h: any) => json(&pairs(h)?, false);
     to_json_loose(h: any) => json(&pairs(h)?, true);
     to_jsonb(h: any) => jsonb(&pairs(h)?, false);
@@ -97,6 +98,28 @@ pub(crate) fn of_record(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> 
         fields.push((name.map_or_else(|| format!("f{}", i + 1), ToString::to_string), text));
     }
     Ok(value(fields.iter().map(|(name, text)| (name.as_str(), text.as_deref())).collect()))
+}
+
+/// populate_record and `#=`: a row in which the fields that the hstore has are replaced.
+pub(crate) fn populate_record(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> {
+    let [row, h] = args else { return Err(arity("populate_record")) };
+    let ty = match types.first() {
+        Some(Type::Record) => return Err(Error::unsupported("populate_record of an anonymous record")),
+        ty => ty.and_then(|ty| ty.composite()),
+    };
+    let ty = ty.ok_or_else(|| Error::new(sqlstate::DATATYPE_MISMATCH, "first argument must be a rowtype"))?;
+    if h.is_null() {
+        return Ok(row.clone());
+    }
+    let pairs = pairs(h)?;
+    let field = |(at, field): (usize, &crate::composite::Field)| {
+        let value = match (find(&pairs, &field.name), row) {
+            (None, Datum::Record(row)) => return Ok(row.fields.get(at).cloned().unwrap_or(Datum::Null)),
+            (text, _) => cast_value(nullable(text.flatten()), Type::Text, field.ty, false, ctx)?,
+        };
+        crate::domains::checked(value, field.ty, false, ctx)
+    };
+    Ok(ty.value(ty.fields().iter().enumerate().map(field).collect::<Result<_>>()?))
 }
 
 fn rows(args: &[Datum], row: fn(Pair<'_>) -> Vec<Datum>) -> Result<Vec<Vec<Datum>>> {
@@ -182,6 +205,14 @@ fn array<'a>(texts: impl Iterator<Item = Option<&'a str>>) -> Result<Datum> {
     Ok(Datum::array(Type::Text, gather(texts.map(nullable))?))
 }
 
+/// One row for each pair.
+fn matrix(pairs: &[Pair<'_>]) -> Result<Datum> {
+    let items = gather(pairs.iter().flat_map(|(key, value)| [Datum::text(key), nullable(*value)]))?;
+    let inner =
+        if items.is_empty() { Vec::new() } else { vec![crate::arrays::Dimension { lower: 1, len: 2 }] };
+    Ok(Datum::Array(Array { inner, ..Array::new(Type::Text, items) }.into()))
+}
+
 fn values_of(pairs: &[Pair<'_>], keys: &Array) -> Result<Datum> {
     array(texts(keys).map(|key| find(pairs, key?)?))
 }
@@ -191,8 +222,11 @@ fn pair<'a>(key: &'a Datum, value: &'a Datum) -> Result<Pair<'a>> {
     Ok((key.as_str().ok_or_else(null)?, value.as_str()))
 }
 
-/// Keys and values in turns.
+/// Keys and values in turns, or in two columns.
 fn of_list(list: &Array) -> Result<Datum> {
+    if !matches!(list.inner.as_slice(), [] | [crate::arrays::Dimension { len: 2, .. }]) {
+        return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have two columns"));
+    }
     if list.items.len() % 2 == 1 {
         return Err(Error::new(sqlstate::ARRAY_SUBSCRIPT_ERROR, "array must have even number of elements"));
     }

@@ -4,7 +4,7 @@ use super::{citext, crypto, hstore, password, trigram, unaccent, uuid};
 use crate::aggregate::{AggregateFunction, AggregateKind};
 use crate::builtin::{Builtin, Part};
 use crate::error::Error;
-use crate::function::ArgType::Exact;
+use crate::function::ArgType::{AnyElement, Exact};
 use crate::function::Volatility::{Immutable, Stable, Volatile};
 use crate::function::{ArgType, Comparison, Function, SetFunction};
 use crate::functions::compare;
@@ -105,6 +105,7 @@ static FUNCTIONS: &[Function] = &[
     f("replace", 14421, &[CITEXT, CITEXT, CITEXT], TEXT, Immutable, citext::replace),
     f("split_part", 14422, &[CITEXT, CITEXT, INT], TEXT, Immutable, citext::split_part),
     f("translate", 14423, &[CITEXT, CITEXT, TEXT], TEXT, Immutable, citext::translate),
+    f("citext", 14424, &[TEXT], CITEXT, Immutable, citext::of_text),
     // hstore
     comparison("hstore_eq", 14500, &[HSTORE, HSTORE], Comparison::Eq, compare::eq),
     comparison("hstore_ne", 14501, &[HSTORE, HSTORE], Comparison::Ne, compare::ne),
@@ -120,8 +121,8 @@ static FUNCTIONS: &[Function] = &[
     behind("@>", f("hs_contains", 14511, &[HSTORE, HSTORE], BOOL, Immutable, hstore::contains)),
     behind("<@", f("hs_contained", 14512, &[HSTORE, HSTORE], BOOL, Immutable, hstore::is_contained)),
     behind("%%", f("hstore_to_array", 14513, &[HSTORE], TEXTS, Immutable, hstore::to_array)),
-    behind("%#", f("hstore_to_matrix", 14514, &[HSTORE], TEXTS, Immutable, |_, _| Err(Error::unsupported("hstore_to_matrix of hstore")))),
-    behind("#=", f("populate_record", 14515, &[RECORD, HSTORE], RECORD, Immutable, |_, _| Err(Error::unsupported("populate_record of hstore")))),
+    behind("%#", f("hstore_to_matrix", 14514, &[HSTORE], TEXTS, Immutable, hstore::to_matrix)),
+    Function { typed: Some(hstore::populate_record), ..lax(behind("#=", f("populate_record", 14515, &[AnyElement, HSTORE], AnyElement, Immutable, |_, _| Err(Error::internal("populate_record needs types"))))) },
     f("slice", 14516, &[HSTORE, TEXTS], HSTORE, Immutable, hstore::slice),
     f("defined", 14517, &[HSTORE, TEXT], BOOL, Immutable, hstore::is_defined),
     lax(f("hstore", 14518, &[TEXT, TEXT], HSTORE, Immutable, hstore::of_pair)),

@@ -87,6 +87,34 @@ pub(super) fn type_oid(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     Some(if is_array { ty.array_of()? } else { ty }.oid()).filter(|_| is_found)
 }
 
+/// The built-in functions of a name that may have a schema, as far as the session finds them.
+pub(super) fn functions_found(catalog: &SessionCatalog, name: &str) -> Vec<&'static super::procs::Proc> {
+    let part = |text: &str| text.trim().trim_matches('"').to_lowercase();
+    let (schema, name) =
+        name.rsplit_once('.').map_or((None, part(name)), |(schema, name)| (Some(part(schema)), part(name)));
+    let is_searched = |own: DescriptorId| match &schema {
+        Some(schema) => catalog.schema(schema).is_some_and(|schema| schema.id == own),
+        None => catalog.path.iter().any(|schema| schema.id == own),
+    };
+    super::procs::PROCS
+        .iter()
+        .filter(|p| p.name == name && schema_of(catalog, p.oid).is_some_and(is_searched))
+        .collect()
+}
+
+/// A built-in function by `name(type, …)`, if the session finds it.
+pub(super) fn procedure(catalog: &SessionCatalog, text: &str) -> Option<u32> {
+    if let Some(found) = super::functions::procedure(text).filter(|oid| extensions::of_member(*oid).is_none())
+    {
+        return Some(found);
+    }
+    let (name, args) = text.trim().strip_suffix(')')?.split_once('(')?;
+    let types = args.split(',').filter(|ty| !ty.trim().is_empty());
+    let types: Vec<u32> =
+        types.map(|ty| super::functions::type_oid(catalog, &Datum::text(ty))).collect::<Option<_>>()?;
+    functions_found(catalog, name).iter().find(|function| function.args == types).map(|function| function.oid)
+}
+
 /// The members of an extension: the OID of their catalog, and their own.
 pub(super) fn members(extension: &Extension) -> impl Iterator<Item = (u32, u32)> {
     let functions = super::procs::PROCS.iter().map(|function| (1255, function.oid));

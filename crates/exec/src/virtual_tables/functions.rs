@@ -168,7 +168,7 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             found.transpose()?.map_or(Datum::Null, Datum::Oid)
         }
         ("to_regprocedure" | "regprocedurein", [text]) => {
-            match procedure(text.as_str().unwrap_or_default()) {
+            match super::extensions::procedure(catalog, text.as_str().unwrap_or_default()) {
                 Some(found) => Datum::Oid(found),
                 None if name == "to_regprocedure" => Datum::Null,
                 None => return Err(missing(sqlstate::UNDEFINED_FUNCTION, "function", text)),
@@ -185,7 +185,7 @@ pub(crate) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
             let wanted = text.as_str().unwrap_or_default();
             let wanted =
                 wanted.strip_prefix("pg_catalog.").unwrap_or(wanted).trim_matches('"').to_lowercase();
-            let found: Vec<&Proc> = PROCS.iter().filter(|p| p.name == wanted).collect();
+            let found = super::extensions::functions_found(catalog, text.as_str().unwrap_or_default());
             match (found.as_slice(), name) {
                 ([one], _) => Datum::Oid(one.oid),
                 (_, "regprocin") if wanted == "-" => Datum::Oid(0),

@@ -152,6 +152,7 @@ pub(super) fn data_type(ty: Type) -> String {
     match ty {
         Type::Array(_) => "ARRAY".to_owned(),
         Type::Enum(_) | Type::Composite(_) => "USER-DEFINED".to_owned(),
+        member if datum::extensions::of_member(member.oid()).is_some() => "USER-DEFINED".to_owned(),
         other => other.to_string(),
     }
 }
@@ -160,7 +161,10 @@ pub(super) fn data_type(ty: Type) -> String {
 pub(super) fn udt(ctx: &VirtualContext<'_>, ty: ColumnType) -> (Datum, Datum) {
     match super::user_types::schema_and_name(ctx.catalog, ctx.catalog.snapshot.type_oid(ty)) {
         Some((schema, name)) => (ctx.schema_name(schema), text(name)),
-        None => (text(CATALOG), text(ty.ty.pg_name())),
+        None => {
+            let schema = super::extensions::schema_of(ctx.catalog, ty.ty.oid());
+            (ctx.schema_name(schema.unwrap_or(system::PG_CATALOG)), text(ty.ty.pg_name()))
+        }
     }
 }
 
@@ -551,14 +555,15 @@ fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let nothing: Vec<(&str, Datum)> = nothing.collect();
     for p in PROCS.iter().filter(|p| p.kind == 'f' && viewer.sees_function(&Object::function(p.oid, p.name)))
     {
+        let Some(schema) = super::extensions::schema_of(ctx.catalog, p.oid) else { continue };
         let ty = Type::from_oid(p.result);
         let mut row = nothing.clone();
         row.extend([
             ("specific_catalog", ctx.database_name()),
-            ("specific_schema", text(CATALOG)),
+            ("specific_schema", ctx.schema_name(schema)),
             ("specific_name", text(format!("{}_{}", p.name, p.oid))),
             ("routine_catalog", ctx.database_name()),
-            ("routine_schema", text(CATALOG)),
+            ("routine_schema", ctx.schema_name(schema)),
             ("routine_name", text(p.name)),
             ("routine_type", text("FUNCTION")),
             ("data_type", text(ty.map_or_else(|| "USER-DEFINED".to_owned(), data_type))),

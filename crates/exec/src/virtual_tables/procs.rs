@@ -71,6 +71,10 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("varcharout", 1047), ("varcharrecv", 2432), ("varcharsend", 2433), ("varchartypmodin", 2915),
     ("varchartypmodout", 2916), ("void_in", 2298), ("void_out", 2299), ("void_recv", 3120), ("void_send", 3121),
     ("xidin", 50), ("xidout", 51), ("xidrecv", 2440), ("xidsend", 2441),
+    ("tsvectorin", 3610), ("tsvectorout", 3611), ("tsvectorrecv", 3639), ("tsvectorsend", 3638), ("tsqueryin", 3612),
+    ("tsqueryout", 3613), ("tsqueryrecv", 3641), ("tsquerysend", 3640), ("citextin", 14490), ("citextout", 14491),
+    ("citextrecv", 14492), ("citextsend", 14493), ("hstore_in", 14590), ("hstore_out", 14591), ("hstore_recv", 14592),
+    ("hstore_send", 14593),
 ];
 
 static IO_BY_NAME: LazyLock<HashMap<&'static str, u32>> =

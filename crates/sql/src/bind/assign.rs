@@ -66,6 +66,11 @@ impl Binder<'_> {
                     ColumnType { ty: ty.ty, ..element }
                 }
                 (Indirection::Subscripts(_), Some(element)) => element,
+                (Indirection::Subscripts(_), _)
+                    if ty.ty == Type::Builtin(datum::builtin::Builtin::Hstore) =>
+                {
+                    return Err(Error::unsupported("assignment to a subscript of hstore").at(pos as usize));
+                }
                 (Indirection::Subscripts(_), None) => return Err(cannot_subscript(ty.ty, pos)),
                 (Indirection::Field(field), _) => {
                     let (shown, start) = (

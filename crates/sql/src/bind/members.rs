@@ -46,6 +46,14 @@ impl Binder<'_> {
         extensions::of_member(oid).is_none_or(|extension| self.catalog.extension(extension.name).is_some())
     }
 
+    /// The schema of the built-in function with this name and these parameters, if it is a member.
+    pub(super) fn member_schema(&self, name: &str, args: &[ArgType]) -> Option<catalog::DescriptorId> {
+        let scalars = function::functions(name).iter().map(|f| (f.oid, f.args));
+        let mut all = scalars.chain(function::set_functions(name).iter().map(|f| (f.oid, f.args)));
+        let (oid, _) = all.find(|(_, own)| *own == args)?;
+        Some(self.catalog.extension(extensions::of_member(oid)?.name)?.schema)
+    }
+
     /// Whether a name with this schema finds an operator.
     ///
     /// The operators of an extension's type need no schema in the search path. Otherwise `=` of citext would silently

@@ -261,7 +261,11 @@ impl Binder<'_> {
         let place = |schema: DescriptorId| path.iter().position(|other| other.id == schema);
         let mut all = Vec::new();
         for (candidate, overload) in own.iter().zip(overloads) {
-            if place(overload.routine.schema) < place(system::PG_CATALOG) {
+            if place(overload.routine.schema) < place(system::PG_CATALOG)
+                || self
+                    .member_schema(name, candidate.args)
+                    .is_some_and(|own| place(overload.routine.schema) <= place(own))
+            {
                 built_in.retain(|other| other.args != candidate.args);
             }
             all.extend(built_in.iter().all(|other| other.args != candidate.args).then_some(*candidate));

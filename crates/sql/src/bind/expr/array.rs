@@ -141,6 +141,14 @@ impl Binder<'_> {
             }
             return Ok(value);
         }
+        if let (Type::Builtin(datum::builtin::Builtin::Hstore), [ast::Subscript::Index(index)]) =
+            (ty, subscripts)
+        {
+            let key = self.expr(index)?;
+            let key = self.coerce_to(key, index.pos, Type::Text, "a subscript of hstore")?;
+            let op = OpName { symbol: "->".into(), schema: None, pos: ast::NO_POS };
+            return self.operator_call(&op, vec![(value, pos), (key, index.pos)]);
+        }
         if let (Type::Name, [ast::Subscript::Index(index)]) = (ty, subscripts) {
             return self.byte_of_name(value, index, pos);
         }

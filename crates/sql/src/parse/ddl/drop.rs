@@ -50,6 +50,7 @@ impl Parser<'_> {
             | K::FOREIGN
             | K::SERVER
             | K::LANGUAGE
+            | K::TEXT
             | K::EVENT => {
                 return self.refuse("this kind of DROP");
             }
