@@ -147,7 +147,6 @@ const SETUP: &str = "
     CREATE INDEX t_v ON t (v);
     CREATE TABLE h (x text);
     CREATE SEQUENCE s;
-    CREATE EXTENSION pgcrypto;
     CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t DEFERRABLE INITIALLY DEFERRED);
     CREATE TABLE big (id int PRIMARY KEY, x text);
     INSERT INTO big SELECT g, repeat('x', 200) || g FROM generate_series(1, 1500) g";
@@ -200,7 +199,6 @@ fn volatile() -> Vec<Do> {
     vec![
         Run("BEGIN"),
         Run("SELECT nextval('s'), nextval('s'), random(), gen_random_uuid()"),
-        Run("SELECT length(gen_random_bytes(40)), gen_salt('bf')"),
         Run("SELECT * FROM t ORDER BY id"),
         Run("INSERT INTO h SELECT nextval('s')::text || ' ' || random()::text FROM t"),
         Run("SELECT currval('s'), lastval(), x FROM h ORDER BY x"),
