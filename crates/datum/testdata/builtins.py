@@ -48,7 +48,16 @@ SPANS = {
 # Functions that serve several types.
 SHARED = [("^multirange", "range"), ("macaddr8", "macaddr"),
           ("from_multirange", "from_range"), (r"(int|flt)\d(?=_mul_cash)", r"\1"),
-          (r"(cash_..._(int|flt))\d", r"\1")]  # fmt: skip
+          (r"(cash_..._(int|flt))\d", r"\1"),
+          (r"^(point|box|poly|circle)_((over)?(left|right|below|above))$", r"shape_\2"),
+          (r"^(point_eq|box_same|circle_same|lseg_eq)$", "shape_same"), ("^lseg_ne$", "point_ne"),
+          (r"^(box|circle|lseg|path_n)_(eq|ne|lt|le|gt|ge)$", r"shape_\2"),
+          (r"^(box|circle)_(overlap|contain|contained)$", r"shape_\2"),
+          (r"^(box|poly|circle)_contain_pt$", "shape_contain"),
+          (r"^(on_pb|pt_contained_poly|pt_contained_circle)$", "shape_contained"),
+          (r"^((point|box|circle)_distance|dist_(pc|cpoint|pb|bp))$", "shape_distance"),
+          (r"^((point|box)_(add|sub|mul|div)|(path|circle)_(add|sub|mul|div)_pt)$", r"shape_\3\5"),
+          (r"^(box|circle|lseg|path|poly)_(center|area|length|npoints)$", r"shape_\2")]  # fmt: skip
 # PostgreSQL has one OID for all range types. The others get OIDs from here on.
 FIRST_OWN_OID = 15_000
 
@@ -189,7 +198,7 @@ use crate::function::ArgType::Exact;
 use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
 use crate::function::ReturnType::Exact as Returns;
 use crate::function::SetFunction;
-use crate::function::Volatility::Immutable;
+use crate::function::Volatility::{Immutable, Stable};
 use crate::functions::registry::Code::Plain;
 use crate::functions::registry::{f, o};
 use crate::functions::{compare, misc};

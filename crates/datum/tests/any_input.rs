@@ -2,7 +2,7 @@
 
 use datum::datetime;
 use datum::settings::{DateOrder, DateStyle, IntervalStyle};
-use datum::types::TYPES;
+use datum::types::all_types;
 use datum::{ColumnType, FormatSettings, Interval, Numeric, TimeZone, Type, binary, format, text};
 use proptest::prelude::*;
 
@@ -112,8 +112,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(20_000))]
 
     #[test]
-    fn text_of_any_type(input in likely(), at in 0..TYPES.len(), array: bool, typmod in prop_oneof![Just(-1), 0i32..9, any::<i32>()], s in settings()) {
-        let ty = TYPES[at].ty;
+    fn text_of_any_type(input in likely(), at in 0..all_types().count(), array: bool, typmod in prop_oneof![Just(-1), 0i32..9, any::<i32>()], s in settings()) {
+        let ty = all_types().nth(at).unwrap().ty;
         let ty = if array { ty.array_of().unwrap_or(ty) } else { ty };
         // Varying types have modifiers from 4 on, the others from 0.
         let typmod = if matches!(ty, Type::Interval) { typmod } else { typmod.min(1000) };
@@ -137,8 +137,8 @@ proptest! {
     }
 
     #[test]
-    fn bytes_of_any_type(bytes in prop::collection::vec(prop_oneof![Just(0u8), Just(1), Just(255), any::<u8>()], 0..40), at in 0..TYPES.len(), array: bool) {
-        let ty = TYPES[at].ty;
+    fn bytes_of_any_type(bytes in prop::collection::vec(prop_oneof![Just(0u8), Just(1), Just(255), any::<u8>()], 0..40), at in 0..all_types().count(), array: bool) {
+        let ty = all_types().nth(at).unwrap().ty;
         let ty = if array { ty.array_of().unwrap_or(ty) } else { ty };
         if let Ok(datum) = binary::from_binary(&bytes, ty) {
             text::to_string(&datum, ty, &FormatSettings::default());

@@ -215,6 +215,8 @@ fn no_function_panics() {
             Type::Array(_) => &["{}", "{NULL}"],
             Type::Oid => &["0", "4294967295"],
             Type::Enum(_) => &["small", "large"],
+            // Each type takes those of the texts that are valid for it.
+            Type::Builtin(_) => BUILTIN_TEXTS,
             _ => &[],
         };
         texts.iter().filter_map(|s| text::from_text(s, ColumnType::plain(ty), settings).ok()).collect()
@@ -270,6 +272,13 @@ fn no_function_panics() {
     }
     assert!(calls > 10_000, "{calls}");
 }
+
+#[rustfmt::skip]
+const BUILTIN_TEXTS: &[&str] = &[
+    "", "101", "0.0.0.0/0", "255.255.255.255", "::/0", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "ff:ff:ff:ff:ff:ff",
+    "-92233720368547758.08", "0/0", "FFFFFFFF/FFFFFFFF", "empty", "(,)", "[1,2)", "[-infinity,infinity]", "{}",
+    "{(,1),[2,3)}", "$.**[last].keyvalue()", "strict -$.a", "(NaN,1e308)", "(0,0),(Infinity,1)", "<(0,0),0>",
+];
 
 fn layout() -> Arc<RowLayout> {
     let key = KeyColumn { ordinal: 0, ty: Type::Int4, desc: false, nulls_first: false };

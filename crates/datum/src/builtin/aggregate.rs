@@ -1,6 +1,6 @@
 //! The aggregates of these types, other than `min` and `max`.
 
-use super::{Builtin, bit, money, range};
+use super::{Builtin, bit, money, range, xml};
 use crate::Datum;
 use crate::aggregate::AggregateKind;
 use crate::error::Result;
@@ -19,8 +19,11 @@ pub(crate) fn combine(kind: AggregateKind, so_far: &Datum, value: &Datum) -> Res
     }
 }
 
-/// The result of `range_agg` for all its values.
+/// The result of `range_agg` or `xmlagg` for all its values.
 pub(crate) fn collect(values: &[Datum]) -> Result<Datum> {
     let values: Vec<Datum> = values.iter().filter(|value| !value.is_null()).cloned().collect();
-    range::functions::union_of(&values)
+    match values.first() {
+        Some(Datum::Packed(Builtin::Xml, _)) => xml::concatenated(&values),
+        _ => range::functions::union_of(&values),
+    }
 }

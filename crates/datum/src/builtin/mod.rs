@@ -12,13 +12,16 @@
 
 pub(crate) mod aggregate;
 pub mod bit;
+pub mod geometry;
 pub mod inet;
+pub mod jsonpath;
 pub mod lsn;
 pub mod macaddr;
 pub mod money;
 pub mod range;
 pub mod registry;
 pub mod tid;
+pub mod xml;
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -55,6 +58,15 @@ macro_rules! builtins {
 }
 
 builtins! {
+    JsonPath => jsonpath::JSONPATH,
+    Xml => xml::XML,
+    Point => geometry::POINT,
+    Lseg => geometry::LSEG,
+    Path => geometry::PATH,
+    Box => geometry::BOX,
+    Polygon => geometry::POLYGON,
+    Line => geometry::LINE,
+    Circle => geometry::CIRCLE,
     Bit => bit::BIT,
     Varbit => bit::VARBIT,
     Macaddr => macaddr::MACADDR,
@@ -121,8 +133,6 @@ pub struct Definition {
     pub binary_text_at: Option<usize>,
     /// Whether the text format depends on the settings of the session.
     pub stable_text: bool,
-    /// typdelim: what separates the elements in the text of an array.
-    pub delimiter: u8,
     /// Its modifier, if it has one.
     pub modifier: Option<Modifier>,
     /// Its rows of pg_cast, in both directions.
@@ -181,7 +191,6 @@ impl Definition {
             send,
             binary_text_at: None,
             stable_text: false,
-            delimiter: b',',
             modifier: None,
             casts: &[],
             operator_class: None,

@@ -1,5 +1,7 @@
 //! to_timestamp and to_date: text by a format.
 
+pub(super) mod standard;
+
 use super::datetime::{DAYS, Key, MONTHS, Node, ROMAN_MONTHS, parse_format};
 use crate::datetime::{
     Civil, JULIAN_2000, MICROS_PER_SECOND, civil_from_days, days_from_civil, days_in_month, is_date,

@@ -71,7 +71,9 @@ pub(crate) fn arity(name: &str) -> Error {
 pub(crate) mod get {
     use std::sync::Arc;
 
-    pub(crate) use crate::builtin::{bit::bits, inet::net, lsn::lsn, money::cents, range::spans};
+    pub(crate) use crate::builtin::{
+        bit::bits, geometry::shape, inet::net, lsn::lsn, money::cents, range::spans,
+    };
     use crate::datetime::Interval;
     use crate::error::{Error, Result};
     use crate::json::Jsonb;

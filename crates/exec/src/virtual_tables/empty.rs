@@ -56,7 +56,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_PUBLICATION_NAMESPACE, none),
     virtual_table(&PG_PUBLICATION_REL, none),
     virtual_table(&PG_PUBLICATION_TABLES, none),
-    virtual_table(&PG_RANGE, none),
     virtual_table(&PG_REPLICATION_ORIGIN, none),
     virtual_table(&PG_REPLICATION_ORIGIN_STATUS, none),
     virtual_table(&PG_REPLICATION_SLOTS, none),

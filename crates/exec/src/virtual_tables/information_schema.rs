@@ -133,6 +133,9 @@ fn measures(ty: ColumnType) -> Measures {
             out.characters = ty.length().and_then(|n| i32::try_from(n).ok());
             out.octets = Some(out.characters.map_or(OCTETS_MAX, |n| n.saturating_mul(4)));
         }
+        Type::Builtin(found) if found.definition().modifier.is_some() => {
+            out.characters = Some(ty.typmod).filter(|length| *length > 0);
+        }
         Type::Text => out.octets = Some(OCTETS_MAX),
         Type::Date => out.datetime = Some(0),
         Type::Time | Type::TimeTz | Type::Timestamp | Type::TimestampTz => {

@@ -22,6 +22,7 @@ mod locks;
 mod policies;
 mod privileges;
 mod procs;
+mod range_types;
 mod relations;
 mod routine_text;
 mod routines;
@@ -113,6 +114,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     locks::TABLES,
     policies::TABLES,
     procs::TABLES,
+    range_types::TABLES,
     relations::TABLES,
     statements::TABLES,
     statistics::TABLES,

@@ -75,6 +75,23 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("tsqueryout", 3613), ("tsqueryrecv", 3641), ("tsquerysend", 3640), ("citextin", 14490), ("citextout", 14491),
     ("citextrecv", 14492), ("citextsend", 14493), ("hstore_in", 14590), ("hstore_out", 14591), ("hstore_recv", 14592),
     ("hstore_send", 14593),
+    ("bit_in", 1564), ("bit_out", 1565), ("bit_recv", 2456), ("bit_send", 2457), ("bittypmodin", 2919),
+    ("bittypmodout", 2920), ("box_in", 123), ("box_out", 124), ("box_recv", 2484), ("box_send", 2485), ("cash_in",
+    886), ("cash_out", 887), ("cash_recv", 2492), ("cash_send", 2493), ("cidr_in", 1267), ("cidr_out", 1427),
+    ("cidr_recv", 2498), ("cidr_send", 2499), ("circle_in", 1450), ("circle_out", 1451), ("circle_recv", 2490),
+    ("circle_send", 2491), ("inet_in", 910), ("inet_out", 911), ("inet_recv", 2496), ("inet_send", 2497),
+    ("jsonpath_in", 4001), ("jsonpath_out", 4003), ("jsonpath_recv", 4002), ("jsonpath_send", 4004), ("line_in",
+    1490), ("line_out", 1491), ("line_recv", 2488), ("line_send", 2489), ("lseg_in", 119), ("lseg_out", 120),
+    ("lseg_recv", 2480), ("lseg_send", 2481), ("macaddr8_in", 4110), ("macaddr8_out", 4111), ("macaddr8_recv",
+    3446), ("macaddr8_send", 3447), ("macaddr_in", 436), ("macaddr_out", 437), ("macaddr_recv", 2494),
+    ("macaddr_send", 2495), ("multirange_in", 4231), ("multirange_out", 4232), ("multirange_recv", 4233),
+    ("multirange_send", 4234), ("path_in", 121), ("path_out", 122), ("path_recv", 2482), ("path_send", 2483),
+    ("pg_lsn_in", 3229), ("pg_lsn_out", 3230), ("pg_lsn_recv", 3238), ("pg_lsn_send", 3239), ("point_in", 117),
+    ("point_out", 118), ("point_recv", 2428), ("point_send", 2429), ("poly_in", 347), ("poly_out", 348),
+    ("poly_recv", 2486), ("poly_send", 2487), ("range_in", 3834), ("range_out", 3835), ("range_recv", 3836),
+    ("range_send", 3837), ("varbit_in", 1579), ("varbit_out", 1580), ("varbit_recv", 2458), ("varbit_send", 2459),
+    ("varbittypmodin", 2902), ("varbittypmodout", 2921), ("xml_in", 2893), ("xml_out", 2894), ("xml_recv", 2898),
+    ("xml_send", 2899),
 ];
 
 static IO_BY_NAME: LazyLock<HashMap<&'static str, u32>> =

@@ -8,6 +8,7 @@ use datum::types::all_types;
 use datum::{Batch, Datum, Result, Type};
 
 use super::procs::io_function;
+use super::range_types::{self, MULTIRANGE_CLASS, RANGE_CLASS};
 use super::rows::{Rows, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
 
@@ -35,6 +36,8 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
     (2283, "anyelement", 4, "i"),
     (2776, "anynonarray", 4, "i"),
     (3500, "anyenum", 4, "i"),
+    (3831, "anyrange", -1, "d"),
+    (4537, "anymultirange", -1, "d"),
     (5077, "anycompatible", 4, "i"),
     (5078, "anycompatiblearray", -1, "d"),
     (5079, "anycompatiblenonarray", 4, "i"),
@@ -52,7 +55,10 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("typowner", ROOT),
             ("typlen", Datum::Int2(facts.len)),
             ("typbyval", Datum::Bool(facts.by_value)),
-            ("typtype", text(if pseudo { "p" } else { "b" })),
+            (
+                "typtype",
+                text(if pseudo { "p" } else { range_types::kind(facts.ty).map_or("b", |kind| kind.0) }),
+            ),
             ("typcategory", text(facts.category.to_string())),
             ("typispreferred", Datum::Bool(facts.preferred)),
             ("typisdefined", Datum::Bool(true)),
@@ -192,6 +198,7 @@ fn operator_classes() -> impl Iterator<Item = OperatorClass> {
 /// The operator class of an index key with this type.
 pub fn operator_class(ty: Type) -> u32 {
     let ty = match ty {
+        _ if let Some((_, class)) = range_types::kind(ty) => return class,
         Type::Varchar => Type::Text,
         Type::Composite(_) => Type::Record,
         Type::Builtin(Builtin::Cidr) => Type::Builtin(Builtin::Inet),
@@ -208,6 +215,8 @@ fn opclass(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let shared = [
         (ARRAY_OPERATORS.0, ARRAY_OPERATORS.1, "array_ops", ANY_ARRAY),
         (ENUM_OPERATORS.0, ENUM_OPERATORS.1, "enum_ops", ANY_ENUM),
+        RANGE_CLASS,
+        MULTIRANGE_CLASS,
     ];
     for (oid, family, name, ty) in all.chain(shared) {
         if super::extensions::schema_of(ctx.catalog, ty).is_none() {
@@ -249,6 +258,7 @@ fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_OPFAMILY);
     let mut families: Vec<(u32, &str)> = operator_classes().map(|c| (c.family, c.family_name)).collect();
     families.extend([(ARRAY_OPERATORS.1, "array_ops"), (ENUM_OPERATORS.1, "enum_ops")]);
+    families.extend([RANGE_CLASS, MULTIRANGE_CLASS].map(|class| (class.1, class.2)));
     families.sort_unstable();
     families.dedup();
     for (oid, name) in families {

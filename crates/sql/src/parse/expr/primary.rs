@@ -162,6 +162,18 @@ impl Parser<'_> {
             {
                 return self.special_call();
             }
+            K::XMLCONCAT
+            | K::XMLELEMENT
+            | K::XMLEXISTS
+            | K::XMLFOREST
+            | K::XMLPARSE
+            | K::XMLPI
+            | K::XMLROOT
+            | K::XMLSERIALIZE
+                if paren =>
+            {
+                return Err(Error::unsupported(self.text(t).to_uppercase()).at(pos as usize));
+            }
             K::COLLATION if paren && self.kw_at(2) == K::FOR => {
                 self.i += 3;
                 self.expect_punct(b'(')?;
