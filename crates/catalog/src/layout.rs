@@ -108,6 +108,12 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
         };
         key.push(KeyColumn { ordinal, ty, desc: part.desc, nulls_first: part.nulls_first });
     }
+    if descriptor.is_exclusion() {
+        // The keys that are compared with `=` come first, so that rows that can conflict are neighbours.
+        let mut keys: Vec<_> = key.into_iter().zip(&descriptor.method.exclusion).collect();
+        keys.sort_by_key(|(_, symbol)| *symbol != "=");
+        key = keys.into_iter().map(|(column, _)| column).collect();
+    }
     let mut value = Vec::new();
     let mut unique_prefix = None;
     if primary {

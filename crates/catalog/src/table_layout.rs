@@ -68,7 +68,7 @@ impl TableLayout {
             if index.is_inverted() {
                 inverted.push(crate::InvertedLayout::new(table, (position, index), bind(index)?)?);
             }
-            if !index.is_ordered() {
+            if !index.is_ordered() && !index.is_exclusion() {
                 continue;
             }
             let mut row_layout = layout::row_layout(table, index.id).ok_or_else(|| {

@@ -211,6 +211,23 @@ fn storage_parameters(index: &IndexDescriptor) -> String {
     if shown.is_empty() { String::new() } else { format!(" WITH ({})", shown.join(", ")) }
 }
 
+/// `EXCLUDE USING gist (a WITH =, b WITH &&) WHERE (c)`.
+pub fn exclusion_constraint(table: &TableDescriptor, index: &IndexDescriptor, style: Style<'_>) -> String {
+    let keys = index.keys.iter().zip(&index.method.exclusion).enumerate().map(|(at, (key, symbol))| {
+        let class = index.method.class(at);
+        let (space, order) = (if class.is_empty() { "" } else { " " }, direction(key.desc, key.nulls_first));
+        format!("{}{space}{class}{order} WITH {symbol}", index_key(table, key, style))
+    });
+    let mut out = format!("EXCLUDE USING {} ({})", index.method.shown(), keys.collect::<Vec<_>>().join(", "));
+    if !index.include.is_empty() {
+        out.push_str(&format!(" INCLUDE ({})", column_list(table, index.include.iter().copied())));
+    }
+    if let Some(predicate) = &index.predicate {
+        out.push_str(&format!(" WHERE ({})", reprint(predicate, style)));
+    }
+    out + deferrability(index.rules.deferrable, index.rules.initially_deferred)
+}
+
 /// `PRIMARY KEY (a)` or `UNIQUE (a, b) INCLUDE (c)`.
 pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> String {
     let keys = index.keys.iter().filter_map(|key| match key.what {

@@ -37,6 +37,7 @@ use datum::expr::Session;
 use datum::{Error, Expr, FormatSettings, Result, Type};
 
 pub use crate::bind::current_of::CURRENT_OF;
+pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::index_key_name;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};

@@ -14,6 +14,8 @@ pub struct IndexMethod {
     pub entries: IndexEntries,
     /// The operator class of each key; empty text for the default class. The list is empty if all have the default.
     pub classes: Vec<String>,
+    /// The operator of each key, if the index belongs to an exclusion constraint.
+    pub exclusion: Vec<String>,
 }
 
 /// What an index stores.
@@ -24,6 +26,8 @@ pub enum IndexEntries {
     Ordered,
     /// One entry for each term of each row ([`datum::inverted`]).
     Inverted,
+    /// One entry for each row, in the order that the checks of an exclusion constraint need. Queries do not use it.
+    Exclusion,
     /// Nothing. Queries do not use the index.
     None,
 }
@@ -75,6 +79,10 @@ pub const OPERATOR_CLASSES: &[OperatorClass] = &[
     class(("gist", "tsquery_ops", 10075), ("tsquery", 3615), true, None, None),
     class(("gist", "range_ops", 10078), ("anyrange", 3831), true, None, None),
     class(("gist", "multirange_ops", 10082), ("anymultirange", 4537), true, None, None),
+    class(("gist", "box_ops", 10060), ("box", 603), true, None, None),
+    class(("gist", "point_ops", 10061), ("point", 600), true, None, None),
+    class(("gist", "poly_ops", 10062), ("polygon", 604), true, None, None),
+    class(("gist", "circle_ops", 10063), ("circle", 718), true, None, None),
     class(("gist", "inet_ops", 10019), ("inet", 869), false, None, None),
     class(("gist", "gist_trgm_ops", 10202), ("text", 25), false, Some("pg_trgm"), Some(TermClass::Trigrams)),
     class(("gist", "gist_hstore_ops", 10203), ("hstore", 14_598), true, Some("hstore"), Some(TermClass::Keys)),
@@ -160,6 +168,11 @@ impl IndexDescriptor {
     /// Whether it has one entry for each row, in the order of its keys.
     pub fn is_ordered(&self) -> bool {
         self.method.entries == IndexEntries::Ordered
+    }
+
+    /// Whether it belongs to an exclusion constraint.
+    pub fn is_exclusion(&self) -> bool {
+        self.method.entries == IndexEntries::Exclusion
     }
 
     /// Whether it has one entry for each term of each row.

@@ -180,7 +180,7 @@ pub struct IndexDescriptor {
 impl IndexDescriptor {
     /// Whether committed rows have different keys.
     pub fn is_declared_unique(&self) -> bool {
-        self.unique || self.rules.deferrable
+        self.unique || self.rules.deferrable && !self.is_exclusion()
     }
 }
 

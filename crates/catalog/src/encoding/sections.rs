@@ -6,7 +6,7 @@
 use datum::Result;
 
 use super::reader::Reader;
-use super::table_sections::{INDEX_METHOD, MATERIALIZED};
+use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
 use crate::corrupt;
 use crate::descriptor::TableDescriptor;
@@ -26,7 +26,7 @@ impl Reader<'_> {
     pub fn sections(&mut self, mut table: TableDescriptor) -> Result<TableDescriptor> {
         while !self.is_at_end() {
             match self.byte()? {
-                tag @ INDEX_METHOD..=MATERIALIZED => self.table_section(tag, &mut table)?,
+                tag @ (INDEX_METHOD..=MATERIALIZED | EXCLUSION) => self.table_section(tag, &mut table)?,
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),

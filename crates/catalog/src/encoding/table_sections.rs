@@ -13,6 +13,8 @@ const INHERITANCE: u8 = 11;
 const PARTITION_KEY: u8 = 12;
 const PARTITION_BOUND: u8 = 13;
 pub(super) const MATERIALIZED: u8 = 14;
+/// The tag of the operators of an exclusion constraint. It follows the method of its index.
+pub(super) const EXCLUSION: u8 = 25;
 
 impl Writer {
     /// Writes those of the sections that the table needs.
@@ -25,8 +27,14 @@ impl Writer {
                 IndexEntries::Ordered => 0,
                 IndexEntries::Inverted => 1,
                 IndexEntries::None => 2,
+                IndexEntries::Exclusion => 3,
             });
             self.list(&index.method.classes, |w, class| w.text(class));
+            if index.is_exclusion() {
+                self.byte(EXCLUSION);
+                self.uint(u64::from(index.id));
+                self.list(&index.method.exclusion, |w, symbol| w.text(symbol));
+            }
         }
         let family = &table.inheritance;
         if *family != Inheritance::default() {
@@ -114,16 +122,25 @@ impl Reader<'_> {
     pub fn table_section(&mut self, tag: u8, table: &mut TableDescriptor) -> Result<()> {
         let family = &mut table.inheritance;
         match tag {
+            EXCLUSION => {
+                let (id, operators) = (self.small()?, self.list(|r| r.text())?);
+                let index = table.indexes.iter_mut().find(|i| i.id == id && i.keys.len() == operators.len());
+                let index =
+                    index.ok_or_else(|| corrupt("descriptor has the operators of an unknown index"))?;
+                index.method.exclusion = operators;
+            }
             INDEX_METHOD => {
                 let id = self.small()?;
                 let index = table.indexes.iter_mut().find(|index| index.id == id);
                 index.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?.method =
                     IndexMethod {
+                        exclusion: Vec::new(),
                         name: self.text()?,
                         entries: self.choice(&[
                             IndexEntries::Ordered,
                             IndexEntries::Inverted,
                             IndexEntries::None,
+                            IndexEntries::Exclusion,
                         ])?,
                         classes: self.list(|r| r.text())?,
                     };

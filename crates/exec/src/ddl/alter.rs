@@ -649,7 +649,7 @@ impl Ddl<'_> {
                 self.rewrite(&old, new, values).await?;
                 Ok(())
             }
-            ConstraintKind::Unique { .. } => {
+            ConstraintKind::Unique { .. } | ConstraintKind::Exclusion(_) => {
                 self.add_table_constraint(&mut new, spec).await?;
                 let index = new.indexes.last().map(|index| index.id).unwrap_or_default();
                 let table = self.put_table(new)?;

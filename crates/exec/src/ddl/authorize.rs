@@ -243,7 +243,9 @@ impl Rules<'_> {
 
     fn add_constraint(&self, table: &TableDescriptor, constraint: &ConstraintSpec) -> Result<()> {
         match constraint.kind {
-            ConstraintKind::PrimaryKey { .. } | ConstraintKind::Unique { .. } => self.create_in(table.schema),
+            ConstraintKind::PrimaryKey { .. }
+            | ConstraintKind::Unique { .. }
+            | ConstraintKind::Exclusion(_) => self.create_in(table.schema),
             _ => self.reference(constraint),
         }
     }

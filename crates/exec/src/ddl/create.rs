@@ -283,6 +283,13 @@ impl Ddl<'_> {
                 Ok(())
             }
             ConstraintKind::PrimaryKey { .. } => Ok(()),
+            ConstraintKind::Exclusion(index) => {
+                let index =
+                    IndexSpec { name: spec.name.clone(), rules: spec.key_rules(), ..(**index).clone() };
+                let index = self.make_index(table, &index, Some("excl"), true).await?;
+                table.indexes.push(index);
+                Ok(())
+            }
             ConstraintKind::Unique { columns, include, buckets } => {
                 let index = IndexSpec {
                     name: spec.name.clone(),

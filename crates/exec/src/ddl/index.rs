@@ -13,7 +13,7 @@ use sql::statement::*;
 use super::Ddl;
 use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
-use crate::dml::{RowWriter, unique, violation, writer::Entry};
+use crate::dml::{RowWriter, exclusion, unique, violation, writer::Entry};
 use crate::operators::Cx;
 
 impl Ddl<'_> {
@@ -144,7 +144,8 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
             continue;
         }
         let Some(at) = layout.secondary.iter().position(|i| i.id == index) else { return Ok(()) };
-        for row in rows.rows() {
+        let is_exclusion = table.index(index).is_some_and(IndexDescriptor::is_exclusion);
+        for row in rows.rows().filter(|_| !is_exclusion) {
             if let Some(prefix) = unique::prefix(table, &layout.secondary[at], row, cx).await? {
                 memory.grow(prefix.as_bytes().len() as u64 + 64).map_err(crate::error::out_of_memory)?;
                 if !prefixes.insert(prefix) {
@@ -176,7 +177,12 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
         }
         for (entry, _) in entries {
             let value: Bytes = entry.value;
+            let checked = is_exclusion.then(|| entry.key.clone());
             cx.txn.put(entry.key, value)?;
+            if let Some(key) = checked {
+                let result = exclusion::check(table, &layout.secondary[at], &key, cx).await;
+                result.map_err(exclusion::in_existing_rows)?;
+            }
         }
     }
     Ok(())

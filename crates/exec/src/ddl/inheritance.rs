@@ -354,6 +354,10 @@ pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
             || triggers.list.iter().any(|trigger| trigger.oid == *oid)
     });
     let Some(key) = &family.key else { return Ok(()) };
+    if indexes.iter().any(|index| index.is_exclusion()) {
+        let message = "exclusion constraints are not supported on partitioned tables";
+        return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+    }
     if !family.private_checks.is_empty() {
         let message = format!("cannot add NO INHERIT constraint to partitioned table \"{name}\"");
         return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));

@@ -13,6 +13,7 @@ pub(crate) mod by_row;
 pub(crate) mod changed;
 pub(crate) mod deferred;
 pub(crate) mod delete;
+pub(crate) mod exclusion;
 pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;

@@ -3,6 +3,8 @@
 //! The entries of such rows end with the primary key, so rows with equal values share only a prefix. The check scans
 //! this prefix after the row is written, and fails if there are two entries. The scan is in the read set. So of two
 //! transactions that write the same values, only one can commit without seeing the other's entry.
+//!
+//! The checks of exclusion constraints ([`super::exclusion`]) run at the same times. Their keys are whole entries.
 
 use std::sync::Arc;
 
@@ -11,7 +13,7 @@ use base::{Key, Span};
 use catalog::{DescriptorId, IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
 use datum::{Datum, Result};
 
-use super::{RowWriter, violation};
+use super::{RowWriter, exclusion, violation};
 use crate::error::out_of_memory;
 use crate::operators::{Cx, eval_rows, row_bytes};
 
@@ -29,7 +31,7 @@ pub(crate) struct Pending {
 
 /// Whether a table has an index that needs these checks.
 pub(crate) fn is_needed(table: &TableDescriptor) -> bool {
-    table.indexes.iter().any(|index| index.rules != KeyRules::default())
+    table.indexes.iter().any(|index| index.rules != KeyRules::default() || index.is_exclusion())
 }
 
 /// The prefix that the entries of rows with the same values share. `None` if the row needs no scan in this index.
@@ -40,6 +42,9 @@ pub(crate) async fn prefix(
     cx: &mut Cx<'_>,
 ) -> Result<Option<Key>> {
     let descriptor = &table.indexes[index.position];
+    if descriptor.is_exclusion() {
+        return exclusion::entry_key(index, row, cx).await;
+    }
     let rules = descriptor.rules;
     if rules == KeyRules::default() || !descriptor.is_declared_unique() {
         return Ok(None);
@@ -122,6 +127,14 @@ pub(crate) async fn check_deferred(pending: &Pending, cx: &mut Cx<'_>) -> Result
 
 /// Returns 23505 if one of the keys has several entries.
 async fn check(pending: &Pending, cx: &mut Cx<'_>) -> Result<()> {
+    if pending.table.index(pending.index).is_some_and(|index| index.is_exclusion()) {
+        let layout = cx.layout(&pending.table)?;
+        let Some(index) = layout.index(pending.index) else { return Ok(()) };
+        for (key, _) in &pending.keys {
+            exclusion::check(&pending.table, index, key, cx).await?;
+        }
+        return Ok(());
+    }
     for (key, row) in &pending.keys {
         cx.yield_point().await?;
         if cx.txn.scan_now(Span::prefix(key.clone())).await?.len() < 2 {
@@ -154,6 +167,11 @@ pub(crate) async fn equal_entries(
         if arbiter.is_none_or(|wanted| wanted == index.id)
             && let Some(key) = prefix(&layout.table, index, row, cx).await?
         {
+            if layout.table.indexes[index.position].is_exclusion() {
+                let found = exclusion::conflict(&layout.table, index, &key, true, cx).await?;
+                out.extend(found.map(|key| (key, Some(at))));
+                continue;
+            }
             out.extend(cx.txn.scan_now(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))));
         }
     }

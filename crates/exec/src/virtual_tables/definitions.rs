@@ -116,6 +116,9 @@ impl<'a> Reader<'a> {
     pub fn constraint(&self, id: DescriptorId, pretty: bool) -> Option<String> {
         let snapshot = &self.catalog.snapshot;
         if let Some((table, index)) = snapshot.index_by_oid(id) {
+            if index.is_exclusion() {
+                return Some(deparse::exclusion_constraint(table, index, self.style(pretty)));
+            }
             return (index.constraint || index.primary).then(|| deparse::key_constraint(table, index));
         }
         for domain in snapshot.types(self.catalog.database).filter_map(|ty| ty.domain()) {

@@ -304,7 +304,7 @@ fn not_null_columns(table: &TableDescriptor) -> impl Iterator<Item = &ColumnDesc
 }
 
 fn constraint_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
-    shown_indexes(table).filter(|i| i.constraint || i.primary)
+    shown_indexes(table).filter(|i| i.constraint && !i.is_exclusion() || i.primary)
 }
 
 fn key_columns(index: &IndexDescriptor) -> Vec<ColumnId> {

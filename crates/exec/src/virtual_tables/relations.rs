@@ -289,6 +289,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("indnullsnotdistinct", Datum::Bool(i.rules.nulls_not_distinct)),
                 ("indisprimary", Datum::Bool(i.primary)),
                 ("indisvalid", Datum::Bool(public && ctx.catalog.snapshot.is_complete_index(table, i.oid))),
+                ("indisexclusion", Datum::Bool(i.is_exclusion())),
                 ("indimmediate", Datum::Bool(!i.rules.deferrable)),
                 ("indisready", Datum::Bool(public)),
                 ("indislive", Datum::Bool(true)),
@@ -345,7 +346,16 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ]
         };
         for i in shown_indexes(table).filter(|i| i.constraint || i.primary) {
-            let mut row = common(&i.name, if i.primary { "p" } else { "u" });
+            let mut row = common(
+                &i.name,
+                if i.primary {
+                    "p"
+                } else if i.is_exclusion() {
+                    "x"
+                } else {
+                    "u"
+                },
+            );
             let mut keys = i.keys.iter().filter_map(|key| match key.what {
                 IndexKeyKind::Column(id) => Some(id),
                 IndexKeyKind::Expression(..) => None,

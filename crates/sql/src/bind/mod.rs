@@ -53,6 +53,7 @@ pub(crate) mod writable;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
+pub use ddl::exclusion_operator;
 pub(crate) use ddl::expression_name;
 pub use ddl::index_key_name;
 pub use ddl::routine_names::routine_of_text;

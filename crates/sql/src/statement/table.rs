@@ -92,6 +92,8 @@ impl ConstraintSpec {
 /// Kinds of constraints.
 #[derive(Clone, Debug)]
 pub enum ConstraintKind {
+    /// EXCLUDE. The name and the rules of the index are those of the constraint.
+    Exclusion(Box<IndexSpec>),
     /// PRIMARY KEY (columns by name).
     PrimaryKey {
         /// Key.

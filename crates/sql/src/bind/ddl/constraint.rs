@@ -117,8 +117,8 @@ impl Binder<'_> {
             TableConstraintKind::ForeignKey(columns, references) => {
                 self.foreign_key(table, constraint.name.as_ref(), columns, references, known, this)?
             }
-            TableConstraintKind::Exclude => {
-                return Err(Error::unsupported("EXCLUDE").at(constraint.pos as usize));
+            TableConstraintKind::Exclude(index, operators) => {
+                self.exclusion(table, (index, operators), known)?
             }
         };
         Ok(ConstraintSpec {

@@ -218,7 +218,7 @@ impl Binder<'_> {
                 continue;
             }
             let include: Vec<String> = index.include.iter().copied().filter_map(name_of).collect();
-            if index.constraint || index.primary {
+            if index.constraint && !index.is_exclusion() || index.primary {
                 let columns: Vec<String> =
                     catalog::layout::key_columns(index).into_iter().filter_map(name_of).collect();
                 if index.primary && *primary {
@@ -266,7 +266,7 @@ impl Binder<'_> {
                 }
                 None => None,
             };
-            out.indexes.push(IndexSpec {
+            let spec = IndexSpec {
                 name: None,
                 unique: index.unique,
                 rules: index.rules,
@@ -275,7 +275,18 @@ impl Binder<'_> {
                 method: index.method.clone(),
                 include,
                 predicate,
-            });
+            };
+            match index.is_exclusion() {
+                true => out.constraints.push(ConstraintSpec {
+                    name: None,
+                    kind: ConstraintKind::Exclusion(Box::new(spec)),
+                    nulls_not_distinct: false,
+                    deferrable: index.rules.deferrable,
+                    initially_deferred: index.rules.initially_deferred,
+                    not_valid: false,
+                }),
+                false => out.indexes.push(spec),
+            }
         }
         Ok(())
     }

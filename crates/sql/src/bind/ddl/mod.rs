@@ -10,6 +10,7 @@ mod constraint;
 mod create_table;
 mod domain;
 mod drop;
+mod exclusion;
 mod grant;
 mod index;
 mod index_method;
@@ -30,6 +31,7 @@ mod view;
 
 pub use constraint::comparable;
 pub use index::index_key_name;
+pub use exclusion::exclusion_operator;
 pub(crate) use names::full;
 pub(crate) use routine::invalid_definition;
 

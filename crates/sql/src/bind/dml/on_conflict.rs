@@ -35,6 +35,12 @@ impl Binder<'_> {
                 .table(schema.as_str(), &target.table.name)
                 .constraint(&found.name));
         }
+        let is_exclusion =
+            index.and_then(|id| target.table.index(id)).is_some_and(|index| index.is_exclusion());
+        if is_exclusion && clause.update.is_some() {
+            let message = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
+            return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
+        }
         // A conflict tells the user that the key exists.
         for key in index.and_then(|id| target.table.index(id)).map_or(&[][..], |index| &index.keys) {
             let read = self.index_key(&target.table, &key.what)?.columns();
@@ -164,11 +170,7 @@ impl Binder<'_> {
         match target {
             ConflictTarget::None => Ok(None),
             ConflictTarget::Constraint(name) => {
-                match table
-                    .indexes
-                    .iter()
-                    .find(|i| i.constraint && i.is_declared_unique() && i.name == name.text.as_str())
-                {
+                match table.indexes.iter().find(|i| i.constraint && i.name == name.text.as_str()) {
                     Some(index) => Ok(Some(index.id)),
                     None => Err(Error::new(
                         sqlstate::UNDEFINED_OBJECT,

@@ -161,8 +161,8 @@ pub enum TableConstraintKind {
     Check(Expr),
     /// FOREIGN KEY
     ForeignKey(Vec<Name>, References),
-    /// EXCLUDE
-    Exclude,
+    /// EXCLUDE: its index, without name and table, and the operator of each key.
+    Exclude(Box<CreateIndex>, Vec<super::OpName>),
 }
 
 /// Options of a sequence as written.

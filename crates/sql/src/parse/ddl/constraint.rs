@@ -6,7 +6,6 @@ use datum::{Buckets, Error, Result};
 
 use crate::parse::ast::*;
 use crate::parse::keywords::K;
-use crate::parse::lexer::Tok;
 use crate::parse::parser::Parser;
 
 impl Parser<'_> {
@@ -48,26 +47,48 @@ impl Parser<'_> {
                 let columns = self.name_list()?;
                 TableConstraintKind::ForeignKey(columns, self.references()?)
             }
-            K::EXCLUDE => {
-                let mut depth = 0usize;
-                loop {
-                    match self.peek().tok {
-                        Tok::End | Tok::Punct(b';') => break,
-                        Tok::Punct(b'(') => depth += 1,
-                        Tok::Punct(b')') if depth == 0 => break,
-                        Tok::Punct(b')') => depth -= 1,
-                        Tok::Punct(b',') if depth == 0 => break,
-                        _ => {}
-                    }
-                    self.next();
-                }
-                TableConstraintKind::Exclude
-            }
+            K::EXCLUDE => self.exclusion()?,
             _ => return Err(self.error_at(t)),
         };
         let attributes =
             ConstraintAttributes { nulls_not_distinct, ..self.constraint_attributes()?.unwrap_or_default() };
         Ok(TableConstraint { name, kind, attributes, pos })
+    }
+
+    /// After EXCLUDE.
+    fn exclusion(&mut self) -> Result<TableConstraintKind> {
+        let method = if self.eat(K::USING) { Some(self.col_id()?) } else { None };
+        let elements = self.paren_list(|p| {
+            let key = p.index_element()?;
+            p.expect(K::WITH)?;
+            Ok((key, p.operator()?))
+        })?;
+        let (keys, operators) = elements.into_iter().unzip();
+        let include = if self.eat(K::INCLUDE) { self.name_list()? } else { Vec::new() };
+        if self.index_parameters()?.is_some() {
+            return Err(Error::unsupported("an exclusion constraint with buckets"));
+        }
+        let mut predicate = None;
+        if self.eat(K::WHERE) {
+            self.expect_punct(b'(')?;
+            predicate = Some(self.expr()?);
+            self.expect_punct(b')')?;
+        }
+        let index = CreateIndex {
+            name: None,
+            unique: false,
+            nulls_not_distinct: false,
+            concurrently: false,
+            if_not_exists: false,
+            table: Default::default(),
+            only: false,
+            method,
+            keys,
+            buckets: None,
+            include,
+            predicate,
+        };
+        Ok(TableConstraintKind::Exclude(Box::new(index), operators))
     }
 
     pub(super) fn references(&mut self) -> Result<References> {

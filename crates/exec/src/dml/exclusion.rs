@@ -1,0 +1,143 @@
+//! Exclusion constraints: no two rows may satisfy all operators of the constraint.
+//!
+//! ```text
+//!   EXCLUDE (during WITH &&, room WITH =)        entry:  room · during · primary key
+//! ```
+//! The keys that are compared with `=` come first in an entry. So rows that can conflict share a prefix, which the
+//! check scans after the row is written. If the only other key is a range with `&&`, it reads only the two neighbours:
+//! ranges are sorted by their start, so if any two overlap, two neighbours do.
+//!
+//! The scans are in the read set. So of two transactions whose rows conflict, only one can commit without seeing the
+//! other's entry. [`super::unique`] decides when the checks run.
+
+use base::{Key, Span};
+use catalog::{IndexLayout, TableDescriptor};
+use datum::builtin::range;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result, Type};
+use txn::{OwnWrites, ScanOptions};
+
+use super::{RowWriter, violation};
+use crate::error::corrupt;
+use crate::operators::{Cx, eval_rows};
+
+/// Entries that one request of a scan reads.
+const PAGE_ROWS: u64 = 1000;
+
+/// The key of a row's entry; `None` if the predicate excludes the row.
+pub(crate) async fn entry_key(index: &IndexLayout, row: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Key>> {
+    Ok(eval_rows(cx, |eval| RowWriter::entry(index, row, eval)).await?.map(|entry| entry.key))
+}
+
+/// Returns 23P01 if an entry that was written still exists, and conflicts with another one.
+pub(crate) async fn check(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    entry: &Key,
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let Some(other) = conflict(table, index, entry, false, cx).await? else { return Ok(()) };
+    if cx.txn.get_now(std::slice::from_ref(entry)).await?.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    let descriptor = &table.indexes[index.position];
+    let shown = |key: &Key| -> Result<String> {
+        let row = decode(table, index, key)?;
+        let (columns, exprs) = row.split_at(table.columns.len());
+        Ok(violation::index_key(table, descriptor, columns, exprs, cx.eval().settings()))
+    };
+    let detail = match violation::may_see_index(table, descriptor, &cx.session().rights) {
+        true => format!("Key {} conflicts with existing key {}.", shown(entry)?, shown(&other)?),
+        false => "Key conflicts with existing key.".to_owned(),
+    };
+    let message = format!("conflicting key value violates exclusion constraint \"{}\"", descriptor.name);
+    Err(Error::new(sqlstate::EXCLUSION_VIOLATION, message)
+        .detail(detail)
+        .table(violation::schema_name(table, cx), &table.name)
+        .constraint(&descriptor.name))
+}
+
+/// Rewrites the error of [`check`] for a constraint that is added to rows that exist.
+pub(crate) fn in_existing_rows(mut error: Error) -> Error {
+    if error.code() == sqlstate::EXCLUSION_VIOLATION {
+        let fields = error.fields_mut();
+        let name = fields.constraint.clone().unwrap_or_default();
+        fields.message = format!("could not create exclusion constraint \"{name}\"");
+        fields.detail = fields.detail.take().map(|detail| detail.replace(" with existing key", " with key"));
+    }
+    error
+}
+
+/// An entry that conflicts with this one. If the entry `is_new`, a stored one with the same key counts too.
+pub(crate) async fn conflict(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    entry: &Key,
+    is_new: bool,
+    cx: &mut Cx<'_>,
+) -> Result<Option<Key>> {
+    let mut operators: Vec<&str> =
+        table.indexes[index.position].method.exclusion.iter().map(String::as_str).collect();
+    operators.sort_by_key(|symbol| *symbol != "=");
+    let own = decode(table, index, entry)?;
+    let (mut equal, mut tests) = (Vec::new(), Vec::new());
+    for (symbol, key) in operators.into_iter().zip(&index.layout.key) {
+        let (at, ty) = (key.ordinal as usize, key.ty);
+        match symbol {
+            _ if own[at].is_null() => return Ok(None),
+            "=" => equal.push(own[at].clone()),
+            _ => {
+                let function = sql::exclusion_operator(symbol, ty);
+                tests.push((
+                    at,
+                    ty,
+                    function.ok_or_else(|| corrupt("an exclusion operator does not exist"))?,
+                ));
+            }
+        }
+    }
+    let all = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
+    let is_range = |ty: Type| range::family(ty).is_some_and(|family| Type::Builtin(family.range) == ty);
+    let by_neighbours =
+        matches!(tests[..], [(_, ty, function)] if is_range(ty) && function.operator == Some("&&"));
+    // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
+    let mut scans = match by_neighbours {
+        true => vec![
+            (Span::new(entry.clone(), all.end.clone()), false, 2),
+            (Span::new(all.start.clone(), entry.clone()), true, 1),
+        ],
+        false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS })],
+    };
+    while let Some((span, reverse, row_limit)) = scans.pop() {
+        cx.yield_point().await?;
+        let options =
+            ScanOptions { reverse, row_limit, own_writes: OwnWrites::All, ..ScanOptions::default() };
+        let keys = cx.txn.scan_keys(span.clone(), options).await?;
+        for key in keys.iter().filter(|key| is_new || *key != entry) {
+            let (other, eval) = (decode(table, index, key)?, cx.eval());
+            let mut all_hold = true;
+            for (at, ty, function) in &tests {
+                let args = [own[*at].clone(), other[*at].clone()];
+                all_hold = all_hold && function.call(&args, &[*ty, *ty], &eval)?.as_bool() == Some(true);
+            }
+            if all_hold {
+                return Ok(Some(key.clone()));
+            }
+        }
+        if let Some(last) = keys.last().filter(|_| keys.len() as u64 == PAGE_ROWS) {
+            scans.push((Span::new(last.next(), span.end), false, PAGE_ROWS));
+        }
+    }
+    Ok(None)
+}
+
+/// The table's columns and the index's expressions. Those that are no key of the constraint are NULL.
+fn decode(table: &TableDescriptor, index: &IndexLayout, key: &Key) -> Result<Vec<Datum>> {
+    let mut row = vec![Datum::Null; index.layout.width as usize];
+    let mut input = key.as_bytes().get(index.layout.prefix.len()..).unwrap_or_default();
+    for column in index.layout.key.iter().take(table.indexes[index.position].keys.len()) {
+        row[column.ordinal as usize] =
+            datum::key::decode(&mut input, column.ty, column.desc, column.nulls_first)?;
+    }
+    Ok(row)
+}
