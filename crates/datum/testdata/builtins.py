@@ -105,7 +105,7 @@ def instances(proc: Row) -> Iterator[list[str]]:
         for names in RANGES:
             concrete = dict(zip(("anyrange", "anymultirange", "anyelement"), names, strict=True))
             yield [concrete.get(name, name) for name in types]
-    elif any(name.removeprefix("_") in BUILTIN for name in types):
+    elif any(name.removeprefix("_") in BUILTIN for name in types) or proc["name"].startswith("xml_is_"):
         yield types
 
 

@@ -13,6 +13,7 @@ SELECT jsonb_path_query('1', '$ / 0');
 SELECT jsonb_path_match('1', '$');
 SELECT jsonb_path_query('"04.03.2021"', '$.datetime("dd.mm.yyyy") < "2021-03-04T01:00:00+00".datetime()');
 SELECT jsonb_path_query_tz('"04.03.2021"', '$.datetime("dd.mm.yyyy") < "2021-03-04T01:00:00+00".datetime()');
+SELECT jsonb_path_query('["10:11:12.5+3:30", "2021-03-04T10:11:12.25-01"]', '$.datetime()');
 SELECT '@.a'::jsonpath;
 SELECT '$.a +'::jsonpath;
 SELECT '1a'::jsonpath;

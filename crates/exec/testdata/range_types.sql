@@ -54,3 +54,8 @@ INSERT INTO areas VALUES ('<(3,0),1.5>');
 CREATE TABLE names (n text, EXCLUDE (n WITH =));
 INSERT INTO names VALUES ('a'), ('b'), ('a');
 CREATE TABLE wrong (n int, EXCLUDE USING gist (n WITH =));
+CREATE EXTENSION btree_gist;
+CREATE TABLE cages (cage int, animal text, EXCLUDE USING gist (cage WITH =, animal WITH <>));
+INSERT INTO cages VALUES (1, 'zebra'), (1, 'zebra'), (2, 'lion');
+INSERT INTO cages VALUES (2, 'zebra');
+ALTER TABLE cages ALTER COLUMN cage TYPE bigint;

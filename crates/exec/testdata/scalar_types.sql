@@ -25,7 +25,8 @@ INSERT INTO flags (v) VALUES (''), ('0'), ('1'), ('00'), ('0000000'), ('00000000
 SELECT v, length(v), octet_length(v), ~v, v << 1, v >> 2, v || f, substring(v FROM 2 FOR 3), position(B'11' IN v), bit_count(v) FROM flags ORDER BY v;
 SELECT column_name, data_type, character_maximum_length FROM information_schema.columns WHERE table_name = 'flags' ORDER BY ordinal_position;
 SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'flags'::regclass AND attnum > 0 ORDER BY attnum;
-INSERT INTO flags VALUES ('101', '110');
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'flags'::regclass;
+INSERT INTO flags VALUES (B'101', '110');
 INSERT INTO flags (v) VALUES (X'FFFFFF');
 SELECT ('x' || 'ffffffffffffff0e')::bit(64)::bigint, ('x' || 'ab')::bit(32)::int, 44::bit(10), (-2)::bit(3), B'101'::bit(5), '101'::bit, bit '101';
 SELECT B'10' & B'11', B'10' # B'11', get_bit(B'10', 0), set_bit(B'10', 1, 1), overlay(B'0000' PLACING B'11' FROM 2), bit_or(f), bit_xor(f) FROM flags;

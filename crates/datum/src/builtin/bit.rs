@@ -82,6 +82,10 @@ scalars! {
     bitposition(a: bits, part: bits) => position(&a, &part);
     bitoverlay(a: bits, new: bits, start: int, count: int) => overlay(&a, &new, start, count);
     bitoverlay_no_len(a: bits, new: bits, start: int) => overlay(&a, &new, start, new.len() as i64);
+    bitfromint4(n: int, length: i4) => lowest_bits(n, length);
+    bitfromint8(n: int, length: i4) => lowest_bits(n, length);
+    bittoint4[ctx](a: any) => to_integer(a, Type::Int4.into(), ctx.settings());
+    bittoint8[ctx](a: any) => to_integer(a, Type::Int8.into(), ctx.settings());
     bitgetbit(a: bits, n: int) => index(&a, n).map(|at| i32::from(a[at]));
     bitsetbit(a: bits, n: int, value: int) => with_bit(a, n, value);
 }
@@ -202,10 +206,14 @@ fn relabel(value: &Datum, to: ColumnType, _: &FormatSettings) -> Result<Datum> {
     Ok(if to.ty == BIT_TYPE { Builtin::Bit } else { Builtin::Varbit }.value(get::packed(value)?))
 }
 
-/// The lowest bits of the number, with its sign repeated to the left.
 fn from_integer(value: &Datum, to: ColumnType, _: &FormatSettings) -> Result<Datum> {
-    let number = get::int(value)?;
-    (0..to.typmod.clamp(1, LENGTH_MAX)).rev().map(|i| number >> i.min(63) & 1 == 1).collect::<Bits>().answer()
+    lowest_bits(get::int(value)?, to.typmod).answer()
+}
+
+/// The lowest bits of a number, with its sign repeated to the left. A length that is not valid means 1.
+fn lowest_bits(number: i64, length: i32) -> Bits {
+    let length = if (1..=LENGTH_MAX).contains(&length) { length } else { 1 };
+    (0..length).rev().map(|i| number >> i.min(63) & 1 == 1).collect()
 }
 
 fn to_integer(value: &Datum, to: ColumnType, _: &FormatSettings) -> Result<Datum> {

@@ -55,6 +55,10 @@ scalars! {
     flt_mul_cash(x: f8, a: cents) => rounded(a as f64 * x);
     cash_div_flt(a: cents, x: f8) => if x == 0.0 { Err(division_by_zero()) } else { rounded(a as f64 / x) };
     cash_div_cash(a: cents, b: cents) => if b == 0 { Err(division_by_zero()) } else { Ok(a as f64 / b as f64) };
+    int4_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
+    int8_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
+    numeric_cash[ctx](n: any) => from_number(n, TYPE.into(), ctx.settings());
+    cash_numeric(a: cents) => Numeric::from_i128_scaled(a.into(), 2);
     cash_words(a: cents) => in_words(a);
 }
 

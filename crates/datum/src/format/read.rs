@@ -443,7 +443,8 @@ fn near_2020(year: i32) -> i32 {
 fn next_is_separator(nodes: &[Node]) -> bool {
     match nodes.get(1) {
         None => true,
-        Some(Node::Action { key, .. }) => !key.is_digit(),
+        // An offset begins with its sign.
+        Some(Node::Action { key, .. }) => *key == Key::Tzh || !key.is_digit(),
         Some(Node::Text(c) | Node::Separator(c)) => !c.is_ascii_digit(),
         Some(Node::Space) => true,
     }

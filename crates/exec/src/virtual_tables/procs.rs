@@ -385,7 +385,9 @@ fn cast(_: &VirtualContext<'_>) -> Result<Batch> {
         // formats.
         let function = functions(to.facts().name)
             .iter()
-            .find(|f| f.args.first() == Some(&ArgType::Exact(*from)) && f.oid != 0 && f.args.len() == 1)
+            .filter(|f| f.args.first() == Some(&ArgType::Exact(*from)) && f.oid != 0)
+            // The functions that cast to bit also take the length.
+            .find(|f| f.args.len() == 1 || matches!(to, Type::Builtin(_)))
             .map_or(0, |f| f.oid);
         let method = match (same, function) {
             (true, _) => "b",

@@ -233,7 +233,11 @@ pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: boo
             }
         }
     }
-    Choice::Several
+    // Overloads for inet, ranges and similar types were added after the first release. They must not make a call
+    // ambiguous that it accepted, such as `unnest($1)`.
+    let before = left.len();
+    left.retain(|c| !c.args.iter().any(|arg| matches!(arg, ArgType::Exact(Type::Builtin(_)))));
+    if left.is_empty() || left.len() == before { Choice::Several } else { choose(&left, types, operator) }
 }
 
 /// Types of the parameters once polymorphic ones are resolved; `None` if they do not agree.

@@ -287,7 +287,7 @@ impl<'a> Printer<'a> {
             Bool(b) => self.push(if *b { "true" } else { "false" }),
             Integer(digits) | Decimal(digits) => self.push(digits),
             String(text) => self.push(&quote_string(text)),
-            Bits(bits) => self.push(&format!("B'{bits}'")),
+            Bits(bits) => self.push(&format!("'{bits}'::\"bit\"")),
             Param(n) => self.push(&format!("${n}")),
             Cast(inner, ty) => self.cast(inner, ty),
             Unary(op, inner) => {
@@ -529,6 +529,10 @@ impl<'a> Printer<'a> {
                     .collect();
                 if known == datum::Type::Bpchar && numbers.is_empty() && !ty.array {
                     name = "bpchar".to_owned();
+                }
+                // Without quotes, `bit` means bit(1).
+                if name == "bit" && numbers.is_empty() {
+                    name = "\"bit\"".to_owned();
                 }
                 if !numbers.is_empty() {
                     let modifier = format!("({})", numbers.join(","));
