@@ -34,7 +34,7 @@ SELECT B'10' | B'1';
 SELECT '12'::varbit;
 CREATE TABLE prices (p money PRIMARY KEY);
 INSERT INTO prices VALUES ('$1,234.565'), ('(7)'), (12), (0.005), ('-92233720368547758.08');
-SELECT p, p::numeric, p / 2, p / '2'::money, cash_words(p) FROM prices ORDER BY p;
+SELECT p, p::numeric AS n, p / 2, p / '2'::money, cash_words(p) FROM prices ORDER BY p;
 SELECT sum(p), max(p), sum(p) * 1.5, 2 * max(p) FROM prices WHERE p > '-100';
 SELECT '92233720368547758.08'::money;
 SELECT '1 dollar'::money;
