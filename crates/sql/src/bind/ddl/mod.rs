@@ -30,8 +30,8 @@ mod types;
 mod view;
 
 pub use constraint::comparable;
-pub use index::index_key_name;
 pub use exclusion::exclusion_operator;
+pub use index::index_key_name;
 pub(crate) use names::full;
 pub(crate) use routine::invalid_definition;
 
