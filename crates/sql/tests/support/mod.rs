@@ -262,6 +262,7 @@ fn index_of(name: Option<String>, columns: &[String]) -> IndexSpec {
     IndexSpec {
         name,
         unique: true,
+        rules: Default::default(),
         keys: columns
             .iter()
             .map(|c| IndexKeySpec {
