@@ -119,6 +119,7 @@ async fn nothing_that_the_first_release_lacks_is_stored_during_an_upgrade() {
     }
     assert_eq!(client.code("SELECT calls FROM pg_stat_statements").await, "00000");
     let known = "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id serial PRIMARY KEY, e e[], j jsonb UNIQUE);
+        CREATE TABLE u (s text CHECK (s > '') NO INHERIT); CREATE INDEX ON u (s text_pattern_ops);
         INSERT INTO t (e) SELECT '{a}' FROM generate_series(1, 9); ANALYZE t";
     client.rows(known).await;
     let histograms = "SELECT concat_ws(' ', count(*), count(histogram_bounds)) FROM pg_stats";

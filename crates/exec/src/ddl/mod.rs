@@ -215,6 +215,12 @@ impl Ddl<'_> {
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }
+        if !self.node.version.is_active(Version::PLACEMENT) {
+            // The first release accepts operator classes of B-trees and NO INHERIT, and stores neither.
+            let b_trees = table.indexes.iter_mut().filter(|index| index.method.name.is_empty());
+            b_trees.for_each(|index| index.method.classes.clear());
+            table.inheritance.private_checks.clear();
+        }
         let before = self.owner_of(table.id);
         let table = self.tx.put_table(table)?;
         self.follow_owner(table.id, before)?;

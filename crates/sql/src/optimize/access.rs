@@ -115,6 +115,8 @@ fn path(
     let mut bounds = vec![KeyBounds::default()];
     let mut narrowed = !enforced.is_empty();
     let mut pinned = 0;
+    // A condition that narrows the scan, and that the filter must check too.
+    let mut rechecked = None;
     let mut exprs = wanted.special.keys(index.id).iter();
     let mut unique = index.unique;
     for key in &index.keys {
@@ -194,7 +196,7 @@ fn path(
                 b.lower = Some(bound(prefix.clone(), true));
                 b.upper = after_all_with(prefix).map(|end| bound(end, false));
             }
-            narrowed = true;
+            (narrowed, rechecked) = (true, Some(*i));
         }
         break;
     }
@@ -206,7 +208,7 @@ fn path(
         // Every bucket has its own order.
         alternatives *= usize::from(buckets);
     }
-    let kept = planner.selectivity_of_all(enforced.iter().map(|i| &wanted.conds[*i]));
+    let kept = planner.selectivity_of_all(enforced.iter().chain(&rechecked).map(|i| &wanted.conds[*i]));
     let mut matched = (rows * kept).max(1.0);
     if unique && complete {
         matched = matched.min(bounds.len() as f64);
