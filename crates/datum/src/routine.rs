@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | 0 | the id of the routine | oid |
 //! | 1 | its name, for EXPLAIN | text |
-//! | 2 | NULL, or a row of NULLs with the columns that the caller expects | that of the result |
+//! | 2 | NULL, or a row with the columns that the caller expects; its values are their modifiers | that of the result |
 //!
 //! A call needs a transaction, so it is never immutable for [`Expr::volatility`]: it is not folded, and not sent to a
 //! leaseholder.

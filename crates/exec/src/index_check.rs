@@ -141,6 +141,7 @@ impl Node {
             .filter(|index| index.state == IndexState::Public)
             .map(Checked::Ordered)
             .chain(layout.inverted.iter().map(Checked::Inverted))
+            .filter(|index| !index.calls_routine())
             .collect();
         let expected = check.expected_sums(&indexes).await?;
         for (index, expected) in indexes.into_iter().zip(expected) {
@@ -308,6 +309,18 @@ impl<'a> Checked<'a> {
         match self {
             Checked::Ordered(index) => index.id,
             Checked::Inverted(index) => index.id,
+        }
+    }
+
+    /// Whether it calls a user's function. That needs a session, so such an index is not checked.
+    fn calls_routine(self) -> bool {
+        match self {
+            Checked::Ordered(index) => {
+                index.exprs.iter().chain(&index.predicate).any(datum::Expr::calls_routine)
+            }
+            Checked::Inverted(index) => {
+                index.keys.iter().map(|(key, _)| key).chain(&index.predicate).any(datum::Expr::calls_routine)
+            }
         }
     }
 

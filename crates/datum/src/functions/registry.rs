@@ -1269,6 +1269,7 @@ pub static FUNCTIONS: &[Function] = &[
     f("to_regclass", 3495, &[Exact(Type::Text)], false, ReturnType::Exact(Type::RegClass), true, Stable, Plain(session::to_regclass), None, None),
     f("to_regnamespace", 4086, &[Exact(Type::Text)], false, ReturnType::Exact(Type::RegNamespace), true, Stable, Plain(session::to_regnamespace), None, None),
     f("to_regproc", 3494, &[Exact(Type::Text)], false, ReturnType::Exact(Type::RegProc), true, Stable, Plain(session::to_regproc), None, None),
+    f("to_regprocedure", 3479, &[Exact(Type::Text)], false, ReturnType::Exact(Type::RegProcedure), true, Stable, Plain(session::to_regprocedure), None, None),
     f("to_regtype", 3493, &[Exact(Type::Text)], false, ReturnType::Exact(Type::RegType), true, Stable, Plain(session::to_regtype), None, None),
     f("to_timestamp", 1158, &[Exact(Type::Float8)], false, ReturnType::Exact(Type::TimestampTz), true, Immutable, Plain(datetime::float8_timestamptz), None, None),
     f("to_timestamp", 1778, &[Exact(Type::Text), Exact(Type::Text)], false, ReturnType::Exact(Type::TimestampTz), true, Stable, Plain(datetime::to_timestamp), None, None),

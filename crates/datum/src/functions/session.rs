@@ -67,6 +67,7 @@ session! {
     to_regclass;
     to_regtype;
     to_regproc;
+    to_regprocedure;
     to_regnamespace;
     oidvectortypes;
     acldefault;

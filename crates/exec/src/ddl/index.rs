@@ -203,7 +203,7 @@ pub(super) fn duplicated(
         None => Vec::new(),
     };
     let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
-    let key = crate::routines::with_names(key, &cx.session().catalog.snapshot);
+    let key = crate::routines::with_names(key, &cx.session().catalog);
     let mut error = violation::unique(table, descriptor, row, &exprs, cx);
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);

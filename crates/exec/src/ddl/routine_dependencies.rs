@@ -6,12 +6,14 @@ use sql::Renaming;
 
 use super::Ddl;
 
-/// A part of a table with an expression that calls a routine.
+/// A part of a table or domain with an expression that calls a routine.
 #[derive(Clone, Debug)]
 pub(super) enum Caller {
     Default(ColumnId),
     Generated(ColumnId),
     Check(String),
+    /// The default of a domain, or its constraint of this name.
+    Domain(Option<String>),
     Index(IndexId),
 }
 
@@ -46,7 +48,17 @@ impl Ddl<'_> {
         let of_table = |table: &TableDescriptor| -> Vec<_> {
             callers_in(table, routine).into_iter().map(|caller| (table.id, caller)).collect()
         };
-        self.catalog().tables(self.database()).flat_map(|table| of_table(table)).collect()
+        let mut found: Vec<_> =
+            self.catalog().tables(self.database()).flat_map(|table| of_table(table)).collect();
+        let name = sql::stored_routine_name(routine) + "(";
+        for ty in self.catalog().types(self.database()) {
+            let Some(domain) = ty.domain() else { continue };
+            let default = domain.default.iter().filter(|text| text.contains(&name)).map(|_| None);
+            let checks = domain.checks.iter().filter(|check| check.expr.contains(&name));
+            let parts = default.chain(checks.map(|check| Some(check.name.clone())));
+            found.extend(parts.map(|part| (ty.id, Caller::Domain(part))));
+        }
+        found
     }
 
     /// The routines that need an object: a type in their signature, or anything in a default or a standard body.
@@ -78,6 +90,8 @@ impl Ddl<'_> {
         match caller {
             Caller::Default(id) => format!("default value for column {} of {of}", column(id)),
             Caller::Generated(id) => format!("column {} of {of}", column(id)),
+            Caller::Domain(Some(name)) => format!("constraint {name}"),
+            Caller::Domain(None) => format!("default value for {of}"),
             Caller::Check(name) => format!("constraint {name} on {of}"),
             Caller::Index(id) => {
                 format!("index {}", table.and_then(|t| t.index(*id)).map_or("", |i| &i.name))
@@ -88,9 +102,13 @@ impl Ddl<'_> {
     /// CASCADE: removes a part of a table. A generated column is dropped before, by
     /// [`Ddl::drop_generated_callers`].
     pub(super) fn remove_caller(&mut self, id: DescriptorId, caller: &Caller) -> Result<()> {
+        if let Caller::Domain(check) = caller {
+            return self.remove_from_domain(id, check.as_deref());
+        }
         let Some(table) = self.catalog().table_by_id(id) else { return Ok(()) };
         let mut table = (**table).clone();
         match caller {
+            Caller::Domain(_) => {}
             Caller::Index(index) => return self.remove_index(id, *index),
             Caller::Generated(_) => {
                 let what = format!(
@@ -110,6 +128,22 @@ impl Ddl<'_> {
             }
         }
         self.put_table(table).map(drop)
+    }
+
+    /// Removes the constraint of this name from a domain, or else its default.
+    fn remove_from_domain(&mut self, id: DescriptorId, check: Option<&str>) -> Result<()> {
+        let Some(mut ty) = self.catalog().type_by_id(id).map(|ty| (**ty).clone()) else { return Ok(()) };
+        let catalog::TypeKind::Domain(domain) = &mut ty.kind else { return Ok(()) };
+        match check.map(|name| domain.checks.iter().position(|check| check.name == name)) {
+            None => domain.default = None,
+            Some(None) => {}
+            Some(Some(at)) => {
+                let oid = domain.checks.remove(at).oid;
+                domain.not_valid.retain(|other| *other != oid);
+                self.remove_attachments(oid)?;
+            }
+        }
+        self.put_type(ty)
     }
 
     /// CASCADE: drops the generated columns that call a routine.

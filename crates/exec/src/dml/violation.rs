@@ -104,7 +104,7 @@ pub(crate) fn unique(
     cx: &Cx<'_>,
 ) -> Error {
     let key = index_key(table, index, row, exprs, cx.eval().settings());
-    let key = crate::routines::with_names(key, &cx.session().catalog.snapshot);
+    let key = crate::routines::with_names(key, &cx.session().catalog);
     let error = Error::new(
         sqlstate::UNIQUE_VIOLATION,
         format!("duplicate key value violates unique constraint \"{}\"", index.name),

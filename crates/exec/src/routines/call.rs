@@ -175,7 +175,10 @@ pub(crate) fn invocation(
     let args = args.collect();
     let columns = match expected {
         Datum::Record(row) => {
-            let column = |(at, ty): (usize, &Type)| (row.name(at).to_string(), ColumnType::plain(*ty));
+            let column = |(at, ty): (usize, &Type)| {
+                let typmod = if let Some(Datum::Int4(typmod)) = row.fields.get(at) { *typmod } else { -1 };
+                (row.name(at).to_string(), ColumnType { ty: *ty, typmod })
+            };
             Some(row.types.iter().enumerate().map(column).collect())
         }
         _ => None,

@@ -65,12 +65,17 @@ pub(crate) struct TransitionTable {
 }
 
 /// The text `(keys)=(values)` of an index with the names of functions in place of their ids.
-pub(crate) fn with_names(mut text: String, catalog: &catalog::Snapshot) -> String {
+pub(crate) fn with_names(mut text: String, catalog: &catalog::SessionCatalog) -> String {
     let keys = text.split(")=(").next().unwrap_or_default();
     let ids = keys.split("\"#").skip(1).filter_map(|rest| rest.split_once("\"(")?.0.parse().ok());
-    let routines: Vec<_> = ids.filter_map(|id| catalog.routine_by_id(catalog::DescriptorId(id))).collect();
+    let routines: Vec<_> =
+        ids.filter_map(|id| catalog.snapshot.routine_by_id(catalog::DescriptorId(id))).collect();
     for routine in routines {
-        text = text.replacen(&sql::stored_routine_name(routine.id), &catalog::names::quote(&routine.name), 1);
+        text = text.replacen(
+            &sql::stored_routine_name(routine.id),
+            &crate::virtual_tables::routine_name(catalog, routine),
+            1,
+        );
     }
     text
 }

@@ -59,6 +59,7 @@ async fn plan(frame: &mut Frame<'_>, call: &Invocation<'_>, parsed: &Parsed, is_
     }
     let parameters = RoutineParameters::new(&call.routine, &call.types);
     let planned = frame.prepare(parsed, &parameters.types(), Some(&parameters)).await?;
+    frame.check_allowed(&planned)?;
     let columns = planned.columns().map(|fields| fields.iter().map(|f| (f.name.clone(), f.ty.ty)).collect());
     let result = is_last.then(|| result_of(call, columns, &frame.session())).transpose()?;
     Ok(Step { planned, result })

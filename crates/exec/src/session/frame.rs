@@ -241,7 +241,8 @@ impl<'a> Frame<'a> {
         opened
     }
 
-    fn check_allowed(&self, planned: &Planned) -> Result<()> {
+    /// Returns 0A000 or 42501 if the routine may not run a statement.
+    pub fn check_allowed(&self, planned: &Planned) -> Result<()> {
         let refused = |message: String| Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         let tag = planned.kind.command_tag().trim_end_matches(" 0");
         match &planned.bound.statement {

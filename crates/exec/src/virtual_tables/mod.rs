@@ -128,7 +128,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
 pub(crate) use cursors::PG_CURSORS_ID;
 pub(crate) use functions::{call, named_object, type_name};
 pub(crate) use procs::{function_name, functions_named};
-pub(crate) use routine_text::signature as routine_signature;
+pub(crate) use routine_text::{name as routine_name, signature as routine_signature};
 pub use statements::Reported;
 pub(crate) use statements::is_reported;
 

@@ -60,7 +60,7 @@ pub(super) fn is_visible(catalog: &SessionCatalog, routine: &RoutineDescriptor) 
 }
 
 /// The name of a routine, with its schema unless the search path finds it.
-pub(super) fn name(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
+pub(crate) fn name(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
     if is_visible(catalog, routine) {
         quote_identifier(&routine.name)
     } else {

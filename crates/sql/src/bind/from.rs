@@ -388,7 +388,7 @@ impl Binder<'_> {
                 definitions.push((name.text.to_string(), self.type_of(ty)?.ty));
             }
             if let ast::ExprKind::Function(call) = &table_function.call.kind {
-                if let Some((routine, columns)) = self.routine_in_from(call, &definitions, at)? {
+                if let Some((routine, columns)) = self.routine_in_from(call, &table_function.columns, at)? {
                     bound.push(routine);
                     names.push(columns);
                     continue;

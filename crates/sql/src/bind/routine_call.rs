@@ -14,7 +14,7 @@ use super::from::without_position;
 use super::routine_overloads::{Overload, Resolved, overloads};
 use super::scope::{Clause, Level};
 use crate::logical::{same_expr, volatile};
-use crate::parse::ast::{FunctionCall, NO_POS, Pos};
+use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
 use crate::statement::Call;
 
 type Columns = Vec<(String, ColumnType)>;
@@ -45,7 +45,11 @@ impl Applied {
         let expected = self.columns.map_or(Datum::Null, |columns| {
             let (names, types) =
                 (columns.iter().map(|(name, _)| name.into()), columns.iter().map(|(_, ty)| ty.ty));
-            Datum::named_record(vec![Datum::Null; columns.len()], types.collect(), Some(names.collect()))
+            Datum::named_record(
+                columns.iter().map(|(_, ty)| Datum::Int4(ty.typmod)).collect(),
+                types.collect(),
+                Some(names.collect()),
+            )
         });
         routine::arguments(self.routine.id.0, &self.routine.name, (expected, self.result), self.args)
     }
@@ -112,7 +116,7 @@ impl Binder<'_> {
     pub(super) fn routine_in_from(
         &mut self,
         call: &FunctionCall,
-        definitions: &[(String, Type)],
+        definitions: &[(Name, TypeName)],
         pos: Pos,
     ) -> Result<Option<(TableCall, Vec<String>)>> {
         let name = call.name.last().map_or_else(String::new, |name| name.text.to_string());
@@ -124,7 +128,12 @@ impl Binder<'_> {
             }
             Some(Chosen::BuiltInSet(set, args, _)) => {
                 let (mut calls, mut names) = (Vec::new(), Vec::new());
-                self.set_function_in_from(set.name, args, definitions, pos, &mut calls, &mut names)?;
+                if !definitions.is_empty() {
+                    return Err(Error::unsupported(
+                        "a column definition list for an overloaded built-in function",
+                    ));
+                }
+                self.set_function_in_from(set.name, args, &[], pos, &mut calls, &mut names)?;
                 return Ok(calls.pop().zip(names.pop()));
             }
             Some(Chosen::Routine(applied)) => applied,
@@ -139,11 +148,12 @@ impl Binder<'_> {
             };
         if !problem.is_empty() {
             let message = format!("a column definition list {problem}");
+            let pos = definitions.first().map_or(pos, |(name, _)| name.pos);
             return Err(Error::new(sqlstate::SYNTAX_ERROR, message).at(pos as usize));
         }
         if !definitions.is_empty() {
-            applied.columns =
-                Some(definitions.iter().map(|(name, ty)| (name.clone(), (*ty).into())).collect());
+            let columns = definitions.iter().map(|(name, ty)| Ok((name.text.to_string(), self.type_of(ty)?)));
+            applied.columns = Some(columns.collect::<Result<Columns>>()?);
         }
         let (names, types) = match &applied.columns {
             Some(columns) => columns.iter().map(|(name, ty)| (name.clone(), ty.ty)).unzip(),
@@ -178,7 +188,7 @@ impl Binder<'_> {
     }
 
     fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Chosen>> {
-        let stored = stored_routine_id(call).filter(|_| self.stored_text);
+        let stored = stored_routine_id(call).filter(|_| self.stored_text || self.path.is_some());
         let routines = match stored {
             Some(id) => self.catalog.routine_by_id(id).into_iter().collect(),
             None => self.routines_named(&call.name)?,
@@ -207,6 +217,9 @@ impl Binder<'_> {
         let overload = match choose(&own, &types, false) {
             Choice::One(index) if !overloads[index].is_ambiguous => overloads.swap_remove(index),
             Choice::None if kind == RoutineKind::Function => return Err(no_function(&shown).at(pos as usize)),
+            Choice::None if matches!(call.name.as_slice(), [name] if is_built_in(name)) => {
+                return Err(not_a_procedure(&shown).at(pos as usize));
+            }
             Choice::None => {
                 return Err(Error::new(
                     sqlstate::UNDEFINED_FUNCTION,
@@ -327,6 +340,10 @@ impl Binder<'_> {
                 Type::Array(element) if collects && param.mode == catalog::Mode::Variadic => {
                     args.push(Expr::Array(values, element));
                 }
+                // CALL does not evaluate the argument of an OUT parameter.
+                ty if !param.mode.is_input() => {
+                    args.extend(values.iter().map(|_| Expr::Const(Datum::Null, ty)))
+                }
                 _ => args.extend(values),
             }
         }
@@ -371,6 +388,15 @@ impl Binder<'_> {
     }
 }
 
+fn is_built_in(name: &str) -> bool {
+    !function::functions(name).is_empty() || !function::aggregates(name).is_empty()
+}
+
+fn not_a_procedure(shown: &str) -> Error {
+    Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("{shown} is not a procedure"))
+        .hint("To call a function, use SELECT.")
+}
+
 /// Returns 42809 if a routine is called as one of another kind, or as an aggregate.
 fn check_form(call: &FunctionCall, callee: &RoutineDescriptor, kind: RoutineKind, shown: &str) -> Result<()> {
     let wrong = |message: String| Error::new(sqlstate::WRONG_OBJECT_TYPE, message);
@@ -379,7 +405,7 @@ fn check_form(call: &FunctionCall, callee: &RoutineDescriptor, kind: RoutineKind
             return Err(wrong(format!("{shown} is a procedure")).hint("To call a procedure, use CALL."));
         }
         (RoutineKind::Procedure, RoutineKind::Function) => {
-            return Err(wrong(format!("{shown} is not a procedure")).hint("To call a function, use SELECT."));
+            return Err(not_a_procedure(shown));
         }
         _ => {}
     }

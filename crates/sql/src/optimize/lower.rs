@@ -20,6 +20,11 @@ use crate::plan::{
 };
 use crate::stack::with_stack;
 
+/// Whether a column of a projection is computed. A user's volatile function runs even if its result is not needed.
+fn is_kept((id, value): &(ColId, Expr), needed: &Needed) -> bool {
+    needed.contains(id) || value.calls_volatile_routine()
+}
+
 /// The columns that are needed from a node.
 pub(super) type Needed = BTreeSet<ColId>;
 
@@ -187,7 +192,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 ))
             }
             Rel::Project { input, exprs } => {
-                let kept: Vec<&(ColId, Expr)> = exprs.iter().filter(|(id, _)| needed.contains(id)).collect();
+                let kept: Vec<&(ColId, Expr)> =
+                    exprs.iter().filter(|column| is_kept(column, needed)).collect();
                 let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
                 let input = self.lower(input, &below)?;
                 self.project(input, &kept, rows)
@@ -466,7 +472,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 self.scan(input, conds, needed, None, bound)
             }
             Rel::Project { input, exprs } => {
-                let kept: Vec<&(ColId, Expr)> = exprs.iter().filter(|(id, _)| needed.contains(id)).collect();
+                let kept: Vec<&(ColId, Expr)> =
+                    exprs.iter().filter(|column| is_kept(column, needed)).collect();
                 let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
                 let rows = self.planner.rows(input);
                 let input = self.limited(input, bound, &below)?;
@@ -520,7 +527,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             if !keys.iter().all(|k| matches!(strip(&k.expr), Expr::Column(..))) {
                 return Ok(None);
             }
-            let kept: Vec<&(ColId, Expr)> = exprs.iter().filter(|(id, _)| needed.contains(id)).collect();
+            let kept: Vec<&(ColId, Expr)> = exprs.iter().filter(|column| is_kept(column, needed)).collect();
             let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
             let rows = self.planner.rows(input);
             return match self.sorted_scan(input, &keys, limit, &below)? {

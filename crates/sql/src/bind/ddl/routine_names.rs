@@ -71,6 +71,13 @@ impl Binder<'_> {
                 && params.iter().all(|param| param.mode.is_none())
                 && routine.params.iter().map(|param| param.ty.oid()).eq(oids())
         });
+        if by_inputs.zip(by_all).is_some_and(|(one, other)| one.id != other.id && one.schema == other.schema)
+        {
+            return Err(Error::new(
+                sqlstate::AMBIGUOUS_FUNCTION,
+                format!("{noun} name \"{text}\" is not unique"),
+            ));
+        }
         match by_inputs.or(by_all) {
             Some(routine) if name.kind.is_none_or(|kind| kind == routine.kind) => Ok(routine.clone()),
             Some(_) => {

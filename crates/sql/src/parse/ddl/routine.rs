@@ -145,12 +145,19 @@ impl Parser<'_> {
     }
 
     fn declared_type(&mut self) -> Result<DeclaredType> {
-        let name = self.type_name()?;
-        let of_column = name.name.len() > 1 && self.eat_op("%");
-        if of_column {
+        let (start, pos) = (self.i, self.pos());
+        let setof = self.eat(K::SETOF);
+        if self.is_punct_at(1, b'.')
+            && let Ok(name) = self.qname()
+            && self.eat_op("%")
+        {
             self.expect(K::TYPE)?;
+            let name =
+                TypeName { name, modifiers: Vec::new(), interval_fields: -1, array: false, setof, pos };
+            return Ok(DeclaredType { name, of_column: true });
         }
-        Ok(DeclaredType { name, of_column })
+        self.i = start;
+        Ok(DeclaredType { name: self.type_name()?, of_column: false })
     }
 
     fn routine_options(&mut self) -> Result<Vec<(RoutineOption, Pos)>> {

@@ -1,0 +1,88 @@
+CREATE TABLE log (n serial PRIMARY KEY, what text);
+CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL);
+INSERT INTO account VALUES (1, 10), (2, 20), (3, 30);
+CREATE FUNCTION note(what text) RETURNS int LANGUAGE sql AS 'INSERT INTO log (what) VALUES ($1) RETURNING n';
+CREATE FUNCTION notes() RETURNS bigint VOLATILE LANGUAGE sql AS 'SELECT count(*) FROM log';
+CREATE FUNCTION stable_notes() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM log';
+-- Only volatile functions see the writes of the statement that calls them.
+SELECT note('a'), notes(), stable_notes(), (SELECT count(*) FROM log), note('b'), notes();
+INSERT INTO log (what) SELECT notes() || '/' || stable_notes() FROM generate_series(1, 3);
+SELECT * FROM log ORDER BY n;
+SELECT note(what) FROM log WHERE n <= 2 ORDER BY n;
+SELECT notes();
+-- A function runs once for each row that is needed.
+SELECT note('limit') > 0 FROM account LIMIT 1;
+SELECT count(*) FROM account WHERE note('filter') > 0;
+SELECT count(*) FROM (SELECT note('unused') FROM account) s;
+SELECT x > 0, x > 0 FROM (SELECT note('twice') AS x) s;
+SELECT CASE WHEN id = 0 THEN note('never') END FROM account;
+SELECT note('between') BETWEEN 0 AND 0;
+SELECT what, count(*) FROM log WHERE n > 7 GROUP BY what ORDER BY what;
+CREATE FUNCTION sneak() RETURNS int STABLE LANGUAGE sql AS 'DELETE FROM log RETURNING 1';
+SELECT sneak();
+-- Its writes belong to the transaction.
+TRUNCATE log RESTART IDENTITY;
+BEGIN;
+SELECT note('rolled back');
+ROLLBACK;
+SELECT note('failed') / 0;
+BEGIN READ ONLY;
+SELECT note('read only');
+ROLLBACK;
+SELECT notes();
+-- A change of one row is atomic with the writes of its functions.
+UPDATE account SET balance = balance + 0 * note('update') WHERE id = 1;
+INSERT INTO account VALUES (4, note('insert'));
+INSERT INTO account VALUES (4, note('duplicate'));
+DELETE FROM account WHERE id = 4 AND note('delete') > 0;
+SELECT what FROM log ORDER BY n;
+CREATE FUNCTION drain(which int) RETURNS int LANGUAGE sql AS 'UPDATE account SET balance = 0 WHERE id = which RETURNING 1';
+UPDATE account SET balance = balance + drain(id) WHERE id = 2;
+SELECT * FROM account ORDER BY id;
+-- Procedures.
+CREATE PROCEDURE transfer(source int, target int, amount int DEFAULT 1) LANGUAGE sql AS 'UPDATE account SET balance = balance - amount WHERE id = source; UPDATE account SET balance = balance + amount WHERE id = target';
+CALL transfer(1, 2);
+CALL transfer(target => 1, source => 3, amount => 5);
+CREATE PROCEDURE balance_of(which int, OUT amount int, INOUT label text) LANGUAGE sql AS $$ SELECT balance, label || '!' FROM account WHERE id = which $$;
+CALL balance_of(1, NULL, 'x');
+CALL transfer(1);
+CALL transfer((SELECT 1), 2);
+CALL notes();
+SELECT transfer(1, 2);
+CREATE PROCEDURE strict_one() STRICT LANGUAGE sql AS 'SELECT 1';
+DROP FUNCTION transfer(int, int, int);
+DROP PROCEDURE balance_of(int, int, text);
+DROP ROUTINE transfer;
+DO LANGUAGE sql 'SELECT 1';
+-- DDL and settings.
+CREATE FUNCTION make_table() RETURNS void LANGUAGE sql AS 'CREATE TABLE made (a int)';
+SELECT make_table();
+SELECT * FROM made;
+CREATE FUNCTION zone() RETURNS text SET timezone = 'Asia/Tokyo' LANGUAGE sql AS $$ SELECT current_setting('timezone') $$;
+SELECT zone();
+SHOW timezone;
+CREATE SCHEMA other;
+CREATE TABLE other.log (n int);
+CREATE FUNCTION other_notes() RETURNS bigint SET search_path = other LANGUAGE sql AS 'SELECT count(*) FROM log';
+SELECT other_notes(), notes();
+ALTER FUNCTION other_notes() RESET ALL;
+SELECT other_notes();
+CREATE FUNCTION pg_temp.passing() RETURNS int LANGUAGE sql AS 'SELECT 7';
+SELECT pg_temp.passing();
+SELECT passing();
+-- Privileges.
+CREATE ROLE routines_guest;
+CREATE FUNCTION who() RETURNS text SECURITY DEFINER LANGUAGE sql AS $$ SELECT (current_user = session_user) || '/' || count(*) FROM account $$;
+CREATE FUNCTION plain() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM account';
+REVOKE EXECUTE ON FUNCTION who() FROM PUBLIC;
+SELECT has_function_privilege('routines_guest', 'who()', 'EXECUTE'), has_function_privilege('routines_guest', 'plain()', 'EXECUTE');
+GRANT EXECUTE ON ALL PROCEDURES IN SCHEMA public TO routines_guest;
+SELECT has_function_privilege('routines_guest', 'who()', 'EXECUTE');
+GRANT EXECUTE ON FUNCTION who TO routines_guest;
+SET ROLE routines_guest;
+SELECT who(), current_user;
+RESET ROLE;
+ALTER FUNCTION plain() OWNER TO routines_guest;
+DROP OWNED BY routines_guest;
+DROP ROLE routines_guest;
+SELECT plain();
