@@ -388,9 +388,11 @@ impl Snapshot {
     pub fn present_routine(&self, id: DescriptorId) -> Option<Arc<RoutineDescriptor>> {
         let mut routine = self.routine_by_id(id)?.clone();
         let mut types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
-        if types.any(|ty| ty.exact().is_some_and(is_users)) {
+        if routine.aggregate.is_some() || types.any(|ty| ty.exact().is_some_and(is_users)) {
             let own = Arc::make_mut(&mut routine);
-            for ty in own.params.iter_mut().map(|param| &mut param.ty).chain([&mut own.returns]) {
+            let state = own.aggregate.as_mut().map(|aggregate| &mut aggregate.state);
+            for ty in own.params.iter_mut().map(|param| &mut param.ty).chain([&mut own.returns]).chain(state)
+            {
                 if let RoutineType::Exact(ty) = ty {
                     ty.ty = self.present_type(ty.ty);
                 }

@@ -69,3 +69,15 @@ BEGIN;
 DROP FUNCTION listing;
 ROLLBACK;
 SELECT * FROM listing(1);
+-- Row types and domains.
+CREATE FUNCTION is_even(int) RETURNS boolean RETURN $1 % 2 = 0;
+CREATE DOMAIN even AS int CHECK (is_even(VALUE));
+CREATE FUNCTION half(n even) RETURNS even RETURN n / 2;
+SELECT half(4);
+SELECT half(3);
+CREATE FUNCTION same_code(p person) RETURNS SETOF person STABLE LANGUAGE sql AS 'SELECT * FROM person WHERE code = p.code ORDER BY id';
+SELECT other.id FROM person, same_code(person) other WHERE person.id = 1;
+DROP FUNCTION is_even CASCADE;
+SELECT half(3);
+CREATE FUNCTION rounded() RETURNS record LANGUAGE sql AS 'SELECT 1';
+SELECT * FROM rounded() AS (n numeric(4,2));

@@ -21,7 +21,7 @@ use crate::parse::ast;
 
 pub use datum::deparse::quote_string;
 pub use datum::functions::text::quote_identifier;
-pub use expression::{Names, expression};
+pub use expression::{Names, explained, expression};
 
 /// `schema.name`, each quoted where it needs to be.
 pub fn qualified(schema: &str, name: &str) -> String {

@@ -50,6 +50,32 @@ pub struct RoutineDescriptor {
     pub rows: f32,
     /// The SET clauses: name and value.
     pub settings: Vec<(String, String)>,
+    /// The definition of an aggregate, which has no body.
+    pub aggregate: Option<Aggregate>,
+}
+
+/// How an aggregate computes its result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Aggregate {
+    /// STYPE
+    pub state: RoutineType,
+    /// INITCOND
+    pub initial: Option<String>,
+    /// SFUNC
+    pub transition: SupportFunction,
+    /// FINALFUNC
+    pub finish: Option<SupportFunction>,
+    /// FINALFUNC_EXTRA
+    pub finish_extra: bool,
+}
+
+/// A function of an aggregate.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SupportFunction {
+    /// Its OID in pg_proc.
+    pub oid: u32,
+    /// The name of a built-in function; empty for a user's.
+    pub name: String,
 }
 
 /// How a routine is called.
@@ -59,6 +85,8 @@ pub enum RoutineKind {
     Function,
     /// By CALL.
     Procedure,
+    /// Over the rows of a group or a window.
+    Aggregate,
 }
 
 /// The language of a routine's body.
@@ -153,6 +181,7 @@ impl RoutineDescriptor {
             cost: 100.0,
             rows: 0.0,
             settings: Vec::new(),
+            aggregate: None,
         }
     }
 
@@ -213,6 +242,7 @@ impl RoutineKind {
         match self {
             RoutineKind::Function => "function",
             RoutineKind::Procedure => "procedure",
+            RoutineKind::Aggregate => "aggregate",
         }
     }
 }

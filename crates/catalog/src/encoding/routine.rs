@@ -22,6 +22,7 @@ impl Writer {
         self.byte(match d.kind {
             RoutineKind::Function => b'f',
             RoutineKind::Procedure => b'p',
+            RoutineKind::Aggregate => b'a',
         });
         self.text(d.language.name());
         self.list(&d.params, |w, param| {
@@ -47,6 +48,17 @@ impl Writer {
         self.float(f64::from(d.cost));
         self.float(f64::from(d.rows));
         self.pairs(&d.settings);
+        self.option(d.aggregate.as_ref(), |w, aggregate| {
+            let function = |w: &mut Writer, function: &SupportFunction| {
+                w.uint(u64::from(function.oid));
+                w.text(&function.name);
+            };
+            w.routine_type(aggregate.state);
+            w.option(aggregate.initial.as_ref(), |w, text| w.text(text));
+            function(w, &aggregate.transition);
+            w.option(aggregate.finish.as_ref(), function);
+            w.flag(aggregate.finish_extra);
+        });
     }
 
     /// The OID of a pseudo-type, or zero and a type.
@@ -72,6 +84,7 @@ impl Reader<'_> {
             kind: match self.byte()? {
                 b'f' => RoutineKind::Function,
                 b'p' => RoutineKind::Procedure,
+                b'a' => RoutineKind::Aggregate,
                 other => return Err(unknown("routine kind", other)),
             },
             language: {
@@ -97,7 +110,22 @@ impl Reader<'_> {
             cost: self.float()? as f32,
             rows: self.float()? as f32,
             settings: self.pairs()?,
+            aggregate: self.option(|r| r.aggregate())?,
         })
+    }
+
+    fn aggregate(&mut self) -> Result<Aggregate> {
+        Ok(Aggregate {
+            state: self.routine_type()?,
+            initial: self.option(|r| r.text())?,
+            transition: self.support_function()?,
+            finish: self.option(|r| r.support_function())?,
+            finish_extra: self.flag()?,
+        })
+    }
+
+    fn support_function(&mut self) -> Result<SupportFunction> {
+        Ok(SupportFunction { oid: self.small()?, name: self.text()? })
     }
 
     fn parameter(&mut self) -> Result<Parameter> {

@@ -189,7 +189,9 @@ impl Ddl<'_> {
                     self.tolerate(Error::unsupported("a privilege on all objects of a system schema"))?;
                 }
                 let all = catalog.descriptors().filter_map(|(id, _)| catalog.object(id));
-                let all = all.filter(|o| only.is_none_or(|only| only.noun() == o.noun));
+                let all = all.filter(|o| {
+                    only.is_none_or(|only| (only.noun() == "procedure") == (o.noun == "procedure"))
+                });
                 (
                     *kind,
                     all.filter(|o| o.kind == *kind && o.schema.is_some_and(|id| schemas.contains(&id)))

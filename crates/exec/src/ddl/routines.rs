@@ -117,7 +117,7 @@ impl Ddl<'_> {
     /// Checks the body, unless `check_function_bodies` is off. The routine is in the catalog, so it can call itself.
     fn validate(&mut self, routine: &Arc<RoutineDescriptor>) -> Result<()> {
         let mut settings = self.shared.settings();
-        if !settings.is_on("check_function_bodies") {
+        if routine.aggregate.is_some() || !settings.is_on("check_function_bodies") {
             return Ok(());
         }
         // The names in the body are those of its own search path.
@@ -148,7 +148,7 @@ fn check_replacement(old: &RoutineDescriptor, new: &RoutineDescriptor) -> Result
     let changed = invalid("cannot change return type of existing function");
     if old.returns.oid() != new.returns.oid() || old.set != new.set {
         return refuse(match old.kind {
-            RoutineKind::Function => changed,
+            RoutineKind::Function | RoutineKind::Aggregate => changed,
             RoutineKind::Procedure => invalid("cannot change whether a procedure has output parameters"),
         });
     }

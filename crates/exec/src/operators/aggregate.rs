@@ -156,6 +156,7 @@ impl PushedAggregate {
         match &input.kind {
             PlanKind::Scan(scan) => Some((scan, None)),
             PlanKind::Project { input, exprs } => match &input.kind {
+                PlanKind::Scan(_) if exprs.iter().any(Expr::calls_volatile_routine) => None,
                 PlanKind::Scan(scan) => Some((scan, Some(exprs))),
                 _ => None,
             },

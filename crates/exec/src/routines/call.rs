@@ -69,6 +69,7 @@ pub(crate) fn invoke<'a>(session: &'a mut Session, call: &'a Invocation<'a>) -> 
 
 async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {
     match call.routine.language {
+        _ if call.routine.aggregate.is_some() => super::aggregate::call(frame, call).await,
         Language::Sql => super::sql_body::call(frame, call).await,
         Language::PlPgSql => crate::plpgsql::call(frame, call).await,
     }
@@ -172,7 +173,7 @@ pub(crate) fn invocation(
         Some((value, _)) if param.mode.is_input() => (*value).clone(),
         _ => Datum::Null,
     });
-    let args = args.collect();
+    let args = args.chain(values.last().filter(|_| routine.aggregate.is_some()).cloned()).collect();
     let columns = match expected {
         Datum::Record(row) => {
             let column = |(at, ty): (usize, &Type)| {

@@ -9,6 +9,7 @@
 //! A routine runs in the transaction of the statement that calls it. Its results are not recorded: a replay of the
 //! statement runs it again.
 
+mod aggregate;
 pub(crate) mod call;
 pub(crate) mod compiled;
 pub(crate) mod sql_body;

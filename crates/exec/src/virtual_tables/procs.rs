@@ -324,7 +324,7 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-fn aggregate(_: &VirtualContext<'_>) -> Result<Batch> {
+fn aggregate(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AGGREGATE);
     for f in all_aggregates() {
         let direct = if f.is_ordered_set() { f.args.len().saturating_sub(1) } else { 0 };
@@ -337,6 +337,7 @@ fn aggregate(_: &VirtualContext<'_>) -> Result<Batch> {
             ("aggtranstype", Datum::Oid(INTERNAL)),
         ]);
     }
+    super::routines::pg_aggregate(ctx, &mut rows);
     Ok(rows.done())
 }
 

@@ -44,6 +44,10 @@ pub(super) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Re
                 args.get(1).and_then(Datum::as_i64).and_then(|n| usize::try_from(n).ok()?.checked_sub(1));
             at.and_then(|at| default(&reader, routine.params.get(at)?))
         }
+        _ if routine.aggregate.is_some() => {
+            let message = format!("\"{}\" is an aggregate function", routine.name);
+            return Err(datum::Error::new(datum::error::sqlstate::WRONG_OBJECT_TYPE, message));
+        }
         _ => Some(definition(&reader, &routine)),
     })))
 }

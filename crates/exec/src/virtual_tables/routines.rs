@@ -14,6 +14,7 @@ use super::rows::{Rows, oid, optional, text, yes};
 type Row = Vec<(&'static str, Datum)>;
 
 /// The OIDs in pg_language.
+const INTERNAL: u32 = 12;
 const SQL: u32 = 14;
 pub(super) const PLPGSQL: u32 = 13_577;
 
@@ -53,17 +54,24 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             Volatility::Stable => "s",
             Volatility::Volatile => "v",
         };
+        let language = if routine.language == Language::Sql { SQL } else { PLPGSQL };
+        let source = if routine.has_standard_body { "" } else { &routine.body };
+        let (kind, language, source, volatility) = match routine.kind {
+            RoutineKind::Function => ("f", language, source, volatility),
+            RoutineKind::Procedure => ("p", language, source, volatility),
+            RoutineKind::Aggregate => ("a", INTERNAL, "aggregate_dummy", "i"),
+        };
         let settings = routine.settings.iter().map(|(name, value)| text(format!("{name}={value}")));
         rows.push([
             ("oid", oid(routine.id)),
             ("proname", text(&routine.name)),
             ("pronamespace", oid(routine.schema)),
             ("proowner", ctx.role(&routine.owner)),
-            ("prolang", Datum::Oid(if routine.language == Language::Sql { SQL } else { PLPGSQL })),
+            ("prolang", Datum::Oid(language)),
             ("procost", Datum::Float4(routine.cost)),
             ("prorows", Datum::Float4(routine.rows)),
             ("provariadic", Datum::Oid(variadic.unwrap_or(0))),
-            ("prokind", text(if routine.kind == RoutineKind::Function { "f" } else { "p" })),
+            ("prokind", text(kind)),
             ("prosecdef", Datum::Bool(routine.security_definer)),
             ("proleakproof", Datum::Bool(routine.leakproof)),
             ("proisstrict", Datum::Bool(routine.strict)),
@@ -81,10 +89,27 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             ("proargmodes", array_if(has_modes, Type::Char, params.iter().map(|p| letter(p.mode.letter())))),
             ("proargnames", array_if(has_names, Type::Text, params.iter().map(|p| text(&p.name)))),
             ("proargdefaults", optional((!defaults.is_empty()).then(|| defaults.join(", ")))),
-            ("prosrc", text(if routine.has_standard_body { "" } else { &routine.body })),
+            ("prosrc", text(source)),
             ("prosqlbody", optional(routine.has_standard_body.then_some(&routine.body))),
             ("proconfig", array_if(!routine.settings.is_empty(), Type::Text, settings)),
             ("proacl", super::acl::of_object(&ctx.catalog.snapshot, routine.id)),
+        ]);
+    }
+}
+
+pub(super) fn pg_aggregate(ctx: &VirtualContext<'_>, rows: &mut Rows) {
+    for routine in ctx.routines() {
+        let Some(aggregate) = &routine.aggregate else { continue };
+        rows.push([
+            ("aggfnoid", oid(routine.id)),
+            ("aggkind", text("n")),
+            ("aggtransfn", Datum::Oid(aggregate.transition.oid)),
+            ("aggfinalfn", Datum::Oid(aggregate.finish.as_ref().map_or(0, |function| function.oid))),
+            ("aggfinalextra", Datum::Bool(aggregate.finish_extra)),
+            ("aggfinalmodify", text("r")),
+            ("aggmfinalmodify", text("r")),
+            ("aggtranstype", Datum::Oid(super::routine_text::type_oid(ctx.catalog, aggregate.state))),
+            ("agginitval", optional(aggregate.initial.as_ref())),
         ]);
     }
 }
@@ -115,14 +140,17 @@ fn type_names(ctx: &VirtualContext<'_>, ty: RoutineType) -> [Datum; 3] {
 pub(super) fn routines(ctx: &VirtualContext<'_>, rows: &mut Rows) -> Result<()> {
     let viewer = ctx.viewer()?;
     for routine in ctx.routines().iter().filter(|routine| viewer.sees(routine.id)) {
-        let is_function = routine.kind == RoutineKind::Function;
+        let is_function = routine.kind != RoutineKind::Procedure;
         let source = if routine.has_standard_body { "" } else { &routine.body };
         let mut row = specific(ctx, &IS_ROUTINES, routine);
         row.extend([
             ("routine_catalog", ctx.database_name()),
             ("routine_schema", ctx.schema_name(routine.schema)),
             ("routine_name", text(&routine.name)),
-            ("routine_type", text(routine.kind.noun().to_uppercase())),
+            (
+                "routine_type",
+                optional(routine.aggregate.is_none().then(|| routine.kind.noun().to_uppercase())),
+            ),
             ("routine_body", text(if routine.language == Language::Sql { "SQL" } else { "EXTERNAL" })),
             ("routine_definition", optional(viewer.owns(routine.id).then_some(source))),
             ("external_language", text(routine.language.name().to_uppercase())),

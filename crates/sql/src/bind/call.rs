@@ -164,6 +164,9 @@ impl Binder<'_> {
         // A built-in aggregate is tried before the user's functions of its name.
         let may_aggregate = known_schema
             && !(function::aggregates(name).is_empty() && function::window_functions(name).is_empty());
+        if let Some(found) = self.user_aggregate(call, may_aggregate, pos)? {
+            return Ok(found);
+        }
         if !may_aggregate && let Some(found) = self.routine_value(call, pos)? {
             return Ok(found);
         }

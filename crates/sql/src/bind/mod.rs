@@ -45,6 +45,7 @@ pub(crate) mod system_time;
 pub(crate) mod table;
 pub(crate) mod trigger;
 mod types;
+pub(crate) mod user_aggregate;
 pub(crate) mod uses;
 pub(crate) mod variables;
 mod view_text;

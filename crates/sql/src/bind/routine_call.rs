@@ -295,7 +295,7 @@ impl Binder<'_> {
         Ok(set.map(|(set, wanted)| Chosen::BuiltInSet(set, args.clone(), wanted)))
     }
 
-    fn note_routine(&mut self, callee: &RoutineDescriptor, call: &FunctionCall) -> Result<()> {
+    pub(super) fn note_routine(&mut self, callee: &RoutineDescriptor, call: &FunctionCall) -> Result<()> {
         let is_temporary = self.catalog.temporary_schema().is_some_and(|own| own.id == callee.schema);
         let clause = self.level().clause;
         let is_stored = clause.no_subquery().is_some() && !matches!(clause, Clause::Execute | Clause::Using);
@@ -404,7 +404,11 @@ fn check_form(call: &FunctionCall, callee: &RoutineDescriptor, kind: RoutineKind
         (RoutineKind::Function, RoutineKind::Procedure) => {
             return Err(wrong(format!("{shown} is a procedure")).hint("To call a procedure, use CALL."));
         }
-        (RoutineKind::Procedure, RoutineKind::Function) => {
+        (RoutineKind::Function, RoutineKind::Aggregate) => {
+            let message = "aggregate functions are not allowed in functions in FROM";
+            return Err(Error::new(sqlstate::GROUPING_ERROR, message));
+        }
+        (RoutineKind::Procedure, RoutineKind::Function | RoutineKind::Aggregate) => {
             return Err(not_a_procedure(shown));
         }
         _ => {}

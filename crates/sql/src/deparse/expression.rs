@@ -24,6 +24,18 @@ pub fn expression(expr: &Expr, names: Names<'_>) -> String {
     out
 }
 
+/// The same for a text that is not stored: it has the names of users' functions in place of their ids.
+pub fn explained(expr: &Expr, names: Names<'_>) -> String {
+    let mut text = expression(expr, names);
+    expr.walk(&mut |part| {
+        if let (Some(id), Expr::Call { function, args, .. }) = (datum::routine::called(part), part) {
+            let name = quote_identifier(datum::routine::shown(function.name, args).0);
+            text = text.replace(&crate::stored_routine_name(catalog::DescriptorId(id)), &name);
+        }
+    });
+    text
+}
+
 /// An operator, with its extension if the OID is that of a member of one.
 fn operator(symbol: &str, oid: u32) -> String {
     match datum::extensions::of_member(oid) {

@@ -7,7 +7,7 @@ use catalog::{DescriptorId, IndexKeyKind, TableDescriptor};
 use datum::Expr;
 use datum::aggregate::AggregateCall;
 
-use crate::deparse::{Names, direction, expression, quote_identifier};
+use crate::deparse::{Names, direction, explained, quote_identifier};
 use crate::plan::*;
 use crate::stack::with_stack;
 
@@ -234,7 +234,7 @@ impl<'p> Shape<'p> {
     /// An expression over columns of these labels.
     fn over(&self, expr: &Expr, labels: &[String]) -> String {
         let column = |i: u32| labels.get(i as usize).cloned().unwrap_or_else(|| format!("#{i}"));
-        expression(expr, Names { column: &column, object: &|_, _| None })
+        explained(expr, Names { column: &column, object: &|_, _| None })
     }
 
     /// An expression over the rows of some plans, side by side.
@@ -252,7 +252,7 @@ impl<'p> Shape<'p> {
                 |column| self.qualified(&column.name, Some((table.id, column.id))),
             )
         };
-        expression(expr, Names { column: &column, object: &|_, _| None })
+        explained(expr, Names { column: &column, object: &|_, _| None })
     }
 
     fn list(&self, exprs: &[Expr], input: &Plan) -> Vec<String> {
@@ -529,8 +529,7 @@ impl<'p> Shape<'p> {
                                     ),
                                 }
                             };
-                            let filter =
-                                expression(filter, Names { column: &excluded, object: &|_, _| None });
+                            let filter = explained(filter, Names { column: &excluded, object: &|_, _| None });
                             shown.properties.push(("Conflict Filter", text(filter)));
                         }
                     }

@@ -27,8 +27,15 @@ impl Binder<'_> {
             RoutineStatement::Create(create) => {
                 Statement::CreateRoutine(Box::new(self.create_routine(create)?))
             }
+            RoutineStatement::CreateAggregate(create) => {
+                Statement::CreateRoutine(Box::new(self.create_aggregate(create)?))
+            }
             RoutineStatement::Alter(name, options) => {
                 let mut routine = (*self.routine(name)?).clone();
+                if routine.aggregate.is_some() {
+                    let message = format!("\"{}\" is an aggregate function", routine.name);
+                    return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
+                }
                 apply_options(&mut routine, options, self.ctx.session)?;
                 Statement::AlterRoutine(Box::new(routine))
             }
@@ -112,7 +119,7 @@ impl Binder<'_> {
     }
 
     /// The next parameter of a routine.
-    fn parameter(
+    pub(crate) fn parameter(
         &mut self,
         param: &ast::RoutineParameter,
         routine: &RoutineDescriptor,
@@ -228,7 +235,7 @@ impl Binder<'_> {
     }
 
     /// The type of a parameter or result. Its modifier has no effect.
-    pub(super) fn declared_type(
+    pub(crate) fn declared_type(
         &mut self,
         ty: &DeclaredType,
         notices: &mut Vec<String>,

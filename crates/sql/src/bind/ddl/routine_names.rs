@@ -80,6 +80,14 @@ impl Binder<'_> {
         }
         match by_inputs.or(by_all) {
             Some(routine) if name.kind.is_none_or(|kind| kind == routine.kind) => Ok(routine.clone()),
+            Some(routine) if routine.aggregate.is_some() && name.kind == Some(RoutineKind::Function) => {
+                Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{text}\" is an aggregate function"))
+                    .hint("Use DROP AGGREGATE to drop aggregate functions."))
+            }
+            Some(_) if name.kind == Some(RoutineKind::Aggregate) => Err(Error::new(
+                sqlstate::WRONG_OBJECT_TYPE,
+                format!("function {text}({shown}) is not an aggregate"),
+            )),
             Some(_) => {
                 Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("{text}({shown}) is not a {noun}")))
             }

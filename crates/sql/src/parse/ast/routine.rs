@@ -14,6 +14,8 @@ use crate::statement::StatementKind;
 pub enum RoutineStatement {
     /// CREATE FUNCTION, CREATE PROCEDURE
     Create(CreateRoutine),
+    /// CREATE AGGREGATE
+    CreateAggregate(CreateAggregate),
     /// ALTER with options.
     Alter(RoutineName, Vec<(RoutineOption, Pos)>),
     /// ALTER with RENAME TO, OWNER TO or SET SCHEMA.
@@ -57,6 +59,27 @@ pub struct CreateRoutine {
     pub options: Vec<(RoutineOption, Pos)>,
     /// RETURN or BEGIN ATOMIC: its bytes in the source, and its statements.
     pub standard_body: Option<(Range<usize>, Vec<Parsed>)>,
+}
+
+/// CREATE AGGREGATE
+#[derive(Clone, Debug, Default)]
+pub struct CreateAggregate {
+    /// OR REPLACE
+    pub or_replace: bool,
+    /// Its name.
+    pub name: QName,
+    /// The parameters, or BASETYPE.
+    pub params: Option<Vec<RoutineParameter>>,
+    /// STYPE
+    pub state: Option<DeclaredType>,
+    /// INITCOND
+    pub initial: Option<String>,
+    /// SFUNC
+    pub transition: Option<QName>,
+    /// FINALFUNC
+    pub finish: Option<QName>,
+    /// FINALFUNC_EXTRA
+    pub finish_extra: bool,
 }
 
 /// A parameter in a declaration.
@@ -126,24 +149,27 @@ pub enum RoutineOption {
 impl RoutineStatement {
     /// What kind of statement it is.
     pub fn kind(&self) -> StatementKind {
-        let tag = |kind: Option<RoutineKind>, [function, procedure, routine]: [&'static str; 3]| {
+        let tag = |kind: Option<RoutineKind>,
+                   [function, procedure, aggregate, routine]: [&'static str; 4]| {
             StatementKind::Ddl(match kind {
                 Some(RoutineKind::Function) => function,
                 Some(RoutineKind::Procedure) => procedure,
+                Some(RoutineKind::Aggregate) => aggregate,
                 None => routine,
             })
         };
         match self {
             RoutineStatement::Create(create) => {
-                tag(Some(create.kind), ["CREATE FUNCTION", "CREATE PROCEDURE", ""])
+                tag(Some(create.kind), ["CREATE FUNCTION", "CREATE PROCEDURE", "", ""])
             }
             RoutineStatement::Alter(name, _) | RoutineStatement::Move(name, _) => {
-                tag(name.kind, ["ALTER FUNCTION", "ALTER PROCEDURE", "ALTER ROUTINE"])
+                tag(name.kind, ["ALTER FUNCTION", "ALTER PROCEDURE", "ALTER AGGREGATE", "ALTER ROUTINE"])
             }
             RoutineStatement::Drop { names, .. } => tag(
                 names.first().and_then(|name| name.kind),
-                ["DROP FUNCTION", "DROP PROCEDURE", "DROP ROUTINE"],
+                ["DROP FUNCTION", "DROP PROCEDURE", "DROP AGGREGATE", "DROP ROUTINE"],
             ),
+            RoutineStatement::CreateAggregate(_) => StatementKind::Ddl("CREATE AGGREGATE"),
             RoutineStatement::Comment(..) => StatementKind::Ddl("COMMENT"),
             RoutineStatement::Call(..) => StatementKind::Utility("CALL"),
             RoutineStatement::Do { .. } => StatementKind::Utility("DO"),

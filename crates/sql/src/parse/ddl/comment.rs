@@ -36,7 +36,7 @@ impl Parser<'_> {
                     CommentOn::Constraint(name, self.qname()?)
                 }
             }
-            K::FUNCTION | K::PROCEDURE | K::ROUTINE => return self.comment_on_routine(t.kw),
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.comment_on_routine(t.kw),
             K::EXTENSION => return self.comment_on_extension(),
             K::IDENT => return Err(self.error_at(t)),
             _ => {

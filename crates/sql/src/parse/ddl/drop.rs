@@ -22,8 +22,7 @@ impl Parser<'_> {
                 self.next();
                 ObjectKind::MaterializedView
             }
-            K::FUNCTION | K::PROCEDURE | K::ROUTINE => return self.drop_routines(),
-            K::AGGREGATE => return self.refuse("DROP AGGREGATE"),
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.drop_routines(),
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => ObjectKind::Domain,
             K::TRIGGER => {

@@ -1,6 +1,7 @@
 //! CREATE and ALTER: which kind of object is meant, and options that several kinds share.
 //! Each kind of object has a file of its own, named as in `bind::ddl`.
 
+mod aggregate;
 mod alter_table;
 mod column;
 mod comment;
@@ -55,7 +56,7 @@ impl Parser<'_> {
             K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
             K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
             K::RULE => self.refuse("CREATE RULE"),
-            K::AGGREGATE => self.refuse("CREATE AGGREGATE"),
+            K::AGGREGATE => self.create_aggregate(or_replace),
             _ if or_replace => Err(self.error()),
             K::TABLE => {
                 self.next();
@@ -213,9 +214,8 @@ impl Parser<'_> {
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
-            K::FUNCTION | K::PROCEDURE | K::ROUTINE => self.alter_routine(t.kw),
-            K::AGGREGATE
-            | K::OPERATOR
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => self.alter_routine(t.kw),
+            K::OPERATOR
             | K::COLLATION
             | K::CONVERSION
             | K::LANGUAGE

@@ -21,6 +21,7 @@ fn kind_of(word: K) -> Option<RoutineKind> {
     match word {
         K::FUNCTION => Some(RoutineKind::Function),
         K::PROCEDURE => Some(RoutineKind::Procedure),
+        K::AGGREGATE => Some(RoutineKind::Aggregate),
         _ => None,
     }
 }
@@ -105,7 +106,7 @@ impl Parser<'_> {
         Ok(Parsed::new(statement, source.clone(), start, self.last_end() as usize, self.max_param))
     }
 
-    fn function_name(&mut self) -> Result<QName> {
+    pub(super) fn function_name(&mut self) -> Result<QName> {
         if self.is_punct_at(1, b'.') { self.qname() } else { Ok(vec![self.type_function_name()?]) }
     }
 
@@ -117,7 +118,7 @@ impl Parser<'_> {
         self.paren_list(Self::routine_parameter)
     }
 
-    fn routine_parameter(&mut self) -> Result<RoutineParameter> {
+    pub(super) fn routine_parameter(&mut self) -> Result<RoutineParameter> {
         let mut mode = self.parameter_mode();
         let start = self.i;
         let is_complete = |p: &Self| p.is_punct(b',') || p.is_punct(b')') || p.is(K::DEFAULT) || p.is_op("=");
@@ -144,7 +145,7 @@ impl Parser<'_> {
         modes.into_iter().find(|(word, _)| self.eat(*word)).map(|(_, mode)| mode)
     }
 
-    fn declared_type(&mut self) -> Result<DeclaredType> {
+    pub(super) fn declared_type(&mut self) -> Result<DeclaredType> {
         let (start, pos) = (self.i, self.pos());
         let setof = self.eat(K::SETOF);
         if self.is_punct_at(1, b'.')
@@ -221,7 +222,11 @@ impl Parser<'_> {
     /// The name of an existing routine. `word` is FUNCTION, PROCEDURE or ROUTINE.
     pub(crate) fn routine_name(&mut self, word: K) -> Result<RoutineName> {
         let name = if self.is_punct_at(1, b'(') { self.function_name()? } else { self.qname()? };
-        let params = if self.is_punct(b'(') { Some(self.routine_parameters()?) } else { None };
+        let params = match word {
+            K::AGGREGATE => Some(self.aggregate_parameters()?),
+            _ if self.is_punct(b'(') => Some(self.routine_parameters()?),
+            _ => None,
+        };
         Ok(RoutineName { kind: kind_of(word), name, params })
     }
 
@@ -241,7 +246,7 @@ impl Parser<'_> {
         if matches!(self.kw(), K::DEPENDS | K::NO) {
             return self.refuse("DEPENDS ON EXTENSION");
         }
-        if matches!(self.kw(), K::AS | K::LANGUAGE) {
+        if word == K::AGGREGATE || matches!(self.kw(), K::AS | K::LANGUAGE) {
             return Err(self.error());
         }
         let options = self.routine_options()?;
