@@ -44,12 +44,12 @@ CREATE PROCEDURE transfer(source int, target int, amount int DEFAULT 1) LANGUAGE
 CALL transfer(1, 2);
 CALL transfer(target => 1, source => 3, amount => 5);
 CREATE PROCEDURE balance_of(which int, OUT amount int, INOUT label text) LANGUAGE sql AS $$ SELECT balance, label || '!' FROM account WHERE id = which $$;
-CALL balance_of(1, NULL, 'x');
+DO $$ DECLARE a int; l text := 'x'; BEGIN CALL balance_of(1, a, l); RAISE NOTICE '% %', a, l; END $$;
 CALL transfer(1);
 CALL transfer((SELECT 1), 2);
 CALL notes();
 SELECT transfer(1, 2);
-CREATE PROCEDURE strict_one() STRICT LANGUAGE sql AS 'SELECT 1';
+CREATE PROCEDURE bad() STRICT LANGUAGE sql AS 'SELECT 1';
 DROP FUNCTION transfer(int, int, int);
 DROP PROCEDURE balance_of(int, int, text);
 DROP ROUTINE transfer;
