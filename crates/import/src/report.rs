@@ -25,7 +25,7 @@ pub struct Plan {
 pub struct Note {
     /// The line in the file; 0 if there is none.
     pub line: u64,
-    /// What, and why: `trigger "ins_film" on table film: there are no triggers`.
+    /// What, and why: `trigger "ins_film" on table film: triggers are not converted`.
     pub what: String,
 }
 

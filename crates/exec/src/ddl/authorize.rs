@@ -115,7 +115,11 @@ impl Rules<'_> {
                         .try_for_each(|id| rights.require(id, Privileges::TRIGGER))?;
                     rights.require(definition.function, Privileges::EXECUTE)
                 }
-                _ => rights.require_owner(change.table),
+                TriggerAction::Rename(_) => rights.require_owner(change.table),
+                _ => rights.require_owner(change.table).map_err(|_| {
+                    let name = self.catalog.table_by_id(change.table).map_or("", |table| &table.name);
+                    denied(format!("must be owner of relation {name}"))
+                }),
             },
             S::Drop(drop) => drop.objects.iter().try_for_each(|object| self.drop(object)),
             S::CreateSchema { owner, .. } => {

@@ -15,6 +15,8 @@ pub(super) enum Caller {
     /// The default of a domain, or its constraint of this name.
     Domain(Option<String>),
     Index(IndexId),
+    /// As its function, or in WHEN.
+    Trigger(String),
 }
 
 fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
@@ -39,6 +41,10 @@ fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
             found.push(Caller::Index(index.id));
         }
     }
+    let triggers = table.triggers.list.iter();
+    let triggers =
+        triggers.filter(|trigger| trigger.function == routine || trigger.when.as_ref().is_some_and(calls));
+    found.extend(triggers.map(|trigger| Caller::Trigger(trigger.name.clone())));
     found
 }
 
@@ -93,6 +99,7 @@ impl Ddl<'_> {
             Caller::Domain(Some(name)) => format!("constraint {name}"),
             Caller::Domain(None) => format!("default value for {of}"),
             Caller::Check(name) => format!("constraint {name} on {of}"),
+            Caller::Trigger(name) => format!("trigger {name} on {of}"),
             Caller::Index(id) => {
                 format!("index {}", table.and_then(|t| t.index(*id)).map_or("", |i| &i.name))
             }
@@ -110,6 +117,7 @@ impl Ddl<'_> {
         match caller {
             Caller::Domain(_) => {}
             Caller::Index(index) => return self.remove_index(id, *index),
+            Caller::Trigger(name) => return self.remove_trigger(id, name),
             Caller::Generated(_) => {
                 let what = format!(
                     "a drop that cascades through a function to {}",

@@ -196,6 +196,13 @@ impl Ddl<'_> {
                 note(format!("default value for column {} of {owner}", column.name))?;
                 column.default = None;
             }
+            for trigger in &table.triggers.list {
+                if trigger.when.as_ref().is_some_and(|text| has_it(sql::bind_when(text, &table, ty.catalog)))
+                {
+                    note(format!("trigger {} on {owner}", trigger.name))?;
+                    new.triggers.list.retain(|other| other.oid != trigger.oid);
+                }
+            }
             for check in table.checks.iter().filter(|check| names(&check.expr)) {
                 note(format!("constraint {} on {owner}", check.name))?;
                 new.checks.retain(|other| other.oid != check.oid);

@@ -143,7 +143,7 @@ impl<'p> Running<'p> {
         }
     }
 
-    /// Inserts a row, or runs the action of ON CONFLICT.
+    /// Inserts a row, or runs the action of ON CONFLICT. Returns the written row, then the replaced one or NULLs.
     async fn upsert(
         &mut self,
         row: Vec<Datum>,
@@ -157,7 +157,7 @@ impl<'p> Running<'p> {
         let Some(old) = conflicting_row(writer, &row, conflict, cx).await? else {
             self.touched.insert(writer.key(&row, cx)?);
             target.insert_proposed(&row, cx).await?;
-            return Ok(Some(row));
+            return Ok(Some([&row[..], &vec![Datum::Null; row.len()]].concat()));
         };
         let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
         let (key, read_at) = (writer.key(&old, cx)?, ReadAt::now(cx));
@@ -182,7 +182,7 @@ impl<'p> Running<'p> {
         if let Some(new) = &new {
             self.touched.insert(writer.key(new, cx)?);
         }
-        Ok(new)
+        Ok(new.map(|new| [new, old].concat()))
     }
 
     /// Runs the first WHEN clause of MERGE that applies. Returns whether it has written a row.

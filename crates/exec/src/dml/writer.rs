@@ -150,6 +150,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return Box::pin(tree.insert(rows, cx)).await;
         }
+        super::changed::require_same_layout(&self.layout.table, cx)?;
         cx.node.changes.add(self.layout.table.id, rows.len());
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
@@ -228,6 +229,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return tree.delete(row, cx);
         }
+        super::changed::require_same_layout(&self.layout.table, cx)?;
         cx.node.changes.add(self.layout.table.id, 1);
         let mut keys = vec![self.layout.row_key(row)?];
         {
@@ -248,6 +250,7 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return Box::pin(tree.update(pairs, cx)).await;
         }
+        super::changed::require_same_layout(&self.layout.table, cx)?;
         cx.node.changes.add(self.layout.table.id, pairs.len());
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();

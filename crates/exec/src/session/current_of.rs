@@ -5,12 +5,12 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
 use super::StatementSession;
-use super::portal::{Hold, Portal, Progress};
+use super::portal::{Portal, Progress};
 
 /// What WHERE CURRENT OF needs to know about a portal.
 #[derive(Clone, Debug)]
 pub enum CursorPosition {
-    /// WITH HOLD, or not made by DECLARE.
+    /// Held from an earlier transaction, or a portal of the protocol.
     Untracked,
     /// The key columns of its tables, and their values if it is on a row.
     Keys(Vec<(DescriptorId, ColumnId)>, Option<Vec<Datum>>),
@@ -19,8 +19,8 @@ pub enum CursorPosition {
 impl CursorPosition {
     pub(super) fn of(portal: &Portal) -> CursorPosition {
         match &portal.progress {
-            Progress::Open(rows) if portal.declared && portal.hold == Hold::No => {
-                let keys = rows.bound.query.iter().flat_map(|query| query.cursor_keys());
+            Progress::Open(rows) if portal.declared && !portal.is_held() => {
+                let keys = rows.bound.query.iter().flat_map(|query| query.root.cursor_keys());
                 CursorPosition::Keys(
                     keys.filter_map(|key| key.origin).collect(),
                     rows.key().map(<[Datum]>::to_vec),
@@ -41,7 +41,7 @@ impl StatementSession {
         };
         let CursorPosition::Keys(columns, values) = &portal.position else {
             return Err(Error::unsupported(
-                "WHERE CURRENT OF with a cursor WITH HOLD or a portal of the protocol",
+                "WHERE CURRENT OF with a held cursor or a portal of the protocol",
             ));
         };
         match (columns.iter().position(|key| *key == (table, column)), values) {

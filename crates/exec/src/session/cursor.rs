@@ -148,15 +148,13 @@ impl Session {
             sees = Some(tx.txn.mark_statement());
             savepoints = tx.savepoints.len();
         }
-        let mut fields = fields_of(&query.root);
-        fields.truncate(fields.len() - query.cursor_keys().len());
         let bound = Bound {
             versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,
             objects: Default::default(),
             statement: None,
             params: Vec::new(),
-            fields: Some(Arc::new(fields)),
+            fields: Some(Arc::new(fields_of(&query.root))),
             query: Some(query.clone()),
         };
         let created = state.session.statement_ts;

@@ -292,6 +292,7 @@ impl Session {
 pub(super) fn fields_of(plan: &Plan) -> Vec<Field> {
     plan.columns
         .iter()
+        .take(plan.columns.len() - plan.cursor_keys().len())
         .map(|column| {
             let (table_oid, column_id) = match column.origin {
                 Some((table, id)) => (table.0, u16::try_from(id).unwrap_or(0)),

@@ -38,7 +38,7 @@ pub(super) struct PortalRows {
     last_page: LastPage,
     position: u64,
     at_end: bool,
-    /// The values of [`sql::plan::Query::cursor_keys`] in the row that was returned last.
+    /// The values of [`sql::plan::Plan::cursor_keys`] in the row that was returned last.
     key: Vec<Datum>,
 }
 
@@ -207,7 +207,7 @@ impl PortalRows {
     }
 
     fn key_width(&self) -> usize {
-        self.bound.query.as_ref().map_or(0, |query| query.cursor_keys().len())
+        self.bound.query.as_ref().map_or(0, |query| query.root.cursor_keys().len())
     }
 
     /// Removes the keys that the query of a cursor adds, and keeps those of the last row.

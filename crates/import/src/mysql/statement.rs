@@ -65,7 +65,7 @@ pub fn what(statement: &str) -> What {
                     }
                     let kind = rest[found.unwrap_or_default()].to_lowercase();
                     let why = match &kind[..] {
-                        "trigger" => "there are no triggers",
+                        "trigger" => "triggers are not converted",
                         "event" => "there are no scheduled events",
                         "procedure" | "function" | "package" => "there are no stored procedures",
                         _ => "create it by hand, if it is needed",
@@ -222,7 +222,7 @@ pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
                 && token.is("WITH")
                 && (is(1, "CASCADED") || is(1, "LOCAL") || is(1, "CHECK")) =>
             {
-                removed.push("there is no WITH CHECK OPTION".to_owned());
+                removed.push("WITH CHECK OPTION is not converted".to_owned());
                 break;
             }
             _ => 0,
@@ -309,7 +309,7 @@ mod tests {
             ("CREATE DATABASE /* a */ IF NOT EXISTS `shop`", What::Nothing),
             (
                 "CREATE  DEFINER=`root`@`localhost`  TRIGGER trg BEFORE INSERT",
-                unsupported("trigger trg: there are no triggers"),
+                unsupported("trigger trg: triggers are not converted"),
             ),
             (
                 "CREATE FUNCTION IF NOT EXISTS `fn`(x int)",

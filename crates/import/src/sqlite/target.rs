@@ -141,7 +141,7 @@ pub fn translate(catalog: &Catalog, values: &[Values], row: &str, plan: &mut Pla
     plan.schema.later.extend(views);
     notes.into_iter().for_each(|(line, note)| plan.note(line, note));
     for (name, table) in &catalog.triggers {
-        plan.note(catalog.line(name), format!("trigger {name} on table {table}: there are no triggers"));
+        plan.note(catalog.line(name), format!("trigger {name} on table {table}: triggers are not converted"));
     }
     for table in catalog.tables.iter().filter(|table| table.stored_in != table.name) {
         let what = format!("table {}: it has no search index any more, so MATCH does not work", table.name);

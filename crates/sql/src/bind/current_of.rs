@@ -12,7 +12,7 @@ use super::Binder;
 use super::writable::Writable;
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::Name;
-use crate::plan::{Column, Query};
+use crate::plan::{Column, Plan};
 use crate::stack::with_stack;
 
 /// The name under which the session is asked for a key column of a cursor's current row. The arguments are the name of
@@ -25,7 +25,7 @@ static CURSOR_KEY: Function = Function {
     args: &[ArgType::Exact(Type::Text), ArgType::Exact(Type::Oid), ArgType::Exact(Type::Oid)],
     variadic: false,
     ret: ReturnType::AnyElement,
-    strict: true,
+    strict: false,
     volatility: Volatility::Stable,
     eval: |args, context| context.session.call(CURRENT_OF, args),
     typed: None,
@@ -33,12 +33,11 @@ static CURSOR_KEY: Function = Function {
     operator: None,
 };
 
-impl Query {
+impl Plan {
     /// The last columns of a cursor's query, which hold primary keys and are not shown.
     pub fn cursor_keys(&self) -> &[Column] {
-        let count =
-            self.root.columns.iter().rev().take_while(|c| c.name.is_empty() && c.origin.is_some()).count();
-        &self.root.columns[self.root.columns.len() - count..]
+        let count = self.columns.iter().rev().take_while(|c| c.name.is_empty() && c.origin.is_some()).count();
+        &self.columns[self.columns.len() - count..]
     }
 }
 
@@ -83,10 +82,15 @@ impl Binder<'_> {
         }
         // The session passes its cursors to statements that depend on this table.
         self.depends.push((DescriptorId(PG_CURSORS.oid), 0));
+        // In a routine, a variable holds the name of the cursor.
+        let variable =
+            self.variables.map(|variables| variables.lookup(&[&cursor.text])).transpose()?.flatten();
+        let name = variable.filter(|value| value.ty() == Type::RefCursor);
+        let name = name.unwrap_or_else(|| Expr::Const(Datum::text(&cursor.text), Type::Text));
         let oid = |id: u32| Expr::Const(Datum::Oid(id), Type::Oid);
         let mut conditions = Vec::new();
         for at in layout::primary_key_ordinals(table) {
-            let (column, name) = (&table.columns[at], Expr::Const(Datum::text(&cursor.text), Type::Text));
+            let (column, name) = (&table.columns[at], name.clone());
             let ty = column.ty.ty;
             let key =
                 Expr::Call { function: &CURSOR_KEY, args: vec![name, oid(table.id.0), oid(column.id)], ty };

@@ -53,6 +53,7 @@ impl Binder<'_> {
                     return self.create_table_as(&create);
                 }
                 let rel = self.query(query)?;
+                let rel = if parsed.is_cursor { self.with_cursor_keys(rel)? } else { rel };
                 return self.finished(rel);
             }
             Ast::Insert(insert) => {
@@ -146,7 +147,7 @@ impl Binder<'_> {
             Ast::Deallocate(name) => Ok(Statement::Deallocate(text(name))),
             Ast::Declare { name, binary, scroll, hold, query } => {
                 let rel = self.query(query)?;
-                let rel = if *hold { rel } else { self.with_cursor_keys(rel)? };
+                let rel = self.with_cursor_keys(rel)?;
                 let (name, binary, scroll, hold) = (name.text.to_string(), *binary, *scroll, *hold);
                 return Ok(Bound::query(self.finish(rel)?, move |plan| Statement::DeclareCursor {
                     name,

@@ -66,6 +66,8 @@ impl Binder<'_> {
             let ids: Vec<ColId> = table.columns.iter().map(|c| self.new_col(&c.name, c.ty)).collect();
             let mut item = Binder::table_item(name, None, table, &ids);
             item.cols.retain(|col| !col.hidden);
+            // `tableoid` would be stored as a number, which is wrong after a restore.
+            item.table = None;
             items.push(item);
         }
         for item in &items {

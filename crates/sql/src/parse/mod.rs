@@ -58,6 +58,8 @@ pub struct Parsed {
     fingerprint: OnceLock<u64>,
     /// The parameters that are declared with domains, from 0, and the modifiers that name these.
     pub(crate) param_domains: Vec<(u32, i32)>,
+    /// It is the query of a routine's cursor, which WHERE CURRENT OF can name.
+    pub(crate) is_cursor: bool,
 }
 
 impl Parsed {
@@ -77,6 +79,7 @@ impl Parsed {
             kind,
             params,
             fingerprint: OnceLock::new(),
+            is_cursor: false,
             param_domains: Vec::new(),
         }
     }

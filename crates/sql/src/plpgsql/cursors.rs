@@ -43,7 +43,11 @@ impl Compiler<'_> {
         if !self.eat("for") {
             return Err(self.near("syntax error, expected \"FOR\""));
         }
-        Ok(Action::Open { cursor, scroll, query: self.static_or_dynamic(";")? })
+        let mut query = self.static_or_dynamic(";")?;
+        if let super::Query::Static(sql) = &mut query {
+            sql.parsed.is_cursor = true;
+        }
+        Ok(Action::Open { cursor, scroll, query })
     }
 
     /// The arguments of a bound cursor, by position or by name.

@@ -124,7 +124,8 @@ impl Compiler<'_> {
         if !self.eat("is") {
             self.expect("for")?;
         }
-        let query = self.query(&[";"])?;
+        let mut query = self.query(&[";"])?;
+        query.parsed.is_cursor = true;
         self.scope = outer;
         Ok(BoundCursor { args, scroll, query })
     }
