@@ -27,6 +27,8 @@ pub(crate) struct StatementState {
     pub ctes: HashMap<usize, Arc<Batch>>,
     /// Rows of the last round of recursive queries, by id.
     pub work: HashMap<u32, Arc<Batch>>,
+    /// Rows of the large catalog tables that subqueries have scanned, with their memory.
+    pub catalog_rows: HashMap<catalog::DescriptorId, (Batch, base::memory::Reservation)>,
     /// The state for calls of user functions.
     pub calls: Calls,
     /// The number of rows that the top node of the statement has written or deleted.

@@ -13,6 +13,9 @@ use crate::error::out_of_memory;
 use crate::gateways::warnings;
 use crate::virtual_tables::{self, Reported, VirtualContext};
 
+/// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
+const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
+
 pub(super) struct VirtualScan<'p> {
     table: &'p Arc<TableDescriptor>,
     /// The filter above the scan. It can reduce the rows that are computed.
@@ -56,6 +59,14 @@ impl Operator for VirtualScan<'_> {
             let table = virtual_tables::by_id(self.table.id).ok_or_else(|| {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
+            let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
+            // A correlated subquery scans the table again for each outer row.
+            let is_kept =
+                first_column.is_none() && !cx.state.registers.is_empty() && KEPT.contains(&table.table.name);
+            if let Some((batch, _)) = cx.state.catalog_rows.get(&self.table.id).filter(|_| is_kept) {
+                self.memory = Some(cx.state.memory.reserve(batch_bytes(batch)).map_err(out_of_memory)?);
+                return Ok((!batch.is_empty()).then(|| batch.clone()));
+            }
             let sessions = if table.needs_sessions() { cx.node.statuses().await } else { Vec::new() };
             let reported = Reported::gather(table, cx.node).await;
             let session = &cx.state.session;
@@ -71,11 +82,15 @@ impl Operator for VirtualScan<'_> {
                 sessions: &sessions,
                 reported: &reported.found,
                 portals: &portals,
-                first_column: self.condition.and_then(|c| first_column(c, &cx.state.registers)),
+                first_column,
                 session: &**session,
             };
             let batch = (table.rows)(&context)?;
             self.memory = Some(cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?);
+            if is_kept {
+                let memory = cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?;
+                cx.state.catalog_rows.insert(self.table.id, (batch.clone(), memory));
+            }
             Ok((!batch.is_empty()).then_some(batch))
         })
     }

@@ -503,6 +503,7 @@ impl Session {
             session,
             memory: self.memory.clone(),
             ctes: Default::default(),
+            catalog_rows: Default::default(),
             work: self.transition_rows(),
             calls: Calls::new(&self.nesting),
             affected: 0,
