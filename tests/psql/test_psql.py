@@ -99,3 +99,8 @@ def test_a_template_with_objects_is_refused(node, database):
         psql(database, "-c", f"CREATE {kind} x {rest}")
         assert "copying a database is not supported" in psql(node.url(), "-c", create, check=False)
         psql(database, "-c", f"DROP {kind} x")
+
+
+def test_root_gets_the_templates_when_postgres_is_dropped(fresh_node):
+    owners = "SELECT DISTINCT pg_get_userbyid(datdba) FROM pg_database WHERE datistemplate"
+    assert psql(fresh_node.url(), "-c", owners, "-c", "DROP ROLE postgres", "-c", owners) == "postgres\nroot\n"

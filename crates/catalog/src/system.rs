@@ -128,7 +128,9 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
     let databases =
         [(HOLDFAST, "holdfast"), (POSTGRES, "postgres"), (TEMPLATE1, "template1"), (TEMPLATE0, "template0")];
     for (id, name) in databases {
-        let database = DatabaseDescriptor { id, name: name.into(), owner: OWNER.into() };
+        // The templates belong to postgres, as in PostgreSQL.
+        let owner = if id == TEMPLATE0 || id == TEMPLATE1 { "postgres" } else { OWNER };
+        let database = DatabaseDescriptor { id, name: name.into(), owner: owner.into() };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }
     let others = PUBLIC_OF_OTHERS.iter().copied();

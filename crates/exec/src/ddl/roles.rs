@@ -275,6 +275,7 @@ impl Ddl<'_> {
             // Programs for the first release drop roles without revoking their privileges.
             self.revoke_everything(role.id, None)?;
         }
+        self.give_up_templates(role.id)?;
         let dependents = self.role_dependents(role.id);
         if !dependents.is_empty() {
             let message = format!("role \"{name}\" cannot be dropped because some objects depend on it");

@@ -31,6 +31,19 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    /// Before a role is dropped. The role postgres owns the templates of a new cluster, but is not required: root gets them.
+    pub(super) fn give_up_templates(&mut self, role: DescriptorId) -> Result<()> {
+        for id in [system::TEMPLATE0, system::TEMPLATE1] {
+            if role == system::POSTGRES_ROLE
+                && self.owner_of(id) == Some(role)
+                && let Some(template) = self.with_owner(id, system::OWNER)
+            {
+                self.put(id, template)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether a database differs from a new one by more than temporary objects.
     fn has_objects(&self, database: DescriptorId) -> bool {
         let catalog = self.catalog();
