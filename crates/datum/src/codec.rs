@@ -32,6 +32,10 @@ const BYTES: u64 = 3;
 const SIXTEEN: u64 = 4;
 const DECIMAL: u64 = 5;
 
+/// A bit in the lower bound of an array: more dimensions follow the elements. The first release finds the bound out of
+/// range, so it fails and does not read the array as one dimension.
+const SEVERAL_DIMENSIONS: u64 = 1 << 40;
+
 /// Most levels of nested values, such as a document within rows.
 const DEPTH_MAX: usize = crate::json::DEPTH_MAX + 200;
 
@@ -165,7 +169,8 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, number: u64, datum: &Datum) {
         Datum::Array(array) => {
             head(out, BYTES);
             let mut body = Vec::new();
-            put_varint(&mut body, zigzag(i64::from(array.lower)));
+            let mark = if array.inner.is_empty() { 0 } else { SEVERAL_DIMENSIONS };
+            put_varint(&mut body, zigzag(i64::from(array.lower)) | mark);
             put_varint(&mut body, array.items.len() as u64);
             array.items.iter().for_each(|item| put_entry(&mut body, 0, item));
             for dimension in &array.inner {
@@ -331,7 +336,8 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
         Type::Jsonb => Datum::Jsonb(Arc::new(take_jsonb(input, depth)?)),
         Type::Array(_) | Type::Int2Vector | Type::OidVector => {
             let element = ty.element().unwrap_or(Type::Unknown);
-            let lower = i32::try_from(unzigzag(take_varint(input)?))
+            let first = take_varint(input)?;
+            let lower = i32::try_from(unzigzag(first & !SEVERAL_DIMENSIONS))
                 .map_err(|_| DecodeError("bound out of range"))?;
             let count = take_varint(input)?;
             let mut items = Vec::with_capacity(count.min(input.len() as u64) as usize);
@@ -340,7 +346,7 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
                 items.push(take_body(input, header & 7, element, depth + 1)?);
             }
             let mut inner = Vec::new();
-            while !input.is_empty() {
+            while first & SEVERAL_DIMENSIONS != 0 && !input.is_empty() {
                 let (lower, len) = (unzigzag(take_varint(input)?), take_varint(input)?);
                 let both = i32::try_from(lower).ok().zip(usize::try_from(len).ok());
                 let (lower, len) = both.ok_or(DecodeError("bound out of range"))?;

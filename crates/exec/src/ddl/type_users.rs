@@ -71,6 +71,9 @@ impl Ddl<'_> {
             }
             let home =
                 catalog.type_by_id(part).map(|ty| ty.schema).or(catalog.table_by_id(part).map(|t| t.schema));
+            if catalog.table_by_id(part).is_some_and(|table| table.on_commit == OnCommit::Drop) {
+                return Err(Error::unsupported("storing the row type of a table with ON COMMIT DROP"));
+            }
             if home.is_some_and(|home| is_temporary(home) && home != schema) {
                 return Err(Error::unsupported("a temporary type in an object that is not temporary"));
             }
@@ -114,12 +117,15 @@ impl Ddl<'_> {
     /// Updates the users of a composite type or a table whose fields have changed. Refuses the change if a stored value
     /// would be unreadable, or if a view would be different.
     pub(super) fn follow_fields(&mut self, before: &SessionCatalog, id: DescriptorId) -> Result<()> {
+        let mut users = self.catalog().containers_of(self.database(), id);
+        users.remove(&id);
+        if users.is_empty() && self.catalog().table_by_id(id).is_some() {
+            return self.renew_users(before, id);
+        }
         let (Some(old), Some(new)) = (composite_of(&before.snapshot, id), composite_of(self.catalog(), id))
         else {
             return Ok(());
         };
-        let mut users = self.catalog().containers_of(self.database(), id);
-        users.remove(&id);
         let what =
             format!("{} \"{}\"", if old.is_row_type() { "table" } else { "type" }, old.definition().name);
         let is_retyped =
@@ -157,9 +163,6 @@ impl Ddl<'_> {
             }
         }
         self.renew_users(before, id)?;
-        if users.is_empty() && old.is_row_type() {
-            return Ok(());
-        }
         let views = self.catalog().tables(self.database()).filter(|view| !self.has_its_columns(view));
         for view in views.cloned().collect::<Vec<Arc<TableDescriptor>>>() {
             let now = std::mem::replace(&mut self.tx.catalog, before.snapshot.clone());
