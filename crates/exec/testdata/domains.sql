@@ -78,3 +78,7 @@ DROP DOMAIN label;
 DROP DOMAIN dozen CASCADE;
 DROP DOMAIN IF EXISTS dozen;
 SELECT * FROM stock ORDER BY id;
+-- A trigger cannot store a value that the domain forbids.
+CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.sizes[1] := NEW.id - 10; RETURN NEW; EXCEPTION WHEN check_violation THEN RAISE NOTICE 'refused'; RETURN NULL; END $$;
+CREATE TRIGGER spoil BEFORE INSERT ON stock FOR EACH ROW EXECUTE FUNCTION spoil();
+INSERT INTO stock (id) VALUES (10), (11) RETURNING id, sizes;

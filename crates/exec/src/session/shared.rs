@@ -68,7 +68,7 @@ pub struct SessionShared {
     pub(crate) frame: Mutex<Option<SettingsFrame>>,
     pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
     /// The constraints of domains.
-    pub domains: crate::domains::DomainCache,
+    pub(crate) domains: crate::domains::DomainCache,
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
