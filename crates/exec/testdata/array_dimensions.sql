@@ -9,7 +9,7 @@ CREATE TABLE grid (cells int[] PRIMARY KEY, names varchar(2)[], doc jsonb, corne
 CREATE INDEX ON grid (names DESC);
 INSERT INTO grid VALUES ('{{1,2},{3,4}}', '{{a},{b}}'), ('{1,2,3,4}', '{a,b}'), ('{{1,2,3,4}}', '{{a,b}}'), ('[0:1][1:2]={{1,2},{3,4}}', NULL), ('{1,2,3,4,0}', '{}');
 INSERT INTO grid VALUES (ARRAY[[1, 2], [3, 4]]);
-SELECT cells, corner, cells[1], cells[1][2], cells[2:2], cells[:][2:], cells[2][2:2], array_dims(cells), array_ndims(cells), array_length(cells, 2) FROM grid ORDER BY cells;
+SELECT cells, corner, cells[1], cells[1][2], cells[2:2], cells[:][2:], cells[2][2:2], array_dims(cells), array_ndims(cells), array_length(cells, 2) FROM grid ORDER BY 1;
 SELECT names FROM grid WHERE names > '{a}' ORDER BY names DESC;
 SELECT to_json(cells), to_jsonb(cells), cells::text[], 3 = ANY (cells), array_to_string(cells, ''), trim_array(cells, 1) FROM grid WHERE cells = '{{1,2},{3,4}}';
 SELECT ARRAY[[1, 2]] || ARRAY[[3, 4]], ARRAY[1, 2] || ARRAY[[3, 4]], ARRAY[[1, 2]] || ARRAY[3, 4], array_fill(7, ARRAY[2, 1], ARRAY[0, 3]);

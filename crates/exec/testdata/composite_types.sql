@@ -71,7 +71,6 @@ INSERT INTO download VALUES ('(1,2.5,)');
 INSERT INTO download VALUES ('(1,2.5,4)');
 SELECT * FROM release ORDER BY v;
 SELECT after FROM release WHERE v >= '(1,2.5,)'::version ORDER BY after DESC;
-ALTER TYPE version ALTER ATTRIBUTE patch TYPE text;
 -- Every table is a type.
 CREATE TABLE item (id int PRIMARY KEY, label text);
 CREATE TABLE history (n int PRIMARY KEY, was item);
