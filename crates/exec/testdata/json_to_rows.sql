@@ -12,7 +12,7 @@ SELECT * FROM ROWS FROM (jsonb_to_recordset('[{"a": 1}, {"a": 2}]') AS (a int), 
 SELECT * FROM json_populate_record(NULL::record, '{"a": 1}') AS (a int, b spot);
 SELECT * FROM unnest(ARRAY[ROW(1, 'a'::text)]) AS u (n int, t text);
 SELECT * FROM json_to_record('{"a": 1}');
-SELECT * FROM json_populate_record(NULL::spot,'{}') a(a int);
+SELECT * FROM unnest(ARRAY[NULL::spot]) WITH ORDINALITY;
 SELECT json_to_record('{"a": 1}');
 SELECT * FROM json_populate_record(NULL::spot, '{"y": 0}');
 SELECT * FROM json_populate_record(NULL::job, '{"name": "too long"}');

@@ -167,3 +167,15 @@ async fn a_change_that_breaks_a_view_or_a_key_is_refused() {
     }
     assert_eq!(client.code("ALTER TYPE pair RENAME ATTRIBUTE b TO c").await, "00000");
 }
+
+#[tokio::test]
+async fn referential_actions_check_domains() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE DOMAIN small AS int NOT NULL CHECK (VALUE < 10)").await;
+    client.rows("CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1)").await;
+    client.rows("CREATE TABLE child (id small REFERENCES parent ON UPDATE CASCADE ON DELETE SET NULL)").await;
+    client.rows("INSERT INTO child VALUES (1)").await;
+    assert_eq!(client.code("UPDATE parent SET id = 20").await, "23514");
+    assert_eq!(client.code("DELETE FROM parent").await, "23502");
+}

@@ -36,6 +36,7 @@ pub fn bind_in_routine(
     names: &RoutineNames<'_>,
 ) -> Result<(Statement, Uses)> {
     let mut binder = Binder::new(catalog, context, parsed.source.clone());
+    binder.param_domains.clone_from(&parsed.param_domains);
     if let Some(variables) = names.variables {
         binder.variables = Some(variables);
     }
