@@ -373,6 +373,7 @@ impl Type {
         let alias = match name {
             "boolean" => Type::Bool,
             "smallint" => Type::Int2,
+            "bit varying" => Type::Builtin(Builtin::Varbit),
             "int" | "integer" => Type::Int4,
             "bigint" => Type::Int8,
             "real" => Type::Float4,
