@@ -89,7 +89,7 @@ impl CompositeDefinition {
             ),
         );
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        Type::Composite(*known.entry(key).or_insert_with(|| {
+        Type::Composite(known.entry(key).or_insert_with(|| {
             let nested = || self.fields.iter().filter_map(|field| field.ty.ty.innermost().composite());
             let made = CompositeType {
                 names: self.fields.iter().map(|field| field.name.clone()).collect(),

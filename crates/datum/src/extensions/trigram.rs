@@ -119,7 +119,8 @@ fn best_extent(needle: &str, text: &str, whole_words: bool) -> Result<f32> {
         }
         budget.spend((end - start) * 4)?;
         let (mut distinct, mut shared, mut here) = (0, 0, (0.0, start));
-        for from in (start..=end).rev() {
+        let starts = start..=end;
+        for from in starts.rev() {
             if last_at.get(&all[from]) == Some(&from) {
                 distinct += 1;
                 shared += usize::from(wanted.contains(&all[from]));

@@ -325,7 +325,9 @@ mod tests {
 
     #[test]
     fn name_and_parameters_identify_a_function() {
-        for function in function::all_functions() {
+        // Volatile functions are never sent. pgcrypto has one with the name of a built-in function.
+        let is_sent = |function: &&function::Function| function.volatility != function::Volatility::Volatile;
+        for function in function::all_functions().iter().filter(is_sent) {
             let mut bytes = Vec::new();
             put_function(function.name, function.args, function.variadic, &mut bytes);
             let found = take_function(&mut &bytes[..]).expect("it is there");

@@ -291,7 +291,7 @@ pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     };
     let in_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
     table.checks.iter().any(|check| names(&check.expr))
-        || table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref()).any(|text| names(text))
+        || table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref()).any(&names)
         || table.columns.iter().any(in_column)
         || table.indexes.iter().any(|i| i.predicate.as_ref().is_some_and(names) || i.keys.iter().any(in_key))
 }

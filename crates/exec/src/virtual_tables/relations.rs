@@ -93,7 +93,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relnatts", Datum::Int2(natts as i16)),
             ("relchecks", Datum::Int2(table.map_or(0, |t| t.checks.len() as i16))),
             ("relhasrules", Datum::Bool(matches!(kind, "v" | "m"))),
-            ("relhastriggers", Datum::Bool(table.is_some_and(|t| super::triggers::has_triggers(t)))),
+            ("relhastriggers", Datum::Bool(table.is_some_and(super::triggers::has_triggers))),
             ("relrowsecurity", Datum::Bool(access.is_some_and(|access| access.row_security))),
             ("relforcerowsecurity", Datum::Bool(access.is_some_and(|access| access.force_row_security))),
             ("relacl", super::acl::of_object(&ctx.catalog.snapshot, id)),

@@ -115,7 +115,7 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 Some(array) => {
                     let (settings, mut out) = (datum::expr::default_settings(), Vec::new());
                     datum::text::to_text(&Datum::array(ty, items), array, settings, &mut out);
-                    text(&String::from_utf8_lossy(&out))
+                    text(String::from_utf8_lossy(&out))
                 }
                 None => Datum::Null,
             };

@@ -57,7 +57,7 @@ pub(super) fn next<'t>(rest: &mut &'t str) -> Result<(Token, &'t str)> {
         _ => match SYMBOLS.iter().find(|symbol| start.starts_with(**symbol)) {
             Some(symbol) => {
                 *rest = &start[symbol.len()..];
-                Token::Symbol(if *symbol == "<>" { "!=" } else { *symbol })
+                Token::Symbol(if *symbol == "<>" { "!=" } else { symbol })
             }
             None => Token::Word(characters(rest, is_word)?),
         },

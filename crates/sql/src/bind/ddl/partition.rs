@@ -138,7 +138,7 @@ impl Binder<'_> {
                 for e in list {
                     values.push(self.bound_value(e, parent, key, 0)?);
                 }
-                let mut seen = std::collections::BTreeSet::new();
+                let mut seen = base::map::HashSet::default();
                 values.retain(|value| seen.insert(value.clone()));
                 PartitionValues::List(values)
             }
