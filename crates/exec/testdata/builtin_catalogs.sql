@@ -9,3 +9,5 @@ SELECT datname, split_part(datacl[1]::text, '/', 1) FROM pg_database WHERE datis
 -- Settings that job queues read, and hints for PostgreSQL's planner.
 SELECT current_setting('autovacuum_naptime')::interval, current_setting('autovacuum_vacuum_threshold')::int, current_setting('autovacuum_vacuum_scale_factor')::float8;
 SELECT set_config('enable_memoize', 'off', false), set_config('parallel_setup_cost', '0', false);
+-- Without a modifier, the name of bit has no quotes.
+SELECT format_type(1560, NULL), format_type(1560, -1), 1560::regtype;

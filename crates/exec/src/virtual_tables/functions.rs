@@ -495,6 +495,7 @@ fn system_type_name(id: u32) -> Option<String> {
     match Type::from_oid(id) {
         Some(ty) => Some(ColumnType::plain(ty).to_string()).map(|name| match ty {
             Type::Bpchar => "character".to_owned(),
+            Type::Builtin(datum::builtin::Builtin::Bit) => "bit".to_owned(),
             _ => name,
         }),
         None => PSEUDO_TYPES.iter().find(|(oid, ..)| *oid == id).map(|(_, name, ..)| quote_identifier(name)),
