@@ -15,8 +15,8 @@ from applications.install import Unavailable
 from applications.run import Failed
 
 
-def psql(url: str, statement: str) -> None:
-    subprocess.run(["psql", "-X", "-q", url, "-c", statement], check=True)
+def psql(url: str, statement: str, check: bool = True) -> None:
+    subprocess.run(["psql", "-X", "-q", url, "-c", statement], check=check)
 
 
 def attempt(name: str, url: str, keep: bool) -> bool:
@@ -36,7 +36,8 @@ def attempt(name: str, url: str, keep: bool) -> bool:
     if keep:
         print(f"    database {database}, output in {directory / 'log'}", flush=True)
     else:
-        psql(url, f"DROP DATABASE {database} WITH (FORCE)")
+        # A statement of a killed server can still be running. Then psql says so, and the database stays.
+        psql(url, f"DROP DATABASE {database}", check=False)
         shutil.rmtree(directory)
     return problem is None
 
