@@ -208,6 +208,10 @@ fn values(
     settings: &FormatSettings,
     row: &mut Vec<Datum>,
 ) -> Result<()> {
+    // An empty line has one empty field, except in a table without columns.
+    if names.is_empty() && copy.options.format != CopyFormat::Binary && reader.line_bytes().is_empty() {
+        return Ok(());
+    }
     let fields = reader.fields();
     let line = |error: Error| with_context(error, copy, reader.line, None, &reader.text());
     let bad = |message: String| line(Error::new(sqlstate::BAD_COPY_FILE_FORMAT, message));

@@ -139,6 +139,13 @@ impl Ddl<'_> {
                         self.describe(*table)
                     )));
                 }
+                if old.columns[at].ty != *ty
+                    && let Some(routine) = self.routines_over_column(old.id, column).first()
+                {
+                    let message = "cannot alter type of a column used by a function or procedure";
+                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
+                        .detail(format!("{} depends on column \"{name}\"", self.describe(*routine))));
+                }
                 if let Some((_, trigger)) = self.triggers_over_column(&old, column).first() {
                     let message = "cannot alter type of a column used in a trigger definition";
                     return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
@@ -172,6 +179,19 @@ impl Ddl<'_> {
                         if now != ty.ty {
                             *ty = now.into();
                         }
+                    }
+                }
+                // The operators of an exclusion constraint must exist for the new types of its keys.
+                for (key, symbol) in new.indexes.iter().flat_map(|i| i.keys.iter().zip(&i.method.exclusion)) {
+                    let now = match &key.what {
+                        IndexKeyKind::Column(other) if *other != column => continue,
+                        IndexKeyKind::Column(_) => ty.ty,
+                        IndexKeyKind::Expression(_, own) => own.ty,
+                    };
+                    if symbol != "=" && sql::exclusion_operator(symbol, now).is_none() {
+                        let message = format!("operator does not exist: {now} {symbol} {now}");
+                        return Err(Error::new(sqlstate::UNDEFINED_FUNCTION, message)
+                            .detail("An exclusion constraint uses the operator."));
                     }
                 }
                 let mut columns = Self::same_columns(&old);

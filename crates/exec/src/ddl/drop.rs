@@ -205,6 +205,8 @@ impl Ddl<'_> {
             }
             Some(Descriptor::Sequence(sequence)) => {
                 let needle = format!("'{}'::regclass", id.0);
+                let parts = self.domain_parts_with(&needle).into_iter().filter(|(ty, _)| !named.contains(ty));
+                out.extend(parts.map(|(ty, part)| Dependent::Caller(ty, part)));
                 for table in self.catalog().tables(sequence.database) {
                     if named.contains(&table.id) {
                         continue;
@@ -257,7 +259,7 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Views and policies that read a dropped column: CASCADE drops them, otherwise the statement fails.
+    /// Views, routines, policies and triggers that name a dropped column: CASCADE drops them, otherwise the statement fails.
     pub(super) fn drop_views_over_column(
         &mut self,
         table: &catalog::TableDescriptor,
@@ -267,6 +269,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let mut views: Vec<Dependent> =
             self.views_over_column(table.id, column).into_iter().map(Dependent::View).collect();
+        views.extend(self.routines_over_column(table.id, column).into_iter().map(Dependent::View));
         let policies = self.policies_over(table.id, Some(column));
         views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
         let triggers = self.triggers_over_column(table, column);

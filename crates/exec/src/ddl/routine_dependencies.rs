@@ -56,11 +56,17 @@ impl Ddl<'_> {
         };
         let mut found: Vec<_> =
             self.catalog().tables(self.database()).flat_map(|table| of_table(table)).collect();
-        let name = sql::stored_routine_name(routine) + "(";
+        found.extend(self.domain_parts_with(&(sql::stored_routine_name(routine) + "(")));
+        found
+    }
+
+    /// The defaults and constraints of domains whose text has the stored name of a routine or a sequence.
+    pub(super) fn domain_parts_with(&self, name: &str) -> Vec<(DescriptorId, Caller)> {
+        let mut found = Vec::new();
         for ty in self.catalog().types(self.database()) {
             let Some(domain) = ty.domain() else { continue };
-            let default = domain.default.iter().filter(|text| text.contains(&name)).map(|_| None);
-            let checks = domain.checks.iter().filter(|check| check.expr.contains(&name));
+            let default = domain.default.iter().filter(|text| text.contains(name)).map(|_| None);
+            let checks = domain.checks.iter().filter(|check| check.expr.contains(name));
             let parts = default.chain(checks.map(|check| Some(check.name.clone())));
             found.extend(parts.map(|part| (ty.id, Caller::Domain(part))));
         }
@@ -75,6 +81,24 @@ impl Ddl<'_> {
             .map(|routine| routine.id)
             .collect();
         found.sort_unstable();
+        found
+    }
+
+    /// The routines whose standard body reads or writes a column.
+    pub(super) fn routines_over_column(&self, table: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
+        let session = &self.state.session;
+        let catalog = catalog::SessionCatalog {
+            snapshot: self.tx.catalog.clone(),
+            rights: None,
+            ..session.catalog.clone()
+        };
+        let mut found = self.routines_over(table);
+        found.retain(|id| {
+            self.catalog().present_routine(*id).is_some_and(|routine| {
+                sql::columns_in_body(&routine, &catalog, &session.bind_context(&[]))
+                    .is_ok_and(|columns| columns.contains(&(table, column)))
+            })
+        });
         found
     }
 

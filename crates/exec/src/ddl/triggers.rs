@@ -27,6 +27,11 @@ impl Ddl<'_> {
         let (table, name) = (self.table(change.table)?, &change.name);
         match (&change.action, table.triggers.named(name)) {
             (TriggerAction::Create { definition, or_replace }, old) => {
+                // The end of a session drops its functions, and does not look at permanent tables.
+                let function = self.catalog().routine_by_id(definition.function);
+                if function.is_some_and(|f| self.is_temporary(f.schema)) && !self.is_temporary(table.schema) {
+                    return Err(Error::unsupported("a temporary function in a trigger of a permanent table"));
+                }
                 let mut new = definition.clone();
                 new.oid = match old {
                     None => self.next_id().await?,

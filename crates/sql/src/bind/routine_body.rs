@@ -29,6 +29,35 @@ pub fn parse_body(routine: &RoutineDescriptor) -> Result<Vec<Parsed>> {
     }
 }
 
+/// The columns of tables and views that a standard body reads or writes.
+///
+/// # Errors
+/// Those of parsing and binding.
+pub fn columns_in_body(
+    routine: &RoutineDescriptor,
+    catalog: &dyn CatalogView,
+    context: &BindContext<'_>,
+) -> Result<Vec<(catalog::DescriptorId, catalog::ColumnId)>> {
+    let types: Option<Vec<Type>> = routine.params.iter().map(|param| param.ty.exact()).collect();
+    let Some(types) = types.filter(|_| routine.has_standard_body) else { return Ok(Vec::new()) };
+    let parameters = RoutineParameters::new(routine, &types);
+    let hints = parameters.types();
+    let context = BindContext { params: &hints, ..*context };
+    let mut found = Vec::new();
+    for parsed in &parse_body(routine)? {
+        let mut binder = Binder::new(catalog, &context, Arc::from(routine.body.as_str()));
+        binder.variables = Some(&parameters);
+        if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
+            found.extend(query.reads.iter().copied());
+        }
+        for used in &binder.uses.tables {
+            let columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
+            found.extend(columns.map(|column| (used.table, *column)));
+        }
+    }
+    Ok(found)
+}
+
 /// The input parameters of a routine, as the parameters of its statements.
 pub struct RoutineParameters<'a> {
     routine: &'a str,

@@ -129,10 +129,20 @@ impl Binder<'_> {
         for (name, ty) in columns {
             self.new_col(name.as_str(), *ty);
         }
+        // The row id of a table that the statement changes is not part of its whole row.
+        let changed = self.depends.first().and_then(|(id, _)| self.catalog.table_by_id(*id));
+        let changed = changed.filter(|changed| changed.name == table);
+        let is_hidden = |at: usize, name: &str| {
+            changed.as_ref().and_then(|t| t.columns.get(at)).is_some_and(|c| c.hidden && c.name == name)
+        };
         let cols = columns
             .iter()
             .enumerate()
-            .map(|(i, (name, _))| ScopeCol { name: name.clone(), id: first + i as u32, hidden: false })
+            .map(|(i, (name, _))| ScopeCol {
+                name: name.clone(),
+                id: first + i as u32,
+                hidden: is_hidden(i, name),
+            })
             .collect();
         let mut level = Level::new();
         level.clause = clause;

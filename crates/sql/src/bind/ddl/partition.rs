@@ -24,6 +24,13 @@ fn malformed(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_TABLE_DEFINITION, message.into())
 }
 
+/// Whether a part of a key needs the definition of a user's type. Stored keys and bounds do not follow its changes.
+fn needs_user_type(part: &Expr) -> bool {
+    let is_enum_column = matches!(part, Expr::Column(_, datum::Type::Enum(_)));
+    datum::domains::as_check_call(part).is_some()
+        || (!is_enum_column && catalog::user_type_id(part.ty().into()).is_some())
+}
+
 impl Binder<'_> {
     /// PARTITION BY of a new table with these columns.
     pub(super) fn partition_key(
@@ -65,6 +72,10 @@ impl Binder<'_> {
                     .at(pos));
             }
             let ty = bound.ty();
+            if ty.is_row() || bound.any(&needs_user_type) {
+                let what = "a partition key with a composite type, an array of enums, or a constant or cast of a user-defined type";
+                return Err(Error::unsupported(what));
+            }
             if !datum::key::is_indexable(ty) {
                 let method = if strategy == Hash { "hash" } else { "btree" };
                 let message =

@@ -1,0 +1,22 @@
+-- recorded-by-hand: dependencies for which the answer differs from PostgreSQL's.
+-- CASCADE drops the default of the domain. PostgreSQL drops the domain.
+CREATE SEQUENCE counter;
+CREATE DOMAIN ticket AS int DEFAULT nextval('counter');
+CREATE TABLE tickets (a ticket);
+DROP SEQUENCE counter;
+DROP SEQUENCE counter CASCADE;
+INSERT INTO tickets DEFAULT VALUES RETURNING a IS NULL AS is_null;
+-- Partition keys that need the definition of a user's type.
+CREATE TYPE colour AS ENUM ('red');
+CREATE TYPE pair AS (a int, b int);
+CREATE TABLE p (k colour[]) PARTITION BY LIST (k);
+CREATE TABLE p (k pair) PARTITION BY LIST (k);
+CREATE TABLE p (k pair) PARTITION BY LIST (((k).a));
+CREATE TABLE p (k colour) PARTITION BY LIST ((k = 'red'));
+-- A permanent table outlives a temporary function.
+CREATE FUNCTION pg_temp.skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+CREATE TRIGGER t BEFORE INSERT ON tickets FOR EACH ROW EXECUTE FUNCTION pg_temp.skip();
+-- The operator of an exclusion constraint must exist for a new type.
+CREATE TABLE slot (n int, r int4range, EXCLUDE USING gist (r WITH &&));
+ALTER TABLE slot ALTER r TYPE text;
+ALTER TABLE slot ALTER n TYPE bigint;
