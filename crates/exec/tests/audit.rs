@@ -131,3 +131,16 @@ async fn a_record_names_both_roles_and_no_password() {
     assert!(record["statement"].as_str().unwrap().starts_with("ALTER ROLE ann PASSWORD"));
     assert!(!record.to_string().contains("sesame"), "{record}");
 }
+
+#[tokio::test]
+async fn a_write_inside_of_a_function_has_a_record_of_its_commit() {
+    let setup = "ALTER TABLE t SET (audit_log = 'write');
+        CREATE FUNCTION put(int) RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES ($1) RETURNING id'";
+    let (world, mut log) = audited(setup).await;
+    let mut root = world.client().await;
+    for sql in ["SELECT put(1)", "SELECT 1", "BEGIN", "SELECT put(2)", "ROLLBACK"] {
+        root.rows(sql).await;
+    }
+    let insert = "write INSERT [public.t] null";
+    assert_eq!(log.short(), [insert, "write COMMIT [] null", insert, "write ROLLBACK [] null"]);
+}

@@ -15,6 +15,7 @@ use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
 use crate::dml::{RowWriter, exclusion, unique, violation, writer::Entry};
 use crate::operators::Cx;
+use crate::session::FixedRole;
 
 impl Ddl<'_> {
     /// CREATE INDEX.
@@ -129,8 +130,9 @@ impl Ddl<'_> {
     }
 }
 
-/// Writes the entries of an index for all existing rows.
+/// Writes the entries of an index for all existing rows. Its functions run as the owner of the table.
 pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>) -> Result<()> {
+    let _owner = FixedRole::owner_of(table, cx.session());
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
     let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());

@@ -13,6 +13,7 @@ use super::mistyped::EarlierTypes;
 use crate::dml::RowWriter;
 use crate::error::corrupt;
 use crate::operators::{Cx, eval_rows};
+use crate::session::FixedRole;
 
 /// The current rows of a table, batch by batch, including the transaction's own writes.
 pub(super) struct TableScan {
@@ -98,6 +99,8 @@ impl Ddl<'_> {
                 }
             }
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+            // For the functions of indexes.
+            let _owner = FixedRole::owner_of(&new, cx.session());
             writer.insert(&all, &mut cx).await.map_err(as_existing_duplicate)?;
         }
         self.discard(keys::storage_span(old.storage_id));

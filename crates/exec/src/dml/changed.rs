@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use base::Key;
-use catalog::TableDescriptor;
+use base::map::HashSet;
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
 use txn::OwnWrites;
@@ -72,7 +73,7 @@ pub(super) fn without_own_changes(batch: Batch, writer: &RowWriter, cx: &Cx<'_>)
     Ok(out)
 }
 
-/// Returns 55006 if a routine has changed the columns, indexes or storage of a table that the statement writes.
+/// Returns 55006 if a routine has changed the columns, indexes, storage or bounds of a table that the statement writes.
 pub(crate) fn require_same_layout(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<()> {
     let is_same = |now: &Arc<TableDescriptor>| {
         Arc::ptr_eq(now, table)
@@ -85,7 +86,11 @@ pub(crate) fn require_same_layout(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>)
                 && now.foreign_keys == table.foreign_keys
                 && now.referenced_by == table.referenced_by
     };
-    if !cx.state.calls.wrote || cx.txn.tx().catalog.table_by_id(table.id).is_some_and(is_same) {
+    if !cx.state.calls.wrote {
+        return Ok(());
+    }
+    let (before, now) = (&cx.state.session.catalog.snapshot, &cx.txn.tx().catalog);
+    if now.table_by_id(table.id).is_some_and(is_same) && has_same_bounds(table, before, now) {
         return Ok(());
     }
     let message = format!(
@@ -93,4 +98,49 @@ pub(crate) fn require_same_layout(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>)
         table.name
     );
     Err(Error::new(sqlstate::OBJECT_IN_USE, message))
+}
+
+/// Whether the same rows belong in a table as before.
+fn has_same_bounds(table: &Arc<TableDescriptor>, before: &Snapshot, now: &Snapshot) -> bool {
+    let keeps = |old: &Arc<TableDescriptor>| {
+        now.table_by_id(old.id).is_some_and(|new| {
+            new.inheritance.bound == old.inheritance.bound
+                && new.inheritance.parents == old.inheritance.parents
+        })
+    };
+    let mut child = table;
+    for parent in before.partitioned_ancestors(table) {
+        // A default partition has the rows that the others do not take.
+        let keeps_others = || {
+            now.table_by_id(parent.id)
+                .is_some_and(|new| new.inheritance.children == parent.inheritance.children)
+                && before.children(parent).all(keeps)
+        };
+        if !keeps(child) || child.is_default_partition() && !keeps_others() {
+            return false;
+        }
+        child = parent;
+    }
+    keeps(child)
+}
+
+/// [`require_same_layout`] for a table and all of its descendants.
+pub(super) fn require_same_tables(root: DescriptorId, cx: &mut Cx<'_>) -> Result<()> {
+    if !cx.state.calls.wrote || cx.state.session.catalog.snapshot.local == cx.txn.tx().catalog.local {
+        return Ok(());
+    }
+    let tables = with_descendants(vec![root], &cx.state.session.catalog.snapshot);
+    tables.iter().try_for_each(|table| require_same_layout(table, cx))
+}
+
+/// These tables and their descendants, each once.
+pub(crate) fn with_descendants(mut ids: Vec<DescriptorId>, catalog: &Snapshot) -> Vec<Arc<TableDescriptor>> {
+    let (mut seen, mut tables) = (HashSet::default(), Vec::new());
+    while let Some(id) = ids.pop() {
+        if let Some(table) = catalog.table_by_id(id).filter(|_| seen.insert(id)) {
+            ids.extend(&table.inheritance.children);
+            tables.push(table.clone());
+        }
+    }
+    tables
 }

@@ -396,6 +396,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
             if new.as_ref() == Some(&old) {
                 continue;
             }
+            super::changed::require_same_tables(child.id, cx)?;
             let action = if new.is_some() { key.on_update } else { key.on_delete };
             let here = (&*gone.table, &key.target_columns[..]);
             let there = (&*child, &key.columns[..]);

@@ -15,6 +15,7 @@ use super::deferred::{Check, Gone};
 use super::tree_triggers::TreeTriggers;
 use super::{RowWriter, foreign_keys, violation};
 use crate::operators::{Cx, build, eval_rows};
+use crate::session::FixedRole;
 use crate::triggers::Operation;
 
 /// A table or view that is written row by row.
@@ -257,12 +258,14 @@ fn queued_since((checks, gone): (usize, usize), cx: &mut Cx<'_>) -> (Vec<Check>,
 }
 
 /// The action of a foreign key on a table with triggers: sets these columns of the rows, or deletes the rows.
+/// BEFORE triggers run as the owner of the table.
 pub(super) async fn act_on(
     table: &Arc<TableDescriptor>,
     rows: &[Vec<Datum>],
     set: Option<(&[ColumnId], &[Datum])>,
     cx: &mut Cx<'_>,
 ) -> Result<()> {
+    let _owner = FixedRole::owner_of(table, cx.session());
     let read_at = ReadAt::now(cx);
     let (mut checks, mut assignments) = (Vec::new(), Vec::new());
     if let Some((columns, values)) = set {

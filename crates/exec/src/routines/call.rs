@@ -94,7 +94,8 @@ fn check_tables_in_use(cx: &mut Cx<'_>) -> Result<()> {
         let indexes: Vec<_> = table.indexes.iter().map(|index| index.id).collect();
         (table.storage_id, columns, indexes, table.checks.len(), table.foreign_keys.len())
     };
-    for table in query.depends_on.iter().filter_map(|(id, _)| before.table_by_id(*id)) {
+    let used = query.depends_on.iter().map(|(id, _)| *id).collect();
+    for table in &crate::dml::changed::with_descendants(used, before) {
         if now.table_by_id(table.id).map(shape) != Some(shape(table)) {
             let message = format!(
                 "cannot alter table \"{}\" because it is being used by active queries in this session",

@@ -107,7 +107,9 @@ impl Session {
     /// After a portal has run.
     pub(super) fn audit_end(&mut self, begun: Begun, portal: &Portal, result: &Result<Completion>) {
         self.trail.in_statement = false;
-        let Some(start) = begun.start.or_else(|| self.trail.first.take()) else {
+        let start = begun.start.or_else(|| self.trail.first.take());
+        // A routine of this statement may be the first to use an audited table.
+        let Some(start) = start.or_else(|| self.trail.change.map(|_| self.audit_settings())) else {
             self.trail.explained = None;
             return;
         };
@@ -132,6 +134,12 @@ impl Session {
     pub(super) fn audit_in_routine(&mut self, prepared: &Prepared, error: Option<&Error>) {
         if self.shared.is_audited() {
             self.audit_statement(&self.audit_settings(), prepared, error);
+            if self.is_nested
+                && let Some(class) = self.trail.change.take()
+            {
+                // The client's session ends the transaction.
+                *self.shared.nested_change.lock() = Some(class);
+            }
         }
     }
 
@@ -154,6 +162,9 @@ impl Session {
     pub(super) fn audit_transaction(&mut self, failure: Option<&Error>, commit: bool) {
         if self.trail.copy.is_some() {
             self.audit_copy(Some(&Error::new(sqlstate::QUERY_CANCELED, "the data has not ended")));
+        }
+        if self.shared.is_audited() && !self.is_nested {
+            self.trail.change = self.trail.change.or(self.shared.nested_change.lock().take());
         }
         let Some(class) = self.trail.change else { return };
         match self.trail.in_statement {

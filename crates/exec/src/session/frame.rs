@@ -131,7 +131,6 @@ impl<'a> Frame<'a> {
             is_qualified: routine.has_standard_body,
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
-            in_definer: session.nesting.in_definer || routine.security_definer,
         };
         let outer = std::mem::replace(&mut session.nesting, nesting);
         let volatile = routine.volatility == Volatility::Volatile;
@@ -256,13 +255,6 @@ impl<'a> Frame<'a> {
                 | Statement::Discard(_)
                 | Statement::SetTransaction { .. },
             ) => return refused(format!("{tag} in a function is not supported")),
-            Some(Statement::Set { name, .. } | Statement::Reset(Some(name)))
-                if self.session.nesting.in_definer
-                    && matches!(name.as_str(), "role" | "session_authorization") =>
-            {
-                let message = format!("cannot set parameter \"{name}\" within security-definer function");
-                return Err(crate::error::denied(message));
-            }
             _ => {}
         }
         let reads = planned.bound.query.as_ref().is_some_and(|query| !query.writes);

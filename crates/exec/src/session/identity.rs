@@ -1,5 +1,7 @@
 //! Changes of settings that need a privilege: SET ROLE, SET SESSION AUTHORIZATION, and the settings of superusers.
 
+use std::sync::atomic::Ordering;
+
 use catalog::access::Rights;
 use catalog::{DescriptorId, Snapshot};
 use datum::error::sqlstate;
@@ -55,6 +57,11 @@ impl StatementSession {
         let (catalog, login) = (&self.catalog.snapshot, &self.shared.login);
         let session = self.shared.identity().session.clone();
         let identity = match (name.to_ascii_lowercase().as_str(), value) {
+            ("role" | "session_authorization", _) if self.shared.fixed_roles.load(Ordering::Relaxed) > 0 => {
+                return Err(denied(format!(
+                    "cannot set parameter \"{name}\" within security-definer function"
+                )));
+            }
             ("role", Some(name)) => {
                 Identity { role: role_to_set(catalog, &self.rights, session.id, name)?, session }
             }
@@ -83,7 +90,7 @@ impl StatementSession {
     /// RESET ALL.
     pub fn reset_all(&self) {
         self.shared.apply(false, |settings| settings.reset_all(self.rights.user.unrestricted));
-        if !self.rights.enforced {
+        if !self.rights.enforced && self.shared.fixed_roles.load(Ordering::Relaxed) == 0 {
             // In the first release it also ended SET ROLE.
             self.shared.apply(false, |settings| settings.set_identity((*self.shared.login).clone()));
         }

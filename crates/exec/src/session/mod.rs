@@ -19,6 +19,7 @@ mod counted;
 mod current_of;
 mod cursor;
 mod exported_snapshot;
+mod fixed_role;
 mod frame;
 mod functions;
 pub(crate) mod identity;
@@ -67,7 +68,8 @@ use crate::login::Login;
 use crate::node::Node;
 
 use as_of::SuspendedTx;
-pub(crate) use frame::{Frame, Outcome, Planned};
+pub(crate) use fixed_role::FixedRole;
+pub(crate) use frame::{Frame, Outcome, Planned, Subtransaction};
 pub(crate) use nested::{Calls, TxHandle};
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};

@@ -78,19 +78,16 @@ pub(super) struct Nesting {
     pub is_qualified: bool,
     /// A procedure or DO block that starts now may commit and roll back.
     pub may_commit: bool,
-    /// One of the routines is SECURITY DEFINER.
-    pub in_definer: bool,
 }
 
 /// What a statement keeps for the routines that it calls.
 #[derive(Default)]
 pub(crate) struct Calls {
-    /// A routine has written, so rows that the statement has read may have changed.
+    /// A routine has written or has changed the catalog, so what the statement has read may have changed.
     pub wrote: bool,
     /// The running query, whose tables a routine must not alter.
     pub query: Option<Arc<sql::plan::Query>>,
     depth: u32,
-    pub(super) in_definer: bool,
     /// Between calls it has a transaction that is never used. The mutex only makes this `Sync`.
     session: Mutex<Option<Box<Session>>>,
 }
@@ -102,7 +99,7 @@ impl Calls {
     }
 
     pub(super) fn new(nesting: &Nesting) -> Calls {
-        Calls { depth: nesting.depth, in_definer: nesting.in_definer, ..Calls::default() }
+        Calls { depth: nesting.depth, ..Calls::default() }
     }
 }
 
@@ -113,6 +110,7 @@ pub(crate) struct Lent<'a> {
     to: &'a mut Session,
     wrote: &'a mut bool,
     writes_before: u64,
+    catalog_before: u64,
 }
 
 impl Lent<'_> {
@@ -133,7 +131,8 @@ impl Lent<'_> {
 impl Drop for Lent<'_> {
     fn drop(&mut self) {
         self.swap();
-        *self.wrote |= self.from.writes != self.writes_before;
+        *self.wrote |=
+            self.from.writes != self.writes_before || self.from.tx.catalog.local != self.catalog_before;
     }
 }
 
@@ -147,9 +146,14 @@ impl Cx<'_> {
         // They come before those of the routine.
         self.txn.tx.notifications.append(&mut self.state.session.notifications.lock());
         let Calls { wrote, session: kept, .. } = &mut self.state.calls;
-        let writes_before = self.txn.writes;
-        let mut lent =
-            Lent { from: self.txn.reborrow(), to: kept.get_mut().insert(session), wrote, writes_before };
+        let (writes_before, catalog_before) = (self.txn.writes, self.txn.tx.catalog.local);
+        let mut lent = Lent {
+            from: self.txn.reborrow(),
+            to: kept.get_mut().insert(session),
+            wrote,
+            writes_before,
+            catalog_before,
+        };
         lent.swap();
         Ok(lent)
     }
@@ -185,7 +189,7 @@ impl Cx<'_> {
             trail: Default::default(),
             observer: Default::default(),
             reported: (0, Vec::new()),
-            nesting: Nesting { depth: calls.depth, in_definer: calls.in_definer, ..Nesting::default() },
+            nesting: Nesting { depth: calls.depth, ..Nesting::default() },
             is_nested: true,
         })
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::RoutineDescriptor;
 use datum::Result;
 
-use super::{Session, SessionShared};
+use super::{FixedRole, Session, SessionShared};
 use crate::settings::Identity;
 
 /// What a routine has replaced.
@@ -13,6 +13,8 @@ use crate::settings::Identity;
 pub(super) struct SavedSettings {
     identity: Option<Arc<Identity>>,
     values: Vec<Saved>,
+    /// For SECURITY DEFINER.
+    fixed: Option<FixedRole>,
 }
 
 struct Saved {
@@ -46,6 +48,7 @@ impl Session {
         let shared = self.shared.clone();
         let identity = shared.identity();
         if routine.security_definer {
+            saved.fixed = Some(FixedRole::current(&shared));
             let owner = self.parts()?.0.catalog.role(&routine.owner).cloned();
             let owner =
                 owner.ok_or_else(|| datum::Error::internal("the owner of a routine does not exist"))?;
@@ -74,6 +77,7 @@ impl Session {
 
 impl SavedSettings {
     pub fn restore(self, shared: &SessionShared) {
+        drop(self.fixed);
         for Saved { name, value, at_commit: before } in self.values.into_iter().rev() {
             let is_current = shared.change_settings(|settings| settings.get(&name)) == value;
             if is_current || at_commit(shared, &name) != before || is_identity(&name) {

@@ -81,6 +81,10 @@ pub struct SessionShared {
     pub(crate) on_commit: AtomicBool,
     /// The number of triggers that are running.
     pub(crate) trigger_depth: std::sync::atomic::AtomicI32,
+    /// The number of [`FixedRole`](super::FixedRole)s that exist.
+    pub(super) fixed_roles: std::sync::atomic::AtomicU32,
+    /// The class of an audited change that a nested session has made in the current transaction.
+    pub(super) nested_change: Mutex<Option<crate::audit::Class>>,
 }
 
 impl SessionShared {
@@ -121,6 +125,8 @@ impl SessionShared {
             temporary: OnceLock::new(),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),
+            fixed_roles: Default::default(),
+            nested_change: Mutex::default(),
         }
     }
 
