@@ -1,6 +1,7 @@
 -- recorded-by-hand: DDL from a function on a table that the statement writes. PostgreSQL allows some of it.
 CREATE TABLE p (k int PRIMARY KEY, v int) PARTITION BY LIST (k);
 CREATE TABLE p1 PARTITION OF p DEFAULT;
+INSERT INTO p VALUES (1, 1);
 CREATE TABLE pa (k int PRIMARY KEY);
 CREATE TABLE ch (k int REFERENCES pa ON UPDATE CASCADE);
 INSERT INTO pa VALUES (1);
@@ -16,4 +17,4 @@ SELECT try('UPDATE pa SET k = run($1)', 'CREATE INDEX ON ch (k)');
 SELECT try('UPDATE pa SET k = run($1)', 'TRUNCATE ch');
 SELECT try('INSERT INTO p VALUES (5, run($1))', 'CREATE TABLE other (a int)');
 SELECT try('UPDATE pa SET k = run($1)', 'CREATE INDEX ON other (a)');
-SELECT * FROM p, ch;
+SELECT * FROM p, ch ORDER BY 1;

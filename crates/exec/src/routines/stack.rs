@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 /// The stack that the statements of one routine may need before they call the next one.
-const NEEDED_BYTES: usize = if cfg!(debug_assertions) { 768 << 10 } else { 256 << 10 };
+const NEEDED_BYTES: usize = if cfg!(debug_assertions) { 1536 << 10 } else { 512 << 10 };
 const GROWTH_BYTES: usize = 8 << 20;
 
 /// Polls and drops a future with enough stack.

@@ -69,7 +69,7 @@ use crate::node::Node;
 
 use as_of::SuspendedTx;
 pub(crate) use fixed_role::FixedRole;
-pub(crate) use frame::{Frame, Outcome, Planned, Subtransaction};
+pub(crate) use frame::{Frame, Outcome, Planned};
 pub(crate) use nested::{Calls, TxHandle};
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
