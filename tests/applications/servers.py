@@ -132,6 +132,8 @@ def unleash(run: Run) -> None:
         api("POST", f"{flags}/dark-mode/environments/development/strategies", {"name": "default"})
         api("POST", f"{flags}/dark-mode/environments/development/on", {})
         api("DELETE", f"{flags}/old-cart")
+        # The server records the stage after it has answered, and crashes if the flag is deleted before that.
+        run.wait("the flag was archived", lambda: "archived" in [found["stage"] for found in api("GET", f"{flags}/old-cart/lifecycle")])
         api("DELETE", "/api/admin/archive/old-cart")
         [flag] = api("GET", "/api/admin/search/features?project=IS:default")["features"]
         expect((flag["name"], [found["name"] for found in flag["environments"] if found["enabled"]]), ("dark-mode", ["development"]))

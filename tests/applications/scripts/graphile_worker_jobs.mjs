@@ -1,5 +1,6 @@
 // graphile-worker: adds jobs from JavaScript and from SQL, replaces and removes one by its key, and runs the rest.
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { makeWorkerUtils, runOnce } from "graphile-worker";
 
 const options = { connectionString: process.env.DATABASE_URL };
@@ -25,6 +26,9 @@ await runOnce({
 });
 assert.deepEqual(greeted, ["Ann", "Bob"]);
 const left = "SELECT task_identifier, attempts, last_error FROM graphile_worker.jobs";
+// runOnce can return before the results of the jobs are written.
+const deadline = Date.now() + 60_000;
+while (Date.now() < deadline && (await sql(`${left} WHERE locked_at IS NOT NULL`)).length > 0) await setTimeout(20);
 assert.deepEqual(await sql(left), [{ task_identifier: "fail", attempts: 1, last_error: "no paper" }]);
 await utils.completeJobs([failing.id]);
 assert.deepEqual(await sql(left), []);
