@@ -116,7 +116,7 @@ impl Record {
 }
 
 /// An array (PostgreSQL's lower bound may be other than 1). An empty one has no bounds. See [`crate::arrays`].
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Array {
     /// Element type.
     pub element: crate::Type,
@@ -126,6 +126,18 @@ pub struct Array {
     pub inner: Vec<crate::arrays::Dimension>,
     /// The elements.
     pub items: Vec<Datum>,
+}
+
+/// Shows further dimensions only if there are some.
+impl std::fmt::Debug for Array {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut shown = f.debug_struct("Array");
+        shown.field("element", &self.element).field("lower", &self.lower);
+        if !self.inner.is_empty() {
+            shown.field("inner", &self.inner);
+        }
+        shown.field("items", &self.items).finish()
+    }
 }
 
 impl Array {

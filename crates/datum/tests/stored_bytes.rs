@@ -26,6 +26,29 @@ const VALUES: &[(Type, &[&str])] = &[
     (Type::Json, &["{\"b\":1, \"a\":2}"]),
     (Type::Array(&Type::Text), &["{a,NULL,\"b c\"}", "{}"]),
     (Type::Array(&Type::Int4), &["[0:2]={1,2,3}"]),
+    (Type::Array(&Type::Int2), &["{{1,2},{3,NULL}}", "[0:0][2:3]={{1,2}}"]),
+];
+
+/// The same for the types that came after the first release, by OID.
+const LATER: &[(u32, &[&str])] = &[
+    (869, &["192.168.0.1/24", "::1"]),
+    (650, &["10.0.0.0/8"]),
+    (829, &["08:00:2b:01:02:03"]),
+    (774, &["08:00:2b:01:02:03:04:05"]),
+    (1562, &["", "101000001"]),
+    (790, &["-12.34"]),
+    (3220, &["16/B374D848"]),
+    (142, &["<a>b</a>"]),
+    (3904, &["empty", "[1,5)", "(,3)"]),
+    (3906, &["(1.50,2]"]),
+    (3910, &["[2024-01-01 00:00+00,infinity)"]),
+    (4451, &["{[1,2),[4,6)}"]),
+    (600, &["(1.5,-2)"]),
+    (604, &["((0,0),(1,0),(0,1))"]),
+    (4072, &["strict $.a[*] ? (@ > 1)"]),
+    (3614, &["a:1,3B cat"]),
+    (3615, &["a & !(b:* <2> c:A)"]),
+    (14_598, &["a=>1, b=>NULL"]),
 ];
 
 fn hex(bytes: &[u8]) -> String {
@@ -38,7 +61,8 @@ fn hex(bytes: &[u8]) -> String {
 fn the_bytes_on_disk_stay_as_they_are() {
     let mut now = String::new();
     let settings = FormatSettings::default();
-    for (ty, values) in VALUES {
+    let later = LATER.iter().map(|(oid, values)| (Type::from_oid(*oid).expect("a type"), *values));
+    for (ty, values) in &VALUES.iter().copied().chain(later).collect::<Vec<_>>() {
         let name = TYPES
             .iter()
             .find(|found| found.ty == *ty)

@@ -65,6 +65,31 @@ async fn transcript(sql: &str, ranges: Ranges) -> String {
     out
 }
 
+/// psql shows at most 60 characters of a line with an error, and at least 10 after the position if there are so many.
+fn with_short_positions(output: &str) -> String {
+    let (mut out, mut lines) = (String::new(), output.split_inclusive('\n').peekable());
+    while let Some(line) = lines.next() {
+        let long = line
+            .split_once(": ")
+            .filter(|(head, text)| head.starts_with("LINE ") && text.chars().count() > 61);
+        let Some(((head, text), caret)) =
+            long.and_then(|long| Some((long, lines.next_if(|l| l.trim() == "^")?)))
+        else {
+            out.push_str(line);
+            continue;
+        };
+        let text: Vec<char> = text.trim_end_matches('\n').chars().collect();
+        let at = caret.len() - head.len() - 4;
+        let end = (at + 10).max(60).min(text.len());
+        let dots = |is_cut| if is_cut { "..." } else { "" };
+        let head = format!("{head}: {}", dots(end > 60));
+        let shown: String = text[end - 60..end].iter().collect();
+        let indent = " ".repeat(head.len() + at - (end - 60));
+        out.push_str(&format!("{head}{shown}{}\n{indent}^\n", dots(end < text.len())));
+    }
+    out
+}
+
 /// Compares the output of a session with the recorded one, over one range and over many. The output does not depend on
 /// the number of ranges.
 fn session(file: &Path) {
@@ -73,6 +98,7 @@ fn session(file: &Path) {
     let mut expected = std::fs::read_to_string(&recorded).unwrap_or_default();
     for ranges in [Ranges::One, Ranges::Many] {
         let got = block_on(transcript(&sql, ranges));
+        let got = if by_hand(&sql) { got } else { with_short_positions(&got) };
         if got == expected {
             continue;
         }

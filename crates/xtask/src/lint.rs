@@ -22,16 +22,10 @@ fn python() -> Result<()> {
         command
     };
     run_command(module("ruff").args(["check", "--quiet", "--no-cache"]))?;
-    let monitoring = "../deploy/monitoring/generate.py";
-    run_command(module("ruff").args([
-        "check",
-        "--quiet",
-        "--no-cache",
-        "--config",
-        "pyproject.toml",
-        monitoring,
-    ]))?;
-    run_command(module("mypy").arg(monitoring).env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))?;
+    let generators = ["../deploy/monitoring/generate.py", "../crates/datum/testdata/builtin_types.py"];
+    let ruff = ["check", "--quiet", "--no-cache", "--config", "pyproject.toml"];
+    run_command(module("ruff").args(ruff).args(generators))?;
+    run_command(module("mypy").args(generators).env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))?;
     run_command(module("mypy").env("MYPY_CACHE_DIR", cache_dir()?.join("mypy")))
 }
 

@@ -1,6 +1,6 @@
 //! The functions, operators and aggregates of the types in [`crate::builtin`].
 //!
-//! Made by `testdata/builtins.py` from the catalog of a PostgreSQL 15; not to be edited.
+//! Made by `testdata/builtin_types.py` from the catalog of a PostgreSQL 15; not to be edited.
 
 use super::{Builtin as B, Part};
 use crate::aggregate::{AggregateFunction, AggregateKind};

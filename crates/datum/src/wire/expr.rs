@@ -337,7 +337,7 @@ mod tests {
             let mut bytes = Vec::new();
             put_function(function.name, function.args, false, &mut bytes);
             let found = take_aggregate(&mut &bytes[..]).expect("it is there");
-            assert!(std::ptr::eq(found, function), "{}", function.name);
+            assert_eq!((found.oid, found.args), (function.oid, function.args), "{}", function.name);
         }
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base::Key;
 use base::map::HashSet;
+use base::version::Version;
 use bytes::Bytes;
 use catalog::{IndexLayout, IndexState, TableDescriptor, TableLayout};
 use datum::{Datum, EvalContext, Expr, Result};
@@ -100,6 +101,10 @@ impl RowWriter {
             self.not_null.iter().find(|i| row[**i].is_null()).filter(|_| self.tree.is_none())
         {
             return Err(violation::not_null(table, *ordinal, row, cx));
+        }
+        let has_dimensions = |value: &Datum| value.as_array().is_some_and(|array| !array.inner.is_empty());
+        if !cx.node.version.is_active(Version::PLACEMENT) && row.iter().any(has_dimensions) {
+            cx.node.require_version(Version::PLACEMENT, "an array of several dimensions")?;
         }
         let eval = cx.eval();
         for (name, condition) in checks {

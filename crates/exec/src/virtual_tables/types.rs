@@ -247,6 +247,7 @@ fn opclass(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("opcname", text(class.name)),
             ("opcnamespace", CATALOG),
             ("opcowner", ROOT),
+            ("opcfamily", Datum::Oid(class.oid)),
             ("opcintype", Datum::Oid(class.input_oid)),
             ("opcdefault", Datum::Bool(class.is_default)),
         ]);
@@ -261,10 +262,13 @@ fn opfamily(_: &VirtualContext<'_>) -> Result<Batch> {
     families.extend([RANGE_CLASS, MULTIRANGE_CLASS].map(|class| (class.1, class.2)));
     families.sort_unstable();
     families.dedup();
-    for (oid, name) in families {
+    // Each other class is the only one of its family.
+    let others = catalog::OPERATOR_CLASSES.iter().map(|class| (class.oid, class.name, class.method));
+    for (oid, name, method) in families.into_iter().map(|(oid, name)| (oid, name, "btree")).chain(others) {
+        let method = catalog::INDEX_METHODS.iter().find(|(name, _)| *name == method);
         rows.push([
             ("oid", Datum::Oid(oid)),
-            ("opfmethod", BTREE),
+            ("opfmethod", method.map_or(BTREE, |(_, oid)| Datum::Oid(*oid))),
             ("opfname", text(name)),
             ("opfnamespace", CATALOG),
             ("opfowner", ROOT),

@@ -2681,8 +2681,8 @@ SELECT oid as "ID",
 FROM pg_catalog.pg_largeobject_metadata
 ORDER BY oid;
 
--- \sf lower
-SELECT 'lower'::pg_catalog.regproc::pg_catalog.oid;
+-- \sf initcap
+SELECT 'initcap'::pg_catalog.regproc::pg_catalog.oid;
 
 -- \sv v
 SELECT 'v'::pg_catalog.regclass::pg_catalog.oid;

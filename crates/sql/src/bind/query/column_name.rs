@@ -1,6 +1,7 @@
 //! The name of an output column that has no alias, as PostgreSQL chooses it.
 
 use crate::parse::ast::{self, ExprKind, SetExpr};
+use crate::stack::with_stack;
 
 /// The name of an output column that has no alias.
 pub(crate) fn column_name(e: &ast::Expr) -> String {
@@ -14,6 +15,10 @@ fn name_of(e: &ast::Expr) -> Option<String> {
 /// The name that an expression gives to its column, and whether it is a strong one: a cast, and CASE,
 /// override a weak one (PostgreSQL's FigureColname).
 pub(crate) fn named(e: &ast::Expr) -> Option<(String, bool)> {
+    with_stack(|| named_by_kind(e))
+}
+
+fn named_by_kind(e: &ast::Expr) -> Option<(String, bool)> {
     let text = |s: &str| Some((s.to_owned(), true));
     let last = |name: &[ast::Name]| name.last().map(|n| (n.text.to_string(), true));
     match &e.kind {

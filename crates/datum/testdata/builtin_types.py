@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes src/builtin/registry.rs: the functions, operators and aggregates of the types in src/builtin.
 
-    PGHOST=... PGPORT=... PGUSER=... python3 testdata/builtins.py [--missing]
+    PGHOST=... PGPORT=... PGUSER=... python3 testdata/builtin_types.py [--missing]
 
 It asks a PostgreSQL 15 for all overloads that take or return one of these types. An overload is taken if src/builtin
 has a function with the name of its C function (prosrc). Overloads for anyrange are repeated for each range type.
@@ -190,7 +190,7 @@ def main() -> None:
 
 HEAD = """//! The functions, operators and aggregates of the types in [`crate::builtin`].
 //!
-//! Made by `testdata/builtins.py` from the catalog of a PostgreSQL 15; not to be edited.
+//! Made by `testdata/builtin_types.py` from the catalog of a PostgreSQL 15; not to be edited.
 
 use super::{Builtin as B, Part};
 use crate::aggregate::{AggregateFunction, AggregateKind};
