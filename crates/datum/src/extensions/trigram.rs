@@ -109,18 +109,17 @@ fn similarity_of(a: &str, b: &str) -> f32 {
 fn best_extent(needle: &str, text: &str, whole_words: bool) -> Result<f32> {
     let (wanted, all) = (set_of(needle), gather(trigrams(&lower(text)))?);
     let first = if whole_words { Some(0) } else { all.iter().position(|three| wanted.contains(three)) };
-    let Some(mut start) = first else { return Ok(0.0) };
+    let Some(first) = first else { return Ok(0.0) };
     let mut last_at: HashMap<Trigram, usize> = HashMap::default();
-    let (mut best, mut budget) = (0.0_f32, Budget::new());
-    for end in start..all.len() {
+    let (mut best, mut start, mut budget) = (0.0_f32, first, Budget::new());
+    for end in first..all.len() {
         last_at.insert(all[end], end);
         if !(if whole_words { all[end][2] == ' ' } else { wanted.contains(&all[end]) }) {
             continue;
         }
         budget.spend((end - start) * 4)?;
         let (mut distinct, mut shared, mut here) = (0, 0, (0.0, start));
-        let starts = start..=end;
-        for from in starts.rev() {
+        for from in (start..=end).rev() {
             if last_at.get(&all[from]) == Some(&from) {
                 distinct += 1;
                 shared += usize::from(wanted.contains(&all[from]));

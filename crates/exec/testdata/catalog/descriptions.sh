@@ -3,7 +3,7 @@
 #   PGHOST=… PGPORT=… testdata/catalog/descriptions.sh
 cd "$(dirname "$0")/../../src/virtual_tables" || exit 1
 {
-    echo "# The class, the OIDs and their comment in PostgreSQL 15's pg_description. Written by testdata/catalog/descriptions.sh."
+    echo "# The class, the OIDs and their comment in PostgreSQL 15's pg_description. Data of the PostgreSQL Global Development Group, under the PostgreSQL License. Written by testdata/catalog/descriptions.sh."
     psql -X -A -t -d template1 -c "
         SELECT classoid || ' ' || string_agg(objoid::text, ' ' ORDER BY objoid), description FROM pg_description
         WHERE classoid = 'pg_operator'::regclass
