@@ -121,6 +121,9 @@ def test_client_certificates_that_do_not_count(secure_node, certs):
     assert "no password supplied" in with_psql(secure_node, "ann", **ours.settings("root"))
     ours.create("client", "ann", "--lifetime", "0s")
     eventually(lambda: "alert certificate expired" in with_psql(secure_node, "ann", **ours.settings("ann")))
+    # Other tests share the directory, and `holdfast sql` would use these files.
+    for end in ("crt", "key"):
+        (ours.folder / f"client.ann.{end}").unlink()
 
 
 @pytest.mark.parametrize("client", [with_psql, with_psycopg, with_asyncpg])
