@@ -6,10 +6,19 @@ use datum::wire::Wire;
 use datum::{Batch, Datum, Error, Expr, Program, RowUpdate, Type};
 use golden::messages::Recorded;
 
+/// Fields that were added later, with the values that released messages must give them.
+const LATER_FIELDS: [&str; 3] = [", composite: None", ", internal_query: None", ", is_raised: false"];
+
 fn check<T: Wire + Debug>(recorded: &mut Recorded, kind: &str) {
     for line in recorded.take(kind) {
         let value = T::from_bytes(&line.bytes).unwrap_or_else(|e| panic!("{kind} {:02x?}: {e}", line.bytes));
-        line.expect(&format!("{value:?}"), &value.to_bytes());
+        let mut shown = format!("{value:?}");
+        // An error knows the line of code that made it. That is not part of the message.
+        while let Some((before, origin)) = shown.split_once(", origin: Origin(Some(") {
+            shown = format!("{before}{}", origin.split_once("}))").expect("its end").1);
+        }
+        let meaning = LATER_FIELDS.iter().fold(shown, |shown, field| shown.replace(field, ""));
+        line.expect(&meaning, &value.to_bytes());
     }
 }
 

@@ -1,4 +1,4 @@
--- AS OF SYSTEM TIME, which PostgreSQL does not have: the words and rules are CockroachDB's.
+-- AS OF SYSTEM TIME, which PostgreSQL does not have: the words and rules are CockroachDB's. (recorded-by-hand)
 CREATE TABLE fruit (id int PRIMARY KEY, name text, price int);
 CREATE TABLE sales (id int PRIMARY KEY, fruit int REFERENCES fruit, n int);
 CREATE INDEX ON fruit (name);
