@@ -12,15 +12,19 @@ MANY_VALUES = ", ".join(["repeat('x', 7000000)"] * 60)
 TOO_LARGE = [
     "SELECT length(repeat('x', 900000000))",
     "SELECT length(lpad('x', 200000000))",
-    "SELECT cardinality(array_fill(1, ARRAY[16000000]))",
     "SELECT length(string_agg(repeat('x', 100000), '')) FROM generate_series(1, 9000)",
     "SELECT cardinality(array_agg(repeat('x', 100000) || i)) FROM generate_series(1, 9000) i",
     "SELECT cardinality(string_to_array(repeat('x,', 4000000), ','))",
     f"SELECT cardinality(ARRAY[{MANY_VALUES}])",
     f"SELECT length(concat({MANY_VALUES}))",
     f"SELECT 1 IN ({'1,' * 1_500_000}1)",
-    "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
     "SELECT count(DISTINCT repeat('x', 10000) || i) FROM generate_series(1, 90000) i",
+]
+
+# These functions check the number of elements before they make an array.
+TOO_MANY_ELEMENTS = [
+    "SELECT cardinality(array_fill(1, ARRAY[16000000]))",
+    "WITH RECURSIVE r(a) AS (SELECT ARRAY[1] UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r",
 ]
 
 
@@ -29,12 +33,12 @@ def peak_bytes(node):
     return int(status.split("VmHWM:")[1].split()[0]) << 10
 
 
-def test_statements_that_need_more_than_the_container_has_fail_with_53200(start):
+def test_statements_that_need_more_than_the_container_has_are_refused(start):
     node = start(flags=["--process-bytes", str(LIMIT)])
     assert f"memory_limit_bytes {LIMIT // 5}\n" in node.get("/metrics")
     with psycopg.connect(node.url(), autocommit=True) as connection:
-        for statement in TOO_LARGE:
-            with pytest.raises(psycopg.errors.OutOfMemory):
+        for statement in TOO_LARGE + TOO_MANY_ELEMENTS:
+            with pytest.raises(psycopg.errors.OutOfMemory if statement in TOO_LARGE else psycopg.errors.ProgramLimitExceeded):
                 connection.execute(statement)
             assert peak_bytes(node) < LIMIT, statement[:100]
         assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
