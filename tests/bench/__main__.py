@@ -1,0 +1,110 @@
+"""`python -m bench BINARY`, in `tests`: see `--help`, and tests/bench.md."""
+
+import argparse
+import pathlib
+import resource
+import shutil
+import signal
+import sys
+from collections.abc import Callable, Collection
+
+import psycopg
+
+from . import comparison, scaling
+from .report import Report
+from .servers import Failed, postgres_programs
+from .workloads import WORKLOADS
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or not int(text):
+        raise argparse.ArgumentTypeError(f"`{text}` is not a whole number above 0")
+    return int(text)
+
+
+def numbers(text: str) -> list[int]:
+    return [positive(part) for part in text.split(",")]
+
+
+def two_numbers(text: str) -> list[int]:
+    found = numbers(text)
+    if len(found) != 2 or found[0] >= found[1]:
+        raise argparse.ArgumentTypeError("give two numbers, the smaller one first")
+    return found
+
+
+def some_of(known: Collection[str]) -> Callable[[str], list[str]]:
+    def names(text: str) -> list[str]:
+        chosen = list(known if text == "all" else dict.fromkeys(text.split(",")))
+        for name in chosen:
+            if name not in known:
+                raise argparse.ArgumentTypeError(f"`{name}` is none of {', '.join(known)}")
+        return chosen
+
+    return names
+
+
+def program(text: str) -> str:
+    if not (found := shutil.which(text)):
+        raise argparse.ArgumentTypeError(f"`{text}` is not a program")
+    return found
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m bench", description="Measures Holdfast beside PostgreSQL, another build or itself.")
+    add = parser.add_argument
+    add("binary", type=program)
+    add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
+    add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling 16)")
+    add("--seconds", type=positive, default=3, help="of one run (3)")
+    add("--pairs", type=positive, default=5, help="runs of each side (5)")
+    add("--rows", type=positive, default=1_000_000, help="of the large tables; upsert and transfer use a tenth (1000000)")
+    add("--nodes", type=int, choices=(1, 3), default=1, help="with 3, PostgreSQL has two synchronous standbys")
+    add("--follower", action="store_true", help="Holdfast's clients use a node that leads no range")
+    add("--tls", action="store_true", help="both sides use TLS, passwords and privileges")
+    add("--tls-cost", action="store_true", help="as --tls, and each side is also compared with itself without TLS")
+    add("--against", type=program, metavar="BINARY", help="another build of Holdfast instead of PostgreSQL")
+    add("--postgres", type=pathlib.Path, default=postgres_programs(), metavar="DIR", help="where initdb is (%(default)s)")
+    add = parser.add_argument_group("Holdfast beside itself at two sizes").add_argument
+    add("--scaling", type=some_of(scaling.DIMENSIONS), metavar="A,B", help=f"of {', '.join(scaling.DIMENSIONS)}; or all")
+    add("--megabytes", type=two_numbers, default="1000,10000", metavar="N,M", help="(%(default)s)")
+    add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
+    add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
+    options = parser.parse_args()
+    options.clients = options.clients or ([16] if options.scaling else [1, 16, 64])
+    if options.follower and options.nodes == 1:
+        parser.error("--follower needs --nodes 3")
+    if options.scaling and (options.against or options.tls_cost):
+        parser.error("--scaling compares a build with itself: it takes neither --against nor --tls-cost")
+    if not shutil.which("pgbench"):
+        parser.error("pgbench is not installed")
+    if not (options.scaling or options.against):
+        if not (options.postgres and (options.postgres / "initdb").exists()):
+            parser.error("PostgreSQL's server is not installed, or --postgres does not name its programs")
+        options.postgres = options.postgres.resolve()
+    return options
+
+
+def main() -> int:
+    options = parse()
+    # As Ctrl-C: the servers are stopped and their data removed.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # pgbench needs a file for each connection.
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    report = Report(options.pairs, options.seconds)
+    try:
+        for dimension in options.scaling or []:
+            scaling.run(dimension, options, report)
+        if not options.scaling:
+            comparison.run(options, report)
+    except (Failed, psycopg.Error) as error:
+        print(*report.notes, f"FAILED: {error}", sep="\n", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return 130
+    report.end()
+    return int(report.failed)
+
+
+sys.exit(main())

@@ -1,0 +1,47 @@
+"""The CPU time of a server, with all its processes."""
+
+import os
+import pathlib
+import time
+
+TICK = 1 / os.sysconf("SC_CLK_TCK")
+# A server is quiet if it uses at most this share of a core for so many seconds.
+QUIET_SHARE, QUIET_FOR = 0.12, 0.2
+
+
+def ticks(roots: list[int]) -> dict[int, int]:
+    """For these processes and their descendants: the ticks of each, with those of its children that have ended."""
+    children: dict[int, list[int]] = {}
+    used = {}
+    for path in pathlib.Path("/proc").glob("[0-9]*"):
+        try:
+            fields = (path / "stat").read_bytes().rpartition(b")")[2].split()
+        except OSError:
+            continue
+        if fields:
+            children.setdefault(int(fields[1]), []).append(int(path.name))
+            used[int(path.name)] = sum(map(int, fields[11:15]))
+    family = [pid for pid in roots if pid in used]
+    for pid in family:
+        family += children.get(pid, [])
+    return {pid: used[pid] for pid in family}
+
+
+def seconds(roots: list[int]) -> float:
+    """The CPU time so far. A child that ends between two reads of /proc could be missed, so two passes must agree."""
+    now = ticks(roots)
+    while True:
+        before, now = now, ticks(roots)
+        if before.keys() == now.keys():
+            return sum(now.values()) * TICK
+
+
+def when_quiet(roots: list[int], patience: float) -> float:
+    """Waits for the end of background work, `patience` seconds at most. Returns the CPU time so far."""
+    deadline = time.monotonic() + patience
+    now = seconds(roots)
+    while True:
+        time.sleep(QUIET_FOR)
+        before, now = now, seconds(roots)
+        if now - before <= QUIET_SHARE * QUIET_FOR * len(roots) or time.monotonic() > deadline:
+            return now

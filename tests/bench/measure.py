@@ -1,0 +1,111 @@
+"""Runs of several sides in turn, with the checks of their results."""
+
+import dataclasses
+import time
+from collections import Counter
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from . import cpu, pgbench, tables
+from .servers import Server
+from .workloads import Copy, Workload
+
+# Seconds to wait for background work: after a load, and after a run.
+AFTER_LOAD, AFTER_RUN = 60, 3
+
+
+@dataclasses.dataclass(frozen=True)
+class Side:
+    """Clients of one server."""
+
+    name: str
+    server: Server
+    workload: Workload
+    clients: int
+    # Settings of their sessions.
+    options: str = ""
+
+    def conninfo(self) -> str:
+        return make_conninfo(self.server.client(), options=self.options or None)
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    """The unit is a transaction, or a row in a bulk workload."""
+
+    per_second: float
+    # Seconds for one unit, of all processes of the server.
+    cpu: float
+    retried: int = 0
+
+
+def prepare(server: Server, workloads: list[Workload]) -> str:
+    """Loads what the workloads need. Returns a description of the server."""
+    tables.load(server, [table for workload in workloads for table in workload.tables])
+    description = server.finish_load()
+    cpu.when_quiet(server.pids, AFTER_LOAD)
+    return description
+
+
+class Scripted:
+    """The runs of a side that has a script."""
+
+    def __init__(self, side: Side, acknowledged: Counter[Server]) -> None:
+        self.side, self.acknowledged = side, acknowledged
+        # Warms the caches.
+        acknowledged[side.server] += pgbench.run(side.conninfo(), side.workload.script, min(side.clients, 16), "--time=1").transactions
+        # A session costs PostgreSQL a process. In short runs that would count as the cost of its statements.
+        conninfo = side.conninfo()
+        before, begun = cpu.when_quiet(side.server.pids, AFTER_RUN), time.monotonic()
+        pgbench.run(conninfo, f"SELECT id FROM {side.workload.table.name} WHERE id = 1;", side.clients, "--transactions=1")
+        self.connect_seconds = time.monotonic() - begun
+        self.connect_cpu = cpu.when_quiet(side.server.pids, AFTER_RUN) - before
+
+    def run(self, seconds: int) -> Run:
+        side, conninfo = self.side, self.side.conninfo()
+        before = cpu.seconds(side.server.pids)
+        # pgbench's limit includes the time to connect.
+        result = pgbench.run(conninfo, side.workload.script, side.clients, f"--time={seconds + round(self.connect_seconds)}")
+        used = cpu.when_quiet(side.server.pids, AFTER_RUN) - before - self.connect_cpu
+        self.acknowledged[side.server] += result.transactions
+        units = side.workload.table.rows if side.workload.bulk else 1
+        return Run(result.per_second * units, max(used, cpu.TICK) / (result.transactions * units), result.retried)
+
+
+class Copying:
+    """The runs of a side that copies."""
+
+    def __init__(self, side: Side) -> None:
+        self.side, self.chunks = side, list(side.workload.table.chunks())
+
+    def run(self, _seconds: int) -> Run:
+        server, table = self.side.server, self.side.workload.table
+        server.sql(f"DROP TABLE IF EXISTS {table.name}")
+        table.create(server)
+        with psycopg.connect(self.side.conninfo(), autocommit=True) as session:
+            before, begun = cpu.seconds(server.pids), time.monotonic()
+            table.copy(session, self.chunks)
+            took = time.monotonic() - begun
+        used = cpu.when_quiet(server.pids, AFTER_LOAD) - before
+        table.check_loaded(server)
+        # Otherwise autovacuum would read it during the run of another side.
+        server.sql(f"DROP TABLE {table.name}")
+        cpu.when_quiet(server.pids, AFTER_LOAD)
+        return Run(table.rows / took, max(used, cpu.TICK) / table.rows)
+
+
+def alternate(sides: list[Side], rounds: int, seconds: int) -> dict[Side, list[Run]]:
+    """Each round has one run of each side. Raises `Failed` if a server's data do not match what it has acknowledged."""
+    workloads = {side.server: side.workload for side in sides}
+    before = {server: workload.read_totals(server) for server, workload in workloads.items()}
+    acknowledged: Counter[Server] = Counter()
+    runners: list[Copying | Scripted] = [
+        Copying(side) if isinstance(side.workload, Copy) else Scripted(side, acknowledged) for side in sides]
+    runs: dict[Side, list[Run]] = {side: [] for side in sides}
+    for _ in range(rounds):
+        for runner in runners:
+            runs[runner.side].append(runner.run(seconds))
+    for server, workload in workloads.items():
+        workload.check(server, before[server], acknowledged[server])
+    return runs

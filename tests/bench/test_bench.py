@@ -1,0 +1,76 @@
+"""The smallest runs of the benchmark, and that it notices wrong results."""
+
+import os
+import pathlib
+import subprocess
+import sys
+
+import pytest
+
+from . import pgbench, report
+from .measure import Run, Side, alternate
+from .servers import Failed, Server
+from .workloads import WORKLOADS
+
+
+def bench(arguments):
+    """The rows of its tables."""
+    command = [sys.executable, "-m", "bench", os.environ["HOLDFAST_BIN"], *f"--rows 1000 --pairs 1 --seconds 1 {arguments}".split()]
+    done = subprocess.run(command, cwd=pathlib.Path(__file__).parent.parent, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return [line[2:-2].split(" | ") for line in done.stdout.splitlines() if line.startswith("| ")][1:]
+
+
+def test_a_comparison_with_postgres():
+    assert [row[:4] for row in bench("--workloads tpcb,copy --clients 2")] == [
+        ["tpcb", "2", "Holdfast", "PostgreSQL"], ["copy", "1", "Holdfast", "PostgreSQL"]]
+
+
+def test_a_comparison_of_two_sizes():
+    assert [row[:4] for row in bench("--scaling ranges --ranges 2,4 --workloads transfer --clients 2")] == [
+        ["transfer", "2", "4 ranges", "2 ranges"]]
+
+
+class Database(Server):
+    """A database of the tests' shared node."""
+
+    has_app = False
+
+    def __init__(self, url):
+        self.url, self.pids = url, []
+
+    def admin(self):
+        return self.url
+
+    client = admin
+
+
+@pytest.mark.parametrize("name", ["upsert", "tpcb", "transfer", "hot", "hot-block", "aggregate"])
+def test_a_check_counts_the_transactions_and_finds_a_wrong_sum(database, name):
+    server, workload = Database(database), WORKLOADS[name](100, None)
+    for table in workload.tables:
+        table.load(server)
+    before = workload.read_totals(server)
+    workload.check(server, before, pgbench.run(database, workload.script, 2, "--transactions=3").transactions)
+    server.sql(f"UPDATE {workload.table.name} SET balance = balance - 1 WHERE id = 1")
+    with pytest.raises(Failed, match="instead of"):
+        workload.check(server, before, 6)
+
+
+def test_a_lost_write_fails_the_measurement(database):
+    server, workload = Database(database), WORKLOADS["hot"](1, None)
+    workload.table.load(server)
+    workload.script = f"BEGIN;\n{workload.script}ROLLBACK;\n"
+    with pytest.raises(Failed, match="SELECT balance FROM hot"):
+        alternate([Side("forgetful", server, workload, 1)], 1, 1)
+
+
+def test_a_failed_transaction_is_no_result():
+    with pytest.raises(Failed, match="2 transactions failed"):
+        pgbench.parse("number of transactions actually processed: 90\nnumber of failed transactions: 2 (2.174%)\ntps = 30.0\n")
+
+
+def test_a_ratio_is_the_median_of_the_pairs():
+    ours, theirs = [Run(100, 2e-5), Run(4000, 2e-5), Run(900, 3e-5)], [Run(200, 1e-5), Run(2000, 4e-5), Run(1000, 1e-5)]
+    assert report.figures(ours, theirs, bulk=False) == [
+        "0.90 (0.50–2.00)", "900/s", "1,000/s", "20.0 µs", "10.0 µs", "2.00 (0.50–3.00)"]
