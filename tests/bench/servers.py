@@ -161,6 +161,8 @@ class Postgres(Server):
             self.settings |= {"ssl": "on", "ssl_cert_file": f"{self.folder}/node.crt", "ssl_key_file": f"{self.folder}/node.key"}
         # It does not run as root.
         self.user = "postgres" if os.geteuid() == 0 else None
+        # With TLS, a standby looks for a client certificate in the home directory, and may not read root's.
+        self.environment = {**os.environ, "HOME": str(self.folder)}
         if self.user:
             for path in (self.folder, *self.folder.iterdir()):
                 shutil.chown(path, self.user)
@@ -179,7 +181,8 @@ class Postgres(Server):
         self.sql(CREATE_APP)
 
     def _run(self, program: str, *arguments: str) -> None:
-        done = subprocess.run([self.programs / program, *arguments], cwd=self.folder, user=self.user, capture_output=True, text=True)
+        done = subprocess.run([self.programs / program, *arguments], cwd=self.folder, user=self.user, env=self.environment,
+                              capture_output=True, text=True)
         if done.returncode:
             raise Failed(f"{program}: {done.stderr}")
 
@@ -189,7 +192,8 @@ class Postgres(Server):
         settings = {**self.settings, **more, "port": port, "cluster_name": name}
         with open(log, "wb") as file:
             process = subprocess.Popen([self.programs / "postgres", "-D", name, *(f"--{key}={value}" for key, value in settings.items())],
-                                       cwd=self.folder, user=self.user, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+                                       cwd=self.folder, user=self.user, env=self.environment,
+                                       stdin=subprocess.DEVNULL, stdout=file, stderr=file)
         self.stack.callback(process.wait)
         self.stack.callback(process.send_signal, signal.SIGQUIT)
         self.pids.append(process.pid)
