@@ -667,8 +667,7 @@ impl Store {
             let target = replica.descriptor().ok().and_then(|descriptor| to(&descriptor));
             target.map(|target| (replica, target))
         });
-        let transfers =
-            chosen.map(|(replica, target)| async move { replica.transfer_leadership(target).await });
+        let transfers = chosen.map(|(replica, target)| replica.transfer_leadership(target));
         futures::future::join_all(transfers).await;
     }
 

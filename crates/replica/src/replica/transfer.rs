@@ -24,8 +24,15 @@ const DRAIN_MAX: Duration = Duration::from_millis(200);
 
 impl Replica {
     /// Transfers leadership to `target`, if this replica leads. Returns once another replica leads, or after a lease
-    /// without one: then this replica lets the followers elect a leader.
-    pub(crate) async fn transfer_leadership(&self, target: NodeId) {
+    /// without one: then this replica lets the followers elect a leader. The caller may stop waiting.
+    pub(crate) async fn transfer_leadership(self: Arc<Self>, target: NodeId) {
+        // In a task of its own. If it stopped in the middle, this replica would send heartbeats for a term in which it
+        // serves nothing, and the range would never get another leaseholder.
+        let env = self.shared.env.clone();
+        drop(env.spawn("leadership-transfer", async move { self.transfer(target).await }).await);
+    }
+
+    async fn transfer(&self, target: NodeId) {
         if self.is_leading() && self.quiescence.touch() {
             // The lease of a quiescent range has expired. Without it, no entry would tell the followers of the transfer.
             self.has_quorum().await;

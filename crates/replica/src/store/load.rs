@@ -108,10 +108,8 @@ impl Store {
 
     /// Transfers the leadership of one range to another voter.
     pub async fn transfer_leadership(&self, range: RangeId, to: NodeId) {
-        let Some(replica) = self.0.get(range) else { return };
-        // In a task of its own: a transfer that stops in the middle would leave the range without a leaseholder for the
-        // length of a lease.
-        let transferring = async move { replica.transfer_leadership(to).await };
-        drop(self.0.shared.env.spawn("leadership-transfer", transferring).await);
+        if let Some(replica) = self.0.get(range) {
+            replica.transfer_leadership(to).await;
+        }
     }
 }

@@ -42,6 +42,22 @@ async fn a_transfer_that_is_repeated_does_not_stop_a_later_term() {
     }
 }
 
+/// A drain gave up on its transfers after a timeout, and the old leader went on with heartbeats but served nothing.
+#[tokio::test(start_paused = true)]
+async fn a_transfer_goes_on_when_its_caller_stops_waiting() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let target = NODES.into_iter().find(|node| *node != leader).expect("a follower");
+    let store = cluster.store(leader);
+    cluster.network.delay(Duration::from_millis(15));
+    let handing_over = tokio::time::timeout(Duration::from_millis(5), store.hand_over(|_| Some(target)));
+    assert!(handing_over.await.is_err());
+    assert!(!store.is_leading(R1));
+    let writing = tokio::time::timeout(Duration::from_secs(10), cluster.send(R1, commit(&["b"])));
+    assert_eq!(writing.await.expect("the range has a leaseholder again").0, target);
+    cluster.network.shutdown().await;
+}
+
 /// Its descriptor still lists it as a learner.
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_a_joint_configuration_has_elected_completes_the_change() {
