@@ -24,6 +24,7 @@ use crate::frame::{Frame, Framer, is_extended};
 use crate::handshake::Authenticated;
 use crate::registry::Entry;
 use crate::sink::ClientSink;
+use crate::watched::Watched;
 
 /// While a statement runs, at most this many bytes of the next messages are read.
 const READ_AHEAD_BYTES: usize = 64 << 10;
@@ -52,8 +53,19 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
     let cancel = session.cancel_handle();
-    let mut connection =
-        Connection { gateway, reader, buf, framer, sink, session, cancel, skip_to_sync: false };
+    let (drain, terminate) = (Watched::new(&gateway.drain), Watched::new(&gateway.terminate));
+    let mut connection = Connection {
+        gateway,
+        reader,
+        buf,
+        framer,
+        sink,
+        session,
+        cancel,
+        drain,
+        terminate,
+        skip_to_sync: false,
+    };
     if let Err(Closing::Fatal(error)) = connection.run().await {
         connection.sink.out.error(ErrorSeverity::Fatal, &error);
     }
@@ -100,15 +112,12 @@ impl From<ClientGone> for Closing {
 /// Runs a call of the session. Cancels it if the client disconnects.
 macro_rules! watched {
     ($self:ident, $call:expr) => {{
-        let cancel = $self.cancel.clone();
-        let reader = &mut $self.reader;
-        let buf = &mut $self.buf;
-        let call = $call;
-        tokio::pin!(call);
+        let (cancel, reader, buf) = (&$self.cancel, &mut $self.reader, &mut $self.buf);
+        let mut call = std::pin::pin!($call);
         tokio::select! {
             biased;
             done = &mut call => done,
-            () = $self.gateway.terminate.cancelled() => {
+            () = $self.terminate.cancelled() => {
                 cancel.terminate(exec::cancel::Reason::Shutdown);
                 // Its result still counts, because a commit in progress is not stopped. No further message is read.
                 call.await
@@ -130,6 +139,8 @@ struct Connection<'a, R, W> {
     sink: ClientSink<W>,
     session: Session,
     cancel: CancelHandle,
+    drain: Watched<'a>,
+    terminate: Watched<'a>,
     /// After an error in the extended protocol, all messages up to Sync are ignored.
     skip_to_sync: bool,
 }
@@ -157,12 +168,12 @@ where
             tokio::select! {
                 biased;
                 error = self.cancel.ended() => return Err(Closing::Fatal(error)),
-                () = self.gateway.drained(), if self.session.status() == TxnStatus::Idle => {
+                () = self.drain.cancelled(), if self.session.status() == TxnStatus::Idle => {
                     // Whatever the client sends meanwhile is not run.
                     let _ = tokio::time::timeout(DRAIN_PAUSE, self.reader.read_buf(&mut self.buf)).await;
                     return Err(Closing::Fatal(shutting_down()));
                 }
-                () = self.gateway.terminate.cancelled() => return Err(Closing::Fatal(shutting_down())),
+                () = self.terminate.cancelled() => return Err(Closing::Fatal(shutting_down())),
                 read = self.reader.read_buf(&mut self.buf) => {
                     if !matches!(read, Ok(n) if n > 0) {
                         return Err(Closing::Quiet);
@@ -202,14 +213,15 @@ where
         {
             return Ok(());
         }
+        // The large futures are boxed. Otherwise each message would copy as many bytes as the largest one has.
         match *message {
-            PgWireFrontendMessage::Query(query) => self.simple(&query.query).await,
-            PgWireFrontendMessage::Parse(parse) => self.parse(parse).await,
+            PgWireFrontendMessage::Query(query) => Box::pin(self.simple(&query.query)).await,
+            PgWireFrontendMessage::Parse(parse) => Box::pin(self.parse(parse)).await,
             PgWireFrontendMessage::Bind(bind) => self.bind(bind).await,
             PgWireFrontendMessage::Describe(describe) => self.describe(&describe).await,
             PgWireFrontendMessage::Execute(execute) => {
                 let portal = execute.name.unwrap_or_default();
-                self.execute(&portal, usize::try_from(execute.max_rows).unwrap_or(0)).await
+                Box::pin(self.execute(&portal, usize::try_from(execute.max_rows).unwrap_or(0))).await
             }
             PgWireFrontendMessage::Close(close) => {
                 let name = close.name.unwrap_or_default();
@@ -234,7 +246,7 @@ where
         self.sink.describe_rows = true;
         let mut done = watched!(self, self.session.simple(sql, &mut self.sink));
         while let Ok(Completion::CopyIn) = done {
-            done = self.copy_in().await?;
+            done = Box::pin(self.copy_in()).await?;
         }
         self.sink.describe_rows = false;
         if let Err(error) = done {
@@ -305,7 +317,7 @@ where
         let sync_follows = self.framer.next_is_sync(&self.buf);
         let mut done = watched!(self, self.session.execute(portal, rows_max, sync_follows, &mut self.sink));
         while let Ok(Completion::CopyIn) = done {
-            done = self.copy_in().await?;
+            done = Box::pin(self.copy_in()).await?;
         }
         match done {
             Ok(completion) => {

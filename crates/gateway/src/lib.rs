@@ -14,6 +14,7 @@ mod registry;
 mod sink;
 mod startup;
 mod text;
+mod watched;
 
 use std::sync::Arc;
 
@@ -23,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use password_login::Pass;
 pub use registry::Registry;
+pub use watched::Watched;
 
 /// Limits of a gateway, and how its clients log in.
 #[derive(Clone, Debug)]

@@ -76,9 +76,11 @@ pub async fn sql(
             Ok((stream, peer)) => {
                 let (gateway, cut) = (gateway.clone(), connections.cut.clone());
                 connections.tasks.spawn(async move {
+                    let mut cut = gateway::Watched::new(&cut);
                     tokio::select! {
-                        () = gateway.serve(stream, peer) => {}
+                        biased;
                         () = cut.cancelled() => {}
+                        () = gateway.serve(stream, peer) => {}
                     }
                 });
             }
