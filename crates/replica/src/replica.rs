@@ -465,6 +465,16 @@ impl Replica {
     pub(crate) async fn send(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
         let is_read = request.is_read();
         let was_quiescent = self.wake();
+        let incarnation = match self.leading(is_read) {
+            Some(incarnation) if !was_quiescent => incarnation,
+            _ => Box::pin(self.get_ready(is_read, was_quiescent)).await?,
+        };
+        self.load.record(&request, gateway, &self.shared.metrics);
+        self.while_quorum(is_read, incarnation.evaluator.execute(request)).await
+    }
+
+    /// The incarnation for a request to a range that was quiescent, or does not serve it yet.
+    async fn get_ready(&self, is_read: bool, was_quiescent: bool) -> Result<Arc<Incarnation>, KvError> {
         if was_quiescent {
             self.quorum.reset();
             self.tell_followers().await;
@@ -495,8 +505,7 @@ impl Replica {
                 return Err(self.unavailable(&why));
             }
         }
-        self.load.record(&request, gateway, &self.shared.metrics);
-        self.while_quorum(is_read, incarnation.evaluator.execute(request)).await
+        Ok(incarnation)
     }
 
     /// A request has arrived, so the range is not quiescent any more. Returns whether it was.

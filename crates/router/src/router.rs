@@ -154,6 +154,18 @@ impl Router {
         }
     }
 
+    /// Reads one key. Nothing has to be split or joined, unless the range has changed.
+    async fn get_one(&self, request: Request) -> Answer {
+        let known = request.route_key().and_then(|key| self.0.cache.get(&Seek::At(key.clone())));
+        if let Some(range) = known {
+            match self.to_leaseholder(&range, &request).await {
+                Err(KvError::RangeChanged { newer }) => self.learn(&range, newer),
+                answer => return answer,
+            }
+        }
+        Box::pin(self.route(request)).await
+    }
+
     // -- what is cut ---------------------------------------------------------------------------------------
 
     /// Splits `items` by range, and sends what `make` returns for each part, to at most `parallel_max` ranges at
@@ -410,7 +422,7 @@ impl Router {
             let Some(node) = candidates.pop() else {
                 let waited = search.spent();
                 let seek = Seek::At(range.span.start.clone());
-                match self.find(&seek, true).await {
+                match Box::pin(self.find(&seek, true)).await {
                     Ok(found) if found.supersedes(range) => {
                         return Err(KvError::RangeChanged { newer: vec![found] });
                     }
@@ -543,7 +555,11 @@ impl Cut for Span {
 
 impl KvSender for Router {
     fn send(&self, request: Request) -> BoxFuture<'_, Answer> {
-        Box::pin(self.route(request))
+        match &request {
+            Request::Get(GetRequest { keys, .. }) if keys.len() == 1 => Box::pin(self.get_one(request)),
+            Request::Commit(_) | Request::Update(_) | Request::Prepare(_) => Box::pin(self.whole(request)),
+            _ => Box::pin(self.route(request)),
+        }
     }
 
     fn closed_over<'a>(&'a self, spans: &'a [Span], at_least: Timestamp) -> BoxFuture<'a, Option<Timestamp>> {

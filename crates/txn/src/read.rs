@@ -87,7 +87,7 @@ impl Transaction {
             Some(lock) => {
                 self.check_lockable()?;
                 self.note_locks(ask.iter().map(|&i| keys[i].clone())).await;
-                for (i, value) in self.get_locked(keys, ask, lock).await? {
+                for (i, value) in Box::pin(self.get_locked(keys, ask, lock)).await? {
                     if !own[i] {
                         values[i] = value;
                     }
@@ -146,10 +146,10 @@ impl Transaction {
         which: &[usize],
         lock: Option<LockOptions>,
     ) -> Result<Vec<(usize, Option<Bytes>)>, Error> {
-        let asked: Vec<Key> = which.iter().map(|&i| keys[i].clone()).collect();
+        let asked = || which.iter().map(|&i| keys[i].clone()).collect();
         let newest = lock.is_some();
         let response =
-            self.read(lock, newest, |read| Request::Get(GetRequest { keys: asked.clone(), read })).await?;
+            self.read(lock, newest, |read| Request::Get(GetRequest { keys: asked(), read })).await?;
         match response {
             Response::Get(found) if found.len() == which.len() => {
                 Ok(which.iter().copied().zip(found).collect())
@@ -336,11 +336,11 @@ impl Transaction {
                     // Move it up to now, so that a busy row does not need one move for each version.
                     self.coordinator.update_clock(at).await;
                     let to = self.coordinator.clock.wait_now().await?.max(at);
-                    self.refresh(to).await?;
+                    Box::pin(self.refresh(to)).await?;
                 }
                 Err(error) => {
                     met_intents = matches!(error, KvError::Intents(_));
-                    self.absorb(error, read_ts, &mut tries).await?;
+                    Box::pin(self.absorb(error, read_ts, &mut tries)).await?;
                 }
             }
         }

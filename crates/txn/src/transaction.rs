@@ -292,15 +292,21 @@ impl Transaction {
     /// # Errors
     /// `Conflict`: nothing was written, run the transaction again. `Unknown`: the outcome cannot be known. After any
     /// other error nothing was written.
-    pub async fn commit(mut self) -> Result<Committed, Error> {
+    pub async fn commit(self) -> Result<Committed, Error> {
         if self.buffer.is_empty() {
-            if !self.is_counted {
-                self.coordinator.metrics.read_only.inc();
-            }
-            self.release_locks();
+            self.commit_read_only();
             return Ok(Committed { commit_ts: None });
         }
         shell::commit(self).await
+    }
+
+    /// [`Transaction::commit`] of a transaction without writes. It needs no validation, and cannot fail.
+    pub fn commit_read_only(mut self) {
+        base::invariant!(self.buffer.is_empty(), "a read-only commit has no writes");
+        if !self.is_counted {
+            self.coordinator.metrics.read_only.inc();
+        }
+        self.release_locks();
     }
 
     /// Rolls back: discards all writes and releases all locks. The same as dropping it.
@@ -414,7 +420,7 @@ impl Transaction {
         if self.locks.keys.len() > LOCK_KEYS_MAX {
             // One key in each piece is enough to release all locks there.
             let all: Vec<Key> = self.locks.keys.keys().cloned().collect();
-            let kept = by_piece(&self.coordinator, all).await;
+            let kept = Box::pin(by_piece(&self.coordinator, all)).await;
             if kept.len() < LOCK_KEYS_MAX / 2 {
                 self.locks.keys =
                     kept.into_values().filter_map(|keys| Some((keys.into_iter().next()?, ()))).collect();

@@ -44,7 +44,7 @@ pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response
             .filter(|(_, value)| value.is_some())
             .map(|(key, _)| key.clone())
             .collect();
-        let kept = core.lock_rows(&read, lock, &present).await?;
+        let kept = Box::pin(core.lock_rows(&read, lock, &present)).await?;
         let found = values.iter_mut().filter(|value| value.is_some());
         for (value, _) in found.zip(kept).filter(|(_, kept)| !kept) {
             *value = None;

@@ -29,15 +29,13 @@ impl RangeSender for RangeTransport {
         range: RangeId,
         mut request: Request,
     ) -> BoxFuture<'_, Result<Response, KvError>> {
+        if node == self.store.node() {
+            return match trace::current() {
+                Some(parent) => Box::pin(traced_requests::send_here(&self.store, range, request, parent)),
+                None => Box::pin(self.store.send_from(node, range, request)),
+            };
+        }
         Box::pin(async move {
-            if node == self.store.node() {
-                return match trace::current() {
-                    Some(parent) => {
-                        Box::pin(traced_requests::send_here(&self.store, range, request, parent)).await
-                    }
-                    None => self.store.send(range, request).await,
-                };
-            }
             let begun = request.begun_mut().and_then(Option::take);
             let begun = begun.and_then(|begun| self.peers.network().shown_since(node, begun.ts));
             let called = match trace::current() {
