@@ -113,6 +113,11 @@ impl CancelHandle {
         self.0.changed.notify_waiters();
     }
 
+    /// Whether there is a transaction with a time limit.
+    pub(crate) fn has_deadline(&self) -> bool {
+        self.0.transaction.lock().deadline().is_some()
+    }
+
     /// The transaction has ended.
     pub(crate) fn transaction_ends(&self) {
         self.0.transaction.lock().began = None;

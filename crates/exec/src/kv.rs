@@ -263,7 +263,7 @@ impl Txn {
             self.keep();
             self.wait_for_last_txn(lock).await;
         }
-        let got = self.inner.get(keys, lock).await;
+        let got = self.inner.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await;
         self.note_locking(got, lock)
     }
 
@@ -386,6 +386,11 @@ impl Txn {
 
     pub fn release(&mut self, savepoint: Savepoint) {
         self.inner.release(savepoint);
+    }
+
+    /// See [`Transaction::commit_read_only`].
+    pub fn commit_read_only(self) {
+        self.inner.commit_read_only();
     }
 
     /// Commits. The error comes with the conflict that a retry should wait for.

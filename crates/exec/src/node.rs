@@ -154,6 +154,7 @@ pub(crate) struct Counters {
     pub logins_refused: Counter,
     pub statements: Counter,
     pub plans: Counter,
+    pub point_reads: Counter,
     pub errors: Counter,
     pub retries: Counter,
     pub conflicts_shown: Counter,
@@ -171,6 +172,11 @@ impl Node {
             sessions: registry.gauge("sql_sessions", &[], "Open sessions."),
             statements: registry.counter("sql_statements_total", &[], "Statements begun."),
             plans: registry.counter("sql_plans_total", &[], "Statements bound and planned."),
+            point_reads: registry.counter(
+                "sql_point_reads_total",
+                &[],
+                "Reads of one row without operators.",
+            ),
             errors: registry.counter("sql_errors_total", &[], "Statements that failed."),
             retries: registry.counter(
                 "sql_retries_total",

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::env::Env;
-use base::{Key, Span};
+use base::{Key, Span, Timestamp};
 use catalog::{Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
 use parking_lot::Mutex;
@@ -140,6 +140,11 @@ impl StoredCatalog {
                 snapshot.analyzed += 1;
             }
         }
+    }
+
+    /// The catalog at this timestamp, if it is known without a request.
+    pub fn known_at(&self, read_ts: Timestamp) -> Option<Arc<Snapshot>> {
+        self.of_version(read_version(Some(self.version.value_at(read_ts)?)).ok()?)
     }
 
     /// The catalog as of the transaction's snapshot. The reads for it do not go into the read set. So if the

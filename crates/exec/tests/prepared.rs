@@ -351,3 +351,58 @@ async fn a_parameter_outlives_its_type() {
     assert!(keeper.execute("i", &["3", "new"]).await.starts_with("ERROR 22P02"));
     assert_eq!(changer.run("SELECT * FROM t").await, "id|m\n1|happy\n2|sad\n(2 rows)\n");
 }
+
+/// Outside of a transaction block these queries run without operators. In a block they run with them.
+#[tokio::test]
+async fn point_reads_answer_as_the_operators_do() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client
+        .rows(
+            "CREATE TABLE t (gone int, a bigint, b text, v int, o regclass, PRIMARY KEY (b, a));
+             INSERT INTO t VALUES (0, 1, 'x', 10, 't'), (0, 2, 'x', NULL, NULL), (0, 3, 'x', 0, 't');
+             ALTER TABLE t DROP gone, ADD later text DEFAULT 'new';
+             CREATE TABLE h (k int, v int, PRIMARY KEY (k) USING HASH);
+             INSERT INTO h VALUES (1, 5), (3, 7)",
+        )
+        .await;
+    let point_reads = || world.node.metrics.counter("sql_point_reads_total", &[], "").get();
+    let queries = [
+        (true, "SELECT * FROM t WHERE a = $1 AND b = 'x'"),
+        (true, "SELECT later, a FROM t WHERE a = $1::smallint AND b = 'x' LIMIT 21"),
+        (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND v > 5"),
+        (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND 100 / v > 0"),
+        (true, "SELECT a FROM t WHERE a = nullif($1::bigint, 1) AND b = 'x'"),
+        (true, "SELECT v FROM h WHERE k = $1"),
+        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' LIMIT 0"),
+        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' OFFSET 1"),
+        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND later <> current_user"),
+        (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' FOR UPDATE"),
+        (false, "SELECT a FROM t WHERE a >= $1 AND b = 'x'"),
+    ];
+    for (is_point_read, sql) in queries {
+        client.session.parse(sql, sql, &[]).await.unwrap();
+        client.session.sync(&mut client.sink).await.unwrap();
+        for key in ["1", "2", "3", "4"] {
+            let before = point_reads();
+            let alone = client.execute(sql, &[key]).await;
+            client.rows("BEGIN").await;
+            assert_eq!(alone, client.execute(sql, &[key]).await, "{sql} with {key}");
+            client.rows("ROLLBACK").await;
+            assert_eq!(point_reads() - before, u64::from(is_point_read), "{sql}");
+        }
+    }
+    assert_eq!(client.execute(queries[0].1, &["1"]).await, "1|x|10|t|new, SELECT 1");
+}
+
+/// Each `await` copies its future. With futures of 14 KB, these copies took a fifth of the time of a read by key.
+#[tokio::test]
+async fn the_futures_of_a_prepared_statement_are_small() {
+    let mut client = World::new().await.client().await;
+    let Client { session, sink, .. } = &mut client;
+    let bind = size_of_val(&session.bind("", "", &[], &[], &[]));
+    let describe = size_of_val(&session.describe_portal(""));
+    let execute = size_of_val(&session.execute("", 0, true, sink));
+    let sync = size_of_val(&session.sync(sink));
+    assert!(bind.max(describe).max(sync) < 1500 && execute < 4500, "{bind}, {describe}, {execute}, {sync}");
+}

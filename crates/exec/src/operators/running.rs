@@ -35,7 +35,7 @@ impl Running {
             self.root = None;
             self.reservation.clear();
             if self.query.writes {
-                crate::dml::foreign_keys::finish(cx).await?;
+                Box::pin(crate::dml::foreign_keys::finish(cx)).await?;
             }
         }
         Ok(out)
@@ -54,7 +54,7 @@ impl Running {
             cx.state.triggers.written = Some(Default::default());
         }
         for (name, cte) in query.ctes.iter().enumerate() {
-            super::cte::compute(cx, name, cte, &mut self.reservation).await?;
+            Box::pin(super::cte::compute(cx, name, cte, &mut self.reservation)).await?;
         }
         // Rows that data-modifying CTEs have changed do not count for the statement.
         cx.state.affected = 0;

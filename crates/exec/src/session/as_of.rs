@@ -138,7 +138,7 @@ impl Session {
                 Moment::Since(_) => Err(only_outside_block()),
             };
         }
-        self.begin_past(moment, &portal.prepared).await
+        Box::pin(self.begin_past(moment, &portal.prepared)).await
     }
 
     fn inconsistent(&self) -> Error {

@@ -18,6 +18,7 @@ use super::transaction::{Block, Tx};
 use crate::api::{Completion, Severity};
 use crate::dml::foreign_keys;
 use crate::error::is_retryable;
+use crate::hot_rows::Seen;
 use crate::operators::Cx;
 
 fn done(tag: &str) -> Result<Completion> {
@@ -230,28 +231,50 @@ impl Session {
     }
 
     async fn commit_inner(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
-        if self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty()) {
-            // No part of the commit has been sent yet, so a time limit may still stop it.
-            let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
-            let checked = guard(&cancel, deadline, self.check_deferred(true)).await;
-            if let Err(error) = checked {
-                return Err(self.with_conflict(error));
-            }
-        }
-        if let Err(error) = self.hold_cursors().await {
+        if (self.has_deferred()
+            || self.has_cursors_to_hold()
+            || self.shared.on_commit.load(Ordering::Relaxed))
+            && let Err(error) = Box::pin(self.before_commit()).await
+        {
             return Err(self.with_conflict(error));
         }
+        if !self.waits_out_commits()
+            && let Some(tx) = self.tx.take_if(|tx| tx.changes_nothing())
+        {
+            self.last = Some(tx.txn.id());
+            self.learn_from_commit(&tx.txn.seen, false);
+            tx.txn.commit_read_only();
+            return Ok(());
+        }
+        Box::pin(self.commit_tx()).await
+    }
+
+    fn has_deferred(&self) -> bool {
+        self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty())
+    }
+
+    /// Deferred checks, cursors WITH HOLD, and ON COMMIT of temporary tables.
+    async fn before_commit(&mut self) -> Result<()> {
+        if self.has_deferred() {
+            // No part of the commit has been sent yet, so a time limit may still stop it.
+            let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
+            guard(&cancel, deadline, Box::pin(self.check_deferred(true))).await?;
+        }
+        self.hold_cursors().await?;
         // A transaction AS OF SYSTEM TIME has written nothing.
         let present = self.tx.as_ref().is_some_and(|tx| !tx.in_past);
         if present && self.shared.on_commit.load(Ordering::Relaxed) {
-            let done = match self.ddl_context(&Statement::Nothing(""), Arc::from([])).await {
-                Ok(mut ddl) => ddl.on_commit().await,
-                Err(error) => Err(error),
-            };
-            if let Err(error) = done {
-                return Err(self.with_conflict(error));
-            }
+            self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
         }
+        Ok(())
+    }
+
+    fn learn_from_commit(&self, seen: &Seen, wrote: bool) {
+        self.node.hot_rows.ended(seen, wrote);
+        self.node.rmw_prediction.learn_from(seen);
+    }
+
+    async fn commit_tx(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
         match self.tx.take() {
             Some(mut tx) => {
                 let first_attempt = tx.txn.first_attempt();
@@ -259,8 +282,7 @@ impl Session {
                 let (seen, wrote) = (std::mem::take(&mut tx.txn.seen), tx.txn.has_writes());
                 match tx.commit(&self.node).await {
                     Ok(at) => {
-                        self.node.hot_rows.ended(&seen, wrote);
-                        self.node.rmw_prediction.learn_from(&seen);
+                        self.learn_from_commit(&seen, wrote);
                         if self.waits_out_commits() {
                             self.node.coordinator.wait_out(at).await;
                         }
@@ -315,7 +337,7 @@ impl Session {
         if self.block != Block::Implicit {
             return Ok(());
         }
-        self.observed_commit().await
+        Box::pin(self.observed_commit()).await
     }
 
     /// Handles an error outside of a statement: a message that could not be parsed, a COPY that the client ended with

@@ -149,6 +149,7 @@ impl Session {
             savepoints = tx.savepoints.len();
         }
         let bound = Bound {
+            point_read: Default::default(),
             versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,
             objects: Default::default(),
@@ -347,6 +348,11 @@ impl Session {
             Some(tx) => tx.txn.begin_statement(),
             None => Ok(()),
         }
+    }
+
+    /// Whether COMMIT has to produce the rows of a cursor.
+    pub(super) fn has_cursors_to_hold(&self) -> bool {
+        self.portals.values().any(|portal| portal.hold == Hold::AtCommit)
     }
 
     /// At the end of the transaction: only held cursors stay.

@@ -29,6 +29,7 @@ mod nested;
 mod observe;
 mod output;
 mod plan;
+mod point_read;
 mod portal;
 mod portal_rows;
 mod privileges;
@@ -387,7 +388,7 @@ impl Session {
                 // Parameters have the types that Parse has found; the plan is checked at Execute.
                 let bound = match prepared.last_bound().filter(|_| parsed.kind() != StatementKind::Fetch) {
                     Some(bound) => bound,
-                    None => self.describe_prepared(&prepared).await?,
+                    None => Box::pin(self.describe_prepared(&prepared)).await?,
                 };
                 if params.len() != bound.params.len() {
                     return Err(Error::new(

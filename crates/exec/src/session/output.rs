@@ -22,10 +22,10 @@ pub(crate) struct Output<'s, S> {
     /// Whether to send a description of the columns.
     describe: bool,
     described: bool,
-    fields: Arc<Vec<Field>>,
+    /// The columns and the settings for their text, once they are known.
+    columns: Option<(Arc<Vec<Field>>, Arc<FormatSettings>)>,
     types: Vec<ColumnType>,
     formats: Vec<Format>,
-    settings: Arc<FormatSettings>,
     /// The catalog for the names of objects (regclass …), if there are such columns.
     objects: Option<SessionCatalog>,
     held: Vec<Batch>,
@@ -40,10 +40,9 @@ impl<'s, S: Sink> Output<'s, S> {
             sink,
             describe,
             described: false,
-            fields: Arc::default(),
+            columns: None,
             types: Vec::new(),
             formats: Vec::new(),
-            settings: Arc::new(FormatSettings::default()),
             objects: None,
             held: Vec::new(),
             held_bytes: 0,
@@ -58,10 +57,9 @@ impl<'s, S: Sink> Output<'s, S> {
         formats: Vec<Format>,
         settings: &Arc<FormatSettings>,
     ) {
-        self.fields = fields.clone();
+        self.columns = Some((fields.clone(), settings.clone()));
         self.types = fields.iter().map(|field| field.ty).collect();
         self.formats = formats;
-        self.settings = settings.clone();
         self.described = !self.describe;
     }
 
@@ -103,30 +101,40 @@ impl<'s, S: Sink> Output<'s, S> {
 
     /// Adds rows. If `may_send`, sends them once much has been collected.
     pub async fn push(&mut self, batch: Batch, may_send: bool) -> Result<()> {
-        let batch = match &self.objects {
-            Some(catalog) => self.named(catalog, &batch),
-            None => batch,
-        };
-        self.held_bytes += batch_bytes(&batch);
-        self.held.push(batch);
+        self.hold(batch);
         if may_send && self.held_bytes > HELD_BYTES_MAX {
             self.flush().await?;
         }
         Ok(())
     }
 
+    /// Adds rows, and sends nothing.
+    pub fn hold(&mut self, batch: Batch) {
+        let batch = match &self.objects {
+            Some(catalog) => self.named(catalog, &batch),
+            None => batch,
+        };
+        self.held_bytes += batch_bytes(&batch);
+        self.held.push(batch);
+    }
+
     /// Sends the collected results.
     pub async fn flush(&mut self) -> Result<()> {
         if !self.described {
             self.described = true;
-            self.sink.fields_in(&self.fields, &self.formats).await.map_err(client_gone)?;
+            let fields = self.columns.as_ref().map_or(&[][..], |(fields, _)| fields);
+            self.sink.fields_in(fields, &self.formats).await.map_err(client_gone)?;
         }
+        if self.held.is_empty() {
+            return Ok(());
+        }
+        let settings = self.columns.as_ref().map_or_else(Arc::default, |(_, settings)| settings.clone());
         // A slow client keeps the values, their text, and the buffer of its connection.
         let bytes = std::mem::take(&mut self.held_bytes);
         let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES);
         let _sending = memory.map(|memory| memory.reserve(bytes * 3)).transpose().map_err(out_of_memory)?;
         for batch in std::mem::take(&mut self.held) {
-            self.sink.rows(&batch, &self.types, &self.formats, &self.settings).await.map_err(client_gone)?;
+            self.sink.rows(&batch, &self.types, &self.formats, &settings).await.map_err(client_gone)?;
         }
         Ok(())
     }

@@ -19,7 +19,6 @@ use super::portal::{Bound, BoundVersions, Portal, Prepared};
 use super::transaction::Block;
 use super::{Session, privileges};
 use crate::api::Field;
-use crate::audit::Objects;
 
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
@@ -35,9 +34,13 @@ impl Session {
     /// that is known.
     pub(super) async fn bind_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
         let has_snapshot = self.suspended.is_some() || !prepared.reads_past();
-        if has_snapshot {
-            return self.bind_here(prepared).await;
+        match has_snapshot {
+            true => self.bind_here(prepared).await,
+            false => Box::pin(self.bind_in_past(prepared)).await,
         }
+    }
+
+    async fn bind_in_past(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
         let bound = match self.enter_past_to_bind(prepared).await {
             Ok(()) => self.bind_here(prepared).await,
             Err(error) => Err(error),
@@ -58,7 +61,7 @@ impl Session {
             self.enter_block();
             self.ensure_tx_for(parsed.kind()).await?;
         }
-        let mut versions = self.versions();
+        let versions = self.versions();
         // The columns of FETCH depend on its cursor.
         if versions.local == 0
             && parsed.kind() != StatementKind::Fetch
@@ -66,6 +69,16 @@ impl Session {
         {
             return Ok(bound);
         }
+        Box::pin(self.bind_anew(prepared, parsed, versions)).await
+    }
+
+    /// Binds a prepared statement, and keeps the result.
+    async fn bind_anew(
+        &mut self,
+        prepared: &Prepared,
+        parsed: &sql::Parsed,
+        mut versions: BoundVersions,
+    ) -> Result<Arc<Bound>> {
         let _span = trace::span(Kind::Plan);
         let hints = self.hints(prepared)?;
         let mut bound = self.bind_with(parsed, &hints, versions, None).await;
@@ -253,7 +266,8 @@ impl Session {
             Statement::Query(query) => (None, Some(Arc::new(*query))),
             statement => (Some(statement), None),
         };
-        Ok(Bound { versions, statement, query, params, fields, denied: None, objects: Objects::default() })
+        let (objects, point_read) = Default::default();
+        Ok(Bound { versions, statement, query, params, fields, denied: None, objects, point_read })
     }
 
     /// EXECUTE: replaces the portal's statement by the prepared one.

@@ -11,6 +11,7 @@ use sql::statement::CopyWhat;
 use sql::{Parsed, Statement, StatementKind};
 use txn::StatementMark;
 
+use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
 use super::transaction::Tx;
 use crate::api::{Field, Format};
@@ -124,6 +125,8 @@ pub(super) struct Bound {
     pub denied: Option<Error>,
     /// What it uses, for the audit log.
     pub objects: Objects,
+    /// The same query without operators, if that is possible. It is made when the query first runs.
+    pub point_read: OnceLock<Option<PointRead>>,
 }
 
 impl Bound {

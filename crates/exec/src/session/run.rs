@@ -1,8 +1,13 @@
 //! Executes one statement: binds it, runs it, commits an implicit transaction, and sends the results. After a conflict
 //! the transaction is retried ([`super::replay`]).
+//!
+//! Each `await` copies its future, and a future is as large as the largest one that it awaits. So steps that most
+//! statements skip are boxed, here and in all code on their path.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use base::{Timestamp, trace};
 use catalog::SessionCatalog;
@@ -10,6 +15,7 @@ use catalog::access::Rights;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use proto::FOLLOWER_READ_LAG;
+use sql::plan::Query;
 use sql::{Statement, StatementKind};
 use tokio::time::Instant;
 
@@ -22,6 +28,7 @@ use super::{Calls, Session, StatementSession, TxHandle};
 use crate::api::{Completion, Format, Sink};
 use crate::cancel::CancelHandle;
 use crate::error::{client_gone, is_retryable};
+use crate::hot_rows::Guard;
 use crate::operators::{Cx, Running, StatementState};
 use crate::time::to_postgres;
 
@@ -42,6 +49,14 @@ pub(crate) async fn guard<T>(
     deadline: Option<Instant>,
     work: impl Future<Output = Result<T>>,
 ) -> Result<T> {
+    let mut work = pin!(work);
+    if deadline.is_none() && !cancel.has_deadline() {
+        // Most work ends without waiting, and then nothing has to be watched.
+        cancel.check()?;
+        if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx))).await {
+            return done;
+        }
+    }
     let timeout = async {
         match deadline {
             Some(deadline) => tokio::time::sleep_until(deadline).await,
@@ -79,7 +94,7 @@ impl Session {
         let counting = self.count_begin(portal, before);
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let context = self.observer.context();
-        let result = trace::scope(context, self.execute_with_retries(portal, run, &mut recorder)).await;
+        let result = trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))).await;
         let result = result.map_err(|error| self.explained(error));
         if !matches!(result, Ok(Completion::CopyIn)) {
             self.shared.cancel.end();
@@ -130,7 +145,7 @@ impl Session {
         self.enter_block();
         let deadline = self.statement_deadline();
         if kind == StatementKind::Execute && matches!(portal.progress, Progress::New) {
-            self.resolve_execute(portal).await?;
+            Box::pin(self.resolve_execute(portal)).await?;
             let Some(parsed) = &portal.prepared.parsed else { return Ok(Completion::Empty) };
             kind = parsed.kind();
             self.check_allowed(kind)?;
@@ -189,10 +204,10 @@ impl Session {
         let cancel = self.shared.cancel.clone();
         // A one-row change that is a transaction of its own runs at the leaseholder. Once it is sent, it cannot be
         // cancelled.
-        if run.commit && self.block == Block::Implicit && self.tx.as_ref().is_none_or(Tx::is_untouched) {
-            let pushed = guard(&cancel, deadline, self.push_down(portal, kind)).await;
+        if run.commit && self.may_push_down(portal, kind) {
+            let pushed = guard(&cancel, deadline, pin!(self.push_down(portal))).await;
             match pushed {
-                Ok(Some(pushed)) => match self.run_pushed(portal, pushed, output).await {
+                Ok(Some(pushed)) => match Box::pin(self.run_pushed(portal, pushed, output)).await {
                     Err((error, _))
                         if super::single_row::must_run_at_gateway(&error)
                             && self.shared.advisory.rewind() => {}
@@ -206,7 +221,7 @@ impl Session {
                 Err(error) => return Err(self.with_conflict(error)),
             }
         }
-        let done = guard(&cancel, deadline, self.start_portal(portal, kind, run, output)).await;
+        let done = guard(&cancel, deadline, pin!(self.start_portal(portal, kind, run, output))).await;
         self.leave_past(Some(&mut *portal));
         let completion = match done {
             Ok(completion) => completion,
@@ -246,7 +261,7 @@ impl Session {
                 return Ok(completion);
             }
         }
-        self.stream(portal, run, output).await
+        Box::pin(self.stream(portal, run, output)).await
     }
 
     /// Starts a portal. Returns the completion of a statement that has ended; otherwise the portal has rows now.
@@ -264,7 +279,9 @@ impl Session {
                     Some(mark) => tx.txn.resume_statement(mark),
                     None => tx.txn.begin_statement()?,
                 }
-                tx.follow_catalog().await?;
+                if tx.has_moved() {
+                    Box::pin(tx.follow_catalog()).await?;
+                }
             }
         }
         let told = !run.describe && portal.prepared.reads_past();
@@ -301,11 +318,32 @@ impl Session {
             })?;
             return Ok((!matches!(portal.progress, Progress::Open(_))).then_some(completion));
         };
-        let mut state = self.statement_state(portal.params.clone())?;
         if let Some(tx) = &mut self.tx {
             tx.add_plan_reads(&query);
+            if tx.in_past {
+                Box::pin(self.check_rows_are_kept(&query)).await?;
+            }
         }
-        self.check_rows_are_kept(&query).await?;
+        let is_alone = run.commit && run.max_rows == 0 && self.autocommit;
+        if is_alone
+            && self.guard() == Guard::Nothing
+            && let Some(read) = self.point_read(&bound)
+        {
+            return self.run_point_read(read, &bound, portal, output).await.map(Some);
+        }
+        Box::pin(self.open_query(portal, kind, bound, query, output)).await
+    }
+
+    /// Builds the operators of a query. One that writes runs to its end.
+    async fn open_query<S: Sink>(
+        &mut self,
+        portal: &mut Portal,
+        kind: StatementKind,
+        bound: Arc<Bound>,
+        query: Arc<Query>,
+        output: &mut Output<'_, S>,
+    ) -> Result<Option<Completion>> {
+        let mut state = self.statement_state(portal.params.clone())?;
         self.pass_cursors(&query, portal, &state);
         let mut running = Running::new(query.clone(), &state.memory);
         let tag = Tag::Counted(kind.command_tag());
@@ -400,14 +438,25 @@ impl Session {
                 (None, Some(shown)) => ReadsAt::Shown(shown),
                 (None, None) => ReadsAt::Now,
             };
-            if self.read_at.is_some() {
-                self.follow_privileges().await;
+            if moment == ReadsAt::Now {
+                self.tx = Tx::begin_at_once(&self.node.catalog, &self.memory, first);
             }
-            let mut tx = Tx::begin(&self.node.catalog, &self.memory, first, moment).await?;
-            self.shared.set_txn(tx.txn.id());
-            tx.txn.follow(self.last.take());
-            self.tx = Some(tx);
+            if self.tx.is_none() {
+                Box::pin(self.begin_tx(first, moment)).await?;
+            }
+            if let Some(tx) = &mut self.tx {
+                self.shared.set_txn(tx.txn.id());
+                tx.txn.follow(self.last.take());
+            }
         }
+        Ok(())
+    }
+
+    async fn begin_tx(&mut self, first: Option<txn::FirstAttempt>, moment: ReadsAt) -> Result<()> {
+        if self.read_at.is_some() {
+            self.follow_privileges().await;
+        }
+        self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, first, moment).await?);
         Ok(())
     }
 

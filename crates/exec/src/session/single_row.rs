@@ -16,6 +16,7 @@ use txn::UpdateOptions;
 use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
+use super::transaction::{Block, Tx};
 use crate::api::{Completion, Sink};
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
@@ -59,20 +60,19 @@ fn one_row(plan: &Plan, table: &TableDescriptor) -> Option<(Vec<Expr>, Option<Ex
 }
 
 impl Session {
+    /// Whether the state of the session lets a statement that commits be pushed down.
+    pub(super) fn may_push_down(&self, portal: &Portal, kind: StatementKind) -> bool {
+        matches!(kind, StatementKind::Insert | StatementKind::Update | StatementKind::Delete)
+            && matches!(portal.progress, Progress::New)
+            && self.block == Block::Implicit
+            && self.tx.as_ref().is_none_or(Tx::is_untouched)
+            && !self.read_only
+            && self.read_at.is_none()
+            && !self.waits_out_commits()
+    }
+
     /// Converts the statement to a change of one row, if it can be pushed down.
-    pub(super) async fn push_down(
-        &mut self,
-        portal: &mut Portal,
-        kind: StatementKind,
-    ) -> Result<Option<SingleRow>> {
-        if !matches!(kind, StatementKind::Insert | StatementKind::Update | StatementKind::Delete)
-            || !matches!(portal.progress, Progress::New)
-            || self.read_only
-            || self.read_at.is_some()
-            || self.waits_out_commits()
-        {
-            return Ok(None);
-        }
+    pub(super) async fn push_down(&mut self, portal: &mut Portal) -> Result<Option<SingleRow>> {
         self.ensure_tx().await?;
         let bound = self.bind_prepared(&portal.prepared).await?;
         let Some(query) = bound.query.clone() else { return Ok(None) };
@@ -100,7 +100,7 @@ impl Session {
                 delete(table, &eq, filter, returning, &cx)?
             }
             PlanKind::Insert { table, input, row, on_conflict, checks, returning } => {
-                insert(table, input, row, on_conflict.as_ref(), checks, returning, &mut cx).await?
+                Box::pin(insert(table, input, row, on_conflict.as_ref(), checks, returning, &mut cx)).await?
             }
             _ => None,
         };
@@ -156,7 +156,7 @@ impl Session {
         if let Some(row) = answer.row
             && row.width() > 0
         {
-            output.push(row, false).await.map_err(|error| (error, None))?;
+            output.hold(row);
         }
         portal.progress = Progress::Done;
         Ok(Completion::Done(format!("{} {affected}", kind.command_tag())))

@@ -133,6 +133,20 @@ impl Tx {
         Ok(Tx::new(txn, catalog, stored, read_at.is_some()))
     }
 
+    /// [`Tx::begin`] for the present, if that needs no waiting: this node knows that its catalog is the newest.
+    pub fn begin_at_once(
+        stored: &Arc<StoredCatalog>,
+        memory: &base::memory::Account,
+        first: Option<FirstAttempt>,
+    ) -> Option<Tx> {
+        let options =
+            TxnOptions { first_attempt: first, memory: Some(memory.clone()), ..TxnOptions::default() };
+        let mut txn = Txn::new(stored.coordinator().begin(options).ok()?);
+        txn.begin_statement().ok()?;
+        let catalog = stored.known_at(txn.read_ts())?;
+        Some(Tx::new(txn, catalog, stored, false))
+    }
+
     /// A transaction that is never used: it takes the place of this one while that is lent to a routine.
     pub fn vacant(&self) -> Result<Tx> {
         let txn = self.stored.coordinator().begin(TxnOptions::default()).map_err(|error| from_txn(&error))?;
@@ -186,12 +200,17 @@ impl Tx {
         self.changed.len() > self.private.len()
     }
 
+    /// Whether the snapshot has moved since the catalog was read.
+    pub fn has_moved(&self) -> bool {
+        self.catalog_ts != self.txn.read_ts()
+    }
+
     /// Before a statement is bound: if the snapshot has moved since the catalog was read, loads the catalog again.
     /// Descriptors that earlier statements used are in the read set and have not changed; others may have. If this
     /// transaction has executed DDL, a change by another transaction is a conflict, here and at the commit
     /// ([`stored_catalog::publish`]). Temporary objects cannot conflict, and are copied to the new catalog.
     pub async fn follow_catalog(&mut self) -> Result<()> {
-        while self.catalog_ts != self.txn.read_ts() {
+        while self.has_moved() {
             let (as_of, changing) = (self.txn.read_ts(), self.has_ddl());
             let catalog = self.stored.at(&mut self.txn, changing).await?;
             if catalog.version != self.base_version {
@@ -446,6 +465,14 @@ impl Tx {
             }
         }
         Ok(())
+    }
+
+    /// Whether COMMIT has nothing to write or to send.
+    pub fn changes_nothing(&self) -> bool {
+        !self.txn.has_writes()
+            && !self.has_ddl()
+            && self.discarded.is_empty()
+            && self.notifications.is_empty()
     }
 
     /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or the read timestamp if

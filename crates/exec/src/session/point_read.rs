@@ -1,0 +1,119 @@
+//! [`PointRead`]: a query for the columns of one row by its primary key. It runs without operators.
+//!
+//! Only as a transaction of its own, which takes no locks and needs no place in a queue. The read itself is that of any
+//! other query, with the same snapshot, uncertainty interval and read set.
+
+use std::sync::Arc;
+
+use catalog::TableLayout;
+use datum::function::Volatility;
+use datum::row::Decoder;
+use datum::{Batch, Datum, EvalContext, Expr, Result};
+use sql::plan::{KeyBounds, PlanKind, Query, Scan};
+
+use super::Session;
+use super::output::Output;
+use super::portal::{Bound, Portal};
+use crate::api::{Completion, Sink};
+use crate::kv::Txn;
+
+/// See the module.
+pub(super) struct PointRead {
+    layout: Arc<TableLayout>,
+    key: [KeyBounds; 1],
+    filter: Option<Expr>,
+    /// Decodes the columns of `filter` and `output`.
+    decoder: Decoder,
+    output: Vec<usize>,
+}
+
+/// Whether an expression needs nothing but its row and the parameters.
+fn needs_no_session(expr: &Expr) -> bool {
+    expr.volatility() == Volatility::Immutable && !expr.calls_routine()
+}
+
+/// The scan of a query that does nothing else, and finds at most one row.
+fn only_scan(query: &Query) -> Option<&Scan> {
+    let is_positive = |limit: &Expr| matches!(limit, Expr::Const(rows, _) if rows.as_i64() > Some(0));
+    let plan = match &query.root.kind {
+        PlanKind::Limit { input, limit: Some(limit), offset: None, with_ties: None }
+            if is_positive(limit) =>
+        {
+            input
+        }
+        _ => &query.root,
+    };
+    let PlanKind::Scan(scan) = &plan.kind else { return None };
+    let ([bound], primary) = (scan.bounds.as_slice(), scan.table.indexes.first()?) else { return None };
+    let is_point = scan.index == primary.id && bound.eq.len() == primary.keys.len() && bound.any.is_none();
+    let is_plain = !query.writes && query.ctes.is_empty() && query.registers == 0 && !scan.skips_locked;
+    let is_simple =
+        scan.limit.iter().all(is_positive) && bound.eq.iter().chain(&scan.filter).all(needs_no_session);
+    (is_point && is_plain && is_simple && !scan.table.is_unpopulated()).then_some(scan)
+}
+
+impl PointRead {
+    fn new(scan: &Scan, layout: Arc<TableLayout>) -> Option<PointRead> {
+        let bound = scan.bounds.first().filter(|bound| bound.eq.len() == layout.primary.key.len())?;
+        let mut needed = vec![false; scan.table.columns.len()];
+        let filtered = scan.filter.iter().flat_map(Expr::columns).map(|column| column as usize);
+        for column in scan.output.iter().copied().chain(filtered) {
+            *needed.get_mut(column)? = true;
+        }
+        Some(PointRead {
+            key: [bound.clone()],
+            filter: scan.filter.clone(),
+            decoder: layout.primary.decoder(Some(&needed)),
+            output: scan.output.clone(),
+            layout,
+        })
+    }
+
+    /// The row, if there is one.
+    async fn read(&self, params: &[Datum], txn: &mut Txn) -> Result<Option<Batch>> {
+        let eval = || EvalContext { params, ..EvalContext::none() };
+        // A NULL gives no key.
+        let keys = crate::bounds::points(&self.layout.primary, &self.key, &eval())?.unwrap_or_default();
+        let values = txn.get(&keys, None).await?;
+        let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };
+        let mut row = Vec::with_capacity(self.layout.table.columns.len());
+        self.decoder.decode(key.as_bytes(), value, &mut row)?;
+        if let Some(filter) = &self.filter
+            && !filter.eval_bool(&row, &eval())?
+        {
+            return Ok(None);
+        }
+        let mut batch = Batch::with_capacity(self.output.len(), 1);
+        batch.push(self.output.iter().map(|column| row[*column].clone()));
+        Ok(Some(batch))
+    }
+}
+
+impl Session {
+    /// The statement as a point read, if it is one.
+    pub(super) fn point_read<'b>(&mut self, bound: &'b Bound) -> Option<&'b PointRead> {
+        let made = bound.point_read.get_or_init(|| {
+            let scan = only_scan(bound.query.as_ref()?).filter(|scan| scan.output.len() == bound.width())?;
+            let catalog = self.session_catalog();
+            // The operators report the same error.
+            PointRead::new(scan, self.node.layouts.get(&scan.table, &catalog).ok()?)
+        });
+        made.as_ref()
+    }
+
+    /// Runs a point read to its end.
+    pub(super) async fn run_point_read<S: Sink>(
+        &mut self,
+        read: &PointRead,
+        bound: &Bound,
+        portal: &mut Portal,
+        output: &mut Output<'_, S>,
+    ) -> Result<Completion> {
+        self.node.counters.point_reads.inc();
+        let row = read.read(&portal.params, &mut self.parts()?.0.txn).await?;
+        self.describe_output(bound, portal.formats(bound.width()), output);
+        let Some(row) = row else { return Ok(Completion::Done("SELECT 0".to_owned())) };
+        output.hold(row);
+        Ok(Completion::Done("SELECT 1".to_owned()))
+    }
+}
