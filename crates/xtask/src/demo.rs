@@ -19,7 +19,8 @@ pub fn build() -> Result<PathBuf> {
     build_as("release")
 }
 
-fn build_as(profile: &str) -> Result<PathBuf> {
+/// Builds the binary with this profile; its path.
+pub fn build_as(profile: &str) -> Result<PathBuf> {
     setup::build_tools()?;
     run_command(rocksdb::cargo_with_rocksdb()?.args([
         "build",

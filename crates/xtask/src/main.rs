@@ -3,6 +3,7 @@
 //! Everything that a command needs and the machine lacks is installed first (by apt where this is root or has sudo;
 //! otherwise the command says what to install and stops).
 
+mod bench;
 mod chaos;
 mod demo;
 mod fuzz;
@@ -41,6 +42,8 @@ cargo xtask COMMAND
                 one of them in detail
   chaos [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
+  bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
+                throughput and CPU time beside PostgreSQL; --help lists the workloads and options
   upgrade-test BINARY
                 upgrade three real nodes under load, one by one, from an older BINARY to this version
   build         build the release binary, which takes longer and runs faster
@@ -62,6 +65,7 @@ fn main() -> ExitCode {
         "golden" => golden::run(&rest),
         "fuzz" => fuzz::run(&rest),
         "sim" => sim::run(&rest),
+        "bench" => bench::run(&rest),
         "chaos" => chaos::run(&rest),
         "upgrade-test" => upgrade::run(&rest),
         "build" => demo::build().map(|path| println!("{}", path.display())),

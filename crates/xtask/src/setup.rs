@@ -29,15 +29,10 @@ pub fn build_tools() -> Result<()> {
     apt(&packages)
 }
 
-/// Debian packages for testing: psql and pg_dump, pgbench, a browser, and what the drivers run on.
+/// Debian packages for testing: PostgreSQL and its clients, a browser, and what the drivers run on.
 pub fn test_tools() -> Result<()> {
     let mut packages = script_packages();
-    if !has("psql") {
-        packages.push("postgresql-client");
-    }
-    if !has("pgbench") {
-        packages.push("postgresql-contrib");
-    }
+    packages.extend(postgres_packages());
     if !has("chromium") {
         packages.extend(["chromium", "fonts-dejavu-core"]);
     }
@@ -48,6 +43,11 @@ pub fn test_tools() -> Result<()> {
         packages.push("libpostgresql-jdbc-java");
     }
     apt(&packages)
+}
+
+/// Debian packages for benchmarks: Python, and PostgreSQL with its clients.
+pub fn bench_tools() -> Result<()> {
+    apt(&[python_packages(), postgres_packages()].concat())
 }
 
 /// Debian packages for Python and JavaScript.
@@ -75,13 +75,32 @@ pub fn promtool() -> Result<()> {
     Ok(std::fs::remove_dir_all(work)?)
 }
 
-fn script_packages() -> Vec<&'static str> {
+fn postgres_packages() -> Vec<&'static str> {
+    let mut packages = Vec::new();
+    if !has("psql") {
+        packages.push("postgresql-client");
+    }
+    // Debian does not put the server's programs on the PATH. Its package of the server has pgbench.
+    let mut versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
+    let server = has("initdb") || versions.any(|version| version.path().join("bin/initdb").is_file());
+    if !server || !has("pgbench") {
+        packages.push("postgresql");
+    }
+    packages
+}
+
+fn python_packages() -> Vec<&'static str> {
     let mut packages = Vec::new();
     // Debian has parts of what makes virtual environments in a package of its own.
     let venv = output(Command::new("python3").args(["-c", "import ensurepip, venv"]));
     if venv.is_err() {
         packages.extend(["python3", "python3-venv"]);
     }
+    packages
+}
+
+fn script_packages() -> Vec<&'static str> {
+    let mut packages = python_packages();
     if !has("npm") || !has("node") {
         packages.extend(["nodejs", "npm"]);
     }
