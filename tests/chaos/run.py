@@ -12,9 +12,10 @@ from typing import Any
 
 import psycopg
 
-from . import verdict
+from . import anomalies, elle, verdict
 from .cluster import Broken, Cluster
 from .faults import FAULTS, Fault
+from .lists import Lists
 from .load import Load
 
 # Seconds of processor time per second that an idle cluster's node may take.
@@ -37,7 +38,7 @@ class Usage(threading.Thread):
 
 def run(
     folder: str | pathlib.Path, binary: str, seed: int, seconds: float, names: list[str], patience: float = 1.0, every: float = 10,
-    nodes: int = 3, clients: int = 16, say: Callable[[str], object] = print, secure: bool = False,
+    nodes: int = 3, clients: int = 16, say: Callable[[str], object] = print, secure: bool = False, with_lists: bool = False,
 ) -> str:
     """Runs so long, and leaves everything in `folder`. `patience` multiplies the gaps that are wanted, `every` is
     the time from one fault to the next. The verdict."""
@@ -53,7 +54,10 @@ def run(
     tell(f"seed {seed}, faults {','.join(names)}, in {folder}")
     cluster = Cluster(folder, binary, nodes, secure)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
+    lists = Lists(load, seed, began) if with_lists else None
     try:
+        if lists:
+            lists.create()
         load.begin()
         usage.start()
         # Clients get going, and no fault is the measure for the others.
@@ -75,6 +79,7 @@ def run(
         findings += [f"not whole {took:.0f} s after the last fault: {what}" for what in missing]
         load.end()
         findings += look(cluster, load)
+        findings += lists.read_all() if lists else []
         findings += idle(cluster)
     except Broken as broken:
         done = time.monotonic()
@@ -85,6 +90,9 @@ def run(
         usage.stop.set()
         cluster.stop()
     findings += load.hangs + load.broken
+    if lists:
+        elle.write(folder / "history.edn", lists.history)
+        findings += anomalies.find(lists.history)
     findings += [f"node {node.number}: {line}" for node in cluster.nodes
                  for line in node.log.read_text(errors="replace").splitlines() if "panicked at" in line]
     gaps, rows = table(load, struck, began, done, patience)
@@ -95,11 +103,14 @@ def run(
         findings.append("rows have passed between the nodes in clear text")
     if not secure and nodes > 1 and good and not readable:
         findings.append("the proxy sees no rows even without TLS, so it cannot tell whether they are encrypted")
-    result = verdict.verdict(findings, good, any(not read.code for read in load.reads))
+    has_read = any(not read.code for read in load.reads) and (not lists or lists.proves_enough())
+    result = verdict.verdict(findings, good, has_read)
     for row in rows:
         tell(row)
     tell(f"{good} transactions acknowledged, {Counter(a.outcome for a in load.attempts)['unknown']} unknown, "
          f"{len(load.reads)} snapshots read")
+    if lists:
+        tell(f"on lists: {lists.count('ok')} transactions acknowledged, {lists.count('fail')} refused, {lists.count('info')} unknown")
     tell(f"{passed / 1e6:.1f} MB between the nodes, rows readable {readable} times")
     for node in cluster.nodes:
         mine = [sample for sample in usage.samples if sample[1] == node.number]

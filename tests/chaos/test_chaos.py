@@ -12,7 +12,8 @@ def test_nothing_is_lost(tmp_path):
 
 
 def test_a_loss_is_seen(tmp_path):
-    assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 1, ["forget"], patience=5, every=4) == "fail"
+    assert run(tmp_path, os.environ["HOLDFAST_BIN"], 1, 1, ["forget"], patience=5, every=4, with_lists=True) == "fail"
     report = (tmp_path / "report.txt").read_text()
     assert "acknowledged transactions are lost" in report
+    assert "acknowledged appends are missing" in report
     assert "rows readable 0 times" not in report
