@@ -194,12 +194,22 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
         })
     };
     let node = tokio::select! {
-        node = listening.start(rocks.engines(), identify) => node.map_err(|e| supervision.failed(anyhow!("{e}")))?,
+        node = listening.start(rocks.engines(), identify) => node,
         never = hint_at_pod_management() => never,
         // The start may wait for other nodes without limit, so it must be possible to stop it.
         _ = terminate.recv() => return Ok(()),
         _ = interrupt.recv() => return Ok(()),
     };
+    let release_volume = || {
+        if chosen.pod.is_some() {
+            // Kubernetes gives the same volume to the next pod of this name.
+            dir.lock().unwrap_or_else(PoisonError::into_inner).release();
+        }
+    };
+    if matches!(node, Err(server::StartError::Removed(_))) {
+        release_volume();
+    }
+    let node = node.map_err(|e| supervision.failed(anyhow!("{e}")))?;
     let mut versions = node.versions();
     let minimum = versions.borrow_and_update().minimum;
     note_version(&env, &dir, minimum).await;
@@ -242,9 +252,8 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
             return Err(supervision.failed(anyhow!("the node has failed: {why}")));
         }
     };
-    if chosen.pod.is_some() && node.left().now_or_never().is_some() {
-        // Kubernetes gives the same volume to the next pod of this name.
-        dir.lock().unwrap_or_else(PoisonError::into_inner).release();
+    if node.left().now_or_never().is_some() {
+        release_volume();
     }
     match is_damaged {
         true => tracing::info!("draining, to replace the damaged data engine"),

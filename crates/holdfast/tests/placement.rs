@@ -139,6 +139,8 @@ async fn a_cluster_grows_and_shrinks_while_it_serves() {
     wait_for(&client, "SHOW RANGES", |all| replicas(all) == BTreeMap::from([(1, 12), (2, 12), (3, 12)]))
         .await;
     assert_eq!(cluster.node_ls(0).lines().count(), 4, "{}", cluster.node_ls(0));
+    // With its old directory it waited for ever for the other nodes, which refused it.
+    cluster.restart_until_it_stops(3);
     bank.close(&client).await;
 }
 

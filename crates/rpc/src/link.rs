@@ -182,6 +182,9 @@ impl Link {
             // Repeated failures for the same reason are logged once.
             let refused = why.kind() == io::ErrorKind::PermissionDenied;
             let why = why.to_string();
+            if refused && why == crate::network::removal(shared.me.node) {
+                shared.removed.send_replace(true);
+            }
             if logged.as_ref() != Some(&why) {
                 if refused {
                     tracing::warn!(node = %self.node, %why, "the connection was refused");

@@ -108,6 +108,14 @@ pub struct Timing {
     pub dial_every: Duration,
 }
 
+/// The refusal for a node that has left the cluster. That node recognises it by its text, so the text must not change.
+pub(crate) fn removal(node: NodeId) -> String {
+    format!(
+        "node {} was removed from the cluster. To add this machine again, start it with an empty data directory",
+        node.0
+    )
+}
+
 impl Default for Timing {
     fn default() -> Timing {
         Timing {
@@ -147,6 +155,8 @@ pub(crate) struct Shared {
     pub traffic: Traffic,
     /// Why this node must stop.
     pub fault: watch::Sender<Option<String>>,
+    /// See [`Network::removed`].
+    pub removed: watch::Sender<bool>,
     /// See [`Network::set_back`].
     pub set_back: watch::Sender<bool>,
     /// See [`Network::quarantined`].
@@ -189,10 +199,7 @@ impl Shared {
             return Err(format!("node {} has restarted since then", hello.me.node.0));
         }
         if self.directory.is_removed(hello.me.node) {
-            return Err(format!(
-                "node {} was removed from the cluster. To add this machine again, start it with an empty data directory",
-                hello.me.node.0
-            ));
+            return Err(removal(hello.me.node));
         }
         self.learn(hello.directory);
         self.directory.met(hello.me.clone());
@@ -320,6 +327,7 @@ impl Network {
             timing: parts.timing,
             traffic: Traffic::default(),
             fault: watch::Sender::new(None),
+            removed: watch::Sender::new(false),
             set_back: watch::Sender::new(false),
             quarantined: watch::Sender::new(false),
             greeted: watch::Sender::default(),
@@ -514,6 +522,14 @@ impl Network {
     /// Becomes `Some`, with the reason, when this node must stop because its clock is wrong.
     pub fn fault(&self) -> watch::Receiver<Option<String>> {
         self.0.shared.fault.subscribe()
+    }
+
+    /// Resolves with the reason when another node refuses this one, because it has left the cluster. Only so does a node
+    /// learn it that was down or cut off at that time.
+    pub async fn removed(&self) -> String {
+        // `self` owns the sender, so this never fails.
+        drop(self.0.shared.removed.subscribe().wait_for(|removed| *removed).await);
+        removal(self.0.shared.me.node)
     }
 
     /// Becomes true if the data directory is an older copy: another node remembers a run of this node's process that this

@@ -67,6 +67,9 @@ pub enum StartError {
     /// The node has failed while it was starting.
     #[error("{0}")]
     Failed(String),
+    /// The node has left the cluster while it was not running.
+    #[error("{0}")]
+    Removed(String),
     /// The engine failed.
     #[error(transparent)]
     Storage(#[from] storage::Error),
@@ -174,13 +177,17 @@ impl Node {
         tokio::select! {
             // `self` owns the sender, so this never fails.
             _ = drain.wait_for(|drain| *drain) => {}
-            () = self.overview.left() => tracing::info!("this node was removed from the cluster"),
+            () = self.left() => tracing::info!("this node was removed from the cluster"),
         }
     }
 
     /// Resolves when the node has left the cluster.
     pub async fn left(&self) {
-        self.overview.left().await;
+        tokio::select! {
+            biased;
+            () = self.overview.left() => {}
+            _ = self.network.removed() => {}
+        }
     }
 
     /// Decommissions this node, or takes that back.

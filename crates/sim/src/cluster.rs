@@ -207,6 +207,7 @@ impl Cluster {
                         },
                     }
                 }
+                Err(server::StartError::Removed(_)) => End::Left,
                 Err(error) => End::Failed(error.to_string()),
             };
             *ended.borrow_mut() = Some(end);

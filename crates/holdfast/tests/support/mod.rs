@@ -271,6 +271,14 @@ impl Cluster {
         assert!(node.child.wait().expect("it ends").success());
     }
 
+    /// Starts a node that is not running, and waits until it has stopped by itself.
+    pub fn restart_until_it_stops(&mut self, node: usize) {
+        let node = self.spawn(node);
+        // Its output ends with the process.
+        let end = std::iter::repeat_with(|| node.ready.recv_timeout(START_MAX)).find_map(Result::err);
+        assert_eq!(end, Some(mpsc::RecvTimeoutError::Disconnected), "the node stops");
+    }
+
     /// Stops a node with `holdfast node drain`.
     pub fn drain_by_command(&mut self, node: usize) {
         self.command(node, "drain");

@@ -147,9 +147,17 @@ impl Listening {
             start.spawn("certificates", reloading);
         }
         let member = start.join_cluster(rpc_port, identify).await?;
-        let ranges = start.open_ranges(&member).await?;
-        let sql = start.start_sql(&member, &ranges).await?;
-        start.upgrade(&member).await;
+        let opening = async {
+            let ranges = start.open_ranges(&member).await?;
+            let sql = start.start_sql(&member, &ranges).await?;
+            start.upgrade(&member).await;
+            Ok::<_, StartError>((ranges, sql))
+        };
+        let (ranges, sql) = tokio::select! {
+            biased;
+            why = member.peers.network().removed() => return Err(StartError::Removed(why)),
+            opened = opening => opened?,
+        };
         Ok(start.serve(sql_port, rpc_addr, http_addr, member, ranges, sql))
     }
 }
