@@ -16,6 +16,7 @@ const ESCAPED_00: u8 = 0xff;
 const TERMINATOR: u8 = 0x01;
 
 /// Takes the first `n` bytes off `input`.
+#[inline]
 pub fn take<'a>(input: &mut &'a [u8], n: usize) -> Result<&'a [u8]> {
     let (head, tail) = input.split_at_checked(n).ok_or(DecodeError("too short"))?;
     *input = tail;
@@ -23,6 +24,7 @@ pub fn take<'a>(input: &mut &'a [u8], n: usize) -> Result<&'a [u8]> {
 }
 
 /// Takes the first byte off `input`.
+#[inline]
 pub fn take_u8(input: &mut &[u8]) -> Result<u8> {
     Ok(take(input, 1)?[0])
 }

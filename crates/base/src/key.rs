@@ -70,6 +70,7 @@ impl From<&[u8]> for Key {
 }
 
 impl std::borrow::Borrow<[u8]> for Key {
+    #[inline]
     fn borrow(&self) -> &[u8] {
         &self.0
     }

@@ -72,6 +72,7 @@ impl Timestamp {
     }
 
     /// The inverse of [`Timestamp::to_bytes`].
+    #[inline]
     pub fn from_bytes(bytes: [u8; Self::ENCODED_LEN]) -> Timestamp {
         let (wall, logical) = bytes.split_at(8);
         Timestamp {

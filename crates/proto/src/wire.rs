@@ -5,11 +5,14 @@
 //! an equal one. There is no checksum here, since the engines and the transport have their own.
 
 mod convert;
+mod intents;
 pub mod message;
 pub mod replication;
 pub mod rpc;
 
 use prost::Message;
+
+pub use intents::{IntentDecoder, IntentEncoder};
 
 /// The generated messages. Only conversions use them.
 pub mod pb {

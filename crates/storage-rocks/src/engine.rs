@@ -80,6 +80,11 @@ impl Shared {
     }
 }
 
+/// By default RocksDB counts each comparison and each step of this thread. Nothing reads these counters.
+pub(crate) fn stop_counting() {
+    rocksdb::perf::set_perf_stats(rocksdb::perf::PerfStatsLevel::Disable);
+}
+
 impl RocksEngine {
     pub(crate) fn new(
         db: DB,
@@ -120,15 +125,21 @@ impl RocksEngine {
 
     fn write_unchecked(&self, batch: &WriteBatch) -> Result<()> {
         let shared = &*self.shared;
+        stop_counting();
         // RocksDB's encoding of an operation is at most a few bytes longer than that of [`WriteBatch`].
         let mut out = rocksdb::WriteBatch::with_capacity_bytes(batch.byte_len() + 8 * batch.len() + 16);
+        let mut families = [None; Space::ALL.len()];
+        let mut family = |space: Space| -> Result<&ColumnFamily> {
+            match &mut families[space as usize] {
+                Some(family) => Ok(*family),
+                unknown => Ok(*unknown.insert(shared.column_family(space)?)),
+            }
+        };
         for op in batch.iter() {
             match op {
-                Op::Put { space, key, value } => out.put_cf(shared.column_family(space)?, key, value),
-                Op::Delete { space, key } => out.delete_cf(shared.column_family(space)?, key),
-                Op::DeleteRange { space, start, end } => {
-                    out.delete_range_cf(shared.column_family(space)?, start, end);
-                }
+                Op::Put { space, key, value } => out.put_cf(family(space)?, key, value),
+                Op::Delete { space, key } => out.delete_cf(family(space)?, key),
+                Op::DeleteRange { space, start, end } => out.delete_range_cf(family(space)?, start, end),
             }
         }
         let mut options = WriteOptions::default();

@@ -113,6 +113,11 @@ impl WriteBatch {
         self.repr.len()
     }
 
+    /// Makes room for this many more bytes.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.repr.reserve(bytes);
+    }
+
     /// Removes all operations, and keeps the memory.
     pub fn clear(&mut self) {
         self.repr.truncate(1);

@@ -2,6 +2,7 @@
 //!
 //! A check panics if it fails. Random checks print their seed.
 
+mod bulk;
 mod durability;
 mod entries;
 mod model;
@@ -52,6 +53,7 @@ pub fn run(harness: &mut dyn Harness, seeds: std::ops::Range<u64>) {
             versions::resolving_is_exact(harness, &Rng::new(seed));
             versions::a_decided_intent_reads_as_if_resolved(harness, &Rng::new(seed));
             versions::old_intents_are_found(harness, &Rng::new(seed));
+            bulk::bulk_writes_equal_single_ones(harness, &Rng::new(seed));
         }
     }
 }

@@ -210,4 +210,9 @@ pub trait Cursor: Send {
     fn key(&self) -> &[u8];
     /// The value of the entry.
     fn value(&self) -> &[u8];
+
+    /// [`Cursor::next`], then the key and the value. Scans save two dynamic calls for each entry.
+    fn next_entry(&mut self) -> Result<Option<(&[u8], &[u8])>> {
+        Ok(if self.next()? { Some((self.key(), self.value())) } else { None })
+    }
 }

@@ -29,6 +29,9 @@ use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, user_key_prefix};
 
 /// Heads with more bytes than this are not cached: copying them costs as much as finding them.
 const HEAD_BYTES_MAX: usize = 1024;
+/// A batch with this many operations counts as the removal of a span, which drops all heads. That costs less than two
+/// visits to a slot for each key.
+const BULK_OPS: usize = 4096;
 
 /// See the module.
 #[derive(Clone)]
@@ -122,9 +125,16 @@ struct Writing<'a> {
     applied: bool,
 }
 
+/// The operations of a batch, as far as the cache is concerned.
+fn effects(batch: &WriteBatch) -> impl Iterator<Item = Op<'_>> {
+    let is_bulk = batch.len() >= BULK_OPS;
+    let everything = is_bulk.then_some(Op::DeleteRange { space: Space::Mvcc, start: &[], end: &[] });
+    everything.into_iter().chain(batch.iter().take(if is_bulk { 0 } else { BULK_OPS }))
+}
+
 impl<'a> Writing<'a> {
     fn begin(table: &'a Table, batch: &'a WriteBatch) -> Writing<'a> {
-        for op in batch.iter() {
+        for op in effects(batch) {
             match op {
                 Op::Put { space: Space::Mvcc, key, .. } | Op::Delete { space: Space::Mvcc, key } => {
                     let mut slot = table.slot(user_key_prefix(key)).lock();
@@ -164,7 +174,7 @@ impl Drop for Writing<'_> {
     fn drop(&mut self) {
         let table = self.table;
         let number = table.written.fetch_add(1, Ordering::SeqCst) + 1;
-        for op in self.batch.iter() {
+        for op in effects(self.batch) {
             match op {
                 Op::Put { space: Space::Mvcc, key, .. } | Op::Delete { space: Space::Mvcc, key } => {
                     let prefix = user_key_prefix(key);

@@ -113,7 +113,7 @@ pub fn mvcc_prefix(key: &[u8]) -> Vec<u8> {
 
 /// The suffix of a version. Later timestamps come first.
 pub fn version_suffix(ts: Timestamp) -> [u8; SUFFIX_LEN] {
-    ts.to_bytes().map(|b| !b)
+    Timestamp::new(!ts.wall, !ts.logical).to_bytes()
 }
 
 /// The key of a version.
@@ -152,7 +152,8 @@ pub fn read_suffix(suffix: &[u8; SUFFIX_LEN]) -> Suffix {
     if *suffix == INTENT_SUFFIX {
         return Suffix::Intent;
     }
-    Suffix::Version(Timestamp::from_bytes(suffix.map(|b| !b)))
+    let inverted = Timestamp::from_bytes(*suffix);
+    Suffix::Version(Timestamp::new(!inverted.wall, !inverted.logical))
 }
 
 /// Decodes the user key from a prefix, and appends it to `out`.
@@ -288,6 +289,12 @@ pub fn merge_outcome_key(anchor: &[u8], right: RangeId, begun: Timestamp) -> Vec
 /// The key of the mark that says that a key has an intent.
 pub fn intent_mark_key(key: &[u8]) -> Vec<u8> {
     user_key(&[INTENT_MARK], key, 0)
+}
+
+/// Appends [`intent_mark_key`].
+pub fn put_intent_mark_key(out: &mut Vec<u8>, key: &[u8]) {
+    out.push(INTENT_MARK);
+    put_user_key(out, key);
 }
 
 /// The span in [`Space::Local`](crate::Space::Local) of the records with an anchor in `span`.

@@ -18,6 +18,7 @@
 //! Readers use one [`Snapshot`](crate::Snapshot) and decide nothing. An intent or an uncertain version that blocks
 //! the read is returned as a [`ReadError`]. Intents with a known decision ([`Decided`]) do not block.
 
+pub mod bulk;
 mod decided;
 mod gc;
 mod intent_index;

@@ -1,8 +1,8 @@
-//! [`middle_key`]: where to divide a span so that both parts have about the same size.
+//! Where to divide a span into parts of about the same size: [`middle_key`] for splits, [`divide`] for parallel scans.
 
 use base::{Key, Span};
 
-use crate::engine::{CursorOptions, Engine, Space};
+use crate::engine::{CursorOptions, Engine, Snapshot, Space};
 use crate::error::Result;
 use crate::keys;
 
@@ -43,6 +43,55 @@ pub fn middle_key(engine: &dyn Engine, span: &Span) -> Result<Option<Key>> {
         }
     }
     Ok(None)
+}
+
+/// Divides a span into at most `count` adjacent spans, in key order. Only a few entries are read for each.
+///
+/// The heaviest part is halved between its first and its last key, again and again. The weight of a part is its size
+/// plus its share of the key space, because [`Engine::approximate_size`] may not know recent writes.
+///
+/// # Errors
+/// If the engine cannot be read.
+pub fn divide(engine: &dyn Engine, snapshot: &dyn Snapshot, span: &Span, count: usize) -> Result<Vec<Span>> {
+    struct Part {
+        first: Key,
+        last: Key,
+        halvings: u32,
+        weight: u64,
+    }
+    let (start, end) = keys::mvcc_span(span);
+    let all = engine.approximate_size(Space::Mvcc, &start, &end)?.max(1 << 20);
+    let part = |first: Key, last: Key, halvings: u32| -> Result<Part> {
+        let (start, end) = keys::mvcc_span(&Span::new(first.clone(), last.clone()));
+        let weight = engine.approximate_size(Space::Mvcc, &start, &end)? + (all >> halvings.min(63)) + 1;
+        Ok(Part { first, last, halvings, weight })
+    };
+    let mut cursor = snapshot.cursor(Space::Mvcc, CursorOptions::within(start, end))?;
+    let mut parts = Vec::with_capacity(count);
+    if cursor.seek_to_first()? {
+        let first = user_key(cursor.key())?;
+        cursor.seek_to_last()?;
+        parts.push(part(first, user_key(cursor.key())?, 0)?);
+    }
+    while parts.len() < count {
+        let divisible = (0..parts.len()).filter(|at| parts[*at].weight > 0);
+        let Some(at) = divisible.max_by_key(|at| parts[*at].weight) else { break };
+        let Part { first, last, halvings, weight } = &mut parts[at];
+        let Some(middle) = between(first.as_bytes(), last.as_bytes()) else {
+            *weight = 0;
+            continue;
+        };
+        let middle = keys::mvcc_prefix(&middle);
+        cursor.seek_before(&middle)?;
+        let left = part(first.clone(), user_key(cursor.key())?, *halvings + 1)?;
+        cursor.seek(&middle)?;
+        let right = part(user_key(cursor.key())?, last.clone(), *halvings + 1)?;
+        parts[at] = left;
+        parts.insert(at + 1, right);
+    }
+    let mut start = span.start.clone();
+    let ends = parts.into_iter().skip(1).map(|part| part.first).chain([span.end.clone()]);
+    Ok(ends.map(|end| Span::new(std::mem::replace(&mut start, end.clone()), end)).collect())
 }
 
 fn user_key(entry: &[u8]) -> Result<Key> {
@@ -89,6 +138,18 @@ mod tests {
         }
         engine.write(&batch).expect("a write");
         engine
+    }
+
+    #[test]
+    fn parts_have_similar_sizes_even_if_keys_are_skewed() {
+        let rows = (0..4000_u64).map(|n| ((n * n * n).to_be_bytes().to_vec(), 1000));
+        let engine = engine(rows);
+        let parts = divide(&engine, &*engine.snapshot().unwrap(), &Span::all(), 16).unwrap();
+        assert_eq!(parts.len(), 16);
+        for part in parts {
+            let rows = (0..4000_u64).filter(|n| part.contains(&(n * n * n).to_be_bytes())).count();
+            assert!((1..=800).contains(&rows), "{rows} rows in {part}");
+        }
     }
 
     #[test]

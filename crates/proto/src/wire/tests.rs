@@ -38,6 +38,25 @@ fn intent(value: Option<&'static [u8]>) -> Intent {
     }
 }
 
+#[test]
+fn many_intents_have_the_bytes_of_single_ones() {
+    static LONG: [u8; 300] = [0x32; 300];
+    let values: [Option<&'static [u8]>; 6] =
+        [Some(b"a"), None, Some(b""), Some(&LONG), None, Some(b"\x32\x00")];
+    let mut decoder = IntentDecoder::default();
+    for number in [0, 1, 300, 1] {
+        let like = Intent { number, ..intent(Some(b"ignored")) };
+        let mut encoder = IntentEncoder::new(&like);
+        for value in values {
+            let stored = Intent { number, ..intent(value) }.encode();
+            assert_eq!(encoder.encode(value).concat(), stored);
+            assert_eq!(decoder.decode(&stored), Ok((&Intent { number, ..intent(None) }, value)));
+        }
+        let stored = like.encode();
+        assert!(decoder.decode(&stored[..stored.len() - 1]).is_err());
+    }
+}
+
 fn records() -> Vec<TxnRecord> {
     let (commit_ts, birth) = (Timestamp::new(9, 1), Timestamp::new(8, 0));
     let evidence =

@@ -372,5 +372,23 @@ fn scanned(reader: &Reader, span: &Span, reverse: bool, at: ReadAt) -> Scanned {
         }
     };
     assert_eq!(scan.next(), Ok(None), "a finished scan returns no rows");
+    // A visit gives the same, however often it is interrupted.
+    for (turn, with_keys) in [(1, true), (3, false), (usize::MAX, true)] {
+        let mut scan = reader.scan(span, reverse, at).expect("a scan");
+        let mut seen = 0;
+        let visited = loop {
+            let stopped = scan.visit(with_keys, |key, value| {
+                assert_eq!(value, rows[seen].1);
+                assert!(!with_keys || key == rows[seen].0.as_bytes());
+                seen += 1;
+                seen % turn != 0
+            });
+            match stopped {
+                Ok(true) => assert_eq!(scan.last_key().expect("a key"), rows[seen - 1].0),
+                end => break end.map(drop),
+            }
+        };
+        assert_eq!((seen, &visited), (rows.len(), &end), "a visit of {span} at {at:?}");
+    }
     Scanned { rows, end }
 }

@@ -78,6 +78,11 @@ impl Reader {
         self
     }
 
+    /// Another reader of the same snapshot, for another thread.
+    pub fn fork(&self) -> Reader {
+        Reader { decided: self.decided.clone(), ..Reader::new(self.snapshot.clone()) }
+    }
+
     /// The snapshot.
     pub fn snapshot(&self) -> &Arc<dyn Snapshot> {
         &self.snapshot
@@ -277,6 +282,20 @@ impl Reader {
         stored.map(|bytes| Ok(TxnRecord::decode(&bytes)?)).transpose()
     }
 
+    /// How many of these ascending keys lie before the first version or intent at or above the first key. They have
+    /// no value at any timestamp.
+    pub fn count_vacant(&self, keys: &[Key]) -> Result<usize> {
+        let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(0) };
+        let (lower, upper) = mvcc_span(&Span::new(first.clone(), last.next()));
+        let mut walk = Walk::new(self.snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))?);
+        if !walk.cursor().seek_to_first()? {
+            return Ok(keys.len());
+        }
+        walk.enter()?;
+        let found = walk.key()?;
+        Ok(keys.partition_point(|key| *key < found))
+    }
+
     /// Whether the span has no versions and no intents.
     pub fn is_vacant(&self, span: &Span) -> Result<bool> {
         let (lower, upper) = mvcc_span(span);
@@ -305,10 +324,10 @@ impl Look<'_> {
     /// Checks the key at whose first entry the cursor is.
     fn at_key(&self, walk: &mut Walk, intents: &mut Vec<(Key, Intent)>) -> Result<Option<Met>> {
         if walk.suffix()? == Suffix::Intent {
-            let intent = walk.intent()?;
+            let (intent, _) = walk.intent_ref()?;
             if self.own != Some(intent.txn.id) && intent.prepare_ts <= self.upto {
-                match self.decided.and_then(|decided| decided.version_of(&intent)) {
-                    None => intents.push((walk.key()?, intent)),
+                match self.decided.and_then(|decided| decided.version_of(intent)) {
+                    None => intents.push((walk.key()?, walk.intent()?)),
                     Some(Some(ts)) if self.after < ts && ts <= self.upto => {
                         let meta = VersionMeta { ts, txn: intent.txn.id };
                         return Ok(Some(Met::Version { key: walk.key()?, meta }));

@@ -14,7 +14,7 @@ use super::walk::Walk;
 use super::{ReadAt, ReadError};
 use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::Result;
-use crate::keys::{INTENT_SUFFIX, Suffix, mvcc_span};
+use crate::keys::{INTENT_SUFFIX, Suffix, decode_mvcc_prefix, mvcc_span};
 
 /// After the first intent the scan has failed. It continues only to collect more intents.
 const KEYS_AFTER_INTENT: usize = 256;
@@ -130,6 +130,42 @@ impl Scanner {
         }
     }
 
+    /// Calls `each` with the key and the value of the next rows, as long as it returns true. The rows and errors are
+    /// those of [`Scanner::next`], at a lower cost. Without `with_keys`, the keys may be empty.
+    ///
+    /// Returns false at the end of the scan, and true if `each` has stopped it.
+    #[inline]
+    pub fn visit(
+        &mut self,
+        with_keys: bool,
+        mut each: impl FnMut(&[u8], &[u8]) -> bool,
+    ) -> Result<bool, ReadError> {
+        loop {
+            if self.place == Place::InKey && self.walk.in_key() {
+                let key = &mut self.key;
+                let visited = self.walk.visit_newest(self.at.read_ts, |prefix, value| {
+                    key.clear();
+                    if with_keys {
+                        decode_mvcc_prefix(prefix, key)?;
+                    }
+                    Ok(each(key, value))
+                });
+                if !visited.inspect_err(|_| self.place = Place::End)? {
+                    return Ok(true);
+                }
+            }
+            let Some(row) = self.next()? else { return Ok(false) };
+            if !each(row.key, row.value) {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// The key of the last row.
+    pub fn last_key(&self) -> Result<Key> {
+        self.walk.key()
+    }
+
     /// Moves to the next row. Returns whether there is one.
     fn advance(&mut self) -> Result<bool, ReadError> {
         loop {
@@ -162,19 +198,19 @@ impl Scanner {
 
     /// Handles the intent at the cursor. `None`: the versions below it count.
     fn meet_intent(&mut self) -> Result<Option<Seen>, ReadError> {
-        let intent = self.walk.intent()?;
-        match view_intent(self.decided.as_deref(), &intent, &self.at) {
+        let (intent, value) = self.walk.intent_ref()?;
+        match view_intent(self.decided.as_deref(), intent, &self.at) {
             IntentView::Nothing => Ok(None),
             IntentView::Version(ts) => {
                 self.meta = VersionMeta { ts, txn: intent.txn.id };
                 self.is_held = true;
                 self.held.clear();
-                self.held.extend_from_slice(intent.value.as_deref().unwrap_or_default());
-                Ok(Some(if intent.value.is_some() { Seen::Value } else { Seen::Nothing }))
+                self.held.extend_from_slice(value.unwrap_or_default());
+                Ok(Some(if value.is_some() { Seen::Value } else { Seen::Nothing }))
             }
             IntentView::Uncertain(ts) => self.uncertain(ts).map(Some),
             IntentView::Blocks => {
-                self.intents.push((self.walk.key()?, intent));
+                self.intents.push((self.walk.key()?, self.walk.intent()?));
                 Ok(None)
             }
         }

@@ -2,8 +2,9 @@
 
 use base::{Key, Timestamp};
 use proto::Intent;
-use proto::wire::Durable as _;
+use proto::wire::{Durable as _, IntentDecoder};
 
+use super::version::decode_version;
 use crate::engine::Cursor;
 use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, split_mvcc, version_suffix};
@@ -18,11 +19,13 @@ pub(super) struct Walk {
     prefix: Vec<u8>,
     /// A buffer for seeks.
     target: Vec<u8>,
+    intents: IntentDecoder,
 }
 
 impl Walk {
     pub fn new(cursor: Box<dyn Cursor>) -> Walk {
-        Walk { cursor, prefix: Vec::with_capacity(64), target: Vec::with_capacity(80) }
+        let (prefix, target) = (Vec::with_capacity(64), Vec::with_capacity(80));
+        Walk { cursor, prefix, target, intents: IntentDecoder::default() }
     }
 
     pub fn cursor(&mut self) -> &mut dyn Cursor {
@@ -118,6 +121,45 @@ impl Walk {
         self.cursor.seek(&self.target)
     }
 
+    /// From an entry of the current user key, moves over the following keys whose first entry is a version at or below
+    /// `ts`. Calls `each` with the encoded user key and the value of those that are not deleted.
+    ///
+    /// Returns false when `each` does. Returns true at the first entry that needs more care, and at the end. Then
+    /// [`Walk::skip_key`] moves to the next key that was not handled.
+    #[inline]
+    pub fn visit_newest(
+        &mut self,
+        ts: Timestamp,
+        mut each: impl FnMut(&[u8], &[u8]) -> Result<bool>,
+    ) -> Result<bool> {
+        let mut older = 0;
+        while let Some((entry, stored)) = self.cursor.next_entry()? {
+            let (prefix, suffix) = split_mvcc(entry)?;
+            if prefix == self.prefix {
+                older += 1;
+                if older < STEPS_BEFORE_SEEK {
+                    continue;
+                }
+                break;
+            }
+            if !matches!(suffix, Suffix::Version(at) if at <= ts) {
+                break;
+            }
+            older = 0;
+            // Neighbours mostly have the same length.
+            if self.prefix.len() != prefix.len() {
+                self.prefix.resize(prefix.len(), 0);
+            }
+            self.prefix.copy_from_slice(prefix);
+            if let (_, Some(value)) = decode_version(stored)?
+                && !each(prefix, value)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Appends the current user key to `out`.
     pub fn decode_key(&self, out: &mut Vec<u8>) -> Result<()> {
         Ok(decode_mvcc_prefix(&self.prefix, out)?)
@@ -133,5 +175,10 @@ impl Walk {
     /// The intent at the cursor.
     pub fn intent(&self) -> Result<Intent> {
         Ok(Intent::decode(self.cursor.value())?)
+    }
+
+    /// The intent at the cursor without its value, and the value. Faster over the intents of a bulk write.
+    pub fn intent_ref(&mut self) -> Result<(&Intent, Option<&[u8]>)> {
+        Ok(self.intents.decode(self.cursor.value())?)
     }
 }

@@ -21,12 +21,16 @@ pub fn put_version(
     txn: TxnId,
     value: Option<&[u8]>,
 ) {
+    check_commit_ts(commit_ts);
+    let header = header(txn, value.is_none());
+    batch.put_parts(Space::Mvcc, &version_key(key, commit_ts), &[&header, value.unwrap_or_default()]);
+}
+
+pub(super) fn check_commit_ts(commit_ts: Timestamp) {
     base::invariant!(
         Timestamp::ZERO < commit_ts && commit_ts < Timestamp::MAX,
         "a commit timestamp comes from a clock, and {commit_ts} does not"
     );
-    let header = header(txn, value.is_none());
-    batch.put_parts(Space::Mvcc, &version_key(key, commit_ts), &[&header, value.unwrap_or_default()]);
 }
 
 /// Writes an intent. It replaces an existing one.
