@@ -73,6 +73,7 @@ pub(crate) fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 
+#[inline]
 pub(crate) fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
@@ -291,6 +292,21 @@ pub(crate) fn take_body(input: &mut &[u8], kind: u64, ty: Type, depth: usize) ->
         }
         _ => Err(mismatch()),
     }
+}
+
+/// [`take_body`] into a value that exists. A scan decodes each row over the last one, so the value mostly has the right
+/// variant already, and only its number changes.
+#[inline(always)]
+pub(crate) fn take_body_over(input: &mut &[u8], kind: u64, ty: Type, value: &mut Datum) -> Decoded<()> {
+    match (kind, value) {
+        (VARINT, Datum::Int4(number)) if matches!(ty, Type::Int4) => {
+            let wide = unzigzag(take_varint(input)?);
+            *number = i32::try_from(wide).map_err(|_| DecodeError("integer out of range"))?;
+        }
+        (VARINT, Datum::Int8(number)) if matches!(ty, Type::Int8) => *number = unzigzag(take_varint(input)?),
+        (_, value) => *value = take_body(input, kind, ty, 0)?,
+    }
+    Ok(())
 }
 
 fn mismatch() -> DecodeError {

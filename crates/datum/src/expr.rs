@@ -310,6 +310,7 @@ pub struct EvalContext<'a> {
 
 impl EvalContext<'static> {
     /// Neither parameters nor registers nor a session: enough for immutable expressions.
+    #[inline]
     pub fn none() -> EvalContext<'static> {
         EvalContext { params: &[], registers: &[], session: &NoSession }
     }

@@ -21,6 +21,8 @@ pub struct Grouping {
     widths: Vec<usize>,
     key_width: usize,
     ints: HashMap<i64, u32>,
+    /// The last integer key and its group. Rows of one group often follow each other.
+    last_int: Option<(i64, usize)>,
     others: HashMap<Box<[Datum]>, u32>,
     keys: Vec<Datum>,
     states: Vec<Accumulator>,
@@ -41,6 +43,7 @@ impl Grouping {
             widths,
             key_width,
             ints: HashMap::default(),
+            last_int: None,
             others: HashMap::default(),
             keys: Vec::new(),
             states: Vec::new(),
@@ -74,18 +77,30 @@ impl Grouping {
     }
 
     /// The group of a key. It is created if it does not exist.
-    #[inline]
+    #[inline(always)]
     fn group(&mut self, key: &[Datum]) -> usize {
+        match (key, self.last_int) {
+            ([], _) => 0,
+            ([Datum::Int4(int)], Some((last, group))) if i64::from(*int) == last => group,
+            ([Datum::Int8(int)], Some((last, group))) if *int == last => group,
+            _ => self.look_up(key),
+        }
+    }
+
+    fn look_up(&mut self, key: &[Datum]) -> usize {
         match key {
-            [] => 0,
             [Datum::Int4(_) | Datum::Int8(_) | Datum::Int2(_)] => {
                 // One column has one type, so that widths do not mix.
                 let int = key[0].as_i64().unwrap_or_default();
-                if let Some(group) = self.ints.get(&int) {
-                    return *group as usize;
-                }
-                let group = self.insert(key);
-                self.ints.insert(int, group as u32);
+                let group = match self.ints.get(&int) {
+                    Some(group) => *group as usize,
+                    None => {
+                        let group = self.insert(key);
+                        self.ints.insert(int, group as u32);
+                        group
+                    }
+                };
+                self.last_int = Some((int, group));
                 group
             }
             key => {
@@ -116,8 +131,9 @@ impl Grouping {
         let group = self.group(key);
         let count = self.calls.len();
         let states = &mut self.states[group * count..(group + 1) * count];
-        for ((state, call), growing) in states.iter_mut().zip(&self.calls).zip(&self.growing) {
-            if *growing {
+        for (i, state) in states.iter_mut().enumerate() {
+            let call = &self.calls[i];
+            if self.growing[i] {
                 let before = state.memory_size();
                 state.update(call, row, ctx)?;
                 self.grown_bytes = (self.grown_bytes + state.memory_size()).saturating_sub(before);
@@ -191,6 +207,7 @@ impl Grouping {
     }
 
     /// The same, but fast enough to call after each row.
+    #[inline]
     pub fn memory_estimate(&self) -> usize {
         self.key_bytes + self.grown_bytes + self.states.len() * std::mem::size_of::<Accumulator>()
     }

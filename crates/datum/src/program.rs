@@ -89,7 +89,11 @@ pub type PartialMerger = Grouping;
 #[derive(Debug)]
 pub struct ProgramRunner {
     program: Arc<Program>,
-    decoder: Decoder,
+    /// Decodes the columns of the filter, if there is one.
+    for_filter: Option<Decoder>,
+    /// Decodes the other columns, for rows that pass the filter.
+    for_output: Decoder,
+    /// Each row is decoded over the last one.
     row: Vec<Datum>,
     key: Vec<Datum>,
     out: Out,
@@ -107,7 +111,6 @@ impl ProgramRunner {
     pub fn new(program: Arc<Program>) -> Result<ProgramRunner> {
         let mut columns = std::collections::BTreeSet::new();
         let mut need = |expr: &Expr| expr.collect_columns(&mut columns);
-        program.filter.iter().for_each(&mut need);
         let out = match &program.output {
             Output::Rows(exprs) => {
                 exprs.iter().for_each(&mut need);
@@ -124,21 +127,33 @@ impl ProgramRunner {
                 Out::Groups(Grouping::new(group_by.len(), aggregates.clone()))
             }
         };
-        let needed: Vec<bool> = (0..program.layout.width).map(|i| columns.contains(&i)).collect();
-        let decoder = program.layout.decoder(Some(&needed));
-        Ok(ProgramRunner { program, decoder, row: Vec::new(), key: Vec::new(), out, bytes: 0 })
+        let layout = &program.layout;
+        let decoder = |needs: &dyn Fn(u32) -> bool| {
+            layout.decoder(Some(&(0..layout.width).map(needs).collect::<Vec<bool>>()))
+        };
+        let mut filtered = std::collections::BTreeSet::new();
+        program.filter.iter().for_each(|filter| filter.collect_columns(&mut filtered));
+        let for_filter = program.filter.as_ref().map(|_| decoder(&|column| filtered.contains(&column)));
+        let for_output = decoder(&|column| columns.contains(&column) && !filtered.contains(&column));
+        let row = vec![Datum::Null; layout.width as usize];
+        Ok(ProgramRunner { program, for_filter, for_output, row, key: Vec::new(), out, bytes: 0 })
+    }
+
+    /// Whether [`ProgramRunner::push`] reads the key of a row.
+    pub fn needs_keys(&self) -> bool {
+        self.for_output.needs_key() || self.for_filter.as_ref().is_some_and(Decoder::needs_key)
     }
 
     /// Adds a row. Returns whether it passed the filter, and so is part of the output or of a group.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<bool> {
-        self.row.clear();
-        self.decoder.decode(key, value, &mut self.row)?;
         let ctx = EvalContext::none();
-        if let Some(filter) = &self.program.filter
-            && !filter.eval_bool(&self.row, &ctx)?
-        {
-            return Ok(false);
+        if let (Some(filter), Some(decoder)) = (&self.program.filter, &self.for_filter) {
+            decoder.decode_over(key, value, &mut self.row)?;
+            if !filter.eval_bool(&self.row, &ctx)? {
+                return Ok(false);
+            }
         }
+        self.for_output.decode_over(key, value, &mut self.row)?;
         match (&mut self.out, &self.program.output) {
             (Out::Rows(batch), Output::Rows(exprs)) => {
                 self.key.clear();
@@ -150,11 +165,20 @@ impl ProgramRunner {
                 batch.push(self.key.drain(..));
             }
             (Out::Groups(groups), Output::Partial { group_by, .. }) => {
-                self.key.clear();
-                for expr in group_by {
-                    self.key.push(expr.eval(&self.row, &ctx)?);
-                }
-                groups.update(&self.key, &self.row, &ctx)?;
+                let key = match group_by.as_slice() {
+                    [] => &[],
+                    [Expr::Column(column, _)] if (*column as usize) < self.row.len() => {
+                        std::slice::from_ref(&self.row[*column as usize])
+                    }
+                    exprs => {
+                        self.key.clear();
+                        for expr in exprs {
+                            self.key.push(expr.eval(&self.row, &ctx)?);
+                        }
+                        self.key.as_slice()
+                    }
+                };
+                groups.update(key, &self.row, &ctx)?;
                 self.bytes = groups.memory_estimate();
             }
             _ => return Err(Error::internal("the output of a program does not match its rows")),
@@ -163,6 +187,7 @@ impl ProgramRunner {
     }
 
     /// Approximate size of the output in bytes.
+    #[inline]
     pub fn bytes(&self) -> usize {
         self.bytes
     }

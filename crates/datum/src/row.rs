@@ -306,6 +306,17 @@ struct KeyStep {
     needed: bool,
 }
 
+#[cold]
+fn unreadable_value(error: DecodeError) -> Error {
+    let message = format!("the value of a row cannot be read: {}", error.0);
+    with_repair_hint(Error::new(sqlstate::DATA_CORRUPTED, message))
+}
+
+#[cold]
+fn with_repair_hint(error: Error) -> Error {
+    error.hint("If the type of a column was changed, the setting mistyped_columns may repair the row.")
+}
+
 impl Decoder {
     /// Columns of a row.
     pub fn width(&self) -> usize {
@@ -316,29 +327,29 @@ impl Decoder {
     pub fn decode(&self, key: &[u8], value: &[u8], out: &mut Vec<Datum>) -> Result<()> {
         let start = out.len();
         out.resize(start + self.width, Datum::Null);
-        let row = &mut out[start..];
-        let result = self.decode_key(key, row).and_then(|()| {
-            self.decode_value(value, row).map_err(|error| {
-                Error::new(
-                    sqlstate::DATA_CORRUPTED,
-                    format!("the value of a row cannot be read: {}", error.0),
-                )
-            })
-        });
-        let result = result.map_err(|error| {
-            error
-                .hint("If the type of a column was changed, the setting mistyped_columns may repair the row.")
-        });
+        let result = self.decode_over(key, value, &mut out[start..]);
         if result.is_err() {
             out.truncate(start);
         }
         result
     }
 
-    fn decode_key(&self, key: &[u8], row: &mut [Datum]) -> Result<()> {
-        if self.last_key == 0 {
-            return Ok(());
+    /// Overwrites the needed columns in a row of [`Decoder::width`] columns. The others stay as they are.
+    #[inline]
+    pub(crate) fn decode_over(&self, key: &[u8], value: &[u8], row: &mut [Datum]) -> Result<()> {
+        if self.needs_key() {
+            self.decode_key(key, row).map_err(with_repair_hint)?;
         }
+        self.decode_value(value, row).map_err(unreadable_value)
+    }
+
+    /// Whether it reads the key of a row.
+    #[inline]
+    pub(crate) fn needs_key(&self) -> bool {
+        self.last_key > 0
+    }
+
+    fn decode_key(&self, key: &[u8], row: &mut [Datum]) -> Result<()> {
         let mut rest = key
             .get(self.prefix..)
             .ok_or_else(|| Error::new(sqlstate::DATA_CORRUPTED, "a key is shorter than its prefix"))?;
@@ -403,7 +414,12 @@ impl Decoder {
             }
             match next {
                 Some(column) if u64::from(column.id) == id => {
-                    row[column.ordinal as usize] = codec::take_body(&mut input, header & 7, column.ty, 0)?;
+                    codec::take_body_over(
+                        &mut input,
+                        header & 7,
+                        column.ty,
+                        &mut row[column.ordinal as usize],
+                    )?;
                     next = wanted.next();
                 }
                 _ => codec::skip_body(&mut input, header & 7)?,
