@@ -308,6 +308,7 @@ async fn config(chosen: &Chosen, dir: &DataDir, telemetry: Telemetry) -> Result<
         statement_bytes_max: chosen.memory.statement_bytes,
         memory_bytes: chosen.memory.query_bytes,
         process_bytes: chosen.memory.process_bytes,
+        scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
         temp_dir: dir.temporary(),
         gc_ttl: chosen.gc_ttl,
         gc_interval: (chosen.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),

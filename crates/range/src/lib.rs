@@ -40,6 +40,7 @@ mod ts_cache;
 mod wait_graph;
 
 pub use closed_ts::read_closed;
+pub use commands::scan::parallel::ScanHelpers;
 pub use lease_handoff::{HandoffState, HandoffStates};
 pub use leaseholder::{Leaseholder, Parts};
 pub use local::{LocalKv, ManualClock};

@@ -16,8 +16,14 @@ impl Runner {
     }
 
     /// Adds a row. Returns whether it gives a row of output (for aggregates: whether it belongs to a group).
-    pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> Result<bool, KvError> {
-        Ok(self.0.push(key, value)?)
+    #[inline]
+    pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> datum::Result<bool> {
+        self.0.push(key, value)
+    }
+
+    /// Whether it reads the keys of the rows.
+    pub(crate) fn needs_keys(&self) -> bool {
+        self.0.needs_keys()
     }
 
     /// The approximate size of the output in bytes.

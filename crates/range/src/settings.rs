@@ -6,6 +6,8 @@ use std::time::Duration;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
+use crate::ScanHelpers;
+
 /// What the coordinator of a transaction says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
@@ -62,6 +64,11 @@ pub struct Settings {
     pub answer_bytes_max: u64,
     /// Keys that a scan looks at before other tasks may run.
     pub scan_rows_per_turn: u64,
+    /// Rows that a scan reads before it asks for helpers. They take some milliseconds, so the cost of dividing the rest
+    /// is small beside them.
+    pub scan_rows_alone: u64,
+    /// The threads that help with long scans.
+    pub scan_helpers: Option<ScanHelpers>,
     /// The largest effect of a command: it is one log entry.
     pub command_bytes_max: u64,
     /// Locks that one incarnation keeps. They are in memory.
@@ -89,7 +96,9 @@ impl Default for Settings {
             ts_cache_points_max: 16_384,
             ts_cache_spans_max: 1_024,
             answer_bytes_max: 4 << 20,
-            scan_rows_per_turn: 512,
+            scan_rows_per_turn: 1_024,
+            scan_rows_alone: 32_768,
+            scan_helpers: None,
             command_bytes_max: 16 << 20,
             locks_max: 200_000,
             decided_max: 16_384,

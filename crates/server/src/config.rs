@@ -55,6 +55,8 @@ pub struct Config {
     pub memory_bytes: u64,
     /// Memory for the whole process, in bytes, if its container has a limit.
     pub process_bytes: Option<u64>,
+    /// The number of threads that help with long scans, beside those of the runtime.
+    pub scan_helpers: usize,
     /// Directory for sorts and write buffers that do not fit in memory. Emptied at start.
     pub temp_dir: PathBuf,
     /// How long old versions are kept.

@@ -394,6 +394,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         log_bytes_max: 100 << 10,
         drain_wait: Duration::ZERO,
         process_bytes: None,
+        scan_helpers: 1,
         drain_timeout: Duration::from_secs(10),
     }
 }

@@ -73,11 +73,7 @@ impl<'a> Evaluation<'a> {
 
     /// Turns an intent into a committed version, or removes it, as decided.
     pub(crate) fn resolve(&mut self, key: &Key, intent: &Intent, decision: Decision) {
-        if let Decision::Committed(commit_ts) = decision
-            && commit_ts > intent.prepare_ts
-        {
-            self.core.observed_ts.moved(commit_ts);
-        }
+        self.core.note_resolution(intent, decision);
         write::resolve_intent(&mut self.batch, key.as_bytes(), intent, decision);
     }
 

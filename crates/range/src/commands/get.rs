@@ -11,6 +11,8 @@ use crate::settings::Settings;
 
 /// An answer to Get may be this many times as large as one page of a scan, since it cannot be resumed.
 const ANSWER_FACTOR: u64 = 16;
+/// For this many ascending keys, one seek first finds out whether they are all new, as in a bulk load.
+const ASCENDING_MIN: usize = 32;
 
 pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response, KvError> {
     let GetRequest { keys, read } = request;
@@ -65,20 +67,27 @@ pub(crate) fn answer(
     let mut bytes = 0;
     let mut values = Vec::with_capacity(keys.len());
     let mut intents = Vec::new();
-    for key in keys {
-        match reader.get(key.as_bytes(), at) {
-            Ok(value) => {
-                bytes += value.as_ref().map_or(0, |value| value.len() as u64);
-                values.push(value);
+    for ascending in keys.chunk_by(|a, b| a < b) {
+        let vacant = match ascending.len() {
+            ASCENDING_MIN.. => reader.count_vacant(ascending).map_err(|e| e.into_kv(range))?,
+            _ => 0,
+        };
+        values.resize(values.len() + vacant, None);
+        for key in &ascending[vacant..] {
+            match reader.get(key.as_bytes(), at) {
+                Ok(value) => {
+                    bytes += value.as_ref().map_or(0, |value| value.len() as u64);
+                    values.push(value);
+                }
+                // Collect them all, so that the caller can push all of their transactions at once.
+                Err(storage::ReadError::Intents(met)) if intents.len() < settings.intents_max => {
+                    intents.extend(met);
+                }
+                Err(e) => return Err(e.into_kv(range)),
             }
-            // Collect them all, so that the caller can push all of their transactions at once.
-            Err(storage::ReadError::Intents(met)) if intents.len() < settings.intents_max => {
-                intents.extend(met);
+            if bytes > bytes_max {
+                return Err(KvError::TooLarge { bytes, bytes_max });
             }
-            Err(e) => return Err(e.into_kv(range)),
-        }
-        if bytes > bytes_max {
-            return Err(KvError::TooLarge { bytes, bytes_max });
         }
     }
     if intents.is_empty() { Ok(values) } else { Err(KvError::Intents(intents)) }

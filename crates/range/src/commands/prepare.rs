@@ -3,6 +3,7 @@
 
 use base::{Span, Timestamp};
 use proto::{Intent, KvError, PrepareRequest, Response, TxnRecord};
+use storage::mvcc::bulk::put_intents;
 use storage::mvcc::write;
 
 use super::evaluation::{FirstLook, above};
@@ -10,6 +11,9 @@ use super::{BULK_WRITES, Evaluation, WaitPolicy, WantedLocks, Write};
 use crate::chain::Release;
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
+
+/// The approximate size of an intent and its mark, without keys and value.
+const INTENT_BYTES: usize = 128;
 
 /// The span around the writes, if this is a bulk write.
 fn bulk(request: &PrepareRequest) -> Option<Span> {
@@ -91,7 +95,7 @@ impl Write for PrepareRequest {
         // Validate at the requested timestamp, even if the intents get a later one: T4 requires that reads named by a
         // prepare are validated at exactly c.
         eval.validate(txn, &self.reads, self.commit_ts)?;
-        let mut intent = Intent {
+        let intent = Intent {
             txn: self.txn.clone(),
             number: self.number,
             prepare_ts,
@@ -100,10 +104,11 @@ impl Write for PrepareRequest {
             value: None,
         };
         eval.lays = true;
-        for change in &self.writes {
-            intent.value = change.value.clone();
-            write::put_intent(&mut eval.batch, change.key.as_bytes(), &intent);
-        }
+        let writes = self.writes.iter().map(|write| (write.key.as_bytes(), write.value.as_deref()));
+        let bytes = |(key, value): (&[u8], Option<&[u8]>)| 2 * key.len() + value.map_or(0, <[u8]>::len);
+        let beside = self.writes.len() * (INTENT_BYTES + self.anchor.as_bytes().len());
+        eval.batch.reserve(writes.clone().map(bytes).sum::<usize>() + beside);
+        put_intents(&mut eval.batch, &intent, writes);
         if let Some(record) = stage {
             write::put_record(&mut eval.batch, self.anchor.as_bytes(), txn, &record);
         }

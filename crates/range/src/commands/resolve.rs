@@ -7,6 +7,7 @@ use std::sync::Arc;
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{Decision, Intent, KvError, ResolveRequest, Response};
 use storage::Reader;
+use storage::mvcc::bulk::resolve_intents;
 
 use super::{BULK_WRITES, Evaluation, Write};
 use crate::in_flight::Footprint;
@@ -23,6 +24,18 @@ struct Resolution {
     keys: Vec<Key>,
     number: Option<u32>,
     decision: Decision,
+}
+
+impl Resolution {
+    /// The span around the keys, if they are many. The command then latches it until it is applied.
+    fn bulk(&self) -> Option<Span> {
+        match self.keys.as_slice() {
+            many @ [first, .., last] if many.len() >= BULK_WRITES => {
+                Some(Span::new(first.clone(), last.next()))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The resolutions of one command.
@@ -102,9 +115,25 @@ fn find(core: &Core, span: &Span, txn: TxnId) -> Result<Vec<Key>, KvError> {
     read().map_err(|e: storage::Error| e.into_kv(core.id))
 }
 
+impl Core {
+    /// Call it for each intent that is resolved.
+    pub(crate) fn note_resolution(&self, intent: &Intent, decision: Decision) {
+        if let Decision::Committed(commit_ts) = decision
+            && commit_ts > intent.prepare_ts
+        {
+            self.observed_ts.moved(commit_ts);
+        }
+    }
+}
+
 impl Write for Resolutions {
     fn latches(&self, set: &mut LatchSet) {
-        self.of.iter().flat_map(|of| &of.keys).for_each(|key| set.key(key, Mode::Exclusive));
+        for of in &self.of {
+            match of.bulk() {
+                Some(span) => set.span(&span, Mode::Exclusive),
+                None => of.keys.iter().for_each(|key| set.key(key, Mode::Exclusive)),
+            }
+        }
     }
 
     fn exclusive_until_applied(&self) -> bool {
@@ -116,8 +145,14 @@ impl Write for Resolutions {
         // know the decision, the resolution changes what they see.
         let known = self.of.iter().all(|of| of.number.is_none());
         let bound = if known { Timestamp::MAX } else { Timestamp::ZERO };
-        let keys = self.of.iter().flat_map(|of| &of.keys).cloned().collect();
-        Footprint { keys, bound, ..Footprint::default() }
+        let mut footprint = Footprint { bound, ..Footprint::default() };
+        for of in &self.of {
+            match of.bulk() {
+                Some(span) => footprint.spans.push(span),
+                None => footprint.keys.extend(of.keys.iter().cloned()),
+            }
+        }
+        footprint
     }
 
     fn is_upkeep(&self) -> bool {
@@ -132,6 +167,19 @@ impl Write for Resolutions {
             let own = |intent: &Intent| {
                 intent.txn.id == of.txn && of.number.is_none_or(|number| number == intent.number)
             };
+            if of.bulk().is_some() {
+                let (core, snapshot) = (eval.core, eval.reader.snapshot());
+                let chosen = |intent: &Intent| {
+                    let is_own = own(intent);
+                    if is_own {
+                        core.note_resolution(intent, of.decision);
+                    }
+                    is_own
+                };
+                let resolved = resolve_intents(&mut eval.batch, &**snapshot, &of.keys, of.decision, chosen);
+                count += resolved.map_err(|e| eval.error(e))?;
+                continue;
+            }
             for key in &of.keys {
                 let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
                 if let Some(intent) = intent.filter(own) {

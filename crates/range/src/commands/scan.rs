@@ -1,12 +1,15 @@
 //! Scan: the rows of a span at one snapshot, raw or through a program that runs here.
 
+pub(crate) mod parallel;
+
 use std::sync::Arc;
 
 use base::{Key, RangeId, Span};
 use bytes::Bytes;
 use proto::{KvError, Response, ScanRequest, ScanResponse, ScanRows};
-use storage::{ReadAt, Reader};
+use storage::{Engine, ReadAt, Reader, Scanner};
 
+use self::parallel::Team;
 use crate::leaseholder::Core;
 use crate::pushdown::Runner;
 use crate::read::{Extent, ReadSpec, read_at};
@@ -26,7 +29,7 @@ pub(crate) async fn execute(core: &Arc<Core>, request: ScanRequest) -> Result<Re
     };
     let reader = core.reader(core.read_view(&spec).await?);
     core.narrow(&mut at, &request.read);
-    let (mut answer, locked) = answer(reader, &request, at, &core.settings, core.id).await?;
+    let (mut answer, locked) = answer(&*core.engine, reader, &request, at, &core.settings, core.id).await?;
     if let (Some(lock), Some(keys)) = (request.read.lock, locked) {
         let kept = core.lock_rows(&request.read, lock, &keys).await?;
         if kept.iter().any(|kept| !kept) {
@@ -38,62 +41,133 @@ pub(crate) async fn execute(core: &Arc<Core>, request: ScanRequest) -> Result<Re
 
 /// The rows of a span. If they are to be locked, also the key of each returned row.
 pub(crate) async fn answer(
+    engine: &dyn Engine,
     reader: Reader,
     request: &ScanRequest,
     at: ReadAt,
     settings: &Settings,
     range: RangeId,
 ) -> Result<(ScanResponse, Option<Vec<Key>>), KvError> {
-    let ScanRequest { span, reverse, row_limit, byte_limit, program, read } = request;
-    let scanner = reader.scan(span, *reverse, at).map_err(|e| e.into_kv(range))?;
-    let mut scanner = scanner.with_intents_max(settings.intents_max);
-    let row_limit = if *row_limit == 0 { u64::MAX } else { *row_limit };
-    let bytes_max = settings.answer_bytes_max;
-    let byte_limit = if *byte_limit == 0 { bytes_max } else { bytes_max.min(*byte_limit) };
-
-    let mut sink = match program {
-        Some(program) => Sink::Program(Runner::new(program.clone())?),
-        None => Sink::Raw(RawRows::default()),
+    let mut pass = Pass::new(&reader, request, &request.span, at, settings, range)?;
+    let mut alone = 0;
+    let resume = loop {
+        match pass.turn()? {
+            Progress::More => {}
+            Progress::Done(resume) => break resume,
+        }
+        alone += settings.scan_rows_per_turn;
+        if alone >= settings.scan_rows_alone {
+            alone = 0;
+            if parallel::pays(request, pass.bytes(), pass.byte_limit)
+                && let Some(rest) = pass.rest()?
+                && let Some(team) = Team::gather(engine, &reader, request, &rest, at, settings, range)?
+            {
+                return Ok((team.finish(pass).await?, None));
+            }
+        }
+        tokio::task::yield_now().await;
     };
-    let mut locked: Option<Vec<Key>> = read.lock.map(|_| Vec::new());
-    let (mut rows, mut bytes, mut looked_at) = (0u64, 0u64, 0u64);
-    let mut resume = None;
-    loop {
-        let row = match scanner.next() {
-            Ok(Some(row)) => row,
-            Ok(None) => break,
-            Err(e) => return Err(e.into_kv(range)),
-        };
-        let emitted = match &mut sink {
-            Sink::Raw(out) => {
-                out.push(row.key, row.value);
-                bytes += (row.key.len() + row.value.len()) as u64 + ROW_OVERHEAD;
-                true
+    let locked = pass.locked.take();
+    Ok((ScanResponse { rows: pass.sink.finish()?, resume }, locked))
+}
+
+/// One pass over a span, in turns of a few rows.
+struct Pass {
+    scanner: Scanner,
+    sink: Sink,
+    span: Span,
+    reverse: bool,
+    range: RangeId,
+    rows_per_turn: u64,
+    /// How many more rows the answer may have.
+    rows_left: u64,
+    byte_limit: u64,
+    /// The keys of the returned rows, if they are to be locked.
+    locked: Option<Vec<Key>>,
+}
+
+/// The state of a pass after a turn.
+enum Progress {
+    More,
+    /// With the part of the span that is left, if a limit has ended the pass.
+    Done(Option<Span>),
+}
+
+impl Pass {
+    /// A pass over `span`, which is the span of the request or a part of it.
+    fn new(
+        reader: &Reader,
+        request: &ScanRequest,
+        span: &Span,
+        at: ReadAt,
+        settings: &Settings,
+        range: RangeId,
+    ) -> Result<Pass, KvError> {
+        let &ScanRequest { reverse, row_limit, byte_limit, ref program, ref read, .. } = request;
+        let scanner = reader.scan(span, reverse, at).map_err(|e| e.into_kv(range))?;
+        let bytes_max = settings.answer_bytes_max;
+        Ok(Pass {
+            scanner: scanner.with_intents_max(settings.intents_max),
+            sink: match program {
+                Some(program) => Sink::Program(Runner::new(program.clone())?),
+                None => Sink::Raw(RawRows::default()),
+            },
+            span: span.clone(),
+            reverse,
+            range,
+            rows_per_turn: settings.scan_rows_per_turn,
+            rows_left: if row_limit == 0 { u64::MAX } else { row_limit },
+            byte_limit: if byte_limit == 0 { bytes_max } else { bytes_max.min(byte_limit) },
+            locked: read.lock.map(|_| Vec::new()),
+        })
+    }
+
+    /// Reads the next rows.
+    fn turn(&mut self) -> Result<Progress, KvError> {
+        let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, .. } = self;
+        let with_keys = locked.is_some() || sink.needs_keys();
+        let (mut looked_at, mut is_full, mut failure) = (0, false, None);
+        let visited = scanner.visit(with_keys, |key, value| {
+            match sink.push(key, value) {
+                Ok(false) => {}
+                Ok(true) => {
+                    *rows_left -= 1;
+                    if let Some(locked) = locked {
+                        locked.push(Key::from(key));
+                    }
+                    is_full = *rows_left == 0 || sink.bytes() >= *byte_limit;
+                }
+                Err(error) => {
+                    failure = Some(error);
+                    return false;
+                }
             }
-            Sink::Program(runner) => {
-                let emitted = runner.push(row.key, row.value)?;
-                bytes = runner.bytes();
-                emitted
-            }
-        };
-        if emitted {
-            rows += 1;
-            if let Some(locked) = &mut locked {
-                locked.push(Key::from(row.key));
-            }
-        }
-        if rows >= row_limit || bytes >= byte_limit {
-            resume = rest(span, *reverse, row.key);
-            break;
-        }
-        looked_at += 1;
-        if looked_at >= settings.scan_rows_per_turn {
-            looked_at = 0;
-            tokio::task::yield_now().await;
+            looked_at += 1;
+            !is_full && looked_at < *rows_per_turn
+        });
+        match (visited.map_err(|e| e.into_kv(self.range))?, failure) {
+            (_, Some(error)) => Err(error.into()),
+            (false, None) => Ok(Progress::Done(None)),
+            (true, None) if is_full => Ok(Progress::Done(self.rest()?)),
+            (true, None) => Ok(Progress::More),
         }
     }
-    drop(scanner);
-    Ok((ScanResponse { rows: sink.finish()?, resume }, locked))
+
+    /// The approximate size of the answer so far.
+    fn bytes(&self) -> u64 {
+        self.sink.bytes()
+    }
+
+    /// The part of the span behind the last row.
+    fn rest(&self) -> Result<Option<Span>, KvError> {
+        let last = self.scanner.last_key().map_err(|e| e.into_kv(self.range))?;
+        let rest = if self.reverse {
+            Span::new(self.span.start.clone(), last)
+        } else {
+            Span::new(last.next(), self.span.end.clone())
+        };
+        Ok((!rest.is_empty()).then_some(rest))
+    }
 }
 
 /// Raw rows of one answer. They share one buffer in the end, which saves two allocations for each row.
@@ -130,22 +204,39 @@ enum Sink {
 }
 
 impl Sink {
+    fn needs_keys(&self) -> bool {
+        match self {
+            Sink::Raw(_) => true,
+            Sink::Program(runner) => runner.needs_keys(),
+        }
+    }
+
+    /// Adds a row. Returns whether it has passed the filter.
+    #[inline]
+    fn push(&mut self, key: &[u8], value: &[u8]) -> datum::Result<bool> {
+        match self {
+            Sink::Raw(rows) => {
+                rows.push(key, value);
+                Ok(true)
+            }
+            Sink::Program(runner) => runner.push(key, value),
+        }
+    }
+
+    #[inline]
+    fn bytes(&self) -> u64 {
+        match self {
+            Sink::Raw(rows) => rows.bytes.len() as u64 + rows.ends.len() as u64 * ROW_OVERHEAD,
+            Sink::Program(runner) => runner.bytes(),
+        }
+    }
+
     fn finish(self) -> Result<ScanRows, KvError> {
         match self {
             Sink::Raw(rows) => Ok(ScanRows::Raw(rows.finish())),
             Sink::Program(runner) => Ok(ScanRows::Program(runner.finish()?)),
         }
     }
-}
-
-/// The part of the span behind this key.
-fn rest(span: &Span, reverse: bool, last: &[u8]) -> Option<Span> {
-    let rest = if reverse {
-        Span::new(span.start.clone(), Key::from(last))
-    } else {
-        Span::new(Key::from(last).next(), span.end.clone())
-    };
-    (!rest.is_empty()).then_some(rest)
 }
 
 /// Leaves out the rows that were skipped.

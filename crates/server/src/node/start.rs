@@ -293,6 +293,7 @@ impl Start {
             commit_deadline_max: self.config.commit_deadline_max,
             coordinators: txns.clone(),
             read_lease: READ_LEASE,
+            scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
             ..range::Settings::default()
         };
         let retention = settings.retention();

@@ -94,6 +94,7 @@ pub async fn start(
         log_bytes_max: 16 << 20,
         drain_wait: Duration::ZERO,
         process_bytes: None,
+        scan_helpers: 1,
         drain_timeout: Duration::from_secs(10),
     };
     adjust(&mut config);

@@ -1,0 +1,241 @@
+//! Scans the rest of a long span with several threads.
+//!
+//! ```text
+//!   |─ read alone ─|─ 0 ─|─ 1 ─|─ 2 ─|─ 3 ─| … |      parts, taken in key order by the request's task and its helpers
+//! ```
+//!
+//! All parts read the same snapshot. Their outputs are joined in key order, up to the first part that has failed, has
+//! reached the byte limit, or was not read. So rows and errors are those of a scan by one thread, except that a group
+//! may have a partial state from each part.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use base::env::Env;
+use base::{RangeId, Span};
+use datum::program::Output;
+use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
+use storage::split_key::divide;
+use storage::{Engine, ReadAt, Reader};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::{Pass, Progress};
+use crate::settings::Settings;
+
+/// The most helpers of one scan.
+const HELPERS_MAX: usize = 7;
+/// With several parts for each thread, the threads end at about the same time even if the parts differ in size.
+const PARTS_PER_THREAD: usize = 12;
+
+/// The threads that help with long scans. All ranges of a node share them.
+#[derive(Clone)]
+pub struct ScanHelpers {
+    env: Env,
+    idle: Arc<Semaphore>,
+}
+
+impl ScanHelpers {
+    /// At most `count` helpers work at the same time.
+    pub fn new(env: Env, count: usize) -> ScanHelpers {
+        ScanHelpers { env, idle: Arc::new(Semaphore::new(count)) }
+    }
+}
+
+/// Whether the rest of a scan may be divided, after its first rows have given `bytes` of output. The output must be
+/// small: if one part reaches the limit, the work on the later parts is lost.
+pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
+    let reads_all = request.row_limit == 0 && request.read.lock.is_none() && !request.reverse;
+    match request.program.as_ref().map(|program| &program.output) {
+        Some(Output::Partial { .. }) => reads_all && bytes <= byte_limit / 2,
+        Some(Output::Rows(_)) => reads_all && bytes <= byte_limit / 32,
+        None => false,
+    }
+}
+
+/// The threads of one scan, before they begin.
+pub(super) struct Team {
+    job: Arc<Job>,
+    env: Env,
+    reader: Reader,
+    helpers: Vec<OwnedSemaphorePermit>,
+}
+
+/// What the threads share.
+struct Job {
+    request: ScanRequest,
+    at: ReadAt,
+    settings: Settings,
+    range: RangeId,
+    parts: Vec<Span>,
+    /// The next part to read.
+    next: AtomicUsize,
+    /// The parts from this one on are not needed.
+    needed: AtomicUsize,
+    /// The size of the outputs of the finished parts.
+    bytes: AtomicU64,
+}
+
+/// The answers for some parts, each with its number.
+type Answers = Vec<(usize, Result<ScanResponse, KvError>)>;
+
+/// Stops the helpers when the request ends or is dropped.
+struct Stop(Arc<Job>);
+
+impl Drop for Stop {
+    fn drop(&mut self) {
+        self.0.needed.store(0, Ordering::Relaxed);
+    }
+}
+
+impl Team {
+    /// A team for the span `rest`. `None` if no helper is idle, or the span cannot be divided.
+    pub(super) fn gather(
+        engine: &dyn Engine,
+        reader: &Reader,
+        request: &ScanRequest,
+        rest: &Span,
+        at: ReadAt,
+        settings: &Settings,
+        range: RangeId,
+    ) -> Result<Option<Team>, KvError> {
+        let Some(ScanHelpers { env, idle }) = &settings.scan_helpers else { return Ok(None) };
+        let mut helpers: Vec<_> =
+            (0..HELPERS_MAX).map_while(|_| idle.clone().try_acquire_owned().ok()).collect();
+        if helpers.is_empty() {
+            return Ok(None);
+        }
+        let count = (helpers.len() + 1) * PARTS_PER_THREAD;
+        let parts = divide(engine, &**reader.snapshot(), rest, count).map_err(|e| e.into_kv(range))?;
+        if parts.len() < 2 {
+            return Ok(None);
+        }
+        helpers.truncate(parts.len() - 1);
+        let job = Job {
+            request: request.clone(),
+            at,
+            settings: settings.clone(),
+            range,
+            next: AtomicUsize::new(0),
+            needed: AtomicUsize::new(parts.len()),
+            bytes: AtomicU64::new(0),
+            parts,
+        };
+        Ok(Some(Team { job: Arc::new(job), env: env.clone(), reader: reader.fork(), helpers }))
+    }
+
+    /// Reads the parts, and appends their outputs to that of `begun`.
+    pub(super) async fn finish(self, begun: Pass) -> Result<ScanResponse, KvError> {
+        let Team { job, env, reader, helpers } = self;
+        let _stop = Stop(job.clone());
+        let rows = begun.sink.finish()?;
+        drop(begun.scanner);
+        let help = |permit: OwnedSemaphorePermit| {
+            let (mut worker, own_env) = (Worker::new(&job, reader.fork()), env.clone());
+            let work = move || {
+                while worker.turn() {}
+                drop(permit);
+                worker.answers
+            };
+            env.spawn("scan-helper", async move { own_env.run_blocking(work).await })
+        };
+        let helpers: Vec<_> = helpers.into_iter().map(help).collect();
+        let mut worker = Worker::new(&job, reader);
+        while worker.turn() {
+            tokio::task::yield_now().await;
+        }
+        let mut answers = worker.answers;
+        for helper in helpers {
+            let lost =
+                |e| KvError::Unavailable { range: job.range, why: format!("a part of a scan was lost: {e}") };
+            answers.extend(helper.await.map_err(lost)?);
+        }
+        job.join(rows, answers)
+    }
+}
+
+impl Job {
+    /// The number of a part to read, unless the answer is large enough.
+    fn claim(&self) -> Option<usize> {
+        let (asked, bytes_max) = (self.request.byte_limit, self.settings.answer_bytes_max);
+        let bytes_max = match self.request.program.as_ref().map(|program| &program.output) {
+            Some(Output::Rows(_)) if asked > 0 => asked.min(bytes_max),
+            // Each part may have all groups.
+            _ => bytes_max,
+        };
+        if self.bytes.load(Ordering::Relaxed) >= bytes_max {
+            return None;
+        }
+        Some(self.next.fetch_add(1, Ordering::Relaxed)).filter(|part| self.needs(*part))
+    }
+
+    fn needs(&self, part: usize) -> bool {
+        part < self.needed.load(Ordering::Relaxed)
+    }
+
+    fn join(&self, mut rows: ScanRows, mut answers: Answers) -> Result<ScanResponse, KvError> {
+        answers.sort_by_key(|(part, _)| *part);
+        let mut answers = answers.into_iter();
+        for (part, span) in self.parts.iter().enumerate() {
+            let left = match answers.next().filter(|(answered, _)| *answered == part) {
+                Some((_, answer)) => {
+                    let answer = answer?;
+                    match (&mut rows, answer.rows) {
+                        (ScanRows::Program(all), ScanRows::Program(more)) => all.append(more),
+                        _ => return Err(KvError::Corrupt("a part of a scan has raw rows".into())),
+                    }
+                    answer.resume
+                }
+                None => Some(span.clone()),
+            };
+            if let Some(left) = left {
+                let resume = Some(Span::new(left.start, self.request.span.end.clone()));
+                return Ok(ScanResponse { rows, resume });
+            }
+        }
+        Ok(ScanResponse { rows, resume: None })
+    }
+}
+
+/// One thread of a team.
+struct Worker {
+    job: Arc<Job>,
+    reader: Reader,
+    current: Option<(usize, Pass)>,
+    answers: Answers,
+}
+
+impl Worker {
+    fn new(job: &Arc<Job>, reader: Reader) -> Worker {
+        Worker { job: job.clone(), reader, current: None, answers: Vec::new() }
+    }
+
+    /// Reads a few rows. Returns false if there is no more work.
+    fn turn(&mut self) -> bool {
+        let job = &*self.job;
+        let (part, pass) = match self.current.take() {
+            Some((part, _)) if !job.needs(part) => return false,
+            Some((part, pass)) => (part, Ok(pass)),
+            None => {
+                let Some(part) = job.claim() else { return false };
+                let span = &job.parts[part];
+                (part, Pass::new(&self.reader, &job.request, span, job.at, &job.settings, job.range))
+            }
+        };
+        let answer = match pass.and_then(|mut pass| Ok((pass.turn()?, pass))) {
+            Ok((Progress::More, pass)) => {
+                self.current = Some((part, pass));
+                return true;
+            }
+            Ok((Progress::Done(resume), pass)) => {
+                job.bytes.fetch_add(pass.bytes(), Ordering::Relaxed);
+                pass.sink.finish().map(|rows| ScanResponse { rows, resume })
+            }
+            Err(error) => Err(error),
+        };
+        if !matches!(answer, Ok(ScanResponse { resume: None, .. })) {
+            job.needed.fetch_min(part + 1, Ordering::Relaxed);
+        }
+        self.answers.push((part, answer));
+        true
+    }
+}
