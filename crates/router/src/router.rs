@@ -249,12 +249,13 @@ impl Router {
     async fn group<T: Send>(&self, items: Vec<T>, key: fn(&T) -> &Key, fresh: bool) -> Parts<T> {
         let mut groups: Vec<(RangeDescriptor, Vec<T>)> = Vec::new();
         for item in items {
-            let at = key(&item).clone();
-            let known = groups.iter_mut().find(|(range, _)| range.span.contains(at.as_bytes()));
+            let at = key(&item).as_bytes();
+            let known = groups.iter_mut().find(|(range, _)| range.span.contains(at));
             match known {
                 Some((_, group)) => group.push(item),
                 None => {
-                    let range = self.find(&Seek::At(at), fresh).await?;
+                    let seek = Seek::At(key(&item).clone());
+                    let range = self.find(&seek, fresh).await?;
                     groups.push((range, vec![item]));
                 }
             }
@@ -283,8 +284,13 @@ impl Router {
     }
 
     async fn scan(&self, request: ScanRequest) -> Answer {
-        let unlimited = request.row_limit == 0 && request.byte_limit == 0 && request.read.lock.is_none();
-        if !unlimited {
+        let groups = match request.program.as_ref().map(|program| &program.output) {
+            Some(Output::Partial { group_by, .. }) => Some(group_by.len()),
+            _ => None,
+        };
+        // The partial states of a range are mostly far below the byte limit.
+        let reads_all = request.byte_limit == 0 || groups.is_some();
+        if request.row_limit > 0 || request.read.lock.is_some() || !reads_all {
             return self.scan_in_order(request).await.map(Response::Scan);
         }
         let whole = [request.span.clone()];
@@ -297,24 +303,29 @@ impl Router {
             spans.reverse();
         }
         // Each part handles changes of its own ranges. The answers are joined in scan order.
-        let mut answers = stream::iter(spans.into_iter().map(|span| {
-            let part = ScanRequest { span, ..request.clone() };
-            self.scan_in_order(part)
-        }))
-        .buffered(self.0.settings.parallel_max);
+        let scan = |span: Span| {
+            let part = self.scan_in_order(ScanRequest { span: span.clone(), ..request.clone() });
+            async move { (span, part.await) }
+        };
+        // With many groups each range reaches its limit, and all answers but the first would be lost. So with GROUP BY
+        // the first range is scanned alone.
+        let others = spans.split_off(usize::from(groups.is_some_and(|columns| columns > 0)));
+        let others = stream::iter(others.into_iter().map(scan)).buffered(self.0.settings.parallel_max);
+        let mut answers = stream::iter(spans.into_iter().map(scan)).buffered(1).chain(others);
         let mut joined = Joined::new(&request);
-        while let Some(answer) = answers.next().await {
+        while let Some((span, answer)) = answers.next().await {
             let ScanResponse { rows, resume } = answer?;
             joined.add(rows)?;
             // A range limits its answer, whatever the request says. The rest is for the next request.
-            if let Some(left) = resume {
-                let left = if request.reverse {
-                    Span::new(request.span.start.clone(), left.end)
-                } else {
-                    Span::new(left.start, request.span.end.clone())
-                };
-                return Ok(Response::Scan(ScanResponse { rows: joined.rows(), resume: Some(left) }));
-            }
+            let left = match (resume, request.reverse) {
+                (None, _) if !joined.is_full() => continue,
+                (Some(left), true) => Span::new(request.span.start.clone(), left.end),
+                (Some(left), false) => Span::new(left.start, request.span.end.clone()),
+                (None, true) => Span::new(request.span.start.clone(), span.start),
+                (None, false) => Span::new(span.end, request.span.end.clone()),
+            };
+            let resume = Some(left).filter(|left| !left.is_empty());
+            return Ok(Response::Scan(ScanResponse { rows: joined.rows(), resume }));
         }
         Ok(Response::Scan(ScanResponse { rows: joined.rows(), resume: None }))
     }

@@ -119,7 +119,17 @@ impl World {
                 if !range.span.contains_span(&r.span) {
                     return changed();
                 }
-                Ok(Response::Scan(self.scan(&r)))
+                let ScanResponse { rows, resume } = self.scan(&r);
+                let rows = match rows {
+                    // Each row is a group of its own.
+                    ScanRows::Raw(rows) if r.program.is_some() => {
+                        let mut batch = datum::Batch::new(1);
+                        rows.iter().for_each(|(_, value)| batch.push([datum::Datum::Int4(value[0].into())]));
+                        ScanRows::Program(batch)
+                    }
+                    rows => rows,
+                };
+                Ok(Response::Scan(ScanResponse { rows, resume }))
             }
             Request::Validate(r) => {
                 if !r.spans.iter().all(|s| range.span.contains_span(s)) {
@@ -307,6 +317,40 @@ proptest! {
                 let range = world.truth.lock().iter().find(|r| r.span.contains(k.as_bytes())).unwrap().id;
                 assert_eq!(piece, Piece(range.0));
             }
+        });
+    }
+
+    #[test]
+    fn an_aggregate_over_several_ranges_gets_each_row_once(
+        cuts in prop::collection::vec(0u8..=250, 0..12),
+        (a, b) in (0u8..=250, 0u8..=250),
+        reverse: bool,
+        group_columns in 0usize..2,
+        byte_limit in 1u64..2000,
+    ) {
+        run(async {
+            let world = Arc::new(World::new(ranges(&cuts, 1, 1, &[1])));
+            let (router, _) = router(&world, ranges(&cuts, 1, 1, &[1]), 1);
+            let layout = datum::RowLayout {
+                prefix: Bytes::new(), buckets: None, key: vec![], unique_prefix: None, value: vec![], width: 1,
+            };
+            let group_by = vec![datum::Expr::Column(0, datum::Type::Int4); group_columns];
+            let output = datum::program::Output::Partial { group_by, aggregates: vec![] };
+            let program = Some(Arc::new(datum::Program { layout: Arc::new(layout), filter: None, output }));
+            let mut left = Some(Span::new(key(a.min(b)), key(a.max(b))));
+            let mut found = Vec::new();
+            while let Some(span) = left.take() {
+                let request = ScanRequest { program: program.clone(), ..scan(span, reverse, 0, byte_limit) };
+                let Ok(Response::Scan(ScanResponse { rows: ScanRows::Program(page), resume })) =
+                    router.send(Request::Scan(request)).await else { panic!("a scan answers with rows") };
+                found.extend(page.rows().filter_map(|row| row[0].as_i64()));
+                left = resume;
+            }
+            if reverse {
+                found.reverse();
+            }
+            let expected: Vec<i64> = (a.min(b)..a.max(b)).filter(|n| n % 3 != 0).map(i64::from).collect();
+            assert_eq!(found, expected);
         });
     }
 
