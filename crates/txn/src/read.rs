@@ -22,6 +22,7 @@ use crate::buffer::OwnWrites;
 use crate::error::Error;
 use crate::planted::{self, Bug};
 use crate::push::Waiter;
+use crate::read_set::is_successor;
 use crate::transaction::{Snapshot, Transaction};
 
 /// Options of point reads.
@@ -78,10 +79,13 @@ impl Transaction {
         match options.lock {
             None => {
                 for (i, value) in self.ask(keys, &ask, None).await? {
-                    if !options.untracked {
-                        self.add_read(Span::point(keys[i].clone()));
-                    }
                     values[i] = value;
+                }
+                if !options.untracked {
+                    // A load of consecutive numbers then adds one span, and not one for each row.
+                    for run in ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b])) {
+                        self.add_read(Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next()));
+                    }
                 }
             }
             Some(lock) => {

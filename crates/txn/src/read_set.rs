@@ -102,6 +102,20 @@ impl ReadSet {
     }
 }
 
+/// Whether `next` is `key` plus one, as a number of the same length. Then each key between them begins with `key`. In
+/// an index no key begins with another, so a span over both causes no more conflicts than the two keys.
+pub(crate) fn is_successor(key: &Key, next: &Key) -> bool {
+    let same = shared(key, next);
+    match (&key.as_bytes()[same..], &next.as_bytes()[same..]) {
+        ([low, carried @ ..], [high, zeros @ ..]) => {
+            low.checked_add(1) == Some(*high)
+                && carried.len() == zeros.len()
+                && carried.iter().zip(zeros).all(|pair| pair == (&0xff, &0))
+        }
+        _ => false,
+    }
+}
+
 /// The length of the common prefix of two keys.
 fn shared(a: &Key, b: &Key) -> usize {
     a.as_bytes().iter().zip(b.as_bytes()).take_while(|(a, b)| a == b).count()
@@ -114,6 +128,19 @@ mod tests {
 
     fn key(n: u8) -> Key {
         Key::from(vec![n])
+    }
+
+    #[test]
+    fn successors_are_consecutive_numbers_of_one_length() {
+        let number = |n: u32| Key::from(n.to_be_bytes().to_vec());
+        for n in [0_u32, 1, 254, 255, 256, 0xfffe, 0xffff, 0x01ff_ffff] {
+            for other in n.max(2) - 2..n + 600 {
+                assert_eq!(is_successor(&number(n), &number(other)), other == n + 1, "{n} {other}");
+            }
+        }
+        assert!(!is_successor(&key(1), &Key::from(vec![2, 0])));
+        assert!(!is_successor(&key(1), &Key::from(vec![1, 0])));
+        assert!(!is_successor(&key(255), &key(0)));
     }
 
     proptest! {

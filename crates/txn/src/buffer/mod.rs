@@ -20,12 +20,12 @@
 //!   - rolling back restores exact contents                      [property test].
 
 pub mod run;
+mod sorted;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use base::memory::{Account, Reservation};
@@ -33,7 +33,8 @@ use base::{Key, Span};
 use bytes::Bytes;
 
 use crate::error::Error;
-use run::{Run, RunCursor, RunWriter, SpillDir};
+use run::{Run, RunCursor, RunWriter, SpillDir, Versions};
+use sorted::SortedMap;
 
 /// Memory is reserved in steps of this many bytes: the account is shared, and each step costs atomic additions.
 const RESERVE_STEP: u64 = 64 << 10;
@@ -77,7 +78,7 @@ struct Slot {
 
 /// The writes of a transaction that were not sent yet.
 pub struct WriteBuffer {
-    map: BTreeMap<Key, Slot>,
+    map: SortedMap<Slot>,
     /// Oldest first.
     runs: Vec<Run>,
     current: Sequence,
@@ -99,7 +100,7 @@ impl WriteBuffer {
     /// directory only the account limits it.
     pub fn new(account: &Account, bytes_max: u64, spill_dir: Option<Arc<SpillDir>>) -> WriteBuffer {
         WriteBuffer {
-            map: BTreeMap::new(),
+            map: SortedMap::new(),
             runs: Vec::new(),
             current: 1,
             statement: 0,
@@ -215,14 +216,10 @@ impl WriteBuffer {
         let value_bytes = value.as_ref().map_or(0, |v| v.len() as u64);
         let new = Version { seq: self.current, value };
         let key_bytes = key.as_bytes().len() as u64;
-        match self.map.entry(key) {
-            Entry::Vacant(slot) => {
-                slot.insert(Slot { top: new, older: Vec::new() });
-                self.bytes += key_bytes + KEY_BYTES + value_bytes + VERSION_BYTES;
-            }
-            Entry::Occupied(mut slot) => {
-                let slot = slot.get_mut();
-                let old = std::mem::replace(&mut slot.top, new);
+        match self.map.try_insert(key, Slot { top: new, older: Vec::new() }) {
+            None => self.bytes += key_bytes + KEY_BYTES + value_bytes + VERSION_BYTES,
+            Some((slot, new)) => {
+                let old = std::mem::replace(&mut slot.top, new.top);
                 let mut freed = 0;
                 if old.seq == self.current {
                     freed += version_bytes(&old);
@@ -292,26 +289,25 @@ impl WriteBuffer {
     /// Whether there may be writes in this span. For runs only the first and last key are checked.
     pub fn touches(&self, span: &Span) -> bool {
         !span.is_empty()
-            && (self.map.range(span.start.clone()..span.end.clone()).next().is_some()
-                || self.runs.iter().any(|run| run.overlaps(span)))
+            && (self.map.range(span).next().is_some() || self.runs.iter().any(|run| run.overlaps(span)))
     }
 
     /// The writes in a span that a reader at `upto` sees, in key order or in reverse.
     pub fn cursor(&self, span: &Span, reverse: bool, upto: Sequence) -> Cursor<'_> {
-        let range = if span.is_empty() {
-            (Bound::Included(Key::MIN), Bound::Excluded(Key::MIN))
-        } else {
-            (Bound::Included(span.start.clone()), Bound::Excluded(span.end.clone()))
-        };
         let mut runs = Vec::with_capacity(self.runs.len());
         for run in self.runs.iter().rev().filter(|run| run.overlaps(span)) {
             runs.push(Source { cursor: run.cursor(span, reverse), head: None, done: false });
         }
-        Cursor { buffer: self, map: self.map.range(range), map_head: None, runs, reverse, upto }
+        let map = self.map.range(span);
+        Cursor { buffer: self, map, map_head: None, runs, last_run: None, streak: None, reverse, upto }
     }
 
     fn newest<'a>(&self, versions: impl Iterator<Item = &'a Version>, upto: Sequence) -> Option<&'a Version> {
-        versions.into_iter().find(|v| v.seq <= upto && !is_void(&self.voids, v.seq))
+        versions.into_iter().find(|version| self.is_seen(version, upto))
+    }
+
+    fn is_seen(&self, version: &Version, upto: Sequence) -> bool {
+        version.seq <= upto && !is_void(&self.voids, version.seq)
     }
 
     fn make_room(&mut self) -> Result<(), Error> {
@@ -334,7 +330,7 @@ impl WriteBuffer {
         let Some(dir) = self.spill_dir.clone() else { return Ok(()) };
         let mut writer = RunWriter::create(&dir, self.map.len())?;
         let mut versions: Vec<&Version> = Vec::new();
-        for (key, slot) in &self.map {
+        for (key, slot) in self.map.iter() {
             versions.clear();
             versions.extend(
                 std::iter::once(&slot.top).chain(&slot.older).filter(|v| !is_void(&self.voids, v.seq)),
@@ -344,13 +340,13 @@ impl WriteBuffer {
             }
         }
         if let Some(run) = writer.finish()? {
-            self.map.clear();
+            self.map = SortedMap::new();
             self.bytes = 0;
             self.reservation.clear();
             self.runs_reservation.grow(run.memory_bytes())?;
             self.runs.push(run);
         } else {
-            self.map.clear();
+            self.map = SortedMap::new();
             self.bytes = 0;
             self.reservation.clear();
         }
@@ -373,17 +369,32 @@ fn is_void(voids: &[(Sequence, Sequence)], seq: Sequence) -> bool {
 
 struct Source<'a> {
     cursor: RunCursor<'a>,
-    head: Option<(Key, Vec<Version>)>,
+    head: Option<(Key, Versions)>,
     done: bool,
+}
+
+impl Source<'_> {
+    fn fill(&mut self) -> Result<(), Error> {
+        if self.head.is_none() && !self.done {
+            self.head = self.cursor.next()?;
+            self.done = self.head.is_none();
+        }
+        Ok(())
+    }
 }
 
 /// Merges memory and runs. See [`WriteBuffer::cursor`].
 pub struct Cursor<'a> {
     buffer: &'a WriteBuffer,
-    map: std::collections::btree_map::Range<'a, Key, Slot>,
+    map: sorted::Range<'a, Slot>,
     map_head: Option<(&'a Key, &'a Slot)>,
     /// Newest first.
     runs: Vec<Source<'a>>,
+    /// The run that had the last key.
+    last_run: Option<usize>,
+    /// A run that had several keys in a row, and the next key of all other sources. The runs of a load in key order do
+    /// not overlap, so each of their keys needs one comparison.
+    streak: Option<(usize, Option<Key>)>,
     reverse: bool,
     upto: Sequence,
 }
@@ -396,38 +407,60 @@ impl Cursor<'_> {
     #[allow(clippy::should_implement_trait)] // It can fail.
     pub fn next(&mut self) -> Result<Option<(Key, Option<Bytes>)>, Error> {
         loop {
-            if self.map_head.is_none() {
-                self.map_head = if self.reverse { self.map.next_back() } else { self.map.next() };
-            }
-            let mut least: Option<Key> = self.map_head.map(|(key, _)| key.clone());
-            for source in &mut self.runs {
-                if source.head.is_none() && !source.done {
-                    source.head = source.cursor.next()?;
-                    source.done = source.head.is_none();
-                }
-                if let Some((key, _)) = &source.head {
-                    let first = least.as_ref().is_none_or(|l| if self.reverse { key > l } else { key < l });
-                    if first {
-                        least = Some(key.clone());
+            if let Some((run, bound)) = &self.streak {
+                let (source, reverse) = (&mut self.runs[*run], self.reverse);
+                source.fill()?;
+                let leads = |key: &Key| bound.as_ref().is_none_or(|bound| precedes(key, bound, reverse));
+                if let Some((key, versions)) = source.head.take_if(|(key, _)| leads(key)) {
+                    match versions.into_iter().find(|version| self.buffer.is_seen(version, self.upto)) {
+                        Some(version) => return Ok(Some((key, version.value))),
+                        None => continue,
                     }
                 }
+                self.streak = None;
             }
-            let Some(key) = least else { return Ok(None) };
+            let Some(key) = self.next_key(None)? else { return Ok(None) };
             let mut found: Option<Option<Bytes>> = None;
             if let Some((_, slot)) = self.map_head.take_if(|(k, _)| **k == key) {
                 let versions = std::iter::once(&slot.top).chain(&slot.older);
                 found = self.buffer.newest(versions, self.upto).map(|v| v.value.clone());
             }
-            for source in &mut self.runs {
-                if let Some((_, versions)) = source.head.take_if(|(k, _)| *k == key)
-                    && found.is_none()
-                {
-                    found = self.buffer.newest(versions.iter(), self.upto).map(|v| v.value.clone());
+            let before = self.last_run.take();
+            for (run, source) in self.runs.iter_mut().enumerate() {
+                if let Some((_, versions)) = source.head.take_if(|(k, _)| *k == key) {
+                    self.last_run = Some(run);
+                    if found.is_none() {
+                        found = self.buffer.newest(versions.iter(), self.upto).map(|v| v.value.clone());
+                    }
                 }
+            }
+            if let Some(run) = self.last_run.filter(|run| Some(*run) == before) {
+                self.streak = Some((run, self.next_key(Some(run))?));
             }
             if let Some(value) = found {
                 return Ok(Some((key, value)));
             }
         }
     }
+
+    /// The next key in memory and in all runs but one.
+    fn next_key(&mut self, except: Option<usize>) -> Result<Option<Key>, Error> {
+        if self.map_head.is_none() {
+            self.map_head = if self.reverse { self.map.next_back() } else { self.map.next() };
+        }
+        let mut least: Option<&Key> = self.map_head.map(|(key, _)| key);
+        for (_, source) in self.runs.iter_mut().enumerate().filter(|(run, _)| Some(*run) != except) {
+            source.fill()?;
+            if let Some((key, _)) = &source.head
+                && least.is_none_or(|least| precedes(key, least, self.reverse))
+            {
+                least = Some(key);
+            }
+        }
+        Ok(least.cloned())
+    }
+}
+
+fn precedes(key: &Key, other: &Key, reverse: bool) -> bool {
+    if reverse { key > other } else { key < other }
 }

@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Key, Span};
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::{Sequence, Version};
 use crate::error::Error;
@@ -27,6 +28,9 @@ const SUFFIX: &str = ".spill";
 /// Ten bits and seven probes for each key give about one false positive in a hundred.
 const BLOOM_BITS: usize = 10;
 const BLOOM_PROBES: u32 = 7;
+
+/// The versions of a key, newest first. There is nearly always one.
+pub(crate) type Versions = SmallVec<[Version; 1]>;
 
 /// The directory for temporary files of one process.
 #[derive(Debug)]
@@ -105,8 +109,8 @@ impl Run {
     }
 
     /// The versions of a key, newest first.
-    pub fn get(&self, key: &Key) -> Result<Option<Vec<Version>>, Error> {
-        if !self.bloom.may_contain(key) {
+    pub fn get(&self, key: &Key) -> Result<Option<Versions>, Error> {
+        if *key > self.last || !self.bloom.may_contain(key) {
             return Ok(None);
         }
         let Some(block) = self.blocks.partition_point(|b| b.first <= *key).checked_sub(1) else {
@@ -123,7 +127,7 @@ impl Run {
         RunCursor { run: self, span: span.clone(), low, high, reverse, entries: Vec::new() }
     }
 
-    fn read(&self, block: usize) -> Result<Vec<(Key, Vec<Version>)>, Error> {
+    fn read(&self, block: usize) -> Result<Vec<(Key, Versions)>, Error> {
         let Some(block) = self.blocks.get(block) else { return Ok(Vec::new()) };
         let mut raw = vec![0; block.len];
         self.file.read_exact_at(&mut raw, block.offset).map_err(io_error)?;
@@ -146,16 +150,14 @@ pub(crate) struct RunCursor<'a> {
     high: usize,
     reverse: bool,
     /// Entries of the current block, the next one last.
-    entries: Vec<(Key, Vec<Version>)>,
+    entries: Vec<(Key, Versions)>,
 }
 
 impl RunCursor<'_> {
-    pub fn next(&mut self) -> Result<Option<(Key, Vec<Version>)>, Error> {
+    pub fn next(&mut self) -> Result<Option<(Key, Versions)>, Error> {
         loop {
-            while let Some((key, versions)) = self.entries.pop() {
-                if self.span.contains(key.as_bytes()) {
-                    return Ok(Some((key, versions)));
-                }
+            if let Some(entry) = self.entries.pop() {
+                return Ok(Some(entry));
             }
             if self.low >= self.high {
                 return Ok(None);
@@ -167,6 +169,10 @@ impl RunCursor<'_> {
                 self.entries = self.run.read(self.low)?;
                 self.entries.reverse();
                 self.low += 1;
+            }
+            let is_within = |(key, _): &(Key, Versions)| self.span.contains(key.as_bytes());
+            if !self.entries.first().into_iter().chain(self.entries.last()).all(is_within) {
+                self.entries.retain(is_within);
             }
         }
     }
@@ -180,7 +186,7 @@ pub(crate) struct RunWriter {
     block_first: Option<Key>,
     offset: u64,
     blocks: Vec<Block>,
-    last: Key,
+    last: Vec<u8>,
     bloom: Bloom,
     memory_bytes: u64,
 }
@@ -196,7 +202,7 @@ impl RunWriter {
             block_first: None,
             offset: 0,
             blocks: Vec::new(),
-            last: Key::MIN,
+            last: Vec::new(),
             memory_bytes: bloom.bits.len() as u64 * 8,
             bloom,
         })
@@ -222,11 +228,10 @@ impl RunWriter {
                 }
             }
         }
+        self.last.clear();
+        self.last.extend_from_slice(key.as_bytes());
         if self.block.len() >= BLOCK_BYTES {
-            self.last = key.clone();
             self.end_block()?;
-        } else {
-            self.last = key.clone();
         }
         Ok(())
     }
@@ -261,7 +266,7 @@ impl RunWriter {
         Ok(Some(Run {
             file: self.file,
             blocks: self.blocks,
-            last: Key::from(self.last.as_bytes()),
+            last: Key::from(self.last),
             bloom: self.bloom,
             memory_bytes: self.memory_bytes,
         }))
@@ -274,19 +279,19 @@ pub fn entries_of(body: Bytes) -> Option<usize> {
     entries(&body).map(|entries| entries.len())
 }
 
-fn entries(body: &Bytes) -> Option<Vec<(Key, Vec<Version>)>> {
+fn entries(body: &Bytes) -> Option<Vec<(Key, Versions)>> {
     let mut at = 0;
-    let mut entries = Vec::new();
+    let mut entries = Vec::with_capacity(128);
     while at < body.len() {
         entries.push(decode(body, &mut at)?);
     }
     Some(entries)
 }
 
-fn decode(body: &Bytes, at: &mut usize) -> Option<(Key, Vec<Version>)> {
+fn decode(body: &Bytes, at: &mut usize) -> Option<(Key, Versions)> {
     let key = Key::from(take_slice(body, at)?);
     let count = usize::try_from(take_varint(body, at)?).ok()?;
-    let mut versions = Vec::with_capacity(count.min(16));
+    let mut versions = Versions::new();
     for _ in 0..count {
         let seq: Sequence = take_varint(body, at)?;
         let tag = *body.get(*at)?;
@@ -345,7 +350,8 @@ impl Bloom {
         let (mut at, step) = (hash, hash.rotate_left(32) | 1);
         (0..BLOOM_PROBES).map(move |_| {
             at = at.wrapping_add(step);
-            let bit = at % count;
+            // Scales the hash to the number of bits, which is faster than a division.
+            let bit = ((u128::from(at) * u128::from(count)) >> 64) as u64;
             ((bit / 64) as usize, 1u64 << (bit % 64))
         })
     }

@@ -1,0 +1,126 @@
+//! [`SortedMap`]: a map by key that is fast for keys in ascending order, as bulk loads often have them.
+
+use std::collections::{BTreeMap, btree_map};
+use std::iter::Chain;
+use std::slice;
+
+use base::{Key, Span};
+
+/// A smaller map has no tail, so small transactions use one structure only.
+const TREE_MIN: usize = 16;
+
+/// A tree, and a vector for the keys above all keys of the tree.
+pub(super) struct SortedMap<V> {
+    tree: BTreeMap<Key, V>,
+    /// In ascending order.
+    tail: Vec<(Key, V)>,
+}
+
+/// Entries in key order, from either end.
+pub(super) type Range<'a, V> = Chain<btree_map::Range<'a, Key, V>, Tail<'a, V>>;
+type Tail<'a, V> = std::iter::Map<slice::Iter<'a, (Key, V)>, fn(&'a (Key, V)) -> (&'a Key, &'a V)>;
+
+impl<V> SortedMap<V> {
+    pub fn new() -> SortedMap<V> {
+        SortedMap { tree: BTreeMap::new(), tail: Vec::new() }
+    }
+
+    pub fn len(&self) -> usize {
+        self.tree.len() + self.tail.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn is_above_all(&self, key: &Key) -> bool {
+        match self.tail.last() {
+            Some((last, _)) => key > last,
+            None => {
+                self.tree.len() >= TREE_MIN && self.tree.last_key_value().is_some_and(|(last, _)| key > last)
+            }
+        }
+    }
+
+    /// The number of keys in the tail that are below this one.
+    fn below(&self, key: &Key) -> usize {
+        self.tail.partition_point(|(other, _)| other < key)
+    }
+
+    fn reaches_tail(&self, key: &Key) -> bool {
+        self.tail.first().is_some_and(|(first, _)| key >= first)
+    }
+
+    pub fn get(&self, key: &Key) -> Option<&V> {
+        if self.is_above_all(key) {
+            None
+        } else if self.reaches_tail(key) {
+            self.tail.get(self.below(key)).filter(|(found, _)| found == key).map(|(_, value)| value)
+        } else {
+            self.tree.get(key)
+        }
+    }
+
+    /// Adds an entry. If the key has one, changes nothing, and returns its value and the new one.
+    pub fn try_insert(&mut self, key: Key, value: V) -> Option<(&mut V, V)> {
+        if self.is_above_all(&key) {
+            self.tail.push((key, value));
+            return None;
+        }
+        if self.reaches_tail(&key) {
+            let at = self.below(&key);
+            if self.tail[at].0 == key {
+                return Some((&mut self.tail[at].1, value));
+            }
+            self.tree.extend(std::mem::take(&mut self.tail));
+        }
+        match self.tree.entry(key) {
+            btree_map::Entry::Occupied(entry) => Some((entry.into_mut(), value)),
+            btree_map::Entry::Vacant(entry) => {
+                entry.insert(value);
+                None
+            }
+        }
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&Key, &V)> {
+        self.tree.iter().chain(self.tail.iter().map(parts))
+    }
+
+    pub fn range(&self, span: &Span) -> Range<'_, V> {
+        let end = (&span.end).max(&span.start);
+        let tail = &self.tail[self.below(&span.start)..self.below(end)];
+        let tail: Tail<'_, V> = tail.iter().map(parts);
+        self.tree.range::<Key, _>(&span.start..end).chain(tail)
+    }
+}
+
+fn parts<V>((key, value): &(Key, V)) -> (&Key, &V) {
+    (key, value)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn it_is_a_map(steps in prop::collection::vec(prop_oneof![9 => 1i32..4, 1 => -30i32..1], 0..200)) {
+            let key = |number: i32| Key::from((number.max(0) as u16).to_be_bytes().to_vec());
+            let (mut map, mut plain, mut at) = (SortedMap::<usize>::new(), BTreeMap::new(), 0_i32);
+            for (value, step) in steps.into_iter().enumerate() {
+                let number = at + step;
+                at = number.max(at);
+                prop_assert_eq!(map.get(&key(number)), plain.get(&key(number)));
+                let old = map.try_insert(key(number), value).map(|(old, new)| std::mem::replace(old, new));
+                prop_assert_eq!(old, plain.insert(key(number), value));
+                let span = Span::new(key(number - 9), key(at - 2));
+                let within = plain.iter().filter(|(key, _)| span.contains(key.as_bytes()));
+                prop_assert!(map.range(&span).rev().eq(within.rev()));
+            }
+            prop_assert!(map.len() == plain.len() && map.iter().eq(&plain));
+        }
+    }
+}
