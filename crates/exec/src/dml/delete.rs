@@ -43,9 +43,7 @@ impl Operator for Delete<'_> {
                         .await?;
                 let rows: Vec<&[Datum]> = batch.rows().map(|row| &row[..width]).collect();
                 ReadAt::statement(cx).require_unchanged(writer, rows.iter().copied(), "deleted", cx)?;
-                for row in &rows {
-                    cx.waiting(|cx| writer.delete(row, cx)).await?;
-                }
+                writer.delete_all(&rows, cx).await?;
                 super::foreign_keys::deleted(self.table, &rows, cx).await?;
                 cx.state.affected += rows.len() as u64;
                 super::insert::returning(batch.rows(), self.returning, &mut out, cx).await?;

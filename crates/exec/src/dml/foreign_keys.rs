@@ -460,9 +460,7 @@ async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut
     }
     let writer = RowWriter::new(table, cx)?;
     let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
-    for row in &rows {
-        cx.waiting(|cx| writer.delete(row, cx)).await?;
-    }
+    writer.delete_all(&rows, cx).await?;
     deleted(table, &rows, cx).await
 }
 

@@ -81,9 +81,7 @@ impl<'p> Merge<'p> {
         }
         let changed = deleted.iter().copied().chain(updated.iter().map(|(old, _)| *old));
         super::changed::ReadAt::statement(cx).require_unchanged(writer, changed, "updated or deleted", cx)?;
-        for row in &deleted {
-            cx.waiting(|cx| writer.delete(row, cx)).await?;
-        }
+        writer.delete_all(&deleted, cx).await?;
         writer.update(&updated, cx).await?;
         writer.insert(&inserted, cx).await?;
         foreign_keys::deleted(self.table, &deleted, cx).await?;

@@ -157,44 +157,51 @@ impl RowWriter {
         }
         super::changed::require_same_layout(&self.layout.table, cx)?;
         cx.node.changes.add(self.layout.table.id, rows.len());
-        let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
-        let mut seen: HashSet<Key> = HashSet::default();
-        let mut duplicate = None;
-        {
-            for (i, row) in rows.iter().enumerate() {
-                let key = self.layout.row_key(row)?;
-                if self.hidden_key.is_none() {
-                    if rows.len() > 1 && !seen.insert(key.clone()) {
-                        duplicate.get_or_insert((i, None));
-                    }
-                    if self.may_be_taken(&key) {
-                        checks.push((key.clone(), i, None));
-                    }
+        // The unique keys: the position of the index (`None`: the primary one), of the row, and in `puts`.
+        let mut uniques: Vec<(Option<usize>, usize, usize)> = Vec::with_capacity(rows.len());
+        let mut value = Vec::new();
+        for (i, row) in rows.iter().enumerate() {
+            if self.hidden_key.is_none() {
+                uniques.push((None, i, puts.len()));
+            }
+            let key = self.layout.row_key(row)?;
+            value.clear();
+            self.layout.primary.encode_value_into(row, &mut value)?;
+            puts.push((key, Bytes::copy_from_slice(&value)));
+            for (at, index) in self.layout.secondary.iter().enumerate() {
+                if index.state == IndexState::DeleteOnly {
+                    continue;
                 }
-                puts.push((key, self.layout.primary.encode_value(row)?.into()));
-                for (at, index) in self.layout.secondary.iter().enumerate() {
-                    if index.state == IndexState::DeleteOnly {
-                        continue;
-                    }
-                    let Some(entry) = cx.waiting(|cx| Self::entry(index, row, &cx.eval())).await? else {
-                        continue;
-                    };
-                    if entry.unique {
-                        if rows.len() > 1 && !seen.insert(entry.key.clone()) {
-                            duplicate.get_or_insert((i, Some(at)));
-                        }
-                        checks.push((entry.key.clone(), i, Some(at)));
-                    }
-                    puts.push((entry.key, entry.value));
+                let Some(entry) = cx.waiting(|cx| Self::entry(index, row, &cx.eval())).await? else {
+                    continue;
+                };
+                if entry.unique {
+                    uniques.push((Some(at), i, puts.len()));
                 }
+                puts.push((entry.key, entry.value));
             }
         }
-        if !checks.is_empty() {
-            let keys: Vec<Key> = checks.iter().map(|(key, ..)| key.clone()).collect();
+        // One index after the other: ascending keys are checked faster.
+        uniques.sort_unstable();
+        let key = |&(.., put): &(Option<usize>, usize, usize)| &puts[put].0;
+        let duplicate = if uniques.is_sorted_by(|a, b| key(a) < key(b)) {
+            None
+        } else {
+            let mut seen: HashSet<&Key> = HashSet::default();
+            seen.reserve(uniques.len());
+            uniques
+                .iter()
+                .filter(|unique| !seen.insert(key(unique)))
+                .map(|&(index, row, _)| (row, index))
+                .min()
+        };
+        uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
+        if !uniques.is_empty() {
+            let keys: Vec<Key> = uniques.iter().map(|unique| key(unique).clone()).collect();
             let found = cx.txn.get_now(&keys).await?;
-            if let Some(at) = found.iter().position(Option::is_some) {
-                let (_, row, index) = checks[at];
+            let taken = uniques.iter().zip(found).filter(|(_, value)| value.is_some());
+            if let Some((row, index)) = taken.map(|(&(index, row, _), _)| (row, index)).min() {
                 return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
             }
         }
@@ -234,8 +241,27 @@ impl RowWriter {
         if let Some(tree) = &self.tree {
             return tree.delete(row, cx);
         }
-        super::changed::require_same_layout(&self.layout.table, cx)?;
         cx.node.changes.add(self.layout.table.id, 1);
+        self.delete_entries(row, cx)
+    }
+
+    /// [`RowWriter::delete`] for many rows.
+    pub async fn delete_all(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
+        if self.tree.is_none() && !rows.is_empty() {
+            cx.node.changes.add(self.layout.table.id, rows.len());
+        }
+        for row in rows {
+            cx.waiting(|cx| match &self.tree {
+                Some(tree) => tree.delete(row, cx),
+                None => self.delete_entries(row, cx),
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    fn delete_entries(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
+        super::changed::require_same_layout(&self.layout.table, cx)?;
         let mut keys = vec![self.layout.row_key(row)?];
         {
             let eval = cx.eval();
