@@ -18,7 +18,7 @@ DROP EXTENSION pgcrypto;
 ALTER EXTENSION pgcrypto SET SCHEMA tools;
 SELECT crypt('a', gen_salt('bf', 20));
 SELECT gen_salt('des');
-SELECT pgp_sym_encrypt('a', 'b');
+SELECT pgp_pub_encrypt('a', 'b');
 SELECT encrypt('text', '\x000102030405060708090a0b0c0d0e0f', 'bf'), decrypt(encrypt('text', 'k', 'bf'), 'k', 'bf');
 DROP EXTENSION pgcrypto CASCADE;
 DROP SCHEMA tools CASCADE;

@@ -24,12 +24,12 @@ scalars! {
     decrypt_iv(data: bin, key: bin, iv: bin, cipher: txt) => run(cipher, key, iv, data, Direction::Decrypt);
 }
 
-/// The functions of OpenPGP.
-pub(crate) fn pgp(_: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
-    Err(Error::unsupported("OpenPGP in pgcrypto"))
+/// The functions of OpenPGP that use public keys.
+pub(crate) fn pgp_pub(_: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
+    Err(Error::unsupported("OpenPGP with public keys"))
 }
 
-fn bytes_of(data: &Datum) -> Result<&[u8]> {
+pub(super) fn bytes_of(data: &Datum) -> Result<&[u8]> {
     data.as_str().map_or_else(|| get::bin(data), |text| Ok(text.as_bytes()))
 }
 
@@ -62,7 +62,7 @@ fn hash(algorithm: &str, data: &[u8], key: Option<&[u8]>) -> Result<Vec<u8>> {
     })
 }
 
-fn failed(message: &str) -> Error {
+pub(super) fn failed(message: &str) -> Error {
     Error::new(sqlstate::EXTERNAL_ROUTINE_INVOCATION_EXCEPTION, message)
 }
 
@@ -70,7 +70,7 @@ fn bad_key() -> Error {
     failed("encrypt error: Key was too big")
 }
 
-fn random_bytes(ctx: &EvalContext<'_>, count: i32) -> Result<Vec<u8>> {
+pub(super) fn random_bytes(ctx: &EvalContext<'_>, count: i32) -> Result<Vec<u8>> {
     let count @ 1..=1024 = count as usize else { return Err(failed("Length not in range")) };
     let mut out = Vec::with_capacity(count + 16);
     while out.len() < count {
@@ -81,7 +81,7 @@ fn random_bytes(ctx: &EvalContext<'_>, count: i32) -> Result<Vec<u8>> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Direction {
+pub(super) enum Direction {
     Encrypt,
     Decrypt,
 }

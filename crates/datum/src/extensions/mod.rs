@@ -8,6 +8,7 @@ pub(crate) mod citext;
 mod crypto;
 pub(crate) mod hstore;
 mod password;
+mod pgp;
 pub(crate) mod registry;
 pub mod trigram;
 pub mod unaccent;

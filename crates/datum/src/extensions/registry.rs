@@ -1,6 +1,6 @@
 //! The functions and operators of the extensions. Each OID lies in the block of its extension.
 
-use super::{citext, crypto, hstore, password, trigram, unaccent, uuid};
+use super::{citext, crypto, hstore, password, pgp, trigram, unaccent, uuid};
 use crate::aggregate::{AggregateFunction, AggregateKind};
 use crate::builtin::{Builtin, Part};
 use crate::error::Error;
@@ -38,17 +38,20 @@ static FUNCTIONS: &[Function] = &[
     f("decrypt", 14010, &[BYTEA, BYTEA, TEXT], BYTEA, Immutable, crypto::decrypt),
     f("encrypt_iv", 14011, &[BYTEA, BYTEA, BYTEA, TEXT], BYTEA, Immutable, crypto::encrypt_iv),
     f("decrypt_iv", 14012, &[BYTEA, BYTEA, BYTEA, TEXT], BYTEA, Immutable, crypto::decrypt_iv),
-    f("pgp_sym_encrypt", 14013, &[TEXT, TEXT], BYTEA, Volatile, crypto::pgp),
-    f("pgp_sym_encrypt", 14014, &[TEXT, TEXT, TEXT], BYTEA, Volatile, crypto::pgp),
-    f("pgp_sym_encrypt_bytea", 14015, &[BYTEA, TEXT], BYTEA, Volatile, crypto::pgp),
-    f("pgp_sym_decrypt", 14016, &[BYTEA, TEXT], TEXT, Immutable, crypto::pgp),
-    f("pgp_sym_decrypt", 14017, &[BYTEA, TEXT, TEXT], TEXT, Immutable, crypto::pgp),
-    f("pgp_sym_decrypt_bytea", 14018, &[BYTEA, TEXT], BYTEA, Immutable, crypto::pgp),
-    f("pgp_pub_encrypt", 14019, &[TEXT, BYTEA], BYTEA, Volatile, crypto::pgp),
-    f("pgp_pub_decrypt", 14020, &[BYTEA, BYTEA], TEXT, Immutable, crypto::pgp),
-    f("pgp_pub_decrypt", 14021, &[BYTEA, BYTEA, TEXT], TEXT, Immutable, crypto::pgp),
-    f("armor", 14022, &[BYTEA], TEXT, Immutable, crypto::pgp),
-    f("dearmor", 14023, &[TEXT], BYTEA, Immutable, crypto::pgp),
+    f("pgp_sym_encrypt", 14013, &[TEXT, TEXT], BYTEA, Volatile, pgp::encrypt),
+    f("pgp_sym_encrypt", 14014, &[TEXT, TEXT, TEXT], BYTEA, Volatile, pgp::encrypt),
+    f("pgp_sym_encrypt_bytea", 14015, &[BYTEA, TEXT], BYTEA, Volatile, pgp::encrypt),
+    f("pgp_sym_decrypt", 14016, &[BYTEA, TEXT], TEXT, Immutable, pgp::decrypt_text),
+    f("pgp_sym_decrypt", 14017, &[BYTEA, TEXT, TEXT], TEXT, Immutable, pgp::decrypt_text),
+    f("pgp_sym_decrypt_bytea", 14018, &[BYTEA, TEXT], BYTEA, Immutable, pgp::decrypt_bytes),
+    f("pgp_pub_encrypt", 14019, &[TEXT, BYTEA], BYTEA, Volatile, crypto::pgp_pub),
+    f("pgp_pub_decrypt", 14020, &[BYTEA, BYTEA], TEXT, Immutable, crypto::pgp_pub),
+    f("pgp_pub_decrypt", 14021, &[BYTEA, BYTEA, TEXT], TEXT, Immutable, crypto::pgp_pub),
+    f("armor", 14022, &[BYTEA], TEXT, Immutable, pgp::armor::armor),
+    f("dearmor", 14023, &[TEXT], BYTEA, Immutable, pgp::armor::dearmor),
+    f("pgp_sym_encrypt_bytea", 14024, &[BYTEA, TEXT, TEXT], BYTEA, Volatile, pgp::encrypt),
+    f("pgp_sym_decrypt_bytea", 14025, &[BYTEA, TEXT, TEXT], BYTEA, Immutable, pgp::decrypt_bytes),
+    f("armor", 14026, &[BYTEA, TEXTS, TEXTS], TEXT, Immutable, pgp::armor::armor_with_headers),
     // uuid-ossp
     f("uuid_nil", 14100, &[], UUID, Immutable, uuid::nil),
     f("uuid_ns_dns", 14101, &[], UUID, Immutable, uuid::ns_dns),

@@ -38,7 +38,7 @@ pub(crate) fn hex(data: &[u8]) -> String {
 }
 
 /// RFC 2045: a line feed after each 76 characters.
-fn base64(data: &[u8]) -> String {
+pub(crate) fn base64(data: &[u8]) -> String {
     let mut out = String::with_capacity(data.len().div_ceil(3) * 4 + data.len() / 57);
     let mut line = 0;
     for chunk in data.chunks(3) {
@@ -100,7 +100,7 @@ fn unhex(text: &str) -> Result<Vec<u8>> {
     Ok(out)
 }
 
-fn unbase64(text: &str) -> Result<Vec<u8>> {
+pub(crate) fn unbase64(text: &str) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(text.len() / 4 * 3);
     let (mut word, mut held, mut padding) = (0_u32, 0, 0);
     for c in text.chars() {

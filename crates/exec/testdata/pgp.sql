@@ -1,0 +1,35 @@
+-- OpenPGP with passwords in pgcrypto.
+CREATE EXTENSION pgcrypto;
+-- PostgreSQL has encrypted these.
+CREATE TABLE messages (n serial, options text, message bytea);
+INSERT INTO messages (options, message) VALUES ('', '\xc30d040703029bcadb257088a6b776d238015c387246c0a6243785482cf5b5325a1a9250ceb66c00e33241918ea3bb6b4c911442b8559b7589c127070805b44f599854c1b802e2fe8f');
+INSERT INTO messages (options, message) VALUES ('cipher-algo=aes192, s2k-mode=0', '\xc30404080002d23801cc337cf262dc118566992912483dc3987812562edeab5be5f53533cf2af8b3a3f7a525ad812e88fa7b8af82e08cc2ad3355559329996ca');
+INSERT INTO messages (options, message) VALUES ('cipher-algo=aes256, s2k-mode=1, compress-algo=1', '\xc30c04090102b3284635dddde1ffd23d01d22641827c0dfa318c0119d024a17b37b91035568ba7839c94752f4e4b5add80ca8566d19cda0979cb0ed732e499b649882bff90163efee90ecd4e62');
+INSERT INTO messages (options, message) VALUES ('compress-algo=2, s2k-digest-algo=md5', '\xc30d040703012e34ac57f1477fc671d2430121ec1f082ceca62b5d8947ec885dc0e426d61e7e29aa62f3b3dddeabe404d8037dd7715e2f7f8eccba06b6db23638f88f5183a06e90d4f79e55132befe68d981a56c');
+INSERT INTO messages (options, message) VALUES ('disable-mdc=1, s2k-count=2000', '\xc30d0407030205f5d73cc4cb722a10c9211615d3c5a3c33f86f7ee3cfa1344920c4d92b433ab71bfbcb321cbe1b8b58b27b3');
+INSERT INTO messages (options, message) VALUES ('sess-key=1, s2k-cipher-algo=aes256, unicode-mode=1', '\xc31e04090302c2cb8a51726cd5227853bbdd75106612d39f552120b5826d3c79d238017e82a59717dcebeff4a04d3641385d815316ddccd84913a8c0d6d4545b9bcd776a87945f5d5c5d5961cf8303ecc61bfa3656780a5f7b2f');
+SELECT n, pgp_sym_decrypt(message, 'key'), pgp_sym_decrypt_bytea(message, 'key') FROM messages ORDER BY n;
+SELECT n, pgp_sym_decrypt(pgp_sym_encrypt(repeat('ab', 40000), 'key', options), 'key') = repeat('ab', 40000) AS same, pgp_sym_decrypt(pgp_sym_encrypt('', 'key', options), 'key') AS empty FROM messages ORDER BY n;
+SELECT n, substr(pgp_sym_encrypt('a', 'key', options), 1, 6) = substr(message, 1, 6) AS same_header FROM messages ORDER BY n;
+SELECT pgp_sym_encrypt('a', 'key') = pgp_sym_encrypt('a', 'key'), length(pgp_sym_encrypt(repeat('a', 9000), 'key', 'compress-algo=1')) < 200;
+SELECT pgp_sym_decrypt_bytea(pgp_sym_encrypt_bytea('\x00ff', 'key', 'Cipher-Algo = AES256'), 'key', '');
+SELECT pgp_sym_decrypt_bytea(m, 'key'), pgp_sym_decrypt(m, 'key', 'convert-crlf=1') = E'a\nb' FROM pgp_sym_encrypt(E'a\nb', 'key', 'convert-crlf=1') m;
+SELECT pgp_sym_decrypt(message, 'other') FROM messages WHERE n = 1;
+SELECT pgp_sym_decrypt(set_byte(message, 45, get_byte(message, 45) # 1), 'key') FROM messages WHERE n = 1;
+SELECT pgp_sym_decrypt(substr(message, 1, 50), 'key') FROM messages WHERE n = 1;
+SELECT pgp_sym_decrypt('', 'key');
+SELECT pgp_sym_decrypt(pgp_sym_encrypt_bytea('a', 'key'), 'key');
+SELECT pgp_sym_encrypt('a', '');
+SELECT pgp_sym_encrypt('a', 'key', 'cipher-algo=rot13');
+SELECT pgp_sym_encrypt('a', 'key', 's2k-mode=2');
+SELECT pgp_sym_encrypt('a', 'key', 's2k-count=5');
+SELECT pgp_sym_encrypt('a', 'key', 'colour');
+SELECT armor(''), armor(repeat('x', 57)::bytea), armor(repeat('x', 58)::bytea);
+SELECT armor('abc', ARRAY['Version', 'Comment'], ARRAY['1', 'a: b']);
+SELECT armor('abc', ARRAY['a: b'], ARRAY['1']);
+SELECT armor('abc', ARRAY['a'], ARRAY[NULL]);
+SELECT armor('abc', ARRAY['a'], ARRAY['1', '2']);
+SELECT bool_and(dearmor(armor(message)) = message), dearmor(armor('')) FROM messages;
+SELECT dearmor(E'before\n' || replace(armor('abc', ARRAY['a'], ARRAY['1']), E'\n', E'\r\n') || 'after');
+SELECT dearmor(replace(armor('abc'), 'YWJj', 'YWJk'));
+SELECT dearmor('abc');
