@@ -1,4 +1,3 @@
--- PostgreSQL's answers, but the errors of SEARCH and CYCLE have no position (recorded-by-hand).
 -- SEARCH and CYCLE in recursive queries.
 CREATE TABLE staff (id int PRIMARY KEY, boss int, name text);
 INSERT INTO staff VALUES (1, NULL, 'Ann'), (2, 1, 'Cleo'), (3, 1, 'Bob'), (4, 2, 'Dan'), (5, 3, NULL);

@@ -19,6 +19,7 @@ mod join_order;
 mod lower;
 mod lower_dml;
 mod lower_join;
+mod postpone;
 mod pruning;
 mod rewrite;
 mod special_indexes;

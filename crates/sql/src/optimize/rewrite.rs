@@ -8,7 +8,7 @@ use base::map::{HashMap, HashSet};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
 
-use super::{Planner, filtered, join_order, nodes, stays_small, subquery};
+use super::{Planner, filtered, join_order, nodes, postpone, stays_small, subquery};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 use crate::stack::with_stack;
@@ -311,7 +311,10 @@ fn join(
             flatten(right, &mut leaves, &mut all);
             all.extend(on);
             all.extend(conds);
-            inner(planner, leaves, all)
+            match postpone::subqueries(planner, &mut leaves, &all) {
+                Some(moved) => push(planner, moved, Vec::new()),
+                None => inner(planner, leaves, all),
+            }
         }
         // Columns have ids, so the sides can be swapped.
         JoinKind::Right => join(planner, right, left, JoinKind::Left, on, conds),

@@ -8,6 +8,7 @@ use super::parser::Parser;
 
 impl Parser<'_> {
     pub(super) fn search_clause(&mut self) -> Result<Option<Box<SearchClause>>> {
+        let pos = self.pos();
         if !self.eat(K::SEARCH) {
             return Ok(None);
         }
@@ -19,10 +20,11 @@ impl Parser<'_> {
         self.expect(K::BY)?;
         let by = self.list(Self::col_id)?;
         self.expect(K::SET)?;
-        Ok(Some(Box::new(SearchClause { is_breadth_first, by, order: self.col_id()? })))
+        Ok(Some(Box::new(SearchClause { is_breadth_first, by, order: self.col_id()?, pos })))
     }
 
     pub(super) fn cycle_clause(&mut self) -> Result<Option<Box<CycleClause>>> {
+        let pos = self.pos();
         if !self.eat(K::CYCLE) {
             return Ok(None);
         }
@@ -37,7 +39,7 @@ impl Parser<'_> {
             default = self.mark_value()?;
         }
         self.expect(K::USING)?;
-        Ok(Some(Box::new(CycleClause { by, mark, to, default, path: self.col_id()? })))
+        Ok(Some(Box::new(CycleClause { by, mark, to, default, path: self.col_id()?, pos })))
     }
 
     /// A constant, with or without the name of its type.

@@ -25,6 +25,7 @@ impl Binder<'_> {
             name: create.name.clone(),
             or_replace: false,
             temporary: false,
+            recursive: false,
             columns: create.columns.clone(),
             options: Vec::new(),
             query: create.query.clone(),

@@ -9,15 +9,20 @@ use datum::{ColumnType, Error, Result};
 
 use crate::bind::Binder;
 use crate::bind::errors::duplicate_column;
-use crate::deparse::qualified;
-use crate::parse::ast;
+use crate::deparse::{qualified, quote_identifier};
+use crate::parse::ast::{self, NO_POS, Name};
 use crate::statement::{CreateView, Statement};
 
 impl Binder<'_> {
     pub(crate) fn create_view(&mut self, create: &ast::CreateView) -> Result<Statement> {
         let mut name = self.new_name(&create.name, create.temporary)?;
+        let recursive =
+            create.name.last().filter(|_| create.recursive).map(|name| Recursive { name, create });
         self.mentions = Some(Box::default());
-        let bound = self.query(&create.query);
+        let bound = match &recursive {
+            Some(view) => self.query(&view.query()),
+            None => self.query(&create.query),
+        };
         let mentions = self.mentions.take().unwrap_or_default();
         let mut rel = bound?;
         self.settle_unknown(&mut rel)?;
@@ -39,7 +44,9 @@ impl Binder<'_> {
             ));
         }
         if create.options.iter().any(|(name, _)| name == CHECK_OPTION) {
-            crate::bind::writable::allow_check_option(&create.query)?;
+            crate::bind::writable::allow_check_option(
+                recursive.as_ref().map(Recursive::query).as_ref().unwrap_or(&create.query),
+            )?;
         }
         let cols = rel.cols();
         if create.columns.len() > cols.len() {
@@ -82,7 +89,7 @@ impl Binder<'_> {
             or_replace: create.or_replace,
             becomes_temporary,
             columns,
-            query: text,
+            query: recursive.map(|view| view.text(&text)).unwrap_or(text),
             search_path,
             options: security_options(create.options.iter().map(|(name, value)| (name, Some(value))), true)?
                 .into_iter()
@@ -90,6 +97,53 @@ impl Binder<'_> {
                 .collect(),
             depends_on,
         })))
+    }
+}
+
+/// A recursive view stands for `WITH RECURSIVE name (columns) AS (query) SELECT columns FROM name`.
+struct Recursive<'v> {
+    name: &'v Name,
+    create: &'v ast::CreateView,
+}
+
+impl Recursive<'_> {
+    fn query(&self) -> ast::Query {
+        let unplaced = |name: &Name| Name { text: name.text.clone(), pos: NO_POS };
+        let cte = ast::CteDef {
+            name: unplaced(self.name),
+            columns: self.create.columns.clone(),
+            materialized: None,
+            body: ast::CteBody::Query(self.create.query.clone()),
+            search: None,
+            cycle: None,
+        };
+        let item = |column| ast::SelectItem {
+            expr: ast::Expr { kind: ast::ExprKind::Column(vec![unplaced(column)]), pos: NO_POS },
+            alias: None,
+        };
+        let select = ast::Select {
+            items: self.create.columns.iter().map(item).collect(),
+            from: vec![ast::TableRef::Relation { name: vec![unplaced(self.name)], only: false, alias: None }],
+            ..ast::Select::default()
+        };
+        ast::Query {
+            with: Some(Box::new(ast::With { recursive: true, ctes: vec![cte] })),
+            body: ast::SetExpr::Select(Box::new(select)),
+            order_by: Vec::new(),
+            limit: None,
+            offset: None,
+            with_ties: false,
+            locking: Vec::new(),
+            pos: NO_POS,
+            end: NO_POS,
+        }
+    }
+
+    fn text(&self, query: &str) -> String {
+        let columns: Vec<String> =
+            self.create.columns.iter().map(|name| quote_identifier(&name.text)).collect();
+        let (name, columns) = (quote_identifier(&self.name.text), columns.join(", "));
+        format!("WITH RECURSIVE {name} ({columns}) AS ({query}) SELECT {columns} FROM {name}")
     }
 }
 

@@ -3,7 +3,7 @@
 use datum::error::sqlstate;
 use datum::{Error, Result};
 
-use super::recursive_cte::mentions_query;
+use super::references::References;
 use crate::bind::{Binder, CteEntry, CteKind};
 use crate::logical::{CteRel, LocalCte, Rel, varies};
 use crate::parse::ast::{self, CteBody};
@@ -22,7 +22,7 @@ impl Binder<'_> {
                 .at(cte.name.pos as usize));
             }
         }
-        for cte in &with.ctes {
+        for cte in binding_order(with)? {
             let entry = self.cte(cte, with.recursive)?;
             self.cte_scope.push(entry);
         }
@@ -32,23 +32,20 @@ impl Binder<'_> {
     fn cte(&mut self, cte: &ast::CteDef, recursive: bool) -> Result<CteEntry> {
         let name = cte.name.text.clone();
         let mut writes = false;
-        if (cte.search.is_some() || cte.cycle.is_some())
-            && !matches!(&cte.body, CteBody::Query(query) if recursive && mentions_query(query, &name))
-        {
-            let error = Error::new(sqlstate::SYNTAX_ERROR, "WITH query is not recursive");
-            return Err(error.at(cte.name.pos as usize));
+        let is_recursive = recursive && References::exist(&name, &cte.body);
+        if (cte.search.is_some() || cte.cycle.is_some()) && !is_recursive {
+            return Err(
+                Error::new(sqlstate::SYNTAX_ERROR, "WITH query is not recursive").at(cte.name.pos as usize)
+            );
         }
         let rel = match &cte.body {
+            _ if is_recursive => self.recursive_cte(cte)?,
             CteBody::Query(query) => {
-                if recursive && mentions_query(query, &name) {
-                    self.recursive_cte(cte, query)?
-                } else {
-                    let before = self.lateral;
-                    let mut rel = self.query(query)?;
-                    self.lateral = before;
-                    self.settle_unknown(&mut rel)?;
-                    rel
-                }
+                let before = self.lateral;
+                let mut rel = self.query(query)?;
+                self.lateral = before;
+                self.settle_unknown(&mut rel)?;
+                rel
             }
             body => {
                 if self.levels.iter().any(|l| !l.items.is_empty()) || self.view_depth > 0 {
@@ -145,4 +142,31 @@ impl Binder<'_> {
         }
         if local.is_empty() { rel } else { Rel::With { ctes: local, input: Box::new(rel) } }
     }
+}
+
+/// With RECURSIVE, an expression may refer to later ones. These are bound before it.
+fn binding_order(with: &ast::With) -> Result<Vec<&ast::CteDef>> {
+    if !with.recursive {
+        return Ok(with.ctes.iter().collect());
+    }
+    let needs = |cte: &ast::CteDef| -> Vec<usize> {
+        let is_needed = |other: &ast::CteDef| {
+            other.name.text != cte.name.text && References::exist(&other.name.text, &cte.body)
+        };
+        with.ctes.iter().enumerate().filter(|(_, other)| is_needed(other)).map(|(at, _)| at).collect()
+    };
+    let mut waiting: Vec<(usize, &ast::CteDef, Vec<usize>)> =
+        with.ctes.iter().enumerate().map(|(at, cte)| (at, cte, needs(cte))).collect();
+    let (mut order, mut is_bound) = (Vec::new(), vec![false; waiting.len()]);
+    while let Some((_, first, _)) = waiting.first() {
+        let Some(ready) = waiting.iter().position(|(_, _, needs)| needs.iter().all(|at| is_bound[*at]))
+        else {
+            let message = "mutual recursion between WITH items is not implemented";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(first.name.pos as usize));
+        };
+        let (at, cte, _) = waiting.remove(ready);
+        is_bound[at] = true;
+        order.push(cte);
+    }
+    Ok(order)
 }

@@ -5,6 +5,7 @@ mod cte;
 mod grouping;
 mod order;
 mod recursive_cte;
+mod references;
 mod search_cycle;
 mod select;
 mod set_op;

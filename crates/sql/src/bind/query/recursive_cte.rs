@@ -3,43 +3,37 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result, Type};
 
+use super::references::{Place, References};
 use super::search_cycle::{added_names, with_previous};
 use crate::bind::{Binder, CteEntry, CteKind};
-use crate::logical::{ApplyUse, ColId, Rel};
-use crate::parse::ast::{self, CteBody, ExprKind, NO_POS, SetExpr, SetOperator};
-use crate::plan::SetOpKind;
-use crate::stack::with_stack;
+use crate::logical::{ColId, Rel};
+use crate::parse::ast::{self, CteBody, ExprKind, NO_POS, Pos, SetExpr, SetOperator, TableRef};
 
 impl Binder<'_> {
-    pub(super) fn recursive_cte(&mut self, cte: &ast::CteDef, query: &ast::Query) -> Result<Rel> {
+    /// Binds a common table expression that refers to itself.
+    pub(super) fn recursive_cte(&mut self, cte: &ast::CteDef) -> Result<Rel> {
         let name = &cte.name.text;
-        let bad =
-            |message: String| Err(Error::new(sqlstate::INVALID_RECURSION, message).at(cte.name.pos as usize));
-        let SetExpr::SetOp { op: SetOperator::Union, all, left, right, pos } = &query.body else {
-            return bad(format!(
-                "recursive query \"{name}\" does not have the form non-recursive-term UNION [ALL] recursive-term"
-            ));
+        let bad = |what: &str| {
+            let message = format!("recursive query \"{name}\" {what}");
+            Err(Error::new(sqlstate::INVALID_RECURSION, message).at(cte.name.pos as usize))
         };
-        if !query.order_by.is_empty() {
-            return Err(Error::new(
-                sqlstate::FEATURE_NOT_SUPPORTED,
-                "ORDER BY in a recursive query is not implemented",
-            )
-            .at(query.order_by[0].expr.pos as usize));
-        }
-        if query.limit.is_some() || query.offset.is_some() {
-            return Err(Error::new(
-                sqlstate::FEATURE_NOT_SUPPORTED,
-                "LIMIT in a recursive query is not implemented",
-            ));
-        }
-        if mentions_set(left, name) {
-            return bad(format!(
-                "recursive reference to query \"{name}\" must not appear within its non-recursive term"
-            ));
-        }
+        let CteBody::Query(query) = &cte.body else {
+            return bad("must not contain data-modifying statements");
+        };
+        // Parentheses around the UNION change nothing.
+        let levels: Vec<&ast::Query> = std::iter::successors(Some(&**query), |query| match &query.body {
+            SetExpr::Query(inner) => Some(&**inner),
+            _ => None,
+        })
+        .collect();
+        let Some(SetExpr::SetOp { op: SetOperator::Union, all, left, right, pos }) =
+            levels.last().map(|query| &query.body)
+        else {
+            return bad("does not have the form non-recursive-term UNION [ALL] recursive-term");
+        };
+        check_references(name, &levels, left, right)?;
         let mark = self.cte_scope.len();
-        self.with(query.with.as_deref())?;
+        levels.iter().try_for_each(|query| self.with(query.with.as_deref()))?;
         let mut start = self.set_expr(left)?;
         self.settle_unknown(&mut start)?;
         let added = added_names(cte).count();
@@ -76,37 +70,6 @@ impl Binder<'_> {
             )
             .at(*pos as usize));
         }
-        match bad_recursion(&step, id) {
-            None => {}
-            Some(BadRecursion::Twice) => {
-                return bad(format!(
-                    "recursive reference to query \"{name}\" must not appear more than once"
-                ));
-            }
-            Some(BadRecursion::Subquery) => {
-                return bad(format!(
-                    "recursive reference to query \"{name}\" must not appear within a subquery"
-                ));
-            }
-            Some(BadRecursion::Except) => {
-                return bad(format!("recursive reference to query \"{name}\" must not appear within EXCEPT"));
-            }
-            Some(BadRecursion::Intersect) => {
-                return bad(format!(
-                    "recursive reference to query \"{name}\" must not appear within INTERSECT"
-                ));
-            }
-            Some(BadRecursion::Aggregate) => {
-                return bad(
-                    "aggregate functions are not allowed in a recursive query's recursive term".into()
-                );
-            }
-            Some(BadRecursion::OuterJoin) => {
-                return bad(format!(
-                    "recursive reference to query \"{name}\" must not appear within an outer join"
-                ));
-            }
-        }
         for (i, (_, ty)) in columns.iter().enumerate() {
             let from = self.cols[step_cols[i] as usize].ty.ty;
             if from == Type::Unknown {
@@ -125,7 +88,8 @@ impl Binder<'_> {
                             ty.ty
                         ),
                     )
-                    .hint("Cast the output of the non-recursive term to the correct type."));
+                    .hint("Cast the output of the non-recursive term to the correct type.")
+                    .at(column_pos(left, i) as usize));
                 }
             }
         }
@@ -142,128 +106,88 @@ impl Binder<'_> {
         let rel = Rel::Recursive { id, start: Box::new(start), step: Box::new(step), all: *all, cols };
         Ok(self.with_local(&own, rel))
     }
-}
 
-/// Whether a query's FROM clauses name a table without schema.
-pub(super) fn mentions_query(query: &ast::Query, name: &str) -> bool {
-    with_stack(|| {
-        query.with.as_ref().is_some_and(|w| {
-            w.ctes.iter().any(|c| match &c.body {
-                CteBody::Query(q) => mentions_query(q, name),
-                _ => false,
-            })
-        }) || mentions_set(&query.body, name)
-    })
-}
-
-fn mentions_set(body: &SetExpr, name: &str) -> bool {
-    with_stack(|| match body {
-        SetExpr::Select(select) => {
-            select.from.iter().any(|t| mentions_table(t, name))
-                || select.filter.iter().chain(&select.having).any(|e| mentions_expr(e, name))
-                || select.items.iter().any(|i| mentions_expr(&i.expr, name))
-        }
-        SetExpr::Values(rows) => rows.iter().flatten().any(|e| mentions_expr(e, name)),
-        SetExpr::Query(query) => mentions_query(query, name),
-        SetExpr::SetOp { left, right, .. } => mentions_set(left, name) || mentions_set(right, name),
-    })
-}
-
-fn mentions_table(table: &ast::TableRef, name: &str) -> bool {
-    with_stack(|| match table {
-        ast::TableRef::Relation { name: n, .. } => matches!(n.as_slice(), [only] if only.text == name),
-        ast::TableRef::Query { query, .. } => mentions_query(query, name),
-        ast::TableRef::Functions { calls, .. } => calls.iter().any(|c| mentions_expr(&c.call, name)),
-        ast::TableRef::Join { left, right, condition, .. } => {
-            mentions_table(left, name)
-                || mentions_table(right, name)
-                || matches!(condition, ast::JoinCondition::On(e) if mentions_expr(e, name))
-        }
-    })
-}
-
-/// The same for the subqueries of an expression. Rare forms are not searched: a reference there is reported as an
-/// unknown table.
-fn mentions_expr(e: &ast::Expr, name: &str) -> bool {
-    with_stack(|| match &e.kind {
-        ExprKind::Exists(q) | ExprKind::Subquery(q) | ExprKind::ArrayQuery(q) => mentions_query(q, name),
-        ExprKind::InQuery(left, q, _) => mentions_expr(left, name) || mentions_query(q, name),
-        ExprKind::AnyAll { left, right, .. } => {
-            mentions_expr(left, name)
-                || match right {
-                    ast::AnyRight::Query(q) => mentions_query(q, name),
-                    ast::AnyRight::Array(a) => mentions_expr(a, name),
-                }
-        }
-        ExprKind::And(items)
-        | ExprKind::Or(items)
-        | ExprKind::Coalesce(items)
-        | ExprKind::Row(items)
-        | ExprKind::Array(items) => items.iter().any(|i| mentions_expr(i, name)),
-        ExprKind::Not(inner)
-        | ExprKind::Cast(inner, _)
-        | ExprKind::Unary(_, inner)
-        | ExprKind::IsNull(inner, _) => mentions_expr(inner, name),
-        ExprKind::Binary(_, a, b) => mentions_expr(a, name) || mentions_expr(b, name),
-        ExprKind::Case { operand, whens, otherwise } => {
-            operand.iter().chain(otherwise).any(|e| mentions_expr(e, name))
-                || whens.iter().any(|(a, b)| mentions_expr(a, name) || mentions_expr(b, name))
-        }
-        ExprKind::Function(call) => call.args.iter().any(|a| mentions_expr(&a.value, name)),
-        _ => false,
-    })
-}
-
-/// A place where SQL forbids a recursive reference.
-enum BadRecursion {
-    Aggregate,
-    OuterJoin,
-    Subquery,
-    Except,
-    Intersect,
-    Twice,
-}
-
-fn bad_recursion(rel: &Rel, work: u32) -> Option<BadRecursion> {
-    fn reads(rel: &Rel, work: u32) -> usize {
-        with_stack(|| match rel {
-            Rel::WorkScan { id, .. } => usize::from(*id == work),
-            other => other.inputs().into_iter().map(|i| reads(i, work)).sum(),
-        })
-    }
-    fn misplaced(rel: &Rel, work: u32) -> Option<BadRecursion> {
-        with_stack(|| {
-            match rel {
-                Rel::Aggregate { input, .. } if reads(input, work) > 0 => {
-                    return Some(BadRecursion::Aggregate);
-                }
-                Rel::Join { left, right, kind, .. } => {
-                    use crate::plan::JoinKind;
-                    let left_inner = matches!(kind, JoinKind::Right | JoinKind::Full);
-                    let right_inner = matches!(kind, JoinKind::Left | JoinKind::Full);
-                    if right_inner && reads(right, work) > 0 || left_inner && reads(left, work) > 0 {
-                        return Some(BadRecursion::OuterJoin);
+    /// Returns 42P19 if the current SELECT has an aggregate, and a recursive reference in its own FROM.
+    pub(super) fn refuse_recursive_aggregate(&mut self, from: &[TableRef]) -> Result<()> {
+        let Some(&(_, _, pos)) = self.level().aggs.calls.first() else { return Ok(()) };
+        let mut open: Vec<&TableRef> = from.iter().collect();
+        while let Some(item) = open.pop() {
+            match item {
+                TableRef::Relation { name, .. } => {
+                    let [only] = name.as_slice() else { continue };
+                    let entry = self.cte_scope.iter().rfind(|entry| entry.name == only.text);
+                    // Transition tables are read in the same way, but have higher ids.
+                    if entry.is_some_and(
+                        |entry| matches!(entry.kind, CteKind::Work(id, _) if id < self.next_work),
+                    ) {
+                        let message =
+                            "aggregate functions are not allowed in a recursive query's recursive term";
+                        return Err(Error::new(sqlstate::INVALID_RECURSION, message).at(pos as usize));
                     }
                 }
-                Rel::Apply { inner, kind, .. } if reads(inner, work) > 0 => match kind {
-                    ApplyUse::Lateral { outer: false, .. } => {}
-                    ApplyUse::Lateral { outer: true, .. } => return Some(BadRecursion::OuterJoin),
-                    _ => return Some(BadRecursion::Subquery),
-                },
-                Rel::SetOp { left, right, kind, .. } => match kind {
-                    SetOpKind::Except if reads(right, work) > 0 => return Some(BadRecursion::Except),
-                    SetOpKind::ExceptAll if reads(left, work) + reads(right, work) > 0 => {
-                        return Some(BadRecursion::Except);
-                    }
-                    SetOpKind::IntersectAll if reads(left, work) + reads(right, work) > 0 => {
-                        return Some(BadRecursion::Intersect);
-                    }
-                    _ => {}
-                },
+                TableRef::Join { left, right, .. } => open.extend([&**left, &**right]),
                 _ => {}
             }
-            rel.inputs().into_iter().find_map(|i| misplaced(i, work))
-        })
+        }
+        Ok(())
     }
-    misplaced(rel, work).or_else(|| (reads(rel, work) > 1).then_some(BadRecursion::Twice))
+}
+
+/// The query must refer to itself once, in a plain place of its recursive term. `levels` have the clauses around the
+/// UNION.
+fn check_references(name: &str, levels: &[&ast::Query], left: &SetExpr, right: &SetExpr) -> Result<()> {
+    let mut references = References::to(name);
+    for query in levels {
+        references.with(query.with.as_deref(), Place::Subquery);
+    }
+    if references.found.is_empty() {
+        levels.iter().try_for_each(|query| refuse_clauses(query))?;
+    }
+    references.set_expr(left, Place::NonRecursiveTerm);
+    references.set_expr(right, Place::Plain);
+    for (at, (pos, place)) in references.found.into_iter().enumerate() {
+        let how = match place {
+            Place::Plain if at == 0 => continue,
+            Place::Plain => "more than once",
+            Place::NonRecursiveTerm => "within its non-recursive term",
+            Place::Subquery => "within a subquery",
+            Place::OuterJoin => "within an outer join",
+            Place::Intersect => "within INTERSECT",
+            Place::Except => "within EXCEPT",
+        };
+        let message = format!("recursive reference to query \"{name}\" must not appear {how}");
+        return Err(Error::new(sqlstate::INVALID_RECURSION, message).at(pos as usize));
+    }
+    for term in [left, right] {
+        if let SetExpr::Query(query) = term
+            && let Some(locking) = query.locking.first()
+        {
+            let message = format!("{} is not allowed with UNION/INTERSECT/EXCEPT", locking.lock.clause());
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+        }
+    }
+    Ok(())
+}
+
+fn refuse_clauses(query: &ast::Query) -> Result<()> {
+    let clauses = [
+        ("ORDER BY", query.order_by.first().map(|item| item.expr.pos)),
+        ("OFFSET", query.offset.as_ref().map(|offset| offset.pos)),
+        ("LIMIT", query.limit.as_ref().map(|limit| limit.pos)),
+        ("FOR UPDATE/SHARE", query.locking.first().map(|_| NO_POS)),
+    ];
+    let Some((clause, pos)) = clauses.into_iter().find_map(|(clause, pos)| Some((clause, pos?))) else {
+        return Ok(());
+    };
+    let message = format!("{clause} in a recursive query is not implemented");
+    Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(pos as usize))
+}
+
+/// The position of a term's output column, unless `*` or VALUES makes it.
+fn column_pos(term: &SetExpr, column: usize) -> Pos {
+    let items =
+        crate::parse::leftmost(term).and_then(|select| select.items.get(..=column)).unwrap_or_default();
+    let has_star =
+        items.iter().any(|item| matches!(item.expr.kind, ExprKind::Star(_) | ExprKind::FieldStar(_)));
+    items.last().filter(|_| !has_star).map_or(NO_POS, |item| item.expr.pos)
 }

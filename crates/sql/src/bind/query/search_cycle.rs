@@ -148,35 +148,37 @@ fn check_names(cte: &CteDef, columns: &[String]) -> Result<()> {
         let (name, has, wants) = (&cte.name.text, columns.len(), cte.columns.len());
         let message =
             format!("WITH query \"{name}\" has {has} columns available but {wants} columns specified");
-        return Err(Error::new(sqlstate::INVALID_COLUMN_REFERENCE, message));
+        return Err(Error::new(sqlstate::INVALID_COLUMN_REFERENCE, message).at(cte.name.pos as usize));
     }
-    let search = cte.search.iter().map(|search| ("search", &search.by));
-    for (clause, by) in search.chain(cte.cycle.iter().map(|cycle| ("cycle", &cycle.by))) {
+    let search = cte.search.iter().map(|search| ("search", &search.by, search.pos));
+    for (clause, by, pos) in search.chain(cte.cycle.iter().map(|cycle| ("cycle", &cycle.by, cycle.pos))) {
         for (at, name) in by.iter().enumerate() {
             let column = format!("{clause} column \"{}\"", name.text);
             if !exists(name) {
-                return Err(syntax(format!("{column} not in WITH query column list")));
+                return Err(syntax(format!("{column} not in WITH query column list")).at(pos as usize));
             }
             if by.iter().take(at).any(|earlier| earlier.text == name.text) {
-                return Err(Error::new(
-                    sqlstate::DUPLICATE_COLUMN,
-                    format!("{column} specified more than once"),
-                ));
+                let message = format!("{column} specified more than once");
+                return Err(Error::new(sqlstate::DUPLICATE_COLUMN, message).at(pos as usize));
             }
         }
     }
-    let roles =
-        ["search sequence", "cycle mark", "cycle path"].into_iter().skip(usize::from(cte.search.is_none()));
-    let added: Vec<(&str, &Name)> = roles.zip(added_names(cte)).collect();
-    for (at, (role, name)) in added.iter().enumerate() {
+    let search = cte.search.iter().map(|search| ("search sequence", &search.order, search.pos));
+    let cycle = cte
+        .cycle
+        .iter()
+        .flat_map(|cycle| [("cycle mark", &cycle.mark, cycle.pos), ("cycle path", &cycle.path, cycle.pos)]);
+    let added: Vec<_> = search.chain(cycle).collect();
+    for (at, (role, name, pos)) in added.iter().enumerate() {
         if exists(name) {
-            return Err(syntax(format!(
-                "{role} column name \"{}\" already used in WITH query column list",
-                name.text
-            )));
+            let message =
+                format!("{role} column name \"{}\" already used in WITH query column list", name.text);
+            return Err(syntax(message).at(*pos as usize));
         }
-        if let Some((other, _)) = added.iter().take(at).find(|(_, other)| other.text == name.text) {
-            return Err(syntax(format!("{other} column name and {role} column name are the same")));
+        if let Some((other, _, pos)) = added.iter().take(at).find(|(_, other, _)| other.text == name.text) {
+            return Err(
+                syntax(format!("{other} column name and {role} column name are the same")).at(*pos as usize)
+            );
         }
     }
     Ok(())

@@ -104,6 +104,7 @@ impl Binder<'_> {
             || having.is_some()
             || !self.level().aggs.calls.is_empty()
             || !self.level().aggs.grouping.is_empty();
+        self.refuse_recursive_aggregate(&select.from)?;
         let mut having = having;
         if grouped {
             rel = self.aggregate(rel, &from_cols, group, sets, &mut items, &mut having)?;

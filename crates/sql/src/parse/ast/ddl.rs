@@ -262,6 +262,8 @@ pub struct CreateView {
     pub or_replace: bool,
     /// TEMPORARY
     pub temporary: bool,
+    /// RECURSIVE
+    pub recursive: bool,
     /// Column names.
     pub columns: Vec<Name>,
     /// WITH (…)

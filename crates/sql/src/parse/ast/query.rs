@@ -180,6 +180,8 @@ pub struct SearchClause {
     pub by: Vec<Name>,
     /// The added column.
     pub order: Name,
+    /// Position in the source text.
+    pub pos: Pos,
 }
 
 /// CYCLE … SET … TO … DEFAULT … USING …
@@ -195,6 +197,8 @@ pub struct CycleClause {
     pub default: Expr,
     /// The added column with the rows that were visited.
     pub path: Name,
+    /// Position in the source text.
+    pub pos: Pos,
 }
 
 /// Body of a common table expression.

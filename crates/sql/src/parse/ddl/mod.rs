@@ -48,11 +48,7 @@ impl Parser<'_> {
         }
         let t = self.peek();
         match t.kw {
-            K::VIEW => {
-                self.next();
-                self.create_view(or_replace, temporary)
-            }
-            K::RECURSIVE if self.kw_at(1) == K::VIEW => Ok(Statement::Unsupported("CREATE RECURSIVE VIEW")),
+            K::VIEW | K::RECURSIVE => self.create_view(or_replace, temporary),
             K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
             K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
             K::RULE => self.refuse("CREATE RULE"),

@@ -1,6 +1,7 @@
 //! CREATE VIEW.
 
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 
 use crate::parse::ast::*;
 use crate::parse::keywords::K;
@@ -8,12 +9,21 @@ use crate::parse::parser::Parser;
 
 impl Parser<'_> {
     pub(super) fn create_view(&mut self, or_replace: bool, temporary: bool) -> Result<Statement> {
+        let recursive = self.eat(K::RECURSIVE);
+        self.expect(K::VIEW)?;
         let name = self.qname()?;
         let columns = self.opt_name_list()?;
+        if recursive && columns.is_empty() {
+            return Err(self.error());
+        }
         let mut options = if self.eat(K::WITH) { self.relation_options()? } else { Vec::new() };
         self.expect(K::AS)?;
         let query = Box::new(self.query()?);
         if self.is(K::WITH) && (self.kw_at(1) == K::CHECK || self.kw_at(2) == K::CHECK) {
+            if recursive {
+                let message = "WITH CHECK OPTION not supported on recursive views";
+                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(self.pos() as usize));
+            }
             self.next();
             let is_local = !self.eat(K::CASCADED) && self.eat(K::LOCAL);
             self.expect(K::CHECK)?;
@@ -28,6 +38,7 @@ impl Parser<'_> {
             name,
             or_replace,
             temporary,
+            recursive,
             columns,
             options,
             query,
