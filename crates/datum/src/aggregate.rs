@@ -8,6 +8,10 @@
 //! an ordinary row. DISTINCT and ORDER BY inside a call, and ordered-set aggregates (WITHIN GROUP), keep their
 //! input and sort it at the end; they have no partial states.
 
+mod ordered;
+
+use ordered::Kept;
+pub use ordered::SortedInput;
 use smol_str::SmolStr;
 
 use crate::datetime::Interval;
@@ -261,13 +265,6 @@ enum State {
     JsonFields(Vec<(SmolStr, Jsonb)>),
 }
 
-/// Rows kept for DISTINCT, ORDER BY and WITHIN GROUP: sort keys, then arguments.
-#[derive(Clone, Debug, Default)]
-struct Kept {
-    rows: Vec<(Vec<Datum>, Vec<Datum>)>,
-    bytes: usize,
-}
-
 /// The state of one aggregate over one group.
 #[derive(Clone, Debug)]
 pub struct Accumulator {
@@ -301,12 +298,11 @@ impl Accumulator {
             JsonbAgg => State::JsonItems(Vec::new()),
             JsonbObjectAgg => State::JsonFields(Vec::new()),
         };
-        let keeps = call.distinct || !call.order_by.is_empty() || call.function.is_ordered_set();
         Accumulator {
             kind,
             state,
             types: call.args.iter().map(Expr::ty).collect(),
-            kept: keeps.then(Box::default),
+            kept: call.keeps_rows().then(Box::default),
             bytes: 0,
         }
     }
@@ -319,8 +315,8 @@ impl Accumulator {
         {
             return Ok(());
         }
-        if self.kept.is_some() {
-            return self.keep(call, row, ctx);
+        if let Some(kept) = &mut self.kept {
+            return kept.add(call, row, ctx);
         }
         match call.args.as_slice() {
             [] => {
@@ -339,24 +335,6 @@ impl Accumulator {
                 self.add(&values, ctx)
             }
         }
-    }
-
-    fn keep(&mut self, call: &AggregateCall, row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
-        let args = call.args.iter().map(|a| a.eval(row, ctx)).collect::<Result<Vec<Datum>>>()?;
-        let keys = if call.function.is_ordered_set() {
-            // WITHIN GROUP leaves out NULLs, and its argument is its sort key.
-            match args.last() {
-                Some(value) if !value.is_null() => vec![value.clone()],
-                _ => return Ok(()),
-            }
-        } else {
-            call.order_by.iter().map(|(e, _, _)| e.eval(row, ctx)).collect::<Result<_>>()?
-        };
-        if let Some(kept) = &mut self.kept {
-            kept.bytes += 48 + keys.iter().chain(&args).map(Datum::memory_size).sum::<usize>();
-            kept.rows.push((keys, args));
-        }
-        Ok(())
     }
 
     /// Adds argument values, without regard to DISTINCT and ORDER BY.
@@ -541,6 +519,17 @@ impl Accumulator {
         }
     }
 
+    /// The reverse of [`Accumulator::update`], for an aggregate that is invertible.
+    pub fn take_out(&mut self, call: &AggregateCall, row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
+        if let Some(filter) = &call.filter
+            && !filter.eval_bool(row, ctx)?
+        {
+            return Ok(());
+        }
+        let args = call.args.iter().map(|a| a.eval(row, ctx)).collect::<Result<Vec<Datum>>>()?;
+        self.remove(&args).map(|_| ())
+    }
+
     /// Whether [`Accumulator::remove`] works.
     pub fn is_invertible(&self) -> bool {
         self.kept.is_none() && matches!(self.state, State::Count(_) | State::Int { .. })
@@ -641,47 +630,8 @@ impl Accumulator {
     pub fn finish(&self, call: &AggregateCall, ctx: &EvalContext<'_>) -> Result<Datum> {
         match &self.kept {
             None => self.result(ctx)?.bounded(),
-            Some(kept) => {
-                let rows = self.sorted(call, kept);
-                if call.function.is_ordered_set() {
-                    return ordered_set(self.kind, &rows, call)?.bounded();
-                }
-                let mut plain = Accumulator { kept: None, ..self.clone() };
-                let mut last: Option<&Vec<Datum>> = None;
-                for (_, args) in rows {
-                    if call.distinct && last == Some(args) {
-                        continue;
-                    }
-                    plain.add(args, ctx)?;
-                    last = Some(args);
-                }
-                plain.result(ctx)?.bounded()
-            }
+            Some(kept) => kept.finish(call, ctx),
         }
-    }
-
-    /// The kept rows in the order of ORDER BY, then (for DISTINCT) of the arguments.
-    fn sorted<'k>(&self, call: &AggregateCall, kept: &'k Kept) -> Vec<&'k (Vec<Datum>, Vec<Datum>)> {
-        let mut rows: Vec<_> = kept.rows.iter().collect();
-        rows.sort_by(|a, b| {
-            for (i, (x, y)) in a.0.iter().zip(&b.0).enumerate() {
-                let (desc, nulls_first) = call.order_by.get(i).map_or((false, false), |o| (o.1, o.2));
-                let order = match (x.is_null(), y.is_null()) {
-                    (true, true) => std::cmp::Ordering::Equal,
-                    (true, false) if nulls_first => std::cmp::Ordering::Less,
-                    (true, false) => std::cmp::Ordering::Greater,
-                    (false, true) if nulls_first => std::cmp::Ordering::Greater,
-                    (false, true) => std::cmp::Ordering::Less,
-                    (false, false) if desc => y.compare(x),
-                    (false, false) => x.compare(y),
-                };
-                if order.is_ne() {
-                    return order;
-                }
-            }
-            if call.distinct { crate::value::compare_slices(&a.1, &b.1) } else { std::cmp::Ordering::Equal }
-        });
-        rows
     }
 
     fn result(&self, ctx: &EvalContext<'_>) -> Result<Datum> {
@@ -767,7 +717,7 @@ impl Accumulator {
             State::Numeric { sum, squares, .. } => sum.heap_size() + squares.heap_size(),
             _ => self.bytes,
         };
-        std::mem::size_of::<Accumulator>() + own + self.kept.as_ref().map_or(0, |k| k.bytes)
+        std::mem::size_of::<Accumulator>() + own + self.kept_bytes()
     }
 }
 
@@ -966,59 +916,5 @@ impl Moments {
             Regression::Intercept => (self.sy - self.sx * self.sxy / self.sxx) / n,
         };
         Datum::Float8(value)
-    }
-}
-
-type Sorted<'k> = [&'k (Vec<Datum>, Vec<Datum>)];
-
-fn ordered_set(kind: AggregateKind, rows: &Sorted<'_>, call: &AggregateCall) -> Result<Datum> {
-    if rows.is_empty() {
-        return Ok(Datum::Null);
-    }
-    let value = |i: usize| &rows[i].0[0];
-    if kind == AggregateKind::Mode {
-        let (mut best, mut best_count, mut count) = (0, 0, 0);
-        for i in 0..rows.len() {
-            count = if i > 0 && value(i) == value(i - 1) { count + 1 } else { 1 };
-            if count > best_count {
-                (best, best_count) = (i, count);
-            }
-        }
-        return Ok(value(best).clone());
-    }
-    let one = |fraction: &Datum| -> Result<Datum> {
-        let Some(p) = fraction.as_f64() else { return Ok(Datum::Null) };
-        if !(0.0..=1.0).contains(&p) {
-            return Err(Error::new(
-                sqlstate::NUMERIC_VALUE_OUT_OF_RANGE,
-                format!("percentile value {p} is not between 0 and 1"),
-            ));
-        }
-        if kind == AggregateKind::PercentileDisc {
-            let at = (p * rows.len() as f64).ceil() as usize;
-            return Ok(value(at.saturating_sub(1).min(rows.len() - 1)).clone());
-        }
-        let exact = p * (rows.len() - 1) as f64;
-        let (low, high) = (exact.floor() as usize, (exact.ceil() as usize).min(rows.len() - 1));
-        let (a, b) = (value(low), value(high));
-        if low == high {
-            return Ok(a.clone());
-        }
-        let share = exact - low as f64;
-        Ok(match (a, b) {
-            (Datum::Interval(a), Datum::Interval(b)) => Datum::Interval(a.add(b.sub(*a)?.mul(share)?)?),
-            _ => {
-                let (a, b) = (a.as_f64().unwrap_or(f64::NAN), b.as_f64().unwrap_or(f64::NAN));
-                Datum::Float8(a + share * (b - a))
-            }
-        })
-    };
-    match rows[0].1.first() {
-        Some(Datum::Array(fractions)) => {
-            let items = fractions.items.iter().map(one).collect::<Result<Vec<Datum>>>()?;
-            Ok(Datum::array(call.ty.element().unwrap_or(Type::Float8), items))
-        }
-        Some(fraction) => one(fraction),
-        None => Ok(Datum::Null),
     }
 }

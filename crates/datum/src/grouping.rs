@@ -201,6 +201,23 @@ impl Grouping {
         Ok(out)
     }
 
+    /// The key of a group and its accumulators. Groups are numbered in the order in which they appeared.
+    pub fn group_at(&self, group: usize) -> (&[Datum], &[Accumulator]) {
+        let (width, count) = (self.key_width, self.calls.len());
+        (&self.keys[group * width..(group + 1) * width], &self.states[group * count..(group + 1) * count])
+    }
+
+    /// [`Accumulator::take_kept`] for one accumulator. These are numbered group by group.
+    pub fn take_kept(&mut self, state: usize) -> Vec<Vec<Datum>> {
+        self.grown_bytes = self.grown_bytes.saturating_sub(self.states[state].kept_bytes());
+        self.states[state].take_kept(&self.calls[state % self.calls.len()])
+    }
+
+    /// The memory of all kept rows.
+    pub fn kept_bytes(&self) -> usize {
+        self.states.iter().map(Accumulator::kept_bytes).sum()
+    }
+
     /// Approximate memory use in bytes.
     pub fn memory_size(&self) -> usize {
         self.key_bytes + self.states.iter().map(Accumulator::memory_size).sum::<usize>()

@@ -4,15 +4,10 @@ use std::sync::Arc;
 
 use datum::aggregate::AggregateCall;
 use datum::expr::{EvalContext, InList, TestSession};
-use datum::function::{
-    Comparison, aggregate, all_functions, comparison, function, operator, window_functions,
-};
+use datum::function::{Comparison, aggregate, all_functions, comparison, function, operator};
 use datum::grouping::Grouping;
 use datum::program::{OnRow, Output, ProgramRunner, RowCheck};
 use datum::row::{KeyColumn, ValueColumn};
-use datum::window::{
-    Frame, FrameBound, FrameExclude, FrameUnit, OrderKey, Partition, Sliding, WindowKind, compute,
-};
 use datum::{Batch, ColumnType, Datum, Error, Expr, Program, RowLayout, RowUpdate, Type, text};
 
 fn int(i: i32) -> Expr {
@@ -405,73 +400,6 @@ fn row_updates_read_and_write_one_row() {
 
     let moves = update(None, OnRow::Update { filter: None, set: vec![(0, int(2))] });
     assert_eq!(moves.apply(&key, Some(&value)).unwrap_err().code(), "XX000");
-}
-
-/// Keys 1 1 2 5 5 7, as PostgreSQL answers `… OVER (ORDER BY k …)`.
-fn partition() -> (Partition, Vec<i32>) {
-    let keys = vec![1, 1, 2, 5, 5, 7];
-    let values = keys.iter().map(|k| Datum::Int4(*k)).collect();
-    let order = OrderKey { values, desc: false, nulls_first: false };
-    let same = keys.clone();
-    (Partition::new(6, |i| same[i] == same[i - 1], Some(order)), keys)
-}
-
-fn ints(values: &[Datum]) -> Vec<i64> {
-    values.iter().map(|v| v.as_i64().unwrap_or(-1)).collect()
-}
-
-#[test]
-fn window_functions_rank_rows() {
-    let (partition, keys) = partition();
-    let args = vec![keys.iter().map(|k| Datum::Int4(*k)).collect::<Vec<Datum>>()];
-    let ctx = EvalContext::none();
-    let run = |kind, args: &[Vec<Datum>]| compute(kind, args, &Frame::default(), &partition, &ctx).unwrap();
-    assert_eq!(ints(&run(WindowKind::RowNumber, &[])), [1, 2, 3, 4, 5, 6]);
-    assert_eq!(ints(&run(WindowKind::Rank, &[])), [1, 1, 3, 4, 4, 6]);
-    assert_eq!(ints(&run(WindowKind::DenseRank, &[])), [1, 1, 2, 3, 3, 4]);
-    assert_eq!(ints(&run(WindowKind::Ntile, &[vec![Datum::Int4(4); 6]])), [1, 1, 2, 2, 3, 4]);
-    assert_eq!(ints(&run(WindowKind::Ntile, &[vec![Datum::Int4(10); 6]])), [1, 2, 3, 4, 5, 6]);
-    assert_eq!(ints(&run(WindowKind::Lag, &args)), [-1, 1, 1, 2, 5, 5]);
-    let lead = [args[0].clone(), vec![Datum::Int4(2); 6], vec![Datum::Int4(99); 6]];
-    assert_eq!(ints(&run(WindowKind::Lead, &lead)), [2, 5, 5, 7, 99, 99]);
-    assert_eq!(ints(&run(WindowKind::FirstValue, &args)), [1; 6]);
-    assert_eq!(ints(&run(WindowKind::LastValue, &args)), [1, 1, 2, 5, 5, 7]);
-    let nth = [args[0].clone(), vec![Datum::Int4(3); 6]];
-    assert_eq!(ints(&run(WindowKind::NthValue, &nth)), [-1, -1, 2, 2, 2, 2]);
-    let percent: Vec<f64> = run(WindowKind::PercentRank, &[]).iter().filter_map(Datum::as_f64).collect();
-    assert_eq!(percent, [0.0, 0.0, 0.4, 0.6, 0.6, 1.0]);
-    let zero = compute(WindowKind::Ntile, &[vec![Datum::Int4(0); 6]], &Frame::default(), &partition, &ctx);
-    assert_eq!(zero.unwrap_err().code(), "22014");
-    assert_eq!(window_functions("lag").len(), 3);
-}
-
-#[test]
-fn aggregates_run_over_frames() {
-    let (partition, keys) = partition();
-    let mut rows = Batch::new(1);
-    keys.iter().for_each(|k| rows.push([Datum::Int4(*k)]));
-    let ctx = EvalContext::none();
-    let run = |name: &str, unit, start, end, exclude| {
-        let call = call(name, vec![column(0)]);
-        let frame = Frame { unit, start, end, exclude };
-        let mut sliding = Sliding::new(&call);
-        let next = |i| sliding.next(i, &call, &rows, &frame, &partition, &ctx).unwrap();
-        ints(&(0..rows.len()).map(next).collect::<Vec<Datum>>())
-    };
-    use FrameBound::*;
-    let n = |i: i64| Datum::Int8(i);
-    let none = FrameExclude::NoOthers;
-    assert_eq!(run("sum", FrameUnit::Range, UnboundedPreceding, CurrentRow, none), [2, 2, 4, 14, 14, 21]);
-    assert_eq!(run("sum", FrameUnit::Rows, Preceding(n(1)), Following(n(1)), none), [2, 4, 8, 12, 17, 12]);
-    assert_eq!(run("max", FrameUnit::Rows, Preceding(n(1)), Following(n(1)), none), [1, 2, 5, 5, 7, 7]);
-    assert_eq!(run("sum", FrameUnit::Groups, Preceding(n(1)), CurrentRow, none), [2, 2, 4, 12, 12, 17]);
-    assert_eq!(run("sum", FrameUnit::Range, Preceding(n(2)), Following(n(1)), none), [4, 4, 4, 10, 10, 17]);
-    assert_eq!(run("count", FrameUnit::Rows, Following(n(1)), Following(n(2)), none), [2, 2, 2, 2, 1, 0]);
-    assert_eq!(run("sum", FrameUnit::Rows, Following(n(4)), Following(n(9)), none), [12, 7, -1, -1, -1, -1]);
-    let all = |exclude| run("sum", FrameUnit::Rows, UnboundedPreceding, UnboundedFollowing, exclude);
-    assert_eq!(all(FrameExclude::CurrentRow), [20, 20, 19, 16, 16, 14]);
-    assert_eq!(all(FrameExclude::Group), [19, 19, 19, 11, 11, 14]);
-    assert_eq!(all(FrameExclude::Ties), [20, 20, 21, 16, 16, 21]);
 }
 
 #[test]

@@ -28,7 +28,7 @@ const ENDLESS: &[(&str, &str)] = &[
     ),
     ("SELECT array_fill(repeat('x', 100000), ARRAY[1000000])", "54000"),
     ("SELECT array_agg(repeat('x', 1000)) FROM generate_series(1, 1000000)", "53200"),
-    ("SELECT count(DISTINCT g) FROM generate_series(1, 100000000) AS g", "53200"),
+    ("SELECT array_agg(repeat('x', 10000) ORDER BY g) FROM generate_series(1, 10000) AS g", "53200"),
     ("SELECT string_agg(repeat('x', 1000000), '') FROM generate_series(1, 100000)", "53200"),
     ("SELECT repeat('x', 30000000), repeat('y', 30000000), repeat('z', 30000000)", "53200"),
     (

@@ -37,6 +37,14 @@ const QUERIES: &[&str] = &[
     "SELECT k FROM a EXCEPT ALL SELECT k FROM b",
     "SELECT id, sum(k) OVER w, lag(s) OVER w FROM a WINDOW w AS (PARTITION BY nullif(id % 50, 3) ORDER BY id)",
     "SELECT id, rank() OVER w, dense_rank() OVER w FROM a WINDOW w AS (PARTITION BY id % 2 ORDER BY k / 7)",
+    // One group, or few.
+    "SELECT count(DISTINCT s), sum(DISTINCT k), count(DISTINCT (k, s)), count(*) FROM a",
+    "SELECT id % 3, string_agg(s, '' ORDER BY k DESC, id), array_agg(DISTINCT k), max(s) FROM a GROUP BY 1",
+    "SELECT mode() WITHIN GROUP (ORDER BY k), percentile_cont('{0,0.3,1}'::float[]) WITHIN GROUP (ORDER BY k) FROM a",
+    // One partition.
+    "SELECT id, sum(k) OVER (), ntile(7) OVER w, lag(s, 900) OVER w, cume_dist() OVER w FROM a WINDOW w AS (ORDER BY id)",
+    "SELECT id, count(s) OVER (ORDER BY k RANGE BETWEEN 700 PRECEDING AND 3 FOLLOWING) FROM a",
+    "SELECT id, max(s) OVER (ORDER BY k GROUPS BETWEEN 2 PRECEDING AND 1 FOLLOWING EXCLUDE TIES) FROM a",
 ];
 
 async fn sorted(client: &mut Client, query: &str) -> Vec<Vec<Option<String>>> {
@@ -83,6 +91,18 @@ async fn ten_times_work_mem_needs_less_than_one_and_a_half_times() {
         format!("SELECT count(*) FROM (SELECT DISTINCT s FROM {rows} a) different"),
         format!(
             "SELECT max(n) FROM (SELECT row_number() OVER (ORDER BY i) AS n, s FROM {rows} a) w WHERE s > ''"
+        ),
+        format!("SELECT count(DISTINCT s) FROM {rows} a"),
+        format!(
+            "SELECT sum(n) FROM (SELECT count(DISTINCT (i, s)) AS n FROM {rows} a GROUP BY i % 2) groups"
+        ),
+        format!("SELECT trim(percentile_disc(1) WITHIN GROUP (ORDER BY s)) FROM {rows} a"),
+        format!("SELECT max(n) FROM (SELECT count(s) OVER () AS n FROM {rows} a) w"),
+        format!(
+            "SELECT trim(max(next)) FROM (SELECT lead(s, 9000) OVER (ORDER BY i) AS next FROM {rows} a) w"
+        ),
+        format!(
+            "SELECT trim(max(m)) FROM (SELECT max(s) OVER (ORDER BY i RANGE 2 PRECEDING) AS m FROM {rows} a) w"
         ),
     ] {
         assert_eq!(client.one(&query).await, "60000", "{query}");

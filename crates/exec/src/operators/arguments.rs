@@ -39,7 +39,8 @@ impl Arguments {
         call
     }
 
-    fn replace(&mut self, expr: &mut Expr, filter: Option<&Expr>) {
+    /// Makes an expression a further column, if it needs that.
+    pub fn replace(&mut self, expr: &mut Expr, filter: Option<&Expr>) {
         if expr.volatility() != Volatility::Volatile && !expr.calls_routine() {
             return;
         }

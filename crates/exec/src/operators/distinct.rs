@@ -2,7 +2,7 @@
 
 use datum::{Batch, Datum, Expr};
 
-use super::{BoxOperator, Cx, Next, Operator, eval_each, eval_row};
+use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
 
 pub(super) struct DistinctOn<'p> {
     input: BoxOperator<'p>,
@@ -19,13 +19,14 @@ impl<'p> DistinctOn<'p> {
 impl Operator for DistinctOn<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
+            let mut keys = Vec::new();
             while let Some(batch) = self.input.next(cx).await? {
                 let mut out = Batch::new(batch.width());
                 for row in batch.rows() {
-                    let keys = eval_row(cx, |eval| eval_each(self.on, row, eval)).await?;
+                    eval_row(cx, |eval| eval_into(self.on, row, eval, &mut keys)).await?;
                     if self.last.as_ref() != Some(&keys) {
                         out.push_row(row);
-                        self.last = Some(keys);
+                        self.last = Some(std::mem::take(&mut keys));
                     }
                 }
                 if !out.is_empty() {

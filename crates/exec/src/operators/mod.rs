@@ -17,6 +17,7 @@ mod get_rows;
 mod groups;
 mod hash_join;
 mod inverted_scan;
+pub(crate) mod kept_rows;
 mod limit;
 mod lock_rows;
 mod lookup_join;
@@ -26,9 +27,11 @@ pub(crate) mod project;
 mod project_set;
 mod recursive;
 mod running;
+mod runs;
 pub(crate) mod scan;
 mod set_op;
 mod sort;
+mod sorted_states;
 pub(crate) mod spill;
 mod values;
 mod virtual_scan;
@@ -154,12 +157,7 @@ pub(crate) async fn collect(
     Ok(all)
 }
 
-/// The values of expressions over a row.
-fn eval_each(exprs: &[Expr], row: &[Datum], eval: &EvalContext<'_>) -> Result<Vec<Datum>> {
-    exprs.iter().map(|expr| expr.eval(row, eval)).collect()
-}
-
-/// The same into a vector that is used again.
+/// Replaces the contents of `out` with the values of expressions over a row.
 fn eval_into(exprs: &[Expr], row: &[Datum], eval: &EvalContext<'_>, out: &mut Vec<Datum>) -> Result<()> {
     out.clear();
     exprs.iter().try_for_each(|expr| expr.eval(row, eval).map(|value| out.push(value)))

@@ -4,16 +4,13 @@
 //! If a partition is too large again, the operator divides it at the next *level*, which has another hash function.
 
 use std::collections::VecDeque;
-use std::fs::File;
 use std::hash::BuildHasher;
-use std::os::unix::fs::FileExt;
-use std::sync::Arc;
 
 use base::memory::Reservation;
-use datum::{Batch, Datum, Result};
+use datum::{Datum, Result};
 
-use super::spill::{corrupt, io, put_row, take_row, temporary_file};
-use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, row_bytes};
+use super::spill::{SpillFile, put_row, take_rows};
+use super::{BATCH_BYTES, Cx, Next, Operator};
 use crate::error::out_of_memory;
 
 /// The number of partitions at each level.
@@ -22,8 +19,6 @@ const FAN_OUT: usize = 32;
 const LEVEL_MAX: u32 = 6;
 /// The buffers of all partitions together hold an eighth of work_mem, within these limits.
 const BUFFER_BYTES: (u64, u64) = (8 << 10, 1 << 20);
-/// In place of the length of a row: the row is in memory, because one of its values cannot be written.
-const IN_MEMORY: [u8; 4] = [0xff; 4];
 
 /// The memory of a hash table, and its limit.
 pub(super) struct Budget {
@@ -40,6 +35,12 @@ impl Budget {
 
     /// Reserves memory for a table of this size. Returns whether further keys should go to partitions.
     pub fn is_exceeded_by(&mut self, bytes: u64) -> Result<bool> {
+        self.reserve(bytes)?;
+        Ok(bytes > self.work_mem && self.level < LEVEL_MAX)
+    }
+
+    /// Holds memory for this size from now on.
+    pub fn reserve(&mut self, bytes: u64) -> Result<()> {
         let held = self.memory.bytes();
         // Reserve in steps, since all sessions of the node share the account.
         let step = (self.work_mem / 16).min(64 << 10);
@@ -48,44 +49,34 @@ impl Budget {
         } else if held - bytes > 2 * step {
             self.memory.shrink(held - bytes);
         }
-        Ok(bytes > self.work_mem && self.level < LEVEL_MAX)
+        Ok(())
     }
 }
 
 /// See the module.
 pub(super) struct Partitions {
     parts: Vec<Part>,
-    file: Option<Arc<File>>,
-    file_bytes: u64,
+    file: SpillFile,
     buffered: usize,
     buffer_max: usize,
     level: u32,
     memory: Reservation,
 }
 
+#[derive(Default)]
 struct Part {
     buffer: Vec<u8>,
     /// The position and the length of each block in the file.
     blocks: VecDeque<(u64, usize)>,
-    unwritable: VecDeque<Vec<Datum>>,
-    memory: Reservation,
     width: usize,
 }
 
 impl Partitions {
     /// Empty partitions for the rows that exceed a table of this level.
     pub fn new(cx: &Cx<'_>, level: u32) -> Partitions {
-        let part = |_| Part {
-            buffer: Vec::new(),
-            blocks: VecDeque::new(),
-            unwritable: VecDeque::new(),
-            memory: cx.state.memory.reservation(),
-            width: 0,
-        };
         Partitions {
-            parts: (0..FAN_OUT).map(part).collect(),
-            file: None,
-            file_bytes: 0,
+            parts: (0..FAN_OUT).map(|_| Part::default()).collect(),
+            file: SpillFile::new("hash"),
             buffered: 0,
             buffer_max: (cx.state.work_mem / 8).clamp(BUFFER_BYTES.0, BUFFER_BYTES.1) as usize,
             level,
@@ -100,11 +91,7 @@ impl Partitions {
         let part = &mut self.parts[hash as usize % FAN_OUT];
         let before = part.buffer.len();
         part.width = row.len();
-        if !put_row(row, &mut part.buffer)? {
-            part.memory.grow(row_bytes(row)).map_err(out_of_memory)?;
-            part.unwritable.push_back(row.to_vec());
-            part.buffer.extend_from_slice(&IN_MEMORY);
-        }
+        put_row(row, &mut part.buffer)?;
         self.buffered += part.buffer.len() - before;
         if self.buffered > self.buffer_max { self.write(cx).await } else { Ok(()) }
     }
@@ -114,23 +101,12 @@ impl Partitions {
         if self.memory.bytes() == 0 {
             self.memory.grow(self.buffer_max as u64).map_err(out_of_memory)?;
         }
-        if !cx.node.coordinator.settings().temp_room.is_there() {
-            return Err(io(std::io::ErrorKind::StorageFull.into()));
-        }
-        let file = match &self.file {
-            Some(file) => file.clone(),
-            None => self.file.insert(Arc::new(temporary_file(cx.node, "hash", Vec::new()).await?)).clone(),
-        };
-        let mut blocks = Vec::with_capacity(FAN_OUT);
+        let mut blocks = Vec::with_capacity(std::mem::take(&mut self.buffered));
         for part in self.parts.iter_mut().filter(|part| !part.buffer.is_empty()) {
-            let block = std::mem::take(&mut part.buffer);
-            part.blocks.push_back((self.file_bytes, block.len()));
-            let next = self.file_bytes + block.len() as u64;
-            blocks.push((std::mem::replace(&mut self.file_bytes, next), block));
+            part.blocks.push_back((self.file.len() + blocks.len() as u64, part.buffer.len()));
+            blocks.extend(std::mem::take(&mut part.buffer));
         }
-        self.buffered = 0;
-        let write = move || blocks.iter().try_for_each(|(at, block)| file.write_all_at(block, *at));
-        cx.node.env.run_blocking(write).await.map_err(io)?;
+        self.file.append(blocks, cx.node).await?;
         cx.yield_point().await
     }
 
@@ -149,7 +125,7 @@ impl Partitions {
 /// Returns the rows of one partition.
 pub(super) struct Partition {
     part: Part,
-    file: Option<Arc<File>>,
+    file: SpillFile,
     read_max: usize,
     /// The level of the table for these rows.
     pub level: u32,
@@ -167,16 +143,10 @@ impl Partition {
         while total < self.read_max.min(BATCH_BYTES)
             && let Some((at, length)) = self.part.blocks.pop_front()
         {
-            blocks.push((at, total..total + length));
+            blocks.push((at, length));
             total += length;
         }
-        let Some(file) = self.file.clone().filter(|_| total > 0) else { return Ok(Vec::new()) };
-        let read = move || {
-            let mut bytes = vec![0; total];
-            blocks.into_iter().try_for_each(|(at, into)| file.read_exact_at(&mut bytes[into], at))?;
-            Ok(bytes)
-        };
-        cx.node.env.run_blocking(read).await.map_err(io)
+        if total == 0 { Ok(Vec::new()) } else { self.file.read_blocks(blocks, cx.node).await }
     }
 }
 
@@ -184,23 +154,7 @@ impl Operator for Partition {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
             cx.yield_point().await?;
-            let bytes = self.read(cx).await?;
-            let mut out = Batch::with_capacity(self.part.width, BATCH_ROWS.min(bytes.len() / 4));
-            let mut rest = &bytes[..];
-            while let Some((length, after)) = rest.split_first_chunk::<4>() {
-                let row;
-                if *length == IN_MEMORY {
-                    (row, rest) = (self.part.unwritable.pop_front().ok_or_else(corrupt)?, after);
-                } else {
-                    let split = after.split_at_checked(u32::from_le_bytes(*length) as usize);
-                    let (encoded, after) = split.ok_or_else(corrupt)?;
-                    (row, rest) = (take_row(encoded)?, after);
-                }
-                if row.len() != self.part.width {
-                    return Err(corrupt());
-                }
-                out.push(row);
-            }
+            let out = take_rows(&self.read(cx).await?, self.part.width)?;
             Ok((!out.is_empty()).then_some(out))
         })
     }

@@ -61,7 +61,7 @@ async fn project(input: &Batch, rows: Range<usize>, exprs: &[Expr], cx: &mut Cx<
     eval_rows(cx, |eval| {
         while out.len() < rows.len() && bytes < BATCH_BYTES {
             row.clear();
-            bytes += eval_row(exprs, input.row(rows.start + out.len()), eval, &mut memory, &mut row)?;
+            bytes += project_row(exprs, input.row(rows.start + out.len()), eval, &mut memory, &mut row)?;
             out.push(row.drain(..));
             session.row_done();
         }
@@ -73,7 +73,7 @@ async fn project(input: &Batch, rows: Range<usize>, exprs: &[Expr], cx: &mut Cx<
 
 /// Evaluates expressions over one row. Returns the size of the values in bytes. A row cannot be returned in parts, so
 /// its values so far are reserved before the next one is made.
-pub(super) fn eval_row(
+pub(super) fn project_row(
     exprs: &[Expr],
     input: &[Datum],
     eval: &EvalContext<'_>,

@@ -9,9 +9,8 @@ use datum::error::sqlstate;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::SortKey;
 
-use super::spill::{Run, RunReader};
+use super::runs::{Merge, Order, Run, Runs};
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, eval_row, row_bytes};
-use crate::error::out_of_memory;
 
 /// The order of two values under a sort key.
 pub(crate) fn compare(a: &Datum, b: &Datum, desc: bool, nulls_first: bool) -> Ordering {
@@ -56,7 +55,7 @@ pub(super) struct Sort<'p> {
 }
 
 enum Output {
-    Memory { rows: std::vec::IntoIter<Keyed>, _memory: Reservation },
+    Memory { rows: std::vec::IntoIter<Keyed>, memory: Reservation },
     Merge(Merge),
 }
 
@@ -83,11 +82,11 @@ impl<'p> Sort<'p> {
                 .map(|n| usize::try_from(n).unwrap_or(usize::MAX)),
             None => None,
         };
-        let (keys, count) = (&*self.keys, self.keys.len());
-        let order = |a: &Keyed, b: &Keyed| compare_keys(&a[..count], &b[..count], keys);
+        let keys = &*self.keys;
+        let order = |a: &Keyed, b: &Keyed| compare_keys(a, b, keys);
         let mut memory = cx.state.memory.reservation();
         let mut rows: Vec<Keyed> = Vec::new();
-        let mut runs: Vec<Run> = Vec::new();
+        let mut runs = Runs::default();
         // A sort needs all rows of its input.
         cx.state.rows_wanted = u64::MAX;
         while let Some(batch) = self.input.next(cx).await? {
@@ -110,15 +109,8 @@ impl<'p> Sort<'p> {
             }
             if memory.bytes() > cx.state.work_mem || grown.is_err() {
                 rows.sort_by(order);
-                match Run::write(cx, &rows).await? {
-                    Some(run) => {
-                        runs.push(run);
-                        rows.clear();
-                        memory.clear();
-                    }
-                    // A value cannot be written to disk, so the rows must stay in memory.
-                    None => grown.map_err(out_of_memory)?,
-                }
+                write_run(std::mem::take(&mut rows), &mut runs, &|a, b| compare_keys(a, b, keys), cx).await?;
+                memory.clear();
             }
             cx.yield_point().await?;
         }
@@ -127,56 +119,19 @@ impl<'p> Sort<'p> {
             rows.truncate(limit);
         }
         if runs.is_empty() {
-            return Ok(Output::Memory { rows: rows.into_iter(), _memory: memory });
+            return Ok(Output::Memory { rows: rows.into_iter(), memory });
         }
-        if !rows.is_empty() {
-            match Run::write(cx, &rows).await? {
-                Some(run) => runs.push(run),
-                None => return Err(datum::Error::unsupported("sorting these values beyond work_mem")),
-            }
-            drop(rows);
-            memory.clear();
-        }
-        let mut readers = Vec::with_capacity(runs.len());
-        for run in runs {
-            readers.push(run.read(cx).await?);
-        }
-        Merge::new(readers).await.map(Output::Merge)
+        write_run(rows, &mut runs, &|a, b| compare_keys(a, b, keys), cx).await?;
+        runs.merge(&|a, b| compare_keys(a, b, keys), cx).await.map(Output::Merge)
     }
 }
 
-/// Merges sorted runs.
-struct Merge {
-    readers: Vec<RunReader>,
-    heads: Vec<Option<Keyed>>,
-}
-
-impl Merge {
-    async fn new(mut readers: Vec<RunReader>) -> Result<Merge> {
-        let mut heads = Vec::with_capacity(readers.len());
-        for reader in &mut readers {
-            heads.push(reader.next().await?);
-        }
-        Ok(Merge { readers, heads })
+async fn write_run(rows: Vec<Keyed>, runs: &mut Runs, order: Order<'_>, cx: &Cx<'_>) -> Result<()> {
+    let mut run = Run::new();
+    for row in rows {
+        run.push(&row, cx).await?;
     }
-
-    async fn next(&mut self, keys: &[SortKey]) -> Result<Option<Keyed>> {
-        let count = keys.len();
-        let mut least: Option<usize> = None;
-        for (i, head) in self.heads.iter().enumerate() {
-            let Some(head) = head else { continue };
-            let better = match least.and_then(|l| self.heads[l].as_ref()) {
-                None => true,
-                Some(best) => compare_keys(&head[..count], &best[..count], keys) == Ordering::Less,
-            };
-            if better {
-                least = Some(i);
-            }
-        }
-        let Some(least) = least else { return Ok(None) };
-        let next = self.readers[least].next().await?;
-        Ok(std::mem::replace(&mut self.heads[least], next))
-    }
+    runs.add(run, order, cx).await
 }
 
 impl Operator for Sort<'_> {
@@ -186,16 +141,22 @@ impl Operator for Sort<'_> {
                 self.output = Some(self.open(cx).await?);
             }
             let count = if self.returns_keys { 0 } else { self.keys.len() };
-            let mut out = Batch::new(self.width);
+            let (mut out, mut bytes) = (Batch::new(self.width), 0);
             match &mut self.output {
-                Some(Output::Memory { rows, .. }) => {
+                Some(Output::Memory { rows, memory }) => {
                     for keyed in rows.by_ref().take(BATCH_ROWS) {
+                        bytes += row_bytes(&keyed) + 24;
                         out.push(keyed.into_iter().skip(count));
                     }
+                    memory.shrink(bytes);
                 }
                 Some(Output::Merge(merge)) => {
-                    while out.len() < BATCH_ROWS {
-                        let Some(keyed) = merge.next(&self.keys).await? else { break };
+                    let keys = &*self.keys;
+                    while out.len() < BATCH_ROWS
+                        && bytes <= cx.state.work_mem / 8
+                        && let Some(keyed) = merge.next(&|a, b| compare_keys(a, b, keys), cx).await?
+                    {
+                        bytes += row_bytes(&keyed);
                         out.push(keyed.into_iter().skip(count));
                     }
                 }

@@ -1,23 +1,21 @@
-//! Rows in temporary files, which sorts, hash tables and cursors write when they exceed work_mem.
+//! Rows in temporary files, which sorts, hash tables, windows and cursors write when they exceed work_mem.
 //!
 //! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
 //! process dies. Each value is written with its kind, so that a reader needs no types.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use datum::wire::Wire;
-use datum::{Datum, Error, Interval, Result, Type};
+use datum::{Batch, Datum, Error, Interval, Result, Type};
 
-use super::Cx;
 use crate::node::Node;
 
-const CHUNK_BYTES: usize = 256 << 10;
 /// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
 const WITH_TYPES: u8 = 21;
 
-pub(crate) fn io(error: std::io::Error) -> Error {
+fn io(error: std::io::Error) -> Error {
     let code = match error.kind() {
         std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded => {
             datum::error::sqlstate::DISK_FULL
@@ -31,125 +29,103 @@ pub(crate) fn corrupt() -> Error {
     crate::error::corrupt("a temporary file was changed")
 }
 
-/// Creates a temporary file with these contents, and unlinks it. The position is at its end.
-pub(crate) async fn temporary_file(node: &Node, kind: &str, chunks: Vec<Vec<u8>>) -> Result<File> {
-    if !node.coordinator.settings().temp_room.is_there() {
-        return Err(io(std::io::ErrorKind::StorageFull.into()));
+/// The number of bytes to read from a temporary file at once. An operator holds several dozen such blocks.
+pub(crate) fn block_bytes(work_mem: u64) -> usize {
+    (work_mem / 64).clamp(2 << 10, 256 << 10) as usize
+}
+
+/// A temporary file that grows at its end. It is created by the first write.
+#[derive(Clone)]
+pub(crate) struct SpillFile {
+    /// The start of its name.
+    kind: &'static str,
+    file: Option<Arc<File>>,
+    len: u64,
+}
+
+impl SpillFile {
+    pub fn new(kind: &'static str) -> SpillFile {
+        SpillFile { kind, file: None, len: 0 }
     }
-    let dir = node.config.temp_dir.clone();
-    let name = format!("{kind}-{:032x}", node.env.rng().next_u128());
-    let write = move || -> std::io::Result<File> {
-        std::fs::create_dir_all(&dir)?;
-        let path = dir.join(name);
-        let mut file = File::options().read(true).write(true).create_new(true).open(&path)?;
-        std::fs::remove_file(&path)?;
-        for chunk in chunks {
-            file.write_all(&chunk)?;
+
+    /// Its size in bytes.
+    pub fn len(&self) -> u64 {
+        self.len
+    }
+
+    pub async fn append(&mut self, bytes: Vec<u8>, node: &Node) -> Result<()> {
+        if bytes.is_empty() {
+            return Ok(());
         }
-        Ok(file)
-    };
-    node.env.run_blocking(write).await.map_err(io)
-}
-
-/// Rows in a temporary file.
-pub(crate) struct Run {
-    file: File,
-}
-
-impl Run {
-    /// Writes rows to a new file; `None` if one of their values cannot be written.
-    pub async fn write(cx: &Cx<'_>, rows: &[Vec<Datum>]) -> Result<Option<Run>> {
-        let mut chunks: Vec<Vec<u8>> = Vec::new();
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        for row in rows {
-            if !put_row(row, &mut chunk)? {
-                return Ok(None);
-            }
-            if chunk.len() >= CHUNK_BYTES {
-                chunks.push(std::mem::replace(&mut chunk, Vec::with_capacity(CHUNK_BYTES)));
-            }
+        if !node.coordinator.settings().temp_room.is_there() {
+            return Err(io(std::io::ErrorKind::StorageFull.into()));
         }
-        chunks.push(chunk);
-        let file = temporary_file(cx.node, "sort", chunks).await?;
-        Ok(Some(Run { file }))
-    }
-
-    /// Reads the rows from the start.
-    pub async fn read(self, cx: &Cx<'_>) -> Result<RunReader> {
-        let mut file = self.file;
-        let env = cx.node.env.clone();
-        let file = env.run_blocking(move || file.seek(SeekFrom::Start(0)).map(|_| file)).await.map_err(io)?;
-        Ok(RunReader { file: Some(file), env, buffer: Vec::new(), at: 0, ended: false })
-    }
-}
-
-/// Reads the rows of a temporary file.
-pub(crate) struct RunReader {
-    file: Option<File>,
-    env: base::env::Env,
-    buffer: Vec<u8>,
-    at: usize,
-    ended: bool,
-}
-
-impl RunReader {
-    /// The next row.
-    pub async fn next(&mut self) -> Result<Option<Vec<Datum>>> {
-        loop {
-            let mut rest = &self.buffer[self.at..];
-            if let Some(length) = rest.first_chunk::<4>() {
-                let length = u32::from_le_bytes(*length) as usize;
-                if rest.len() >= 4 + length {
-                    rest = &rest[4..4 + length];
-                    self.at += 4 + length;
-                    return take_row(rest).map(Some);
-                }
-            }
-            if self.ended {
-                return if rest.is_empty() { Ok(None) } else { Err(corrupt()) };
-            }
-            self.fill().await?;
-        }
-    }
-
-    async fn fill(&mut self) -> Result<()> {
-        let Some(mut file) = self.file.take() else { return Err(corrupt()) };
-        let mut buffer = std::mem::take(&mut self.buffer);
-        buffer.drain(..self.at);
-        self.at = 0;
-        let (file, buffer, read) = self
-            .env
-            .run_blocking(move || -> std::io::Result<(File, Vec<u8>, usize)> {
-                let old = buffer.len();
-                buffer.resize(old + CHUNK_BYTES, 0);
-                let read = file.read(&mut buffer[old..])?;
-                buffer.truncate(old + read);
-                Ok((file, buffer, read))
-            })
-            .await
-            .map_err(io)?;
-        self.file = Some(file);
-        self.buffer = buffer;
-        self.ended = read == 0;
+        let file = match &self.file {
+            Some(file) => file.clone(),
+            None => self.file.insert(Arc::new(create(self.kind, node).await?)).clone(),
+        };
+        let (at, count) = (self.len, bytes.len() as u64);
+        node.env.run_blocking(move || file.write_all_at(&bytes, at)).await.map_err(io)?;
+        self.len += count;
         Ok(())
     }
+
+    pub async fn read(&self, at: u64, count: usize, node: &Node) -> Result<Vec<u8>> {
+        self.read_blocks(vec![(at, count)], node).await
+    }
+
+    /// The bytes of several blocks, each given by its position and its length.
+    pub async fn read_blocks(&self, blocks: Vec<(u64, usize)>, node: &Node) -> Result<Vec<u8>> {
+        let file = self.file.clone().ok_or_else(corrupt)?;
+        let read = move || -> std::io::Result<Vec<u8>> {
+            let (mut bytes, mut done) = (vec![0; blocks.iter().map(|(_, count)| count).sum()], 0);
+            for (at, count) in blocks {
+                file.read_exact_at(&mut bytes[done..done + count], at)?;
+                done += count;
+            }
+            Ok(bytes)
+        };
+        node.env.run_blocking(read).await.map_err(io)
+    }
 }
 
-/// Appends a row; `false` if one of its values cannot be written.
-pub(crate) fn put_row(row: &[Datum], out: &mut Vec<u8>) -> Result<bool> {
+/// Creates a temporary file, and unlinks it.
+async fn create(kind: &str, node: &Node) -> Result<File> {
+    let dir = node.config.temp_dir.clone();
+    let name = format!("{kind}-{:032x}", node.env.rng().next_u128());
+    let create = move || -> std::io::Result<File> {
+        std::fs::create_dir_all(&dir)?;
+        let path = dir.join(name);
+        let file = File::options().read(true).write(true).create_new(true).open(&path)?;
+        std::fs::remove_file(&path)?;
+        Ok(file)
+    };
+    node.env.run_blocking(create).await.map_err(io)
+}
+
+/// Appends a row, with its length.
+pub(crate) fn put_row(row: &[Datum], out: &mut Vec<u8>) -> Result<()> {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
-    for datum in row {
-        if !put(datum, out)? {
-            out.truncate(start);
-            return Ok(false);
-        }
-    }
+    row.iter().try_for_each(|datum| put(datum, out))?;
     let length = u32::try_from(out.len() - start - 4).map_err(|_| {
         Error::new(datum::error::sqlstate::PROGRAM_LIMIT_EXCEEDED, "a row is too large for a temporary file")
     })?;
     out[start..start + 4].copy_from_slice(&length.to_le_bytes());
-    Ok(true)
+    Ok(())
+}
+
+/// Decodes rows from [`put_row`] that have this width.
+pub(crate) fn take_rows(mut bytes: &[u8], width: usize) -> Result<Batch> {
+    let mut rows = Batch::new(width);
+    while !bytes.is_empty() {
+        let row = take_row(take_bytes(&mut bytes)?)?;
+        if row.len() != width {
+            return Err(corrupt());
+        }
+        rows.push(row);
+    }
+    Ok(rows)
 }
 
 /// Decodes a row from [`put_row`], without the length.
@@ -174,8 +150,8 @@ fn put_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(bytes);
 }
 
-/// Appends a value; `false` if it cannot be written.
-fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
+/// Appends a value.
+fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
     let fixed = |tag: u8, bytes: &[u8], out: &mut Vec<u8>| {
         out.push(tag);
         out.extend_from_slice(bytes);
@@ -227,16 +203,11 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<bool> {
             fixed(20, &array.element.oid().to_le_bytes(), out);
             out.extend_from_slice(&array.lower.to_le_bytes());
             out.extend_from_slice(&(array.items.len() as u32).to_le_bytes());
-            for item in &array.items {
-                if !put(item, out)? {
-                    return Ok(false);
-                }
-            }
+            array.items.iter().try_for_each(|item| put(item, out))?;
         }
-        Datum::Record(row) if row.composite.is_some() => put_bytes(WITH_TYPES, &datum.to_bytes(), out),
-        Datum::Record(_) => return Ok(false),
+        Datum::Record(_) => put_bytes(WITH_TYPES, &datum.to_bytes(), out),
     }
-    Ok(true)
+    Ok(())
 }
 
 fn take_n<const N: usize>(bytes: &mut &[u8]) -> Result<[u8; N]> {
@@ -317,13 +288,13 @@ mod tests {
             Datum::TimeTz(5, -3600),
             Datum::Uuid([7; 16]),
             Datum::array(Type::Int4, vec![Datum::Int4(1), Datum::Null]),
+            Datum::record(vec![Datum::Int4(1), Datum::text("a")], vec![Type::Int4, Type::Unknown]),
         ];
         let mut bytes = Vec::new();
-        assert!(put_row(&row, &mut bytes).expect("fits"));
+        put_row(&row, &mut bytes).expect("fits");
         assert_eq!(take_row(&bytes[4..]).expect("reads"), row);
         for cut in 5..bytes.len() {
             assert!(take_row(&bytes[4..cut]).map_or(true, |short| short.len() < row.len()));
         }
-        assert!(!put_row(&[Datum::record(vec![], vec![])], &mut bytes).expect("no error"));
     }
 }

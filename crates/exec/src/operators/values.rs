@@ -2,7 +2,7 @@
 
 use datum::{Batch, Expr};
 
-use super::project::eval_row;
+use super::project::project_row;
 use super::{BATCH_BYTES, BATCH_ROWS, Cx, Next, Operator, eval_rows};
 
 pub(super) struct Values<'p> {
@@ -30,7 +30,7 @@ impl Operator for Values<'_> {
                 let mut values = Vec::with_capacity(row.len());
                 bytes += eval_rows(cx, |eval| {
                     values.clear();
-                    eval_row(row, &[], eval, &mut memory, &mut values)
+                    project_row(row, &[], eval, &mut memory, &mut values)
                 })
                 .await?;
                 out.push(values);

@@ -1,16 +1,20 @@
 //! Window functions: the input is sorted into partitions, and each call returns one value per row.
 //!
-//! The sort spills. One partition at a time is in memory, unless all calls only count rows ([`Ranks`]).
+//! The sort spills, and so does the current partition. None is kept if all calls only count rows ([`Ranks`]).
 
-use base::memory::Reservation;
-use datum::window::{self, OrderKey, Partition, Sliding, WindowKind};
-use datum::{Batch, Datum, Error, EvalContext, Expr, Result, Type};
-use sql::plan::{Frame, FrameBound, FrameExclude, FrameUnit, Plan, SortKey, WindowCall, WindowFunctionKind};
+mod partition;
+mod values;
+
+use datum::window::WindowKind;
+use datum::{Batch, Datum, Expr, Result};
+use partition::{ADDED_COLUMNS, Partition};
+use sql::plan::{FrameBound, Plan, SortKey, WindowCall, WindowFunctionKind};
+use values::Values;
 
 use super::arguments::Arguments;
+use super::kept_rows::KeptRows;
 use super::sort::Sort;
-use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_row, row_bytes};
-use crate::error::out_of_memory;
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, row_bytes};
 
 pub(super) struct Window<'p> {
     /// Returns the values of PARTITION BY, the values of ORDER BY, and the row.
@@ -73,16 +77,11 @@ impl Ranks {
 /// The current partition. Values are computed when their rows are returned, because all of them together can have a
 /// size quadratic in that of the partition.
 struct Open {
-    rows: Batch,
-    partition: Partition,
-    columns: Vec<Column>,
+    rows: Partition,
+    /// One for each call.
+    values: Vec<Values>,
+    /// The next row.
     at: usize,
-    _memory: Reservation,
-}
-
-enum Column {
-    Aggregate(Sliding, window::Frame),
-    Values(std::vec::IntoIter<Datum>),
 }
 
 impl<'p> Window<'p> {
@@ -100,6 +99,8 @@ impl<'p> Window<'p> {
         for call in &mut calls {
             if let WindowFunctionKind::Aggregate(aggregate) = &mut call.function {
                 *aggregate = arguments.take_from(aggregate);
+            } else {
+                call.args.iter_mut().for_each(|arg| arguments.replace(arg, None));
             }
         }
         Window {
@@ -115,139 +116,50 @@ impl<'p> Window<'p> {
         }
     }
 
-    /// The rows of the next partition, and their values of ORDER BY.
-    async fn read_partition(&mut self, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<(Batch, Batch)> {
-        let (mut rows, mut orders) =
-            (Batch::new(self.width + self.arguments.len()), Batch::new(self.order_by.len()));
-        let mut first: Option<Vec<Datum>> = None;
+    /// The rows of the next partition, as [`Partition`] needs them.
+    async fn read_partition(&mut self, cx: &mut Cx<'_>) -> Result<KeptRows> {
+        let width = self.width + self.arguments.len() + ADDED_COLUMNS;
+        let mut rows = KeptRows::new(width, cx.state.memory.reservation());
+        // The values of PARTITION BY and ORDER BY in the last row, and the number of its group of peers.
+        let (mut last, mut group) = (Vec::new(), -1);
         loop {
             if self.rest.1 >= self.rest.0.len() {
-                let Some(batch) = self.sorted.next(cx).await? else { return Ok((rows, orders)) };
+                let Some(batch) = self.sorted.next(cx).await? else { return Ok(rows) };
                 self.rest = (batch, 0);
                 cx.yield_point().await?;
             }
-            let (batch, at) = &mut self.rest;
-            let mut bytes = 0;
-            while *at < batch.len() {
-                let (partition, rest) = batch.row(*at).split_at(self.partition_width);
-                if first.get_or_insert_with(|| partition.to_vec()) != partition {
-                    break;
-                }
-                let (order, row) = rest.split_at(self.order_by.len());
-                match self.arguments.len() {
-                    0 => rows.push_row(row),
-                    _ => rows.push(self.arguments.extend(row, cx).await?),
-                }
-                orders.push_row(order);
-                bytes += row_bytes(rows.row(rows.len() - 1)) + row_bytes(order);
-                *at += 1;
+            let (keys, mut row) =
+                self.rest.0.row(self.rest.1).split_at(self.partition_width + self.order_by.len());
+            if group >= 0 && last.get(..self.partition_width) != keys.get(..self.partition_width) {
+                return Ok(rows);
             }
-            memory.grow(bytes).map_err(out_of_memory)?;
-            if *at < batch.len() {
-                return Ok((rows, orders));
+            if group < 0 || last != keys {
+                keys.clone_into(&mut last);
+                group += 1;
             }
+            let extended;
+            if self.arguments.len() > 0 {
+                extended = self.arguments.extend(row, cx).await?;
+                row = &extended;
+            }
+            let added = [keys.get(self.partition_width).cloned().unwrap_or_default(), Datum::Int8(group)];
+            rows.push(row.iter().cloned().chain(added), cx.state.work_mem, cx.node).await?;
+            self.rest.1 += 1;
         }
     }
 
     /// The next partition.
     async fn partition(&mut self, cx: &mut Cx<'_>) -> Result<Option<Open>> {
-        let mut memory = cx.state.memory.reservation();
-        let (rows, orders) = self.read_partition(&mut memory, cx).await?;
-        if rows.is_empty() {
+        let rows = self.read_partition(cx).await?;
+        if rows.len() == 0 {
             return Ok(None);
         }
-        let order = match self.order_by {
-            [key] => Some(OrderKey {
-                values: orders.rows().flatten().cloned().collect(),
-                desc: key.desc,
-                nulls_first: key.nulls_first,
-            }),
-            _ => None,
-        };
-        let partition = Partition::new(rows.len(), |i| orders.row(i) == orders.row(i - 1), order);
-        let mut columns = Vec::with_capacity(self.calls.len());
+        let mut values = Vec::with_capacity(self.calls.len());
         for call in &self.calls {
-            let frame = eval_row(cx, |eval| frame(&call.frame, eval)).await?;
-            columns.push(match &call.function {
-                WindowFunctionKind::Aggregate(aggregate) => Column::Aggregate(Sliding::new(aggregate), frame),
-                WindowFunctionKind::Window(name) => {
-                    let types: Vec<Type> = call.args.iter().map(Expr::ty).collect();
-                    let function = datum::function::window_function(name, &types)
-                        .ok_or_else(|| Error::internal(format!("window function {name} does not exist")))?;
-                    let mut args = Vec::with_capacity(call.args.len());
-                    for arg in &call.args {
-                        args.push(values(arg, &rows, &mut memory, cx).await?);
-                    }
-                    let computed = window::compute(function.kind, &args, &frame, &partition, &cx.eval())?;
-                    Column::Values(computed.into_iter())
-                }
-            });
+            values.push(Values::new(call, cx).await?);
         }
-        Ok(Some(Open { rows, partition, columns, at: 0, _memory: memory }))
+        Ok(Some(Open { rows: Partition::new(rows, self.order_by.first()), values, at: 0 }))
     }
-}
-
-/// The values of an expression for each row, with their memory reserved.
-async fn values(expr: &Expr, rows: &Batch, memory: &mut Reservation, cx: &mut Cx<'_>) -> Result<Vec<Datum>> {
-    let mut out = Vec::with_capacity(rows.len());
-    let mut bytes = 0;
-    for row in rows.rows() {
-        let value = eval_row(cx, |eval| expr.eval(row, eval)).await?;
-        bytes += value.memory_size();
-        out.push(value);
-        if bytes > BATCH_BYTES {
-            memory.grow(std::mem::take(&mut bytes) as u64).map_err(out_of_memory)?;
-        }
-    }
-    Ok(out)
-}
-
-impl Open {
-    /// The next row's values.
-    fn next(&mut self, calls: &[WindowCall], eval: &EvalContext<'_>) -> Result<Vec<Datum>> {
-        let at = self.at;
-        self.at += 1;
-        let mut out = Vec::with_capacity(calls.len());
-        for (column, call) in self.columns.iter_mut().zip(calls) {
-            out.push(match (column, &call.function) {
-                (Column::Aggregate(sliding, frame), WindowFunctionKind::Aggregate(call)) => {
-                    sliding.next(at, call, &self.rows, frame, &self.partition, eval)?
-                }
-                (Column::Values(values), _) => values.next().unwrap_or_default(),
-                (Column::Aggregate(..), _) => {
-                    return Err(Error::internal("a window function call has changed its kind"));
-                }
-            });
-        }
-        Ok(out)
-    }
-}
-
-fn frame(frame: &Frame, eval: &datum::EvalContext<'_>) -> Result<window::Frame> {
-    let bound = |bound: &FrameBound| -> Result<window::FrameBound> {
-        Ok(match bound {
-            FrameBound::UnboundedPreceding => window::FrameBound::UnboundedPreceding,
-            FrameBound::Preceding(offset) => window::FrameBound::Preceding(offset.eval(&[], eval)?),
-            FrameBound::CurrentRow => window::FrameBound::CurrentRow,
-            FrameBound::Following(offset) => window::FrameBound::Following(offset.eval(&[], eval)?),
-            FrameBound::UnboundedFollowing => window::FrameBound::UnboundedFollowing,
-        })
-    };
-    Ok(window::Frame {
-        unit: match frame.unit {
-            FrameUnit::Rows => window::FrameUnit::Rows,
-            FrameUnit::Range => window::FrameUnit::Range,
-            FrameUnit::Groups => window::FrameUnit::Groups,
-        },
-        start: bound(&frame.start)?,
-        end: bound(&frame.end)?,
-        exclude: match frame.exclude {
-            FrameExclude::NoOthers => window::FrameExclude::NoOthers,
-            FrameExclude::CurrentRow => window::FrameExclude::CurrentRow,
-            FrameExclude::Group => window::FrameExclude::Group,
-            FrameExclude::Ties => window::FrameExclude::Ties,
-        },
-    })
 }
 
 impl Operator for Window<'_> {
@@ -262,16 +174,20 @@ impl Operator for Window<'_> {
                 }
                 return Ok(Some(out));
             }
-            let mut bytes = 0;
-            while out.len() < BATCH_ROWS && bytes < BATCH_BYTES {
+            let (mut row, mut bytes) = (Vec::new(), 0);
+            while out.len() < BATCH_ROWS && bytes <= (cx.state.work_mem / 8).min(BATCH_BYTES as u64) {
                 if self.open.as_ref().is_none_or(|open| open.at >= open.rows.len()) {
                     self.open = None;
                     self.open = self.partition(cx).await?;
                 }
                 let Some(open) = &mut self.open else { break };
-                let values = open.next(&self.calls, &cx.eval())?;
-                bytes += values.iter().map(Datum::memory_size).sum::<usize>();
-                out.push(open.rows.row(open.at - 1)[..self.width].iter().cloned().chain(values));
+                row.extend_from_slice(&open.rows.move_to(open.at, cx).await?[..self.width]);
+                open.at += 1;
+                for (values, call) in open.values.iter_mut().zip(&self.calls) {
+                    row.push(values.next(call, &mut open.rows, cx).await?);
+                }
+                bytes += row_bytes(&row);
+                out.push(row.drain(..));
                 // A frame can be as long as the partition, so each row may take long.
                 cx.yield_point().await?;
             }

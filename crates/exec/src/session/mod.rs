@@ -23,7 +23,6 @@ mod fixed_role;
 mod frame;
 mod functions;
 pub(crate) mod identity;
-mod kept_rows;
 mod limits;
 mod nested;
 mod observe;
@@ -158,7 +157,19 @@ impl Session {
         ));
         node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);
-        let session = Session {
+        let mut session = Session::new(node, shared, memory);
+        (session.observer, session.reported) = (observer, reported);
+        // The session is listed before it counts, so two logins at once cannot both take the last place.
+        if let Some(limit) = connection_limit {
+            let node = session.node.clone();
+            node.check_connections(&startup.user, limit).await?;
+        }
+        Ok(session)
+    }
+
+    /// A session without a transaction.
+    fn new(node: Arc<Node>, shared: Arc<SessionShared>, memory: base::memory::Account) -> Session {
+        Session {
             node,
             shared,
             memory,
@@ -181,17 +192,11 @@ impl Session {
             queue: VecDeque::new(),
             catalog: None,
             trail: audit::Trail::default(),
-            observer,
-            reported,
+            observer: Default::default(),
+            reported: (0, Vec::new()),
             nesting: Default::default(),
             is_nested: false,
-        };
-        // The session is listed before it counts, so two logins at once cannot both take the last place.
-        if let Some(limit) = connection_limit {
-            let node = session.node.clone();
-            node.check_connections(&startup.user, limit).await?;
         }
-        Ok(session)
     }
 
     /// The settings that the client gets at start-up, as ParameterStatus messages.

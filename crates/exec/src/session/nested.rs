@@ -4,7 +4,6 @@
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
 //! call. Settings, sequence values, notices and locks are in [`SessionShared`](super::SessionShared), which both have.
 
-use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
@@ -14,7 +13,6 @@ use parking_lot::Mutex;
 
 use super::Session;
 use super::portal::Portal;
-use super::replay::Log;
 use super::transaction::{Block, Tx};
 use crate::hot_rows::Guard;
 use crate::kv::Txn;
@@ -160,38 +158,18 @@ impl Cx<'_> {
 
     fn new_session(&self) -> Result<Session> {
         let (outer, calls, tx) = (&self.state.session, &self.state.calls, &*self.txn.tx);
+        let vacant = tx.vacant()?;
+        let mut session = Session::new(self.node.clone(), outer.shared.clone(), self.state.memory.clone());
+        session.is_nested = true;
+        session.nesting.depth = calls.depth;
+        (session.block, session.tx) = (Block::Explicit, Some(vacant));
+        (session.began, session.read_only) = (outer.transaction_ts, outer.read_only);
+        session.read_at = tx.in_past.then(|| tx.txn.read_ts());
+        session.recorded = outer.recorded.nested();
         // Only what `Session::guard` reads: the client's session logs and replays the statement.
-        let mut log = Log::default();
-        log.wanted = !matches!(outer.guard, Guard::Nothing);
-        log.runs = if matches!(outer.guard, Guard::All) { u32::MAX } else { 0 };
-        Ok(Session {
-            node: self.node.clone(),
-            shared: outer.shared.clone(),
-            memory: self.state.memory.clone(),
-            block: Block::Explicit,
-            tx: Some(tx.vacant()?),
-            began: outer.transaction_ts,
-            read_only: outer.read_only,
-            isolation: None,
-            read_at: tx.in_past.then(|| tx.txn.read_ts()),
-            suspended: None,
-            first_attempt: None,
-            last: None,
-            statements: HashMap::default(),
-            portals: HashMap::default(),
-            copy: None,
-            copying: None,
-            log,
-            recorded: outer.recorded.nested(),
-            autocommit: false,
-            queue: VecDeque::new(),
-            catalog: None,
-            trail: Default::default(),
-            observer: Default::default(),
-            reported: (0, Vec::new()),
-            nesting: Nesting { depth: calls.depth, ..Nesting::default() },
-            is_nested: true,
-        })
+        session.log.wanted = !matches!(outer.guard, Guard::Nothing);
+        session.log.runs = if matches!(outer.guard, Guard::All) { u32::MAX } else { 0 };
+        Ok(session)
     }
 }
 

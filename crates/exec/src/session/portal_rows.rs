@@ -14,11 +14,11 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 
-use super::kept_rows::{KeptRows, LastPage};
 use super::nested::TxHandle;
 use super::portal::Bound;
 use crate::error::out_of_memory;
 use crate::node::Node;
+use crate::operators::kept_rows::{KeptRows, PageCache};
 use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, batch_bytes, split};
 
 /// The rows of a portal, and the current position in them.
@@ -35,7 +35,7 @@ pub(super) struct PortalRows {
     /// All rows from position `kept_from` on, if the portal can move backward or is held.
     kept: Option<Arc<KeptRows>>,
     kept_from: u64,
-    last_page: LastPage,
+    last_page: PageCache,
     position: u64,
     at_end: bool,
     /// The values of [`sql::plan::Plan::cursor_keys`] in the row that was returned last.
@@ -67,7 +67,7 @@ impl PortalRows {
             _memory: None,
             kept: None,
             kept_from: 0,
-            last_page: None,
+            last_page: PageCache::default(),
             position: 0,
             at_end: false,
             key: Vec::new(),
@@ -90,7 +90,7 @@ impl PortalRows {
             _memory: memory,
             kept: None,
             kept_from: 0,
-            last_page: None,
+            last_page: PageCache::default(),
             position: 0,
             at_end: false,
             key: Vec::new(),
@@ -107,7 +107,7 @@ impl PortalRows {
             _memory: None,
             kept: self.kept.clone(),
             kept_from: self.kept_from,
-            last_page: None,
+            last_page: PageCache::default(),
             position: self.position,
             at_end: self.at_end,
             key: self.key.clone(),
@@ -240,9 +240,19 @@ impl PortalRows {
 
     async fn read(&mut self, row: u64, backward: bool, max: u64, node: &Node) -> Result<Option<Batch>> {
         let Some(kept) = &self.kept else { return Ok(None) };
-        let Some(at) = row.checked_sub(self.kept_from).filter(|at| *at < kept.len()) else { return Ok(None) };
+        let Some(at) = row.checked_sub(self.kept_from).filter(|at| *at < kept.len() as u64) else {
+            return Ok(None);
+        };
         let max = max.min(BATCH_ROWS as u64);
-        kept.read(at, backward, max, &mut self.last_page, node).await.map(Some)
+        kept.read(
+            at as usize,
+            backward,
+            usize::try_from(max).unwrap_or(usize::MAX),
+            &mut self.last_page,
+            node,
+        )
+        .await
+        .map(Some)
     }
 
     /// Produces rows until there are `rows` of them.
@@ -253,7 +263,7 @@ impl PortalRows {
         mut tx: Option<TxHandle<'_>>,
         node: &Arc<Node>,
     ) -> Result<()> {
-        while self.kept.as_ref().is_some_and(|kept| self.kept_from + kept.len() < rows) {
+        while self.kept.as_ref().is_some_and(|kept| self.kept_from + (kept.len() as u64) < rows) {
             let work_mem = self.source.as_ref().map_or(0, |source| source.state.work_mem);
             let made = match self.ahead.pop_front() {
                 None => self.make(wanted, tx.as_mut().map(TxHandle::reborrow), node).await?,
@@ -262,7 +272,9 @@ impl PortalRows {
             let Some(batch) = made else { break };
             // A portal is forked only after all of its rows are produced, so the `Arc` is not shared yet.
             if let Some(kept) = self.kept.as_mut().and_then(Arc::get_mut) {
-                kept.push(batch, work_mem, node).await?;
+                for row in batch.rows() {
+                    kept.push(row.iter().cloned(), work_mem, node).await?;
+                }
             }
         }
         Ok(())

@@ -1,0 +1,24 @@
+-- Window functions and aggregates that sort their input, in memory and with rows on disk.
+CREATE TABLE small (id int PRIMARY KEY, k int);
+INSERT INTO small VALUES (1, 1), (2, 1), (3, 2), (4, 5), (5, 5), (6, 7), (7, NULL), (8, NULL);
+SELECT k, row_number() OVER w, rank() OVER w, dense_rank() OVER w, ntile(3) OVER w, ntile(10) OVER w, round(percent_rank() OVER w * 100), cume_dist() OVER w, lag(k) OVER w, lead(k, 2, 99) OVER w, first_value(k) OVER w, last_value(k) OVER w, nth_value(k, 3) OVER w FROM small WINDOW w AS (ORDER BY k);
+SELECT ntile(0) OVER () FROM small;
+SELECT nth_value(k, 0) OVER () FROM small;
+SELECT sum(k) OVER (ROWS -1 PRECEDING) FROM small;
+SELECT sum(k) OVER (ORDER BY k GROUPS NULL PRECEDING) FROM small;
+SELECT sum(k) OVER (ORDER BY k RANGE -1 PRECEDING) FROM small;
+CREATE TABLE t (id int PRIMARY KEY, k int, s text);
+INSERT INTO t SELECT i, nullif(i * i % 701, 4), md5((i % 900)::text) FROM generate_series(1, 1200) i;
+CREATE FUNCTION digest(calls text, win text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE result text; BEGIN EXECUTE format('SELECT md5(string_agg(r::text, '''' ORDER BY id)) FROM (SELECT id, ROW(%s) AS r FROM t WINDOW w AS (%s)) rows', calls, win) INTO result; RETURN result; END $$;
+CREATE TABLE frames (n serial, frame text);
+INSERT INTO frames (frame) VALUES ('ORDER BY k'), ('ORDER BY k, id ROWS BETWEEN 2 PRECEDING AND 3 FOLLOWING'), ('ORDER BY k, id ROWS BETWEEN 4 FOLLOWING AND 9 FOLLOWING'), ('ORDER BY k, id ROWS BETWEEN 1 PRECEDING AND 5 PRECEDING'), ('ORDER BY k GROUPS BETWEEN 2 PRECEDING AND 1 PRECEDING'), ('ORDER BY k GROUPS BETWEEN CURRENT ROW AND 1 FOLLOWING EXCLUDE TIES'), ('ORDER BY k RANGE BETWEEN 5 PRECEDING AND 2 FOLLOWING EXCLUDE GROUP'), ('ORDER BY k DESC RANGE BETWEEN 1 FOLLOWING AND 6 FOLLOWING'), ('ORDER BY k NULLS FIRST RANGE 3 PRECEDING EXCLUDE CURRENT ROW'), ('PARTITION BY id % 2 ORDER BY k DESC NULLS LAST RANGE BETWEEN UNBOUNDED PRECEDING AND 4 FOLLOWING');
+CREATE VIEW framed AS SELECT n, digest('sum(id) OVER w, max(s) OVER w, count(*) FILTER (WHERE k > 9) OVER w, first_value(k) OVER w, last_value(k) OVER w, nth_value(k, 2) OVER w', frame) FROM frames ORDER BY n;
+CREATE VIEW placed AS SELECT digest('lag(s, id % 40, ''none'') OVER w, lead(s, 700) OVER w, ntile(7) OVER w, cume_dist() OVER w, sum(k) OVER ()', 'ORDER BY k, id');
+CREATE VIEW sorted AS SELECT id % 2 AS odd, count(DISTINCT s), count(DISTINCT (k, s)) AS pairs, sum(DISTINCT k), md5(string_agg(s, '' ORDER BY k DESC, id)), mode() WITHIN GROUP (ORDER BY k DESC), percentile_disc(0.3) WITHIN GROUP (ORDER BY s), percentile_cont(ARRAY[0, 0.25, NULL, 1]) WITHIN GROUP (ORDER BY k), max(k) FROM t GROUP BY ROLLUP (1) ORDER BY 1;
+TABLE framed;
+TABLE placed;
+TABLE sorted;
+SET work_mem = '64kB';
+TABLE framed;
+TABLE placed;
+TABLE sorted;
