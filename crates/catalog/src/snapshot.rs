@@ -242,6 +242,18 @@ impl Snapshot {
         })
     }
 
+    /// The sequences that belong to a table, or to one of its columns. They are dropped with it.
+    pub fn owned_sequences(&self, table: &TableDescriptor, column: Option<ColumnId>) -> Vec<DescriptorId> {
+        let is_meant = |id: ColumnId| column.is_none_or(|column| column == id);
+        let columns = table.columns.iter().filter(|column| is_meant(column.id));
+        let identities: Vec<DescriptorId> = columns.filter_map(ColumnDescriptor::identity_sequence).collect();
+        let is_owned = |sequence: &&Arc<SequenceDescriptor>| {
+            identities.contains(&sequence.id)
+                || sequence.owned_by.is_some_and(|(owner, column)| owner == table.id && is_meant(column))
+        };
+        self.sequences(table.database).filter(is_owned).map(|sequence| sequence.id).collect()
+    }
+
     /// Every type of a database that CREATE TYPE has made.
     pub fn types(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<TypeDescriptor>> {
         self.types.values().filter_map(|id| self.type_by_id(*id)).filter(move |t| t.database == database)

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use base::map::HashSet;
-use proto::{Notification, SessionSignal};
+use catalog::DescriptorId;
+use proto::{Notification, SessionSignal, SessionStatus};
 
 use crate::cancel::Reason;
 use crate::gateways::Gateways;
@@ -31,6 +32,18 @@ impl Node {
         match self.gateways.get() {
             Some(gateways) => gateways.signal(pid, signal).await,
             None => false,
+        }
+    }
+
+    /// The sessions of a database on all nodes.
+    pub(crate) async fn sessions_in(&self, database: DescriptorId) -> Vec<SessionStatus> {
+        self.statuses().await.into_iter().filter(|session| session.database == database.0).collect()
+    }
+
+    /// Ends sessions on any node, without waiting for them.
+    pub(crate) async fn terminate(&self, sessions: &[SessionStatus]) {
+        for session in sessions {
+            self.signal(session.pid, SessionSignal::Terminate).await;
         }
     }
 

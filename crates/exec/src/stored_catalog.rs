@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   version 41 ─── DDL commits: descriptors, change log entry 42, counter = 42
-//!        │                          (two DDL transactions always conflict at the counter, so names stay unique)
+//!        │                          (DDL transactions queue at the counter, and conflict there)
 //!   Snapshot(41) ── a transaction begins, finds counter 42 at its read timestamp ──► reads entry 42,
 //!        │                                                                         the descriptors named there
 //!        └──────────────► Snapshot(42), shared by all sessions of the node
@@ -14,17 +14,20 @@
 //! a statement uses are added to the read set when it is planned. This makes DDL and data modification serializable.
 //!
 //! DDL changes the transaction's own copy of the snapshot. Its descriptors go into the write buffer at once, the
-//! counter and the log entry at COMMIT.
+//! counter and the log entry at COMMIT. If other DDL has committed meanwhile, plans and checks of names may be wrong. So
+//! the transaction goes on only if these changes were in other databases ([`rebase`]).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use base::env::Env;
 use base::{Key, Span, Timestamp};
 use catalog::{Descriptor, DescriptorId, FIRST_USER_ID, Snapshot, TableStatistics, encoding, keys};
 use datum::{Error, Result};
 use parking_lot::Mutex;
+use proto::{LockOptions, LockStrength, LockWait};
 use txn::{Coordinator, LeasedKey, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
@@ -34,6 +37,8 @@ use crate::kv::Txn;
 const SNAPSHOTS_KEPT: usize = 4;
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
 const CHANGES_KEPT: u64 = 256;
+/// How long a commit of DDL waits for other such commits.
+const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The number of ids in a block.
 const ID_BLOCK: u32 = 64;
 
@@ -104,7 +109,9 @@ impl StoredCatalog {
         let at = snapshots.iter().position(|s| s.version < snapshot.version).unwrap_or(snapshots.len());
         snapshots.insert(at, snapshot.clone());
         if at == 0 {
-            self.apply_statistics(&mut snapshots[0]);
+            for (table, statistics) in &*self.statistics.lock() {
+                apply_statistics(&mut snapshots[0], *table, statistics);
+            }
             self.audited.store(snapshot.has_audited_tables(), Ordering::Release);
         }
         if snapshots.len() > SNAPSHOTS_KEPT
@@ -119,27 +126,16 @@ impl StoredCatalog {
     /// Gives the newest snapshot, and all later ones, statistics that were taken in the background.
     pub fn add_statistics(&self, table: DescriptorId, statistics: Arc<TableStatistics>) {
         let mut snapshots = self.snapshots.lock();
-        self.statistics.lock().insert(table, statistics);
         if let Some(newest) = snapshots.front_mut() {
-            self.apply_statistics(newest);
+            apply_statistics(newest, table, &statistics);
         }
+        self.statistics.lock().insert(table, statistics);
     }
 
     /// Forgets the background statistics of tables that no longer exist.
     pub fn forget_dropped_statistics(&self) {
         let latest = self.latest();
         self.statistics.lock().retain(|table, _| latest.table_by_id(*table).is_some());
-    }
-
-    fn apply_statistics(&self, snapshot: &mut Arc<Snapshot>) {
-        for (table, statistics) in &*self.statistics.lock() {
-            let is_newer = snapshot.statistics(*table).is_none_or(|known| known.taken < statistics.taken);
-            if is_newer && snapshot.table_by_id(*table).is_some() {
-                let snapshot = Arc::make_mut(snapshot);
-                snapshot.put_statistics(*table, statistics.clone());
-                snapshot.analyzed += 1;
-            }
-        }
     }
 
     /// The catalog at this timestamp, if it is known without a request.
@@ -164,7 +160,7 @@ impl StoredCatalog {
             let as_of = txn.read_ts();
             let base = self.latest();
             let snapshot = match Self::advance(&base, version, txn).await? {
-                Some(snapshot) => snapshot,
+                Some((snapshot, _)) => snapshot,
                 None if changing => return Err(changed_concurrently()),
                 None => Self::load(version, txn).await?,
             };
@@ -176,8 +172,20 @@ impl StoredCatalog {
         }
     }
 
-    /// Applies the changes since `base`. `None` if the log does not reach back that far.
-    async fn advance(base: &Snapshot, version: u64, txn: &mut Txn) -> Result<Option<Snapshot>> {
+    /// The version as of the transaction's snapshot. It does not go into the read set.
+    pub async fn version_at(&self, txn: &mut Txn) -> Result<u64> {
+        match self.version.read_at(txn.read_ts()).await {
+            Some(value) => read_version(Some(value)),
+            None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop()),
+        }
+    }
+
+    /// Applies the changes since `base`, and also returns the changed ids. `None` if the log does not reach back that far.
+    async fn advance(
+        base: &Snapshot,
+        version: u64,
+        txn: &mut Txn,
+    ) -> Result<Option<(Snapshot, Vec<DescriptorId>)>> {
         if base.version == 0 || base.version > version || version - base.version > CHANGES_KEPT {
             return Ok(None);
         }
@@ -200,7 +208,7 @@ impl StoredCatalog {
             next.remove(*id);
         }
         let mut descriptors = Vec::with_capacity(ids.len());
-        for ((id, descriptor), statistics) in ids.into_iter().zip(found).zip(statistics) {
+        for ((id, descriptor), statistics) in ids.iter().copied().zip(found).zip(statistics) {
             if let Some(bytes) = descriptor {
                 descriptors.push((id, encoding::decode(&bytes)?));
             }
@@ -209,7 +217,7 @@ impl StoredCatalog {
             }
         }
         next.put_all(descriptors);
-        Ok(Some(next))
+        Ok(Some((next, ids)))
     }
 
     async fn load(version: u64, txn: &mut Txn) -> Result<Snapshot> {
@@ -312,6 +320,16 @@ impl StoredCatalog {
     }
 }
 
+/// Gives a snapshot the statistics of a table, unless it has newer ones.
+fn apply_statistics(snapshot: &mut Arc<Snapshot>, table: DescriptorId, statistics: &Arc<TableStatistics>) {
+    let is_newer = snapshot.statistics(table).is_none_or(|known| known.taken < statistics.taken);
+    if is_newer && snapshot.table_by_id(table).is_some() {
+        let snapshot = Arc::make_mut(snapshot);
+        snapshot.put_statistics(table, statistics.clone());
+        snapshot.analyzed += 1;
+    }
+}
+
 fn read_version(bytes: Option<Option<bytes::Bytes>>) -> Result<u64> {
     match bytes.flatten() {
         Some(bytes) => keys::decode_u64(&bytes),
@@ -336,19 +354,38 @@ pub(crate) fn changed_concurrently() -> Error {
     .hint("Retry the transaction from its first statement.")
 }
 
-/// Before COMMIT of a transaction with DDL: publishes its changes as the next version, and returns that version. If
-/// `base_version` is given, the next version must follow it directly, because the changes are based on it.
-pub(crate) async fn publish(
-    txn: &mut Txn,
-    base_version: Option<u64>,
+/// Applies the changes of other transactions up to `version` to a transaction's own catalog, in which it has changed
+/// objects of one database. Returns 40001 unless they all concern other databases.
+pub(crate) async fn rebase(
+    own: &Snapshot,
+    database: DescriptorId,
     changed: &BTreeSet<DescriptorId>,
-) -> Result<u64> {
-    let found = txn.get_now(&[keys::catalog_version()]).await?.pop();
-    let version = read_version(found)?;
-    if base_version.is_some_and(|base| base != version) {
-        // Another DDL transaction has committed since: plans and checks of names may be wrong.
-        return Err(changed_concurrently());
+    version: u64,
+    txn: &mut Txn,
+) -> Result<Snapshot> {
+    let (next, ids) = StoredCatalog::advance(own, version, txn).await?.ok_or_else(changed_concurrently)?;
+    let is_apart = |id: &DescriptorId| {
+        let mut scopes = [own, &next].into_iter().filter_map(|snapshot| snapshot.scope(*id));
+        !changed.contains(id) && scopes.all(|scope| scope.is_apart_from(database))
+    };
+    if ids.iter().all(is_apart) { Ok(next) } else { Err(changed_concurrently()) }
+}
+
+/// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
+/// the read set, so the commit fails if it changes.
+pub(crate) async fn lock_version(txn: &mut Txn) -> Result<u64> {
+    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(VERSION_WAIT_MAX) };
+    match txn.get_now_locked(&[keys::catalog_version()], lock).await {
+        Ok(mut found) => read_version(found.pop()),
+        Err(error) if error.code() == datum::error::sqlstate::LOCK_NOT_AVAILABLE => {
+            Err(changed_concurrently())
+        }
+        Err(error) => Err(error),
     }
+}
+
+/// After [`lock_version`]: publishes the changes as the version after this one, and returns the new version.
+pub(crate) fn publish(txn: &mut Txn, version: u64, changed: &BTreeSet<DescriptorId>) -> Result<u64> {
     let next = version + 1;
     txn.put(keys::catalog_version(), keys::encode_u64(next))?;
     let ids: Vec<DescriptorId> = changed.iter().copied().collect();

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use datum::{Datum, Expr, Type};
+use datum::{Expr, Type};
 
 use super::*;
 
@@ -87,17 +87,7 @@ impl TableDescriptor {
         let mut tree = (**self).clone();
         let added = [("tableoid", Type::Oid), ("?key?", Type::Record), ("?row?", Type::Record)];
         for (id, (name, ty)) in (TABLE_OID..).zip(added) {
-            tree.columns.push(ColumnDescriptor {
-                id,
-                name: name.to_owned(),
-                ty: ty.into(),
-                nullable: false,
-                default: None,
-                generated: Generated::No,
-                missing: Datum::Null,
-                hidden: true,
-                owned_sequence: None,
-            });
+            tree.columns.push(ColumnDescriptor::hidden(id, name, ty.into()));
         }
         let key = |id| IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false };
         let identity = IndexDescriptor {

@@ -121,8 +121,38 @@ pub struct ColumnDescriptor {
     pub missing: Datum,
     /// Not shown by `*` nor in pg_attribute (rowid).
     pub hidden: bool,
-    /// The sequence made for a serial column, dropped with it.
+    /// The sequence made for a serial or identity column. OWNED BY may have given it another owner since.
     pub owned_sequence: Option<DescriptorId>,
+}
+
+impl ColumnDescriptor {
+    /// A hidden column, which is NOT NULL and has no default.
+    pub fn hidden(id: ColumnId, name: &str, ty: ColumnType) -> ColumnDescriptor {
+        ColumnDescriptor {
+            id,
+            name: name.to_owned(),
+            ty,
+            nullable: false,
+            default: None,
+            generated: Generated::No,
+            missing: Datum::Null,
+            hidden: true,
+            owned_sequence: None,
+        }
+    }
+
+    /// The sequence of an identity column.
+    pub fn identity_sequence(&self) -> Option<DescriptorId> {
+        match self.generated {
+            Generated::Identity { sequence, .. } => Some(sequence),
+            _ => None,
+        }
+    }
+}
+
+/// The default of a serial column. It refers to the sequence by OID, because the sequence may be renamed.
+pub fn serial_default(sequence: DescriptorId) -> String {
+    format!("nextval('{}'::regclass)", sequence.0)
 }
 
 /// The storage parameter with the number of buckets of an index.

@@ -147,7 +147,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
                     DropObject::Routine(routine) => ids.push(routine.id),
                     DropObject::Sequence(sequence) => ids.push(sequence.id),
                     DropObject::Type(ty) => ids.push(ty.id),
-                    DropObject::Schema(name) | DropObject::Database(name) | DropObject::Role(name) => {
+                    DropObject::Schema(name) | DropObject::Database { name, .. } | DropObject::Role(name) => {
                         names.push(quote(name))
                     }
                 }

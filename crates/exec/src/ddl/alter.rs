@@ -274,7 +274,7 @@ impl Ddl<'_> {
                     column.owned_sequence = None;
                     Ok(())
                 })?;
-                self.remove_sequence(sequence)
+                self.drop_relation(sequence, false, &mut Default::default(), &mut Vec::new())
             }
             AlterAction::DropExpression { name, if_exists } => {
                 let at = ordinal(&old, name)?;
@@ -563,7 +563,7 @@ impl Ddl<'_> {
                 .hint("Use DROP ... CASCADE to drop the dependent objects too."));
             }
         }
-        self.drop_views_over_column(old, id, &name, cascade)?;
+        self.drop_dependents_of_column(old, id, &name, cascade)?;
         let mut access = self.access(old.id);
         access.columns.retain(|(column, _)| *column != id);
         self.put_access(old.id, access)?;
@@ -614,7 +614,7 @@ impl Ddl<'_> {
         }
         new.indexes = kept;
         new.comments.retain(|(column, _)| *column != id);
-        let sequence = old.columns[at].owned_sequence;
+        let sequences = self.catalog().owned_sequences(old, Some(id));
         new.columns.retain(|column| column.id != id);
         if gone.iter().any(|index| index.id == old.indexes[0].id) {
             // The dropped index determines the storage order: copy the rows to a storage with a hidden key.
@@ -629,12 +629,7 @@ impl Ddl<'_> {
             }
             self.put_table(new)?;
         }
-        match sequence {
-            Some(sequence) if self.catalog().sequence_by_id(sequence).is_some() => {
-                self.remove_sequence(sequence)
-            }
-            _ => Ok(()),
-        }
+        sequences.into_iter().try_for_each(|sequence| self.remove_sequence(sequence))
     }
 
     /// ADD CONSTRAINT: checks the existing rows.

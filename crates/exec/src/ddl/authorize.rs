@@ -313,7 +313,7 @@ impl Rules<'_> {
             DropObject::Sequence(sequence) => Some(sequence.id),
             DropObject::Type(ty) => Some(ty.id),
             DropObject::Schema(name) => self.schema(name),
-            DropObject::Database(name) => self.catalog.database(name).map(|database| database.id),
+            DropObject::Database { name, .. } => self.catalog.database(name).map(|database| database.id),
             DropObject::Role(_) => None,
         };
         let Some(found) = id.and_then(|id| self.rights.object(id)) else { return Ok(()) };

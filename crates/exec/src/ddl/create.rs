@@ -135,8 +135,7 @@ impl Ddl<'_> {
             GeneratedSpec::Serial => {
                 let options = SequenceOptions::default();
                 let sequence = self.column_sequence(table, spec, id, &options).await?;
-                // Refers to the sequence by OID, because the sequence may be renamed.
-                default = Some(format!("nextval('{}'::regclass)", sequence.0));
+                default = Some(serial_default(sequence));
                 owned_sequence = Some(sequence);
                 nullable = false;
             }
@@ -198,17 +197,7 @@ impl Ddl<'_> {
     pub(super) async fn add_rowid(&mut self, table: &mut TableDescriptor) -> Result<()> {
         let id = table.next_column_id;
         table.next_column_id += 1;
-        table.columns.push(ColumnDescriptor {
-            id,
-            name: ROWID.to_owned(),
-            ty: Type::Int8.into(),
-            nullable: false,
-            default: None,
-            generated: Generated::No,
-            missing: Datum::Null,
-            hidden: true,
-            owned_sequence: None,
-        });
+        table.columns.push(ColumnDescriptor::hidden(id, ROWID, Type::Int8.into()));
         let index = IndexDescriptor {
             id: table.next_index_id,
             oid: self.next_id().await?,

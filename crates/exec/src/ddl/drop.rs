@@ -7,9 +7,11 @@ use std::time::Duration;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use proto::SessionSignal;
 use sql::statement::{Drop, DropObject};
 
 use super::Ddl;
+use super::routine_dependencies::Caller;
 
 /// As in PostgreSQL, other sessions have five seconds to leave a database that is being dropped.
 const LOOKS: u32 = 50;
@@ -29,9 +31,11 @@ enum Dependent {
     /// A policy: its table, and its name.
     Policy(DescriptorId, String),
     /// A part of this table that calls a routine.
-    Caller(DescriptorId, super::routine_dependencies::Caller),
+    Caller(DescriptorId, Caller),
     /// A trigger: its table, and its name.
     Trigger(DescriptorId, String),
+    /// An object that depends on this sequence, which is dropped with its owner.
+    OfSequence(DescriptorId, Box<Dependent>),
 }
 
 impl Ddl<'_> {
@@ -78,6 +82,7 @@ impl Ddl<'_> {
                 }
                 DropObject::Sequence(sequence) => {
                     if self.catalog().get(sequence.id).is_some() {
+                        self.refuse_identity_sequence(sequence)?;
                         self.drop_relation(sequence.id, drop.cascade, &mut named, &mut along)?;
                     }
                 }
@@ -87,8 +92,13 @@ impl Ddl<'_> {
                     }
                 }
                 DropObject::Schema(name) => self.drop_schema(name, drop, &mut along).await?,
-                DropObject::Database(name) => self.drop_database(name, drop.if_exists).await?,
-                DropObject::Role(name) => self.drop_role(name, drop.if_exists)?,
+                DropObject::Database { name, force } => {
+                    self.drop_database(name, drop.if_exists, *force).await?
+                }
+                DropObject::Role(name) => {
+                    self.tx.read_all_databases();
+                    self.drop_role(name, drop.if_exists)?;
+                }
             }
         }
         self.report_cascade(&along);
@@ -147,6 +157,7 @@ impl Ddl<'_> {
             Dependent::Caller(table, caller) => self.describe_caller(*table, caller),
             Dependent::Trigger(table, name) => format!("trigger {name} on {}", self.describe(*table)),
             Dependent::View(id) | Dependent::Relation(id) => self.describe(*id),
+            Dependent::OfSequence(_, dependent) => self.describe_dependent(dependent),
             Dependent::Default(table, column) => {
                 let found = self.catalog().table_by_id(*table);
                 let column = found.and_then(|t| t.columns.iter().find(|c| c.id == *column));
@@ -202,6 +213,10 @@ impl Ddl<'_> {
                 let policies = self.policies_over(id, None).into_iter();
                 let others = policies.filter(|(table, _)| *table != id && !named.contains(table));
                 out.extend(others.map(|(table, name)| Dependent::Policy(table, name)));
+                let mut dropped = named.clone();
+                dropped.extend(self.descendants(id).iter().map(|table| table.id).chain([id]));
+                let users = self.users_of_owned_sequences(table, None, dropped, &out);
+                out = [users, out].concat();
             }
             Some(Descriptor::Sequence(sequence)) => {
                 let needle = format!("'{}'::regclass", id.0);
@@ -217,6 +232,11 @@ impl Ddl<'_> {
                         }
                     }
                 }
+                let views = self.views_naming(sequence).into_iter().filter(|view| !named.contains(view));
+                out.extend(views.map(Dependent::View));
+                let policies =
+                    self.policies_over(id, None).into_iter().filter(|(table, _)| !named.contains(table));
+                out.extend(policies.map(|(table, name)| Dependent::Policy(table, name)));
             }
             Some(Descriptor::Routine(_)) => {
                 let callers = self.callers_of(id).into_iter().filter(|(table, _)| !named.contains(table));
@@ -233,6 +253,40 @@ impl Ddl<'_> {
         let routines = self.routines_over(id).into_iter().filter(|routine| !named.contains(routine));
         out.extend(routines.map(Dependent::Relation));
         out
+    }
+
+    /// The objects that use the sequences of a table or column, except those that are `dropped` or already `listed`.
+    fn users_of_owned_sequences(
+        &self,
+        table: &TableDescriptor,
+        column: Option<ColumnId>,
+        mut dropped: BTreeSet<DescriptorId>,
+        listed: &[Dependent],
+    ) -> Vec<Dependent> {
+        dropped.extend(listed.iter().filter_map(|dependent| match dependent {
+            Dependent::View(id) | Dependent::Relation(id) => Some(*id),
+            _ => None,
+        }));
+        let mut out = Vec::new();
+        for sequence in self.catalog().owned_sequences(table, column) {
+            let users = self.dependents(sequence, &dropped).into_iter();
+            out.extend(users.map(|user| Dependent::OfSequence(sequence, Box::new(user))));
+        }
+        out
+    }
+
+    /// An identity column cannot lose its sequence, not even with CASCADE.
+    fn refuse_identity_sequence(&self, sequence: &SequenceDescriptor) -> Result<()> {
+        let Some(table) = sequence.owned_by.and_then(|(table, _)| self.catalog().table_by_id(table)) else {
+            return Ok(());
+        };
+        let Some(column) = table.columns.iter().find(|c| c.identity_sequence() == Some(sequence.id)) else {
+            return Ok(());
+        };
+        let column = format!("column {} of {}", column.name, self.describe(table.id));
+        let message = format!("cannot drop {} because {column} requires it", self.describe(sequence.id));
+        Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message)
+            .hint(format!("You can drop {column} instead.")))
     }
 
     /// Foreign keys of other tables that depend on a dropped object: CASCADE drops them first.
@@ -259,8 +313,9 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Views, routines, policies and triggers that name a dropped column: CASCADE drops them, otherwise the statement fails.
-    pub(super) fn drop_views_over_column(
+    /// Views, routines, policies and triggers that name a dropped column, and the users of its sequences: CASCADE drops
+    /// them, otherwise the statement fails.
+    pub(super) fn drop_dependents_of_column(
         &mut self,
         table: &catalog::TableDescriptor,
         column: ColumnId,
@@ -274,29 +329,32 @@ impl Ddl<'_> {
         views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
         let triggers = self.triggers_over_column(table, column);
         views.extend(triggers.into_iter().map(|(table, name)| Dependent::Trigger(table, name)));
+        // The defaults of the column itself and of its copies in descendants go with it.
+        let own_default =
+            |table: &TableDescriptor| Some((table.id, table.columns[table.column_named(name)?].id));
+        let own: Vec<_> = self
+            .descendants(table.id)
+            .iter()
+            .map(|table| &**table)
+            .chain([table])
+            .filter_map(own_default)
+            .collect();
+        let mut users = self.users_of_owned_sequences(table, Some(column), BTreeSet::new(), &views);
+        users.retain(|user| match user {
+            Dependent::OfSequence(_, user) => {
+                !matches!(**user, Dependent::Default(table, column) if own.contains(&(table, column)))
+            }
+            _ => true,
+        });
+        let views = [users, views].concat();
         if views.is_empty() {
             return Ok(());
         }
         if !cascade {
             return Err(self.refuse(&format!("column {name} of table {}", table.name), &views));
         }
-        let mut named = BTreeSet::new();
-        let mut along = Vec::new();
-        for view in &views {
-            if let Dependent::Policy(table, name) = view {
-                along.push(self.describe_dependent(view));
-                self.remove_policy(*table, name)?;
-            }
-            if let Dependent::Trigger(table, name) = view {
-                along.push(self.describe_dependent(view));
-                self.remove_trigger(*table, name)?;
-            }
-            let Dependent::View(id) = view else { continue };
-            if self.catalog().get(*id).is_some() && named.insert(*id) {
-                along.push(self.describe_dependent(view));
-                self.drop_relation(*id, true, &mut named, &mut along)?;
-            }
-        }
+        let (mut named, mut along) = (BTreeSet::new(), Vec::new());
+        views.iter().try_for_each(|view| self.drop_dependent(view, &mut named, &mut along))?;
         self.report_cascade(&along);
         Ok(())
     }
@@ -318,7 +376,11 @@ impl Ddl<'_> {
                 let is_other = |id: &DescriptorId| {
                     dependents.iter().any(|other| matches!(other, Dependent::View(view) if view == id))
                 };
-                let on = over.filter(is_other).map_or_else(|| part.to_owned(), |id| self.describe(id));
+                let on = match dependent {
+                    Dependent::OfSequence(sequence, _) => Some(*sequence),
+                    _ => over.filter(is_other),
+                };
+                let on = on.map_or_else(|| part.to_owned(), |id| self.describe(id));
                 format!("{} depends on {on}", self.describe_dependent(dependent))
             })
             .collect();
@@ -348,36 +410,39 @@ impl Ddl<'_> {
             if !cascade {
                 return Err(self.refuse(&self.describe(id), &dependents));
             }
-            for dependent in &dependents {
-                let what = self.describe_dependent(dependent);
-                match dependent {
-                    Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
-                    Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
-                    Dependent::Caller(table, caller) => self.remove_caller(*table, caller)?,
-                    Dependent::Trigger(table, name) => self.remove_trigger(*table, name)?,
-                    Dependent::View(view) | Dependent::Relation(view) => {
-                        if self.catalog().get(*view).is_none() || !named.insert(*view) {
-                            continue;
-                        }
-                        along.push(what);
-                        self.drop_relation(*view, true, named, along)?;
-                        continue;
-                    }
-                    Dependent::Default(table, column) => {
-                        let mut table = (*self.table(*table)?).clone();
-                        if let Some(column) = table.columns.iter_mut().find(|c| c.id == *column) {
-                            column.default = None;
-                        }
-                        self.put_table(table)?;
-                    }
-                }
-                along.push(what);
-            }
+            dependents.iter().try_for_each(|dependent| self.drop_dependent(dependent, named, along))?;
         }
         for partition in partitions.into_iter().rev() {
             self.drop_relation(partition, cascade, named, along)?;
         }
         self.remove_relation(id)
+    }
+
+    /// CASCADE: drops one object, and adds it to `along`.
+    fn drop_dependent(
+        &mut self,
+        dependent: &Dependent,
+        named: &mut BTreeSet<DescriptorId>,
+        along: &mut Vec<String>,
+    ) -> Result<()> {
+        let what = self.describe_dependent(dependent);
+        match dependent {
+            Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
+            Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
+            Dependent::Caller(table, caller) => self.remove_caller(*table, caller)?,
+            Dependent::Trigger(table, name) => self.remove_trigger(*table, name)?,
+            Dependent::Default(table, column) => self.remove_caller(*table, &Caller::Default(*column))?,
+            Dependent::OfSequence(_, dependent) => return self.drop_dependent(dependent, named, along),
+            Dependent::View(id) | Dependent::Relation(id) => {
+                if self.catalog().get(*id).is_none() || !named.insert(*id) {
+                    return Ok(());
+                }
+                along.push(what);
+                return self.drop_relation(*id, true, named, along);
+            }
+        }
+        along.push(what);
+        Ok(())
     }
 
     /// Removes a table, view or sequence without dependent objects.
@@ -392,19 +457,7 @@ impl Ddl<'_> {
                 for target in targets {
                     self.set_reference(target, id, false)?;
                 }
-                for sequence in table.columns.iter().filter_map(|column| column.owned_sequence) {
-                    if self.catalog().sequence_by_id(sequence).is_some() {
-                        self.remove_sequence(sequence)?;
-                    }
-                }
-                // Sequences that OWNED BY has attached to the table.
-                let owned: Vec<DescriptorId> = self
-                    .catalog()
-                    .sequences(table.database)
-                    .filter(|s| s.owned_by.is_some_and(|(owner, _)| owner == id))
-                    .map(|s| s.id)
-                    .collect();
-                for sequence in owned {
+                for sequence in self.catalog().owned_sequences(&table, None) {
                     self.remove_sequence(sequence)?;
                 }
                 let indexes = table.indexes.iter().flat_map(|i| [i.oid, constraint_of(i.oid)]);
@@ -555,10 +608,14 @@ impl Ddl<'_> {
             ));
         }
         let tables = self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id);
+        let has_owner_here = |sequence: &SequenceDescriptor| {
+            let owner = sequence.owned_by.and_then(|(table, _)| self.catalog().table_by_id(table));
+            owner.is_some_and(|table| table.schema == schema.id)
+        };
         let sequences = self
             .catalog()
             .sequences(schema.database)
-            .filter(|s| s.schema == schema.id && s.owned_by.is_none())
+            .filter(|s| s.schema == schema.id && !has_owner_here(s))
             .map(|s| s.id);
         let types: Vec<Arc<TypeDescriptor>> =
             self.catalog().types(schema.database).filter(|t| t.schema == schema.id).cloned().collect();
@@ -598,18 +655,31 @@ impl Ddl<'_> {
         self.remove(schema.id)
     }
 
-    /// Whether sessions remain in a database. A session that has just been closed may still be listed for a moment.
-    async fn is_in_use(&self, database: DescriptorId) -> bool {
+    /// Waits until the sessions of a database have ended. Returns the number of those that remain. A session that has
+    /// just been closed may still be listed for a moment.
+    ///
+    /// `force` ends them. Then it does not wait for later ones, because pools connect again at once: the commit ends
+    /// these.
+    async fn remaining_sessions(&self, database: DescriptorId, force: bool) -> Result<usize> {
+        let mut sessions = self.node.sessions_in(database).await;
+        if force {
+            let signal = SessionSignal::Terminate;
+            sessions.iter().try_for_each(|session| self.state.session.check_signal(session, signal))?;
+            self.node.terminate(&sessions).await;
+        }
         for _ in 0..LOOKS {
-            if !self.node.statuses().await.iter().any(|session| session.database == database.0) {
-                return false;
+            if sessions.is_empty() {
+                break;
             }
             tokio::time::sleep(BETWEEN_LOOKS).await;
+            let mut now = self.node.sessions_in(database).await;
+            now.retain(|session| !force || sessions.iter().any(|ended| ended.pid == session.pid));
+            sessions = now;
         }
-        true
+        Ok(sessions.len())
     }
 
-    async fn drop_database(&mut self, name: &str, if_exists: bool) -> Result<()> {
+    async fn drop_database(&mut self, name: &str, if_exists: bool, force: bool) -> Result<()> {
         let Some(database) = self.catalog().database(name).cloned() else {
             if if_exists {
                 self.notice(
@@ -626,12 +696,19 @@ impl Ddl<'_> {
         if database.id == self.database() {
             return Err(Error::new(sqlstate::OBJECT_IN_USE, "cannot drop the currently open database"));
         }
-        if self.is_in_use(database.id).await {
+        let remaining = self.remaining_sessions(database.id, force).await?;
+        if remaining > 0 {
+            let sessions = match remaining {
+                1 => "is 1 other session".to_owned(),
+                count => format!("are {count} other sessions"),
+            };
             return Err(Error::new(
                 sqlstate::OBJECT_IN_USE,
                 format!("database \"{name}\" is being accessed by other users"),
-            ));
+            )
+            .detail(format!("There {sessions} using the database.")));
         }
+        self.tx.dropped_databases.push(database.id);
         let inside: Vec<(DescriptorId, Option<u32>)> = self
             .catalog()
             .descriptors()

@@ -174,9 +174,12 @@ impl Ddl<'_> {
                         next.name, table.name
                     )));
                 }
+                return self.put(next.id, Descriptor::Sequence(Arc::new(next)));
             }
         }
-        self.put(next.id, Descriptor::Sequence(Arc::new(next)))
+        let views = self.move_in_views(next.id, next.schema, &next.name)?;
+        self.put(next.id, Descriptor::Sequence(Arc::new(next)))?;
+        self.put_views(views)
     }
 
     /// Checks that a role exists, so that it can own objects.

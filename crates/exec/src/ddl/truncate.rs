@@ -74,16 +74,17 @@ impl Ddl<'_> {
                 rights.require(*id, access::Privileges::TRUNCATE)?;
             }
             self.require_no_pending_events(&*self.table(*id)?, "TRUNCATE")?;
-            let sequences =
-                self.table(*id)?.columns.iter().filter_map(|c| c.owned_sequence).collect::<Vec<_>>();
-            sequences.into_iter().filter(|_| restart_identity).try_for_each(|id| rights.require_owner(id))?;
+            if restart_identity {
+                let sequences = self.catalog().owned_sequences(&*self.table(*id)?, None);
+                sequences.into_iter().try_for_each(|id| rights.require_owner(id))?;
+            }
         }
         self.fire_truncate(&wanted, TriggerTiming::Before).await?;
         for &id in &wanted {
             let old = self.table(id)?;
             self.replace_storage(&old).await?;
             if restart_identity {
-                for sequence in old.columns.iter().filter_map(|column| column.owned_sequence) {
+                for sequence in self.catalog().owned_sequences(&old, None) {
                     let sequence = self.catalog().sequence_by_id(sequence).cloned();
                     if let Some(sequence) = sequence {
                         let state = SequenceState { last: sequence.start, called: false };

@@ -44,6 +44,22 @@ impl Ddl<'_> {
         self.views_where(id, |query| query.depends_on.iter().any(|(table, _)| *table == id))
     }
 
+    /// Views that name a sequence, in FROM or in a literal such as that of `nextval('s')`.
+    pub(super) fn views_naming(&self, sequence: &SequenceDescriptor) -> Vec<DescriptorId> {
+        // Quotes in the name are doubled in the text.
+        let start = sequence.name.split(['"', '\'']).next().unwrap_or_default().to_lowercase();
+        let context = self.state.session.bind_context(&[]);
+        let names = |view: &&Arc<TableDescriptor>| {
+            view.query().filter(|(query, _)| query.to_lowercase().contains(&start)).is_some_and(
+                |(query, path)| {
+                    sql::ViewText::new(query, &self.view_catalog(view, path), &context)
+                        .is_ok_and(|text| text.objects().contains(&sequence.id))
+                },
+            )
+        };
+        self.catalog().tables(self.database()).filter(names).map(|view| view.id).collect()
+    }
+
     /// Views that read a column of a table or view.
     pub(super) fn views_over_column(&self, id: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
         self.views_where(id, |query| query.reads.contains(&(id, column)))
@@ -82,7 +98,7 @@ impl Ddl<'_> {
         Ok(out)
     }
 
-    /// The same for a table, view or type that gets a new name or schema.
+    /// The same for a table, view, sequence or type that gets a new name or schema.
     pub(super) fn move_in_views(
         &self,
         id: DescriptorId,
@@ -94,7 +110,11 @@ impl Ddl<'_> {
         let qualified = qualified.unwrap_or_else(|| quote(name));
         let mut out =
             RenamedViews(Vec::new(), self.rename_in_policies(Renaming::Object { id, name: &qualified })?);
-        for view in self.views_over(id) {
+        let views = match self.catalog().sequence_by_id(id) {
+            Some(sequence) => self.views_naming(sequence),
+            None => self.views_over(id),
+        };
+        for view in views {
             let descriptor = self.table(view)?;
             let Some((_, search_path)) = descriptor.query() else { continue };
             let catalog = self.view_catalog(&descriptor, search_path);

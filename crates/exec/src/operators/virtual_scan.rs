@@ -15,6 +15,8 @@ use crate::virtual_tables::{self, Reported, VirtualContext};
 
 /// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
 const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
+/// Tables that show something of other databases.
+const OF_ALL_DATABASES: [&str; 4] = ["pg_database", "pg_db_role_setting", "pg_shdepend", "pg_shdescription"];
 
 pub(super) struct VirtualScan<'p> {
     table: &'p Arc<TableDescriptor>,
@@ -59,6 +61,9 @@ impl Operator for VirtualScan<'_> {
             let table = virtual_tables::by_id(self.table.id).ok_or_else(|| {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
+            if OF_ALL_DATABASES.contains(&table.table.name) {
+                cx.txn.tx().read_all_databases();
+            }
             let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
             // A correlated subquery scans the table again for each outer row.
             let is_kept =

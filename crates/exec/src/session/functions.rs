@@ -267,10 +267,7 @@ fn serial_sequence(session: &StatementSession, table: &Datum, column: &Datum) ->
             format!("column \"{column}\" of relation \"{}\" does not exist", table.name),
         )
     })?;
-    let sequence = match column.generated {
-        catalog::Generated::Identity { sequence, .. } => Some(sequence),
-        _ => column.owned_sequence,
-    };
+    let sequence = session.catalog.snapshot.owned_sequences(&table, Some(column.id)).pop();
     let sequence = sequence.and_then(|id| session.catalog.snapshot.sequence_by_id(id));
     Ok(match sequence {
         Some(sequence) => {

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use base::map::HashSet;
 use base::version::Version;
 use base::{Span, Timestamp};
-use catalog::{Descriptor, DescriptorId, RelationKind, Snapshot, TableDescriptor, TableStatistics, encoding};
+use catalog::{
+    Descriptor, DescriptorId, RelationKind, Scope, Snapshot, TableDescriptor, TableStatistics, encoding,
+};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use parking_lot::Mutex;
@@ -64,6 +66,10 @@ pub(crate) struct Tx {
     changed: BTreeSet<DescriptorId>,
     /// The changed descriptors of temporary objects, which only its own session sees.
     private: BTreeSet<DescriptorId>,
+    /// The part of the catalog that its changes depend on. A rollback to a savepoint does not narrow it.
+    scope: Option<Scope>,
+    /// Databases whose sessions end at the commit.
+    pub dropped_databases: Vec<DescriptorId>,
     /// Tables whose descriptors are in the read set.
     planned: HashSet<DescriptorId>,
     /// The written tables among them, whose foreign keys have been followed.
@@ -164,6 +170,8 @@ impl Tx {
             catalog,
             changed: BTreeSet::new(),
             private: BTreeSet::new(),
+            scope: None,
+            dropped_databases: Vec::new(),
             planned: HashSet::default(),
             linked: HashSet::default(),
             deferred: Arc::default(),
@@ -207,22 +215,53 @@ impl Tx {
 
     /// Before a statement is bound: if the snapshot has moved since the catalog was read, loads the catalog again.
     /// Descriptors that earlier statements used are in the read set and have not changed; others may have. If this
-    /// transaction has executed DDL, a change by another transaction is a conflict, here and at the commit
-    /// ([`stored_catalog::publish`]). Temporary objects cannot conflict, and are copied to the new catalog.
+    /// transaction has executed DDL, a change by another transaction can be a conflict, here and at the commit
+    /// ([`Tx::rebase`]). Temporary objects cannot conflict, and are copied to the new catalog.
     pub async fn follow_catalog(&mut self) -> Result<()> {
         while self.has_moved() {
             let (as_of, changing) = (self.txn.read_ts(), self.has_ddl());
-            let catalog = self.stored.at(&mut self.txn, changing).await?;
-            if catalog.version != self.base_version {
-                if self.has_shared_ddl() {
-                    return Err(stored_catalog::changed_concurrently());
+            if self.has_shared_ddl() {
+                let version = self.stored.version_at(&mut self.txn).await?;
+                self.rebase(version).await?;
+            } else {
+                let catalog = self.stored.at(&mut self.txn, changing).await?;
+                if catalog.version != self.base_version {
+                    self.base_version = catalog.version;
+                    self.catalog = self.with_private(catalog);
                 }
-                self.base_version = catalog.version;
-                self.catalog = self.with_private(catalog);
             }
             self.catalog_ts = as_of;
         }
         Ok(())
+    }
+
+    /// Bases its DDL on this version of the catalog. Returns 40001 unless its own changes are inside of one database,
+    /// and those of other transactions outside of it.
+    async fn rebase(&mut self, version: u64) -> Result<()> {
+        if version == self.base_version {
+            return Ok(());
+        }
+        let Some(Scope::Inside(database)) = self.scope else {
+            return Err(stored_catalog::changed_concurrently());
+        };
+        let next = stored_catalog::rebase(&self.catalog, database, &self.changed, version, &mut self.txn);
+        self.catalog = Arc::new(Box::pin(next).await?);
+        self.base_version = version;
+        Ok(())
+    }
+
+    /// Records that it has read the catalog beyond its own database. Then its DDL conflicts with all other DDL.
+    pub fn read_all_databases(&mut self) {
+        self.scope = Some(Scope::Cluster);
+    }
+
+    /// Widens the scope to that of a descriptor.
+    fn note_scope(&mut self, id: DescriptorId) {
+        match (self.scope, self.catalog.scope(id)) {
+            (None, scope) => self.scope = scope,
+            (Some(known), Some(scope)) if known != scope => self.scope = Some(Scope::Cluster),
+            _ => {}
+        }
     }
 
     /// Copies this transaction's changes of temporary objects to another version of the catalog.
@@ -356,6 +395,7 @@ impl Tx {
         let snapshot = Arc::make_mut(&mut self.catalog);
         snapshot.local += 1;
         snapshot.put(id, descriptor);
+        self.note_scope(id);
         Ok(())
     }
 
@@ -375,6 +415,7 @@ impl Tx {
             None => false,
         };
         self.note_change(id, private);
+        self.note_scope(id);
         let snapshot = Arc::make_mut(&mut self.catalog);
         snapshot.local += 1;
         snapshot.remove(id);
@@ -389,6 +430,7 @@ impl Tx {
             None => false,
         };
         self.note_change(id, private);
+        self.note_scope(id);
         let snapshot = Arc::make_mut(&mut self.catalog);
         snapshot.local += 1;
         snapshot.put_statistics(id, Arc::new(statistics));
@@ -475,6 +517,15 @@ impl Tx {
             && self.notifications.is_empty()
     }
 
+    /// Writes its changes of the catalog as the next version, and returns that version.
+    async fn publish(&mut self) -> Result<u64> {
+        let version = stored_catalog::lock_version(&mut self.txn).await?;
+        if self.has_shared_ddl() {
+            self.rebase(version).await?;
+        }
+        stored_catalog::publish(&mut self.txn, version, &self.changed)
+    }
+
     /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or the read timestamp if
     /// nothing was written. An error comes with the conflict that a retry should wait for.
     pub async fn commit(
@@ -488,8 +539,7 @@ impl Tx {
         }
         if self.has_ddl() {
             self.check_cluster_version(node).map_err(|error| (error, None))?;
-            let base = self.has_shared_ddl().then_some(self.base_version);
-            match stored_catalog::publish(&mut self.txn, base, &self.changed).await {
+            match Box::pin(self.publish()).await {
                 Ok(published) => version = Some(published),
                 Err(error) => {
                     let conflict = self.txn.take_conflict();
@@ -497,7 +547,7 @@ impl Tx {
                 }
             }
         }
-        let Tx { txn, mut catalog, base_version, notifications, .. } = self;
+        let Tx { txn, mut catalog, base_version, notifications, dropped_databases, .. } = self;
         let commit_ts = txn.commit().await?;
         if let Some(version) = version {
             if version == base_version + 1 {
@@ -508,6 +558,10 @@ impl Tx {
                 node.catalog.keep(&catalog);
             }
             node.garbage.notify_one();
+            // Sessions may have logged in since DROP DATABASE looked for them.
+            for database in dropped_databases {
+                Box::pin(async { node.terminate(&node.sessions_in(database).await).await }).await;
+            }
         }
         if !notifications.is_empty() {
             node.notify(notifications);

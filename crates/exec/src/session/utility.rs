@@ -258,7 +258,7 @@ impl Session {
             }
             Statement::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             Statement::Drop(drop)
-                if drop.objects.iter().any(|o| matches!(o, sql::statement::DropObject::Database(_))) =>
+                if drop.objects.iter().any(|o| matches!(o, sql::statement::DropObject::Database { .. })) =>
             {
                 Some("DROP DATABASE")
             }

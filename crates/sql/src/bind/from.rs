@@ -111,6 +111,7 @@ impl Binder<'_> {
             Some(table) => table,
             None => {
                 if let Some(sequence) = self.find_sequence(name)? {
+                    self.note_object(sequence.id, name, alias.is_none());
                     return self.sequence_row(&sequence, alias, name[0].pos);
                 }
                 let mut error = missing_relation(name);

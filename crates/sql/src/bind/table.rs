@@ -161,9 +161,9 @@ impl Binder<'_> {
     pub(crate) fn default_of(&mut self, column: &ColumnDescriptor) -> Result<Expr> {
         let sequence = match &column.generated {
             Generated::Identity { sequence, .. } => Some(*sequence),
-            _ => column
-                .owned_sequence
-                .filter(|_| column.default.as_deref().is_some_and(|d| d.starts_with("nextval("))),
+            _ => column.owned_sequence.filter(|own| {
+                column.default.as_ref().is_some_and(|text| *text == catalog::serial_default(*own))
+            }),
         };
         if let Some(sequence) = sequence {
             let oid = Expr::Const(Datum::Oid(sequence.0), Type::RegClass);

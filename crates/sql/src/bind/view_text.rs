@@ -76,6 +76,8 @@ pub(crate) struct Mentions {
     outputs: Vec<Pos>,
     /// Literals of enums.
     labels: Vec<(u32, Pos)>,
+    /// Literals of regclass that name a sequence.
+    sequences: Vec<(DescriptorId, Pos)>,
     /// Extensions whose members it uses.
     extensions: Vec<DescriptorId>,
     /// Columns that are named without their table, and the name of the table there.
@@ -151,6 +153,9 @@ impl Mentions {
                     let token = at(*last)?;
                     let alias = if *bare { format!(" AS {}", source(text, &token)) } else { String::new() };
                     out.push((*first as usize..token.end as usize, format!("{name}{alias}")));
+                }
+                for (_, pos) in self.sequences.iter().filter(|(sequence, _)| *sequence == id) {
+                    out.push((*pos as usize..at(*pos)?.end as usize, quote_string(name)));
                 }
             }
             Renaming::Schema { old, name } => {
@@ -237,7 +242,7 @@ impl<'t> ViewText<'t> {
         Ok(ViewText { text, mentions: binder.mentions.take().unwrap_or_default() })
     }
 
-    /// Tables, views and types, those of literals too.
+    /// Tables, views, sequences and types, those of literals too.
     pub fn objects(&self) -> BTreeSet<DescriptorId> {
         let literals = self.mentions.labels.iter().map(|(ty, _)| DescriptorId(*ty));
         self.mentions
@@ -245,6 +250,7 @@ impl<'t> ViewText<'t> {
             .iter()
             .map(|object| object.0)
             .chain(literals)
+            .chain(self.mentions.sequences.iter().map(|(id, _)| *id))
             .chain(self.mentions.extensions.clone())
             .collect()
     }
@@ -442,6 +448,18 @@ impl Binder<'_> {
             && pos != NO_POS
         {
             mentions.labels.push((ty, pos));
+        }
+    }
+
+    /// A literal of regclass, if it names a sequence.
+    pub(super) fn note_sequence(&mut self, literal: &str, pos: Pos) {
+        if self.noted().is_some()
+            && pos != NO_POS
+            && let Ok(ExprKind::Column(name)) = crate::parse::parse_expr(literal).map(|expr| expr.kind)
+            && let Ok(Some(sequence)) = self.find_sequence(&name)
+            && let Some(mentions) = self.noted()
+        {
+            mentions.sequences.push((sequence.id, pos));
         }
     }
 

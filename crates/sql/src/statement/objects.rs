@@ -84,7 +84,12 @@ pub enum DropObject {
     /// A schema.
     Schema(String),
     /// A database.
-    Database(String),
+    Database {
+        /// Its name.
+        name: String,
+        /// WITH (FORCE): its sessions are ended.
+        force: bool,
+    },
     /// A role.
     Role(String),
 }

@@ -17,10 +17,11 @@ impl Binder<'_> {
         names: &[ast::QName],
         if_exists: bool,
         cascade: bool,
+        force: bool,
     ) -> Result<Statement> {
         let mut out = Drop { objects: Vec::new(), if_exists, skipped: Vec::new(), cascade };
         for name in names {
-            match self.drop_object(kind, name)? {
+            match self.drop_object(kind, name, force)? {
                 Some(object) => out.objects.push(object),
                 None if if_exists => {
                     let what = object_word(kind);
@@ -56,14 +57,14 @@ impl Binder<'_> {
         }
     }
 
-    fn drop_object(&mut self, kind: ObjectKind, name: &[Name]) -> Result<Option<DropObject>> {
+    fn drop_object(&mut self, kind: ObjectKind, name: &[Name], force: bool) -> Result<Option<DropObject>> {
         let wrong = |is: &str, use_instead: &str| {
             Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not {is}", full(name)))
                 .hint(format!("Use DROP {use_instead}.")))
         };
         Ok(match kind {
             ObjectKind::Schema => Some(DropObject::Schema(full(name))),
-            ObjectKind::Database => Some(DropObject::Database(full(name))),
+            ObjectKind::Database => Some(DropObject::Database { name: full(name), force }),
             ObjectKind::Role => Some(DropObject::Role(full(name))),
             ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView => {
                 let is = &format!("a {}", object_word(kind));

@@ -101,6 +101,7 @@ pub enum Statement {
         names: Vec<QName>,
         if_exists: bool,
         cascade: bool,
+        force: bool,
     },
     CreateIndex(Box<CreateIndex>),
     CreateMaterializedView(Box<CreateTableAs>),

@@ -64,18 +64,15 @@ impl Parser<'_> {
         let if_exists = self.if_exists();
         let names =
             if kind == ObjectKind::Role { self.list(|p| Ok(vec![p.role()?]))? } else { self.qname_list()? };
-        let cascade = if kind == ObjectKind::Database {
-            // WITH (FORCE)
-            self.eat(K::WITH);
-            if self.is_punct(b'(') {
-                self.paren_list(Self::col_label)?;
+        let (mut cascade, mut force) = (false, false);
+        match kind {
+            ObjectKind::Database if self.eat(K::WITH) || self.is_punct(b'(') => {
+                self.paren_list(|p| p.expect(K::FORCE))?;
+                force = true;
             }
-            false
-        } else if kind == ObjectKind::Role {
-            false
-        } else {
-            self.cascade()
-        };
-        Ok(Statement::Drop { kind, names, if_exists, cascade })
+            ObjectKind::Database | ObjectKind::Role => {}
+            _ => cascade = self.cascade(),
+        }
+        Ok(Statement::Drop { kind, names, if_exists, cascade, force })
     }
 }
