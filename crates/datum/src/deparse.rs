@@ -5,6 +5,7 @@ use std::fmt;
 use crate::expr::{Expr, default_settings, with_stack};
 pub use crate::functions::text::quote_identifier as quote_name;
 use crate::functions::text::quote_identifier;
+use crate::operand::OperandCase;
 use crate::types::{ColumnType, Type};
 use crate::value::Datum;
 
@@ -150,10 +151,18 @@ fn show_inner(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
             out.push(')');
         }
         Expr::Case { whens, otherwise, .. } => {
+            let case = OperandCase::of(whens, otherwise.as_deref());
+            if let Some(args) = case.and_then(|case| case.nullif_args()) {
+                return call("NULLIF", &args, names, out);
+            }
             out.push_str("CASE");
-            for (condition, result) in whens {
+            if let Some(case) = case {
+                out.push(' ');
+                show(case.operand, names, out);
+            }
+            for (condition, result) in case.map_or(&whens[..], |case| case.whens) {
                 out.push_str(" WHEN ");
-                show(condition, names, out);
+                show(if case.is_some() { OperandCase::value_in(condition) } else { condition }, names, out);
                 out.push_str(" THEN ");
                 show(result, names, out);
             }

@@ -122,6 +122,9 @@ impl Expr {
                 Ok(Datum::Bool(distinct != *negated))
             }
             Expr::Case { whens, otherwise, .. } => {
+                if let Some(case) = crate::operand::OperandCase::of(whens, otherwise.as_deref()) {
+                    return case.eval(row, ctx);
+                }
                 for (condition, result) in whens {
                     if condition.eval_bool(row, ctx)? {
                         return result.eval(row, ctx);

@@ -27,6 +27,7 @@ pub mod inverted;
 pub mod json;
 pub mod key;
 pub mod numeric;
+pub mod operand;
 pub mod partition_hash;
 pub mod program;
 pub mod routine;

@@ -81,9 +81,15 @@ impl Session {
         }
         // The leaseholder would commit the row without what a user's function reads and writes.
         let catalog = self.parts()?.0.catalog.as_ref();
-        if catalog.has_routines()
-            && query.depends_on.iter().any(|(id, _)| catalog.routine_by_id(*id).is_some())
-        {
+        // The check of a domain can call one too.
+        let may_call = |id| {
+            catalog.routine_by_id(id).is_some()
+                || catalog.type_by_id(id).is_some_and(|ty| ty.domain().is_some())
+                || catalog
+                    .table_by_id(id)
+                    .is_some_and(|table| table.columns.iter().any(|c| c.ty.has_domains()))
+        };
+        if catalog.has_routines() && query.depends_on.iter().any(|(id, _)| may_call(*id)) {
             return Ok(None);
         }
         bound.check_privileges()?;
@@ -104,7 +110,6 @@ impl Session {
             }
             _ => None,
         };
-        // The check of a domain may have called one too.
         let Some((key, update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
         let reads =
             query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table)).collect();

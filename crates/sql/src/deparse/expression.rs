@@ -1,6 +1,7 @@
 //! Bound expressions as text that binds to the same again: every cast is written, every operator in parentheses.
 
 use datum::deparse::constant;
+use datum::operand::OperandCase;
 use datum::{Datum, Expr, Type};
 
 use super::{quote_identifier, quote_string};
@@ -217,10 +218,21 @@ impl Show<'_> {
                 }
             }
             Expr::Case { whens, otherwise, ty } => {
+                let case = OperandCase::of(whens, otherwise.as_deref());
+                if let Some(args) = case.and_then(|case| case.nullif_args()) {
+                    return self.call("NULLIF", &args);
+                }
                 self.push("CASE");
-                for (condition, result) in whens {
+                if let Some(case) = case {
+                    self.push(" ");
+                    self.show(case.operand, true);
+                }
+                for (condition, result) in case.map_or(&whens[..], |case| case.whens) {
                     self.push(" WHEN ");
-                    self.show(condition, false);
+                    self.show(
+                        if case.is_some() { OperandCase::value_in(condition) } else { condition },
+                        false,
+                    );
                     self.push(" THEN ");
                     self.show(result, true);
                 }

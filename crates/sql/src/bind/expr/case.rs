@@ -32,7 +32,7 @@ impl Binder<'_> {
             conditions.push(match &operand {
                 Some((o, at)) => {
                     let op = OpName { symbol: "=".into(), schema: None, pos };
-                    self.operator_call(&op, vec![(o.clone(), *at), (condition, when.pos)])?
+                    self.operator_call(&op, vec![(datum::operand::compared(o), *at), (condition, when.pos)])?
                 }
                 None => self.coerce_bool(condition, when.pos, "CASE/WHEN")?,
             });
@@ -59,7 +59,10 @@ impl Binder<'_> {
             Some((e, at)) => Some(Box::new(self.coerce(e, at, ty)?)),
             None => None,
         };
-        Ok(Expr::Case { whens: out, otherwise, ty })
+        Ok(match operand {
+            Some((operand, _)) => datum::operand::case(operand, out, otherwise, ty),
+            None => Expr::Case { whens: out, otherwise, ty },
+        })
     }
 
     /// Fails if a branch has added set-returning functions: they cannot run for only some of the rows.

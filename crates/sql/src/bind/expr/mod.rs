@@ -236,22 +236,24 @@ impl Binder<'_> {
             ExprKind::NullIf(a, b) => {
                 let (left, right) = (self.expr(a)?, self.expr(b)?);
                 let op = OpName { symbol: "=".into(), schema: None, pos };
-                let test = self.operator_call(&op, vec![(left, a.pos), (right, b.pos)])?;
+                let compared = datum::operand::compared(&left);
+                let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
                 // The result has the type that the operator takes on the left. A value of unknown type is not coerced.
                 let value = match &test {
-                    Expr::Call { args, .. } => args[0].clone(),
-                    _ => self.expr(a)?,
+                    Expr::Call { args, .. } if !crate::logical::volatile(&left) => args[0].clone(),
+                    _ => compared,
                 };
                 let value = match value {
                     Expr::Cast { expr, explicit: false, .. } => *expr,
                     other => other,
                 };
                 let ty = value.ty();
-                Ok(Expr::Case {
-                    whens: vec![(test, Expr::Const(Datum::Null, ty))],
-                    otherwise: Some(Box::new(value)),
+                Ok(datum::operand::case(
+                    left,
+                    vec![(test, Expr::Const(Datum::Null, ty))],
+                    Some(Box::new(value)),
                     ty,
-                })
+                ))
             }
             ExprKind::Subscript(array, subscripts) => self.subscript(array, subscripts, pos),
             ExprKind::Field(inner, name) => {
