@@ -11,9 +11,11 @@ use std::sync::Arc;
 use base::map::HashSet;
 use base::{Key, Span};
 use catalog::*;
+use datum::cast::CastContext;
+use datum::error::sqlstate;
 use datum::function::Comparison;
 use datum::program::Output;
-use datum::{Datum, Expr, Program, Result};
+use datum::{ColumnType, Datum, Expr, Program, Result};
 use proto::ScanRows;
 use sql::plan::{LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
@@ -29,34 +31,86 @@ fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKey
     table.foreign_keys.iter().find(|key| key.oid == oid)
 }
 
-fn values_of(table: &TableDescriptor, columns: &[ColumnId], row: &[Datum]) -> Vec<Datum> {
+pub(super) fn values_of(table: &TableDescriptor, columns: &[ColumnId], row: &[Datum]) -> Vec<Datum> {
     columns
         .iter()
         .map(|id| table.column_ordinal(*id).map(|ordinal| row[ordinal].clone()).unwrap_or_default())
         .collect()
 }
 
-/// Converts values of one table's columns to the types of another's, which may differ (integer and bigint).
-fn convert(
-    values: &[Datum],
-    from: (&TableDescriptor, &[ColumnId]),
-    to: (&TableDescriptor, &[ColumnId]),
-    cx: &Cx<'_>,
-) -> Result<Vec<Datum>> {
-    let ty = |table: &TableDescriptor, id: ColumnId| table.columns.iter().find(|c| c.id == id).map(|c| c.ty);
+/// Whether keys are equal and also written alike: 1.0 and 1.00 are not, nor are two citext values in different case.
+pub(super) fn are_identical(a: &[Datum], b: &[Datum]) -> bool {
+    let bytes = |value: &Datum| {
+        let mut out = Vec::new();
+        datum::codec::put_datum(&mut out, value);
+        out
+    };
+    let has_one_form = |value: &Datum| matches!(value, Datum::Int4(_) | Datum::Int8(_) | Datum::Text(_));
+    a == b && a.iter().zip(b).all(|(a, b)| has_one_form(a) || bytes(a) == bytes(b))
+}
+
+/// A table, and its columns in a foreign key.
+type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
+
+fn type_at((table, columns): Side<'_>, at: usize) -> Result<ColumnType> {
+    let column = table.columns.iter().find(|column| Some(&column.id) == columns.get(at));
+    column
+        .map(|column| column.ty)
+        .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))
+}
+
+/// Converts values of one table's columns to equal values in the types of another's, which may differ (integer and
+/// bigint). `None` if there are none: no integer equals 1.5.
+fn convert(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'_>) -> Result<Option<Vec<Datum>>> {
     let eval = cx.eval();
+    let cast = |value: &Datum, from: datum::Type, to: datum::Type| match datum::cast::cast(
+        value.clone(),
+        from,
+        to.into(),
+        true,
+        eval.settings(),
+    ) {
+        Err(error)
+            if [sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, sqlstate::FEATURE_NOT_SUPPORTED]
+                .contains(&error.code()) =>
+        {
+            Ok(None)
+        }
+        other => other.map(Some),
+    };
     let mut out = Vec::with_capacity(values.len());
-    for (i, value) in values.iter().enumerate() {
-        let (Some(a), Some(b)) = (ty(from.0, from.1[i]), ty(to.0, to.1[i])) else {
-            return Err(corrupt("a foreign key refers to a column that does not exist"));
-        };
-        out.push(if a.ty == b.ty {
-            value.clone()
-        } else {
-            datum::cast::cast(value.clone(), a.ty, b.ty.into(), true, eval.settings())?
-        });
+    for (at, value) in values.iter().enumerate() {
+        let (a, b) = (type_at(from, at)?.ty, type_at(to, at)?.ty);
+        let Some(converted) = cast(value, a, b)? else { return Ok(None) };
+        let may_round =
+            a != b && datum::cast::find(a, b).is_some_and(|found| found.context != CastContext::Implicit);
+        if may_round && cast(&converted, b, a)?.as_ref() != Some(value) {
+            return Ok(None);
+        }
+        out.push(converted);
     }
-    Ok(out)
+    Ok(Some(out))
+}
+
+/// Converts a new key as an assignment to the referencing columns does.
+fn assigned(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'_>) -> Result<Vec<Datum>> {
+    let eval = cx.eval();
+    let cast = |(at, value): (usize, &Datum)| {
+        datum::cast::cast(value.clone(), type_at(from, at)?.ty, type_at(to, at)?, false, eval.settings())
+    };
+    values.iter().enumerate().map(cast).collect()
+}
+
+/// At most `max` rows that reference a key.
+async fn referencing(
+    key: &[Datum],
+    target: Side<'_>,
+    (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
+    max: usize,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Vec<Datum>>> {
+    let Some(values) = convert(key, target, (child, columns), cx)? else { return Ok(Vec::new()) };
+    rows_where(child, columns, &values, max, cx).await
 }
 
 /// Whether writes to a table check foreign keys and run their actions. DISABLE TRIGGER ALL and
@@ -80,8 +134,13 @@ pub(crate) async fn validate(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx
 }
 
 /// Whether the check of a foreign key can come after other changes of its row.
-fn may_wait(table: &TableDescriptor, key: &ForeignKeyDescriptor) -> bool {
-    key.deferrable || key.target == table.id || table.is_partition() || !table.triggers.is_empty()
+fn may_wait(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> bool {
+    key.deferrable || table.is_partition() || may_get_target(table, key, cx)
+}
+
+/// Whether the statement, a trigger or another part of its WITH may still write the row that a key refers to.
+fn may_get_target(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> bool {
+    key.target == table.id || !table.triggers.is_empty() || cx.state.triggers.written.is_some()
 }
 
 /// Checks rows with new values in the columns of a foreign key.
@@ -104,7 +163,7 @@ async fn refers(
             continue;
         }
         // A check that waits is dropped with its row, so it cannot stand for other rows.
-        if may_wait(table, key) || seen.insert(values.clone()) {
+        if may_wait(table, key, cx) || seen.insert(values.clone()) {
             let row = layout.row_key(row)?;
             checks.push(Check { table: table.clone(), constraint: key.oid, row, values });
         }
@@ -115,8 +174,7 @@ async fn refers(
     let deferred = cx.session().deferred.clone();
     if deferred.lock().is_deferred(key) {
         deferred.lock().checks.extend(checks);
-    } else if key.target == table.id
-        || !table.triggers.is_empty()
+    } else if may_get_target(table, key, cx)
         || cx.session().catalog.snapshot.partitioned_ancestors(table).any(|above| above.id == key.target)
     {
         cx.state.triggers.checks.extend(checks);
@@ -137,7 +195,7 @@ pub(crate) async fn updated(
     }
     for key in &table.foreign_keys {
         // A check that waits finds its row by the primary key. So a row that moves needs a new one.
-        let moves = if may_wait(table, key) { layout::primary_key(table) } else { Vec::new() };
+        let moves = if may_wait(table, key, cx) { layout::primary_key(table) } else { Vec::new() };
         let differ = |(old, new): &&(&[Datum], &[Datum])| {
             [&key.columns, &moves].iter().any(|ids| values_of(table, ids, old) != values_of(table, ids, new))
         };
@@ -152,7 +210,9 @@ pub(crate) async fn updated(
     if !table.referenced_by.is_empty() {
         let keys = referenced_columns(table, cx)?;
         for (old, new) in pairs {
-            if keys.iter().any(|columns| values_of(table, columns, old) != values_of(table, columns, new)) {
+            if keys.iter().any(|columns| {
+                !are_identical(&values_of(table, columns, old), &values_of(table, columns, new))
+            }) {
                 cx.state.triggers.gone.push(Gone {
                     table: table.clone(),
                     old: old.to_vec(),
@@ -177,7 +237,7 @@ pub(crate) async fn deleted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx:
 }
 
 /// The tables that reference this one, as the statement sees them.
-fn children(table: &TableDescriptor, cx: &Cx<'_>) -> Result<Vec<Arc<TableDescriptor>>> {
+pub(super) fn children(table: &TableDescriptor, cx: &Cx<'_>) -> Result<Vec<Arc<TableDescriptor>>> {
     let snapshot = &cx.session().catalog.snapshot;
     table
         .referenced_by
@@ -310,8 +370,18 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
                 .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
             let target = target_of(key, cx)?;
 
-            let values =
-                convert(&check.values, (&check.table, &key.columns), (&target, &key.target_columns), cx)?;
+            let Some(values) =
+                convert(&check.values, (&check.table, &key.columns), (&target, &key.target_columns), cx)?
+            else {
+                return Err(violation::foreign_key_missing(
+                    &check.table,
+                    &key.name,
+                    &key.columns,
+                    &check.values,
+                    &target,
+                    cx,
+                ));
+            };
             let found = target_key(&target, &key.target_columns, &values, cx)?;
             keys.push(found.ok_or_else(|| corrupt("a foreign key's target has no unique index"))?);
         }
@@ -369,8 +439,10 @@ async fn check_unreferenced(keys: &[Unreferenced], cx: &mut Cx<'_>) -> Result<()
         {
             continue;
         }
-        let values = convert(&gone.values, (&target, &key.target_columns), (&gone.child, &key.columns), cx)?;
-        if !rows_where(&gone.child, &key.columns, &values, 1, cx).await?.is_empty() {
+        if !referencing(&gone.values, (&target, &key.target_columns), (&gone.child, &key.columns), 1, cx)
+            .await?
+            .is_empty()
+        {
             return Err(violation::foreign_key_referenced(
                 &target,
                 &key.target_columns,
@@ -393,7 +465,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                 continue;
             }
             let new = gone.new.as_ref().map(|new| values_of(&gone.table, &key.target_columns, new));
-            if new.as_ref() == Some(&old) {
+            if new.as_ref().is_some_and(|new| are_identical(new, &old)) {
                 continue;
             }
             super::changed::require_same_tables(child.id, cx)?;
@@ -411,8 +483,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                     }
                 }
                 ReferentialAction::Restrict => {
-                    let values = convert(&old, here, there, cx)?;
-                    if !rows_where(&child, &key.columns, &values, 1, cx).await?.is_empty() {
+                    if !referencing(&old, here, (&child, &key.columns), 1, cx).await?.is_empty() {
                         return Err(violation::foreign_key_referenced(
                             &gone.table,
                             &key.target_columns,
@@ -424,8 +495,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                     }
                 }
                 ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
-                    let values = convert(&old, here, there, cx)?;
-                    let rows = rows_where(&child, &key.columns, &values, usize::MAX, cx).await?;
+                    let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
                     // Statement triggers fire even if there are no rows.
                     if rows.is_empty() && child.triggers.is_empty() {
                         continue;
@@ -435,15 +505,17 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                             delete_rows(&child, &rows, cx).await?;
                             continue;
                         }
-                        (ReferentialAction::Cascade, Some(new)) => convert(new, here, there, cx)?,
+                        (ReferentialAction::Cascade, Some(new)) => assigned(new, here, there, cx)?,
                         (ReferentialAction::SetNull, _) => vec![Datum::Null; key.columns.len()],
                         _ => defaults(&child, &key.columns, cx).await?,
                     };
                     let replacement =
                         crate::domains::checked_columns(&child, &key.columns, replacement, cx).await?;
                     set_columns(&child, &key.columns, &replacement, &rows, cx).await?;
-                    if action == ReferentialAction::SetDefault {
-                        // The default may be the key that was deleted.
+                    // The default may be the key that was deleted, and the new key may have been rounded to it.
+                    if action == ReferentialAction::SetDefault
+                        || rows.first().is_some_and(|row| values_of(&child, &key.columns, row) == replacement)
+                    {
                         let child = child.clone();
                         unreferenced.push(Unreferenced { child, constraint: key.oid, values: old });
                     }

@@ -82,10 +82,12 @@ impl<'p> Merge<'p> {
         let changed = deleted.iter().copied().chain(updated.iter().map(|(old, _)| *old));
         super::changed::ReadAt::statement(cx).require_unchanged(writer, changed, "updated or deleted", cx)?;
         writer.delete_all(&deleted, cx).await?;
+        let waiting = cx.state.triggers.gone.len();
         writer.update(&updated, cx).await?;
         writer.insert(&inserted, cx).await?;
         foreign_keys::deleted(self.table, &deleted, cx).await?;
         foreign_keys::updated(self.table, &updated, cx).await?;
+        super::cascade_order::sort(waiting, cx)?;
         foreign_keys::inserted(self.table, &inserted, cx).await?;
         cx.state.affected += (deleted.len() + updated.len() + inserted.len()) as u64;
         Ok(())

@@ -10,6 +10,7 @@
 //! A table with triggers is written row by row: [`by_row`] passes each row to a [`target::Target`], which fires them.
 
 pub(crate) mod by_row;
+mod cascade_order;
 pub(crate) mod changed;
 pub(crate) mod deferred;
 pub(crate) mod delete;

@@ -208,7 +208,9 @@ pub(super) fn note_change(
         let (old, new) = (of_ancestor((partition, old)), new.filter(stays).map(of_ancestor));
         let keys = super::foreign_keys::referenced_columns(ancestor, cx)?;
         let mut referenced = keys.iter().flatten().filter_map(|id| ancestor.column_ordinal(*id));
-        if new.as_ref().is_none_or(|new| referenced.any(|at| old.get(at) != new.get(at))) {
+        if new.as_ref().is_none_or(|new| {
+            referenced.any(|at| !super::foreign_keys::are_identical(&old[at..=at], &new[at..=at]))
+        }) {
             cx.state.triggers.gone.push(Gone { table: ancestor.clone(), old, new });
         }
     }

@@ -106,8 +106,8 @@ impl<'p> Target<'p> {
     /// The second half of an insert.
     pub async fn insert_proposed(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
         if let Some(writer) = &self.writer {
-            writer.insert(&[row], cx).await?;
             let before = queued(cx);
+            writer.insert(&[row], cx).await?;
             foreign_keys::inserted(self.table, &[row], cx).await?;
             self.after(Insert, (None, Some(row)), queued_since(before, cx), cx).await?;
         }
@@ -130,8 +130,8 @@ impl<'p> Target<'p> {
         if let Some(writer) = &self.writer {
             self.require_unchanged(old, read_at, "updated", cx)?;
             note_written(writer, old, cx)?;
-            writer.update(&[(old, &new)], cx).await?;
             let before = queued(cx);
+            writer.update(&[(old, &new)], cx).await?;
             foreign_keys::updated(self.table, &[(old, &new)], cx).await?;
             self.after(Update, (Some(old), Some(&new)), queued_since(before, cx), cx).await?;
         }
@@ -151,8 +151,8 @@ impl<'p> Target<'p> {
         if let Some(writer) = &self.writer {
             self.require_unchanged(old, read_at, "deleted", cx)?;
             note_written(writer, old, cx)?;
-            cx.waiting(|cx| writer.delete(old, cx)).await?;
             let before = queued(cx);
+            cx.waiting(|cx| writer.delete(old, cx)).await?;
             foreign_keys::deleted(self.table, &[old], cx).await?;
             self.after(Delete, (Some(old), None), queued_since(before, cx), cx).await?;
         }

@@ -121,8 +121,10 @@ impl Operator for Update<'_> {
                     "updated",
                     cx,
                 )?;
+                let waiting = cx.state.triggers.gone.len();
                 writer.update(&pairs, cx).await?;
                 super::foreign_keys::updated(self.table, &pairs, cx).await?;
+                super::cascade_order::sort(waiting, cx)?;
                 cx.state.affected += pairs.len() as u64;
                 super::insert::returning(after.rows(), self.returning, &mut out, cx).await?;
                 if !out.is_empty() {
