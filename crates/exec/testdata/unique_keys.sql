@@ -78,3 +78,12 @@ BEGIN;
 INSERT INTO late VALUES (1, 99);
 UPDATE late SET id = 2;
 COMMIT;
+-- SET CONSTRAINTS reaches the copies of a constraint in the partitions.
+CREATE TABLE parts (id int UNIQUE DEFERRABLE) PARTITION BY LIST (id);
+CREATE TABLE parts_rest PARTITION OF parts DEFAULT PARTITION BY LIST (id);
+CREATE TABLE parts_leaf PARTITION OF parts_rest DEFAULT;
+BEGIN;
+SET CONSTRAINTS parts_id_key DEFERRED;
+INSERT INTO parts VALUES (1), (1);
+SET CONSTRAINTS parts_id_key IMMEDIATE;
+ROLLBACK;

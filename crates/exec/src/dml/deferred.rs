@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::Key;
 use base::map::{HashMap, HashSet};
-use catalog::{DescriptorId, ForeignKeyDescriptor, TableDescriptor};
+use catalog::{DescriptorId, ForeignKeyDescriptor, Snapshot, TableDescriptor};
 use datum::Datum;
 
 use super::unique;
@@ -138,4 +138,19 @@ pub(crate) fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(Des
     let triggers = triggers.filter_map(|t| t.constraint.map(|c| (&t.name, c.oid, c.deferrable)));
     let all = keys.chain(checks).chain(indexes).chain(triggers);
     all.filter(|(own, ..)| *own == name).map(|(_, oid, deferrable)| (oid, deferrable)).collect()
+}
+
+/// Adds the OID of a constraint, and those of its copies in the partitions of the table.
+pub(crate) fn add_with_parts(
+    catalog: &Snapshot,
+    table: &TableDescriptor,
+    oid: DescriptorId,
+    oids: &mut Vec<DescriptorId>,
+) {
+    oids.push(oid);
+    for partition in catalog.children(table) {
+        if let Some(part) = partition.inheritance.part_of(oid) {
+            add_with_parts(catalog, partition, part, oids);
+        }
+    }
 }

@@ -337,7 +337,7 @@ impl Session {
                                     format!("constraint \"{wanted}\" is not deferrable"),
                                 ));
                             }
-                            oids.push(oid);
+                            crate::dml::deferred::add_with_parts(&catalog.snapshot, table, oid, &mut oids);
                         }
                     }
                     if oids.len() == before {
