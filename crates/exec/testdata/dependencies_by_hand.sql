@@ -20,3 +20,22 @@ CREATE TRIGGER t BEFORE INSERT ON tickets FOR EACH ROW EXECUTE FUNCTION pg_temp.
 CREATE TABLE slot (n int, r int4range, EXCLUDE USING gist (r WITH &&));
 ALTER TABLE slot ALTER r TYPE text;
 ALTER TABLE slot ALTER n TYPE bigint;
+-- A view reads the columns of a table through the result of a function.
+CREATE TABLE source (a int, b int);
+CREATE FUNCTION source_rows() RETURNS SETOF source LANGUAGE sql AS 'SELECT * FROM source';
+CREATE VIEW through AS SELECT a FROM source_rows();
+ALTER TABLE source DROP a;
+ALTER TABLE source RENAME a TO c;
+ALTER TABLE source DROP b;
+SELECT * FROM through;
+-- PostgreSQL reports a duplicate key for this exchange.
+CREATE TABLE swapped (id int PRIMARY KEY);
+CREATE TABLE follower (id int REFERENCES swapped ON UPDATE CASCADE);
+INSERT INTO swapped VALUES (1), (2);
+UPDATE swapped SET id = 3 - id;
+-- The new key is rounded to the old one. PostgreSQL leaves a row without a target.
+CREATE TABLE price (amount numeric PRIMARY KEY);
+CREATE TABLE coin (amount int REFERENCES price ON UPDATE CASCADE);
+INSERT INTO price VALUES (2);
+INSERT INTO coin VALUES (2);
+UPDATE price SET amount = 2.2;

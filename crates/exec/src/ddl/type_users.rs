@@ -119,7 +119,12 @@ impl Ddl<'_> {
     pub(super) fn follow_fields(&mut self, before: &SessionCatalog, id: DescriptorId) -> Result<()> {
         let mut users = self.catalog().containers_of(self.database(), id);
         users.remove(&id);
-        if users.is_empty() && self.catalog().table_by_id(id).is_some() {
+        // A view can read the fields of a function's result.
+        let is_in_signature = self.catalog().routines(self.database()).any(|routine| {
+            let types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
+            types.filter_map(RoutineType::declared).any(|ty| user_type_id(ty) == Some(id))
+        });
+        if users.is_empty() && !is_in_signature && self.catalog().table_by_id(id).is_some() {
             return self.renew_users(before, id);
         }
         let (Some(old), Some(new)) = (composite_of(&before.snapshot, id), composite_of(self.catalog(), id))
