@@ -58,3 +58,10 @@ INSERT INTO shop.lines DEFAULT VALUES RETURNING *;
 BEGIN READ ONLY;
 LOCK TABLE shop.orders, items IN ACCESS SHARE MODE;
 COMMIT;
+-- "char" keeps its quotes: there is no setweight for character.
+CREATE TABLE weighted (words tsvector CHECK (setweight(words, 'A') = words));
+SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'weighted'::regclass;
+-- The column of an index has the name of its function.
+CREATE FUNCTION initial(t text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT left(t, 1)';
+CREATE INDEX weighted_initial ON weighted (initial(words::text));
+SELECT attname FROM pg_attribute WHERE attrelid = 'weighted_initial'::regclass;

@@ -43,3 +43,7 @@ SELECT name FROM port;
 DROP TABLE port;
 DROP TABLE city CASCADE;
 DROP TABLE port;
+-- DEFAULT NULL overrides the default of a parent. pg_dump writes it for a child that has no default.
+CREATE TABLE with_default (n int DEFAULT 1);
+CREATE TABLE without_default (n int DEFAULT NULL) INHERITS (with_default);
+INSERT INTO without_default DEFAULT VALUES RETURNING n;

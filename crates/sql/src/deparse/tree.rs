@@ -513,10 +513,10 @@ impl<'a> Printer<'a> {
     }
 
     pub(super) fn type_name(&mut self, ty: &TypeName) {
-        let known =
-            ty.name.last().filter(|_| ty.name.len() <= 2).and_then(|name| datum::Type::from_name(name));
-        match known {
-            // SQL's name of it; `char` of the grammar is bpchar, pg_catalog's own type is "char".
+        // The parser has turned `char` of the grammar into bpchar. This name is pg_catalog's own type "char".
+        let find =
+            |name: &str| if name == "char" { Some(datum::Type::Char) } else { datum::Type::from_name(name) };
+        match ty.name.last().filter(|_| ty.name.len() <= 2).and_then(|name| find(name)) {
             Some(known) if ty.interval_fields < 0 => {
                 let mut name = known.to_string();
                 let numbers: Vec<std::string::String> = ty

@@ -101,6 +101,9 @@ impl Binder<'_> {
             inherited.columns.iter().map(|column| column.name.clone()).collect();
         for (place, own) in std::mem::take(&mut out.columns).into_iter().enumerate() {
             only_inherited.retain(|name| is_partition || *name != own.name);
+            if has_default_null(create, &own.name) {
+                inherited.drop_default(&own.name);
+            }
             inherited.merge(own, place, is_partition)?;
         }
         if inherited.columns.len() > COLUMNS_MAX {
@@ -275,6 +278,25 @@ impl Inherited {
         self.conflicts.retain(|conflict| *conflict != name);
         Ok(())
     }
+
+    fn drop_default(&mut self, name: &str) {
+        if let Some(column) = self.columns.iter_mut().find(|column| column.name == name) {
+            column.default = None;
+        }
+        self.conflicts.retain(|conflict| conflict != name);
+    }
+}
+
+/// DEFAULT NULL is not stored, but it overrides the default of a parent.
+fn has_default_null(create: &ast::CreateTable, name: &str) -> bool {
+    let is_null = |constraint: &ast::ColumnConstraint| match &constraint.kind {
+        ast::ColumnConstraintKind::Default(value) => matches!(value.kind, ast::ExprKind::Null),
+        _ => false,
+    };
+    create.elements.iter().any(|element| match element {
+        ast::TableElement::Column(def) => def.name.text == name && def.constraints.iter().any(is_null),
+        _ => false,
+    })
 }
 
 fn notice(message: String) -> Error {
