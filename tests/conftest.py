@@ -190,6 +190,42 @@ def secure_node(tmp_path_factory):
     assert node.panics() == []
 
 
+@pytest.fixture(scope="session")
+def trio(tmp_path_factory):
+    """Three secure nodes shared by the tests of one worker. The first leads all ranges."""
+    directory = tmp_path_factory.mktemp("trio")
+    certs, addrs = make_certs(directory / "certs"), [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)]
+    nodes = [Founder(directory / f"node{i}", "--rpc-addr", addr, "--join", ",".join(addrs), "--bootstrap-expect", "3",
+                     "--locality", f"zone=z{i}", certs=certs) for i, addr in enumerate(addrs)]
+
+    def leader():
+        return psql(nodes[0].url(), "-c", "SHOW RANGES").split("|")[4]
+
+    try:
+        for node in nodes:
+            node.await_ready()
+        eventually(lambda: "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
+        listed = holdfast("node", "ls", "--rpc-addr", addrs[0], *certs.flags)[1].splitlines()
+        first = next(addrs.index(words[-1]) for words in map(str.split, listed) if words[0] == leader())
+        for zone in ("default", "system"):
+            psql(nodes[0].url(), "-c", f"ALTER RANGE {zone} CONFIGURE ZONE USING lease_preferences = '[[+zone=z{first}]]'")
+        yield nodes[first:] + nodes[:first]
+    finally:
+        for node in nodes:
+            node.kill()
+    assert [line for node in nodes for line in node.panics()] == []
+
+
+@pytest.fixture
+def urls(trio):
+    """A new database of `trio`; its URL at each node. The roles that the test has created are dropped with it."""
+    root = trio[0].url()
+    psql(root, "-c", "CREATE DATABASE own")
+    yield [node.url("own") for node in trio]
+    drops = "SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE rolname <> 'root' AND rolname !~ '^pg_'"
+    psql(root, stdin=f"DROP DATABASE own; {drops} \\gexec")
+
+
 def make_certs(directory):
     return Certs(os.environ["HOLDFAST_BIN"], directory)
 

@@ -70,3 +70,20 @@ def test_several_jobs_dump_and_restore(shop, empty, tmp_path):
     run("pg_dump", "--format=directory", "--jobs=3", f"--file={archive}", shop)
     run("pg_restore", "--exit-on-error", "--jobs=3", f"--dbname={empty}", str(archive))
     assert dump(empty) == dump(shop)
+
+
+@pytest.mark.parametrize("jobs", [False, True], ids=["plain", "jobs"])
+def test_each_kind_of_object_is_restored_with_its_behaviour(database, empty, tmp_path, jobs):
+    psql(database, "-f", str(SHOP.with_name("clinic.sql")))
+    if jobs:
+        run("pg_dump", "--format=directory", "--jobs=3", f"--file={tmp_path / 'clinic'}", database)
+        # In one run, pg_restore may create the trigger of a partitioned table while it loads a partition.
+        for sections in (["--section=pre-data", "--section=data"], ["--section=post-data"]):
+            run("pg_restore", "--exit-on-error", "--jobs=3", *sections, f"--dbname={empty}", str(tmp_path / "clinic"))
+    else:
+        psql(empty, stdin=run("pg_dump", database))
+    assert dump(empty) == dump(database)
+    use = SHOP.with_name("clinic_use.sql")
+    for url in (database, empty):
+        done = subprocess.run(["psql", "-XqAt", url], input=use.read_text(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120)
+        assert done.stdout == use.with_suffix(".out").read_text()

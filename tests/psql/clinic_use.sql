@@ -1,0 +1,32 @@
+-- Uses the objects of clinic.sql. PostgreSQL's answers are in clinic_use.out, from `psql -XqAt < FILE 2>&1`.
+\set VERBOSITY sqlstate
+SELECT id, (home).zip, doses, grid[0][2], extra -> 'a', secret FROM patient WHERE email = 'ANN@example.org';
+SELECT id FROM patient WHERE chart @> '{"pulse": [60]}';
+SELECT id FROM patient WHERE name ILIKE '%runn%';
+SELECT id FROM patient WHERE ward > 0 AND words @@ to_tsquery('run');
+SELECT tableoid::regclass, * FROM device ORDER BY address;
+SELECT tableoid::regclass, * FROM visit ORDER BY patient, day;
+SELECT * FROM visits(1);
+TABLE busiest;
+TABLE later;
+CALL admit('Cy');
+CALL admit(' BOB ');
+INSERT INTO patient (ward) VALUES (1);
+UPDATE patient SET rank = 1;
+UPDATE patient SET rank = 3 - rank;
+UPDATE patient SET home.zip = 'UP';
+UPDATE patient SET doses[1] = 0;
+UPDATE first_ward SET ward = 2 WHERE id = 2;
+UPDATE first_ward SET name = 'Rob' WHERE id = 2;
+INSERT INTO scanner (tesla) VALUES (10);
+INSERT INTO stay VALUES (1, '[2025-01-04,2025-01-06)');
+INSERT INTO stay VALUES (2, '[2025-01-04,2025-01-06)');
+INSERT INTO visit VALUES (1, '2024-06-01'), (3, '2024-06-01'), (3, '2026-01-01');
+INSERT INTO visit_new VALUES (1, '2020-01-01');
+INSERT INTO inbox VALUES ('');
+DELETE FROM patient WHERE id = 1;
+DELETE FROM patient WHERE id = 2;
+REFRESH MATERIALIZED VIEW CONCURRENTLY busy;
+SELECT * FROM busy ORDER BY day;
+SELECT what FROM history ORDER BY what;
+TABLE inbox;
