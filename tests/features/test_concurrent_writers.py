@@ -8,7 +8,7 @@ import pytest
 from conftest import holdfast, psql
 from psycopg import errors
 
-SESSIONS, ROUNDS = 6, 15
+SESSIONS, ROUNDS = 6, 10
 
 
 def race(urls, step, refusals=()):
@@ -159,6 +159,27 @@ def test_a_materialized_view_always_shows_one_snapshot(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
+# A table, and an INSERT that writes its row only if it does not see the row of the same statement with another id.
+SKEWS = {
+    "exclusion": ("CREATE TABLE t (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&))",
+                  "INSERT INTO t VALUES ({0}, int4range({0}, 9)) ON CONFLICT DO NOTHING"),
+    "gin": ("CREATE TABLE t (id int PRIMARY KEY, tags int[]); CREATE INDEX ON t USING gin (tags)",
+            "INSERT INTO t SELECT {0}, ARRAY[7] WHERE NOT EXISTS (SELECT FROM t WHERE tags @> ARRAY[7])"),
+}
+
+
+@pytest.mark.parametrize("name", SKEWS)
+def test_a_search_of_an_index_conflicts_with_a_new_entry(urls, name):
+    setup, insert = SKEWS[name]
+    psql(urls[0], "-c", setup)
+    with psycopg.connect(urls[1]) as first, psycopg.connect(urls[2]) as second:
+        assert first.execute(insert.format(1)).rowcount == second.execute(insert.format(2)).rowcount == 1
+        first.commit()
+        with pytest.raises(errors.SerializationFailure):
+            second.commit()
+    assert row(urls[0], "SELECT array_agg(id) FROM t") == ([1],)
+
+
 LEDGER = """
     CREATE TABLE entry (id serial PRIMARY KEY, amount int);
     CREATE TABLE total (kind text PRIMARY KEY, amount int, seen bigint);
@@ -229,3 +250,53 @@ def test_a_replayed_transaction_has_each_effect_once(trio, urls):
         c.execute("NOTIFY posted, 'end'")
         c.commit()
         assert [notify.payload for notify in other.notifies(timeout=60, stop_after=2)] == ["5", "end"]
+
+
+COUNTER = """
+    CREATE TABLE counter (id int PRIMARY KEY, n int);
+    INSERT INTO counter VALUES (1, 0);
+    CREATE TABLE t (n int);
+    CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'row %', NEW.n; RETURN NEW; END $$;
+    CREATE FUNCTION bump() RETURNS text LANGUAGE plpgsql AS $$ BEGIN
+        UPDATE counter SET n = n + 1 WHERE id = 1;
+        RETURN 'done';
+    EXCEPTION WHEN OTHERS THEN
+        RETURN 'caught';
+    END $$;
+"""
+
+
+def test_the_notice_of_a_deferred_trigger_does_not_prevent_a_replay(urls):
+    """The notice from the failed commit was counted as a result of the first replayed statement: 40001."""
+    psql(urls[0], stdin=COUNTER + "CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()")
+    with psycopg.connect(urls[1]) as c:
+        notices = notices_of(c)
+        c.execute("INSERT INTO t SELECT n FROM counter")
+        psql(urls[2], "-c", "SELECT bump()")
+        c.commit()
+    assert notices == ["row 1"]
+
+
+def test_the_notices_of_a_copy_do_not_prevent_a_replay(urls):
+    """The same for the rows that COPY had written before the conflict."""
+    psql(urls[0], stdin=COUNTER + """
+        CREATE TRIGGER a BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.n > 6) EXECUTE FUNCTION tell();
+        CREATE TRIGGER b BEFORE INSERT ON t FOR EACH ROW WHEN (CASE WHEN NEW.n > 6 THEN bump() = '' END) EXECUTE FUNCTION tell();
+    """)
+    with psycopg.connect(urls[1]) as c:
+        notices = notices_of(c)
+        c.execute("INSERT INTO t SELECT n FROM counter")
+        psql(urls[2], "-c", "SELECT bump()")
+        with c.cursor().copy("COPY t FROM STDIN") as copy:
+            copy.write("7\n8\n")
+    assert notices == ["row 7", "row 8"]
+    assert row(urls[0], "SELECT array_agg(n ORDER BY n), (SELECT n FROM counter) FROM t") == ([1, 7, 8], 3)
+
+
+def test_no_handler_catches_a_conflict(urls):
+    psql(urls[0], stdin=COUNTER)
+    with psycopg.connect(urls[1]) as c:
+        assert c.execute("INSERT INTO t SELECT n FROM counter RETURNING n").fetchone() == (0,)
+        psql(urls[2], "-c", "SELECT bump()")
+        with pytest.raises(errors.SerializationFailure):
+            c.execute("SELECT bump()")

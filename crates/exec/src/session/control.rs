@@ -208,6 +208,7 @@ impl Session {
         let timeout = self.shared.change_settings(|settings| settings.fast().statement_timeout);
         let deadline = timeout.map(|limit| Instant::now() + limit);
         loop {
+            let earlier_notices = self.shared.notices.lock().len();
             let failure = match self.commit_inner().await {
                 Ok(()) => {
                     self.leave_block(true);
@@ -216,6 +217,8 @@ impl Session {
                 Err(failure) => failure,
             };
             let again = if is_retryable(&failure.0) {
+                // Deferred triggers fire again. Their notices must not count as results of a replayed statement.
+                self.shared.notices.lock().truncate(earlier_notices);
                 // A cancel request is reported only now, because this commit is known to have failed.
                 guard(&cancel, deadline, Box::pin(self.replay(failure, None))).await
             } else {

@@ -28,6 +28,8 @@ impl Session {
                 Err(error) if is_retryable(error) => self.with_conflict(error.clone()),
                 _ => break,
             };
+            // The triggers of these rows fire again.
+            self.shared.notices.lock().clear();
             let cancel = self.shared.cancel.clone();
             // The last step of the log is the COPY statement, so after the replay it expects its data again.
             if let Err(error) = guard(&cancel, None, Box::pin(self.replay(failure, None))).await {
