@@ -47,9 +47,7 @@ impl Snapshot for RocksSnapshot {
     }
 
     fn cursor(&self, space: Space, options: CursorOptions) -> Result<Box<dyn Cursor>> {
-        if !options.point {
-            crate::engine::stop_counting();
-        }
+        crate::engine::stop_counting();
         let mut read = ReadOptions::default();
         if options.point {
             read.set_prefix_same_as_start(true);
