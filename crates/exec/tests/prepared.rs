@@ -369,11 +369,12 @@ async fn point_reads_answer_as_the_operators_do() {
     let point_reads = || world.node.metrics.counter("sql_point_reads_total", &[], "").get();
     let queries = [
         (true, "SELECT * FROM t WHERE a = $1 AND b = 'x'"),
-        (true, "SELECT later, a FROM t WHERE a = $1::smallint AND b = 'x' LIMIT 21"),
+        (true, "SELECT a, later FROM t WHERE a = $1::smallint AND b = 'x' LIMIT 21"),
         (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND v > 5"),
         (true, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND 100 / v > 0"),
         (true, "SELECT a FROM t WHERE a = nullif($1::bigint, 1) AND b = 'x'"),
         (true, "SELECT v FROM h WHERE k = $1"),
+        (false, "SELECT later, a FROM t WHERE a = $1 AND b = 'x'"),
         (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' LIMIT 0"),
         (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' OFFSET 1"),
         (false, "SELECT a FROM t WHERE a = $1 AND b = 'x' AND later <> current_user"),
