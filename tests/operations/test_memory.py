@@ -18,7 +18,6 @@ TOO_LARGE = [
     f"SELECT cardinality(ARRAY[{MANY_VALUES}])",
     f"SELECT length(concat({MANY_VALUES}))",
     f"SELECT 1 IN ({'1,' * 1_500_000}1)",
-    "SELECT count(DISTINCT repeat('x', 10000) || i) FROM generate_series(1, 90000) i",
 ]
 
 # These functions check the number of elements before they make an array.
@@ -42,6 +41,14 @@ def test_statements_that_need_more_than_the_container_has_are_refused(start):
                 connection.execute(statement)
             assert peak_bytes(node) < LIMIT, statement[:100]
         assert connection.execute("SELECT length(repeat('x', 1000000))").fetchone() == (1000000,)
+
+
+def test_distinct_values_that_do_not_fit_into_the_container_go_to_disk(start):
+    node = start(flags=["--process-bytes", str(LIMIT)])
+    with psycopg.connect(node.url(), autocommit=True) as connection:
+        statement = "SELECT count(DISTINCT repeat('x', 10000) || i) FROM generate_series(1, 30000) i"
+        assert connection.execute(statement).fetchone() == (30000,)
+    assert peak_bytes(node) < LIMIT
 
 
 def test_rows_that_share_a_large_value_are_sent_in_parts(start):
