@@ -7,16 +7,24 @@ use std::mem::ManuallyDrop;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMode};
 use storage::{Cursor, CursorOptions, Result, Snapshot, Space};
 
 use crate::engine::Shared;
+
+/// A snapshot keeps this many point cursors for its next readers.
+const IDLE_MAX: usize = 16;
+
+type RawIterator = DBRawIteratorWithThreadMode<'static, DB>;
 
 /// The state of an instance at one moment. All clones are the same snapshot.
 #[derive(Clone)]
 pub(crate) struct RocksSnapshot(Arc<Inner>);
 
 struct Inner {
+    /// The iterators of point cursors that were dropped. They borrow `snapshot`, and are dropped before it.
+    idle: Mutex<Vec<RawIterator>>,
     /// Borrows `shared.db`. It is dropped explicitly, before `shared`.
     snapshot: ManuallyDrop<SnapshotWithThreadMode<'static, DB>>,
     shared: Arc<Shared>,
@@ -27,12 +35,22 @@ impl RocksSnapshot {
         // SAFETY: the DB is allocated in an `Arc`, so it does not move, and `Inner` holds that `Arc` until after the
         // snapshot is dropped. The borrow never leaves this module.
         let db: &'static DB = unsafe { &*std::ptr::from_ref(&shared.db) };
-        RocksSnapshot(Arc::new(Inner { snapshot: ManuallyDrop::new(db.snapshot()), shared }))
+        RocksSnapshot(Arc::new(Inner {
+            idle: Mutex::default(),
+            snapshot: ManuallyDrop::new(db.snapshot()),
+            shared,
+        }))
+    }
+
+    fn cursor_on(&self, iterator: RawIterator, is_reusable: bool) -> Box<dyn Cursor> {
+        let iterator = ManuallyDrop::new(iterator);
+        Box::new(RocksCursor { entry: None, iterator, is_reusable, snapshot: self.clone() })
     }
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
+        self.idle.get_mut().clear();
         // SAFETY: it is dropped once, here, while `shared` is alive.
         unsafe { ManuallyDrop::drop(&mut self.snapshot) };
     }
@@ -48,6 +66,10 @@ impl Snapshot for RocksSnapshot {
 
     fn cursor(&self, space: Space, options: CursorOptions) -> Result<Box<dyn Cursor>> {
         crate::engine::stop_counting();
+        let is_reusable = space == Space::Mvcc && options == CursorOptions::point();
+        if is_reusable && let Some(iterator) = self.0.idle.lock().pop() {
+            return Ok(self.cursor_on(iterator, true));
+        }
         let mut read = ReadOptions::default();
         if options.point {
             read.set_prefix_same_as_start(true);
@@ -66,17 +88,10 @@ impl Snapshot for RocksSnapshot {
         let inner = &*self.0;
         let iterator = inner.snapshot.raw_iterator_cf_opt(inner.shared.column_family(space)?, read);
         // SAFETY: the iterator borrows the snapshot and the DB. `RocksCursor` holds both by an `Arc` until after the
-        // iterator is dropped.
-        let iterator = unsafe {
-            std::mem::transmute::<DBRawIteratorWithThreadMode<'_, DB>, DBRawIteratorWithThreadMode<'static, DB>>(
-                iterator,
-            )
-        };
-        Ok(Box::new(RocksCursor {
-            entry: None,
-            iterator: ManuallyDrop::new(iterator),
-            snapshot: self.clone(),
-        }))
+        // iterator is dropped, or moved to `Inner::idle`.
+        let iterator =
+            unsafe { std::mem::transmute::<DBRawIteratorWithThreadMode<'_, DB>, RawIterator>(iterator) };
+        Ok(self.cursor_on(iterator, is_reusable))
     }
 }
 
@@ -85,15 +100,23 @@ struct RocksCursor {
     /// replaces it.
     entry: Option<(&'static [u8], &'static [u8])>,
     /// Borrows `snapshot`. It is dropped explicitly, before `snapshot`.
-    iterator: ManuallyDrop<DBRawIteratorWithThreadMode<'static, DB>>,
+    iterator: ManuallyDrop<RawIterator>,
+    /// It is a point cursor without bounds, and has had no error.
+    is_reusable: bool,
     snapshot: RocksSnapshot,
 }
 
 impl Drop for RocksCursor {
     fn drop(&mut self) {
         self.entry = None;
-        // SAFETY: it is dropped once, here, while `snapshot` is alive.
-        unsafe { ManuallyDrop::drop(&mut self.iterator) };
+        // SAFETY: it is taken once, here, while `snapshot` is alive.
+        let iterator = unsafe { ManuallyDrop::take(&mut self.iterator) };
+        if self.is_reusable {
+            let mut idle = self.snapshot.0.idle.lock();
+            if idle.len() < IDLE_MAX {
+                idle.push(iterator);
+            }
+        }
     }
 }
 
@@ -108,7 +131,10 @@ impl RocksCursor {
             None => {
                 self.entry = None;
                 // This is the end of the data, or an error.
-                self.iterator.status().map_err(|e| self.snapshot.0.shared.error(&e))?;
+                if let Err(error) = self.iterator.status() {
+                    self.is_reusable = false;
+                    return Err(self.snapshot.0.shared.error(&error));
+                }
                 None
             }
         };

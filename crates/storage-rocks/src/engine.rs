@@ -9,9 +9,9 @@ use bytes::Bytes;
 use rocksdb::{ColumnFamily, DB, FlushOptions, Range, ReadOptions, ReadTier, WriteOptions};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};
 
-use crate::cursor::RocksSnapshot;
 use crate::disk_space::{DiskSpace, Level};
 use crate::error::engine_error;
+use crate::newest::Newest;
 
 /// How an instance makes writes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +28,8 @@ pub enum Durability {
 #[derive(Clone)]
 pub struct RocksEngine {
     shared: Arc<Shared>,
+    /// Not in `shared`, which a snapshot keeps alive.
+    newest: Arc<Newest>,
 }
 
 pub(crate) struct Shared {
@@ -105,6 +107,7 @@ impl RocksEngine {
                 syncs: AtomicU64::new(0),
                 _lock: lock,
             }),
+            newest: Arc::default(),
         }
     }
 
@@ -116,6 +119,7 @@ impl RocksEngine {
     /// Compacts a whole space. For tests and measurements.
     pub fn compact(&self, space: Space) -> Result<()> {
         let cf = self.shared.column_family(space)?;
+        self.newest.release();
         // Also the files of the last level. Otherwise RocksDB may still rewrite them by itself later.
         let mut options = rocksdb::CompactOptions::default();
         options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
@@ -148,6 +152,7 @@ impl RocksEngine {
             Durability::Log => options.set_sync(true),
         }
         shared.db.write_opt(out, &options).map_err(|e| shared.failed(&e))?;
+        self.newest.release();
         shared.writes.fetch_add(1, Ordering::Relaxed);
         if shared.durability == Durability::Log {
             shared.syncs.fetch_add(1, Ordering::Relaxed);
@@ -167,7 +172,7 @@ impl RocksEngine {
 impl Engine for RocksEngine {
     fn snapshot(&self) -> Result<Arc<dyn Snapshot>> {
         self.shared.check()?;
-        Ok(Arc::new(RocksSnapshot::new(self.shared.clone())))
+        Ok(self.newest.snapshot(&self.shared))
     }
 
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
@@ -253,6 +258,8 @@ impl Engine for RocksEngine {
     }
 
     fn health(&self) -> Health {
+        // A node calls this regularly. So files that a compaction has replaced are deleted also without a write.
+        self.newest.release();
         match self.shared.poisoned.get() {
             Some(why) => Health::Poisoned(why.clone()),
             None => match self.shared.disk_space.update() {

@@ -20,6 +20,7 @@ mod disk_space;
 mod engine;
 mod error;
 mod log_tail;
+mod newest;
 mod open;
 mod options;
 pub mod replacement;

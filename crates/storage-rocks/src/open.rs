@@ -116,7 +116,8 @@ pub(crate) fn open_with(
         let settings = options
             .instance(durability, created || new_data == Some(name))
             .map_err(|e| open_error(path, &e))?;
-        let mut families: Vec<_> = spaces.iter().map(|space| options.column_family(*space, &cache)).collect();
+        let families = spaces.iter().map(|space| options.column_family(*space, &cache));
+        let mut families = families.collect::<Result<Vec<_>, _>>().map_err(|e| open_error(path, &e))?;
         // RocksDB requires this column family. It stays empty.
         families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
         let db = DB::open_cf_descriptors(&settings, &at, families).map_err(|e| open_error(path, &e))?;

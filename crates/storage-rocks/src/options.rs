@@ -102,7 +102,11 @@ impl Options {
     }
 
     /// The column family of a space.
-    pub(crate) fn column_family(&self, space: Space, cache: &Cache) -> ColumnFamilyDescriptor {
+    pub(crate) fn column_family(
+        &self,
+        space: Space,
+        cache: &Cache,
+    ) -> Result<ColumnFamilyDescriptor, rocksdb::Error> {
         let mut table = BlockBasedOptions::default();
         table.set_block_cache(cache);
         table.set_format_version(6);
@@ -113,6 +117,12 @@ impl Options {
         table.set_optimize_filters_for_memory(true);
 
         let mut options = rocksdb::Options::default();
+        if space != Space::Mvcc {
+            // Each log entry is written next to the last one of its range, and so is its applied state. The memtable
+            // remembers that place for each range and kind of key, and needs no search. This option has no setter.
+            options =
+                options.get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:10")?;
+        }
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_level_compaction_dynamic_level_bytes(true);
         options.set_max_write_buffer_number(3);
@@ -141,7 +151,7 @@ impl Options {
             Space::Log => options.set_write_buffer_size(self.log_memtable_bytes),
         }
         options.set_block_based_table_factory(&table);
-        ColumnFamilyDescriptor::new(space.name(), options)
+        Ok(ColumnFamilyDescriptor::new(space.name(), options))
     }
 }
 

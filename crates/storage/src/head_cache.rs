@@ -273,6 +273,11 @@ impl Engine for HeadCache {
     }
 }
 
+/// Whether this is the key of an intent: no entry of its user key lies before it.
+fn is_start_of_key(key: &[u8]) -> bool {
+    key.len() > SUFFIX_LEN && key.ends_with(&INTENT_SUFFIX)
+}
+
 struct HeadSnapshot {
     inner: Arc<dyn Snapshot>,
     table: Arc<Table>,
@@ -281,6 +286,14 @@ struct HeadSnapshot {
 
 impl Snapshot for HeadSnapshot {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>> {
+        // An intent is the first entry of its key.
+        if space == Space::Mvcc
+            && is_start_of_key(key)
+            && let Some(head) = self.table.find(user_key_prefix(key), self.seen)
+        {
+            let intent = head.entry().filter(|(first, _)| *first == key);
+            return Ok(intent.map(|(_, value)| Bytes::copy_from_slice(value)));
+        }
         self.inner.get(space, key)
     }
 
@@ -343,7 +356,7 @@ impl Cursor for HeadCursor {
         self.on = On::Nothing;
         let prefix = user_key_prefix(key);
         // Only a seek to the start of a key finds its head.
-        let from_start = key.len() > SUFFIX_LEN && key.ends_with(&INTENT_SUFFIX);
+        let from_start = is_start_of_key(key);
         if from_start && let Some(head) = self.table.find(prefix, self.seen) {
             if head.entry().is_some() {
                 self.on = On::Head(head);

@@ -135,6 +135,12 @@ fn look(snapshot: &Arc<dyn Snapshot>, rng: &Rng) {
     let (key, max) = (user_key(rng), 1 + rng.below(3) as usize);
     let cached = entries(snapshot, CursorOptions::point(), &key, max);
     assert_eq!(cached, entries(snapshot, CursorOptions::default(), &key, max), "{key:?}");
+    let intent = cached.into_iter().next().filter(|(first, _)| *first == intent_key(&key));
+    assert_eq!(
+        snapshot.get(Space::Mvcc, &intent_key(&key)).unwrap(),
+        intent.map(|(_, value)| value),
+        "{key:?}"
+    );
 }
 
 #[test]

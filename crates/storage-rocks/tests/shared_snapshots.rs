@@ -1,0 +1,65 @@
+//! Readers between two writes share a snapshot and its point cursors.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use base::Timestamp;
+use storage::keys::{intent_key, version_key};
+use storage::{CursorOptions, Engine, Snapshot, Space, WriteBatch};
+use storage_rocks::{Options, open};
+use tempfile::TempDir;
+
+fn write(engine: &dyn Engine, key: &[u8], number: u64) {
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Mvcc, &version_key(key, Timestamp::new(number, 0)), &number.to_be_bytes());
+    engine.write(&batch).unwrap();
+}
+
+fn newest(snapshot: &Arc<dyn Snapshot>, key: &[u8]) -> u64 {
+    let mut cursor = snapshot.cursor(Space::Mvcc, CursorOptions::point()).unwrap();
+    assert!(!cursor.valid());
+    assert!(cursor.seek(&intent_key(key)).unwrap());
+    u64::from_be_bytes(cursor.value().try_into().unwrap())
+}
+
+#[test]
+fn a_snapshot_is_shared_until_a_write_or_a_health_check() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    write(&engine, b"a", 1);
+    write(&engine, b"b", 2);
+    let first = engine.snapshot().unwrap();
+    assert!(Arc::ptr_eq(&first, &engine.snapshot().unwrap()));
+    assert_eq!([newest(&first, b"b"), newest(&first, b"a")], [2, 1]);
+    write(&engine, b"a", 3);
+    assert_eq!([newest(&first, b"a"), newest(&engine.snapshot().unwrap(), b"a")], [1, 3]);
+    let second = Arc::downgrade(&engine.snapshot().unwrap());
+    assert!(second.upgrade().is_some());
+    engine.health();
+    assert!(second.upgrade().is_none(), "an idle node keeps no old files");
+    newest(&engine.snapshot().unwrap(), b"a");
+    drop((first, engine));
+    open(dir.path(), &Options::default()).expect("the instance is closed");
+}
+
+#[test]
+fn a_snapshot_has_each_write_that_has_returned() {
+    const WRITES: u64 = 30_000;
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    write(&engine, b"k", 1);
+    let written = AtomicU64::new(1);
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                while let before @ ..WRITES = written.load(Ordering::SeqCst) {
+                    assert!(newest(&engine.snapshot().unwrap(), b"k") >= before);
+                }
+            });
+        }
+        for number in 2..=WRITES {
+            write(&engine, b"k", number);
+            written.store(number, Ordering::SeqCst);
+        }
+    });
+}
