@@ -15,7 +15,7 @@ use base::{RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
-use proto::{KvError, Merge, RangeDescriptor, Request, Response};
+use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response};
 use storage::mvcc::Decided;
 use storage::{Engine, Reader, Snapshot, Space};
 
@@ -172,27 +172,28 @@ impl Leaseholder {
     /// # Errors
     /// Any [`KvError`]. After `RangeChanged`, `NotLeader` and `Unavailable` the request has had no effect, and will
     /// have none.
-    pub async fn execute(&self, request: Request) -> Result<Response, KvError> {
+    pub fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         let core = &self.0;
+        // A box for each kind: one future for all would be as large as the largest, ten times that of a Get.
         match request {
-            Request::Get(request) => commands::get::execute(core, request).await,
-            Request::Scan(request) => commands::scan::execute(core, request).await,
-            Request::Validate(request) => commands::validate::execute(core, request).await,
-            Request::Lock(request) => commands::lock::lock(core, request).await,
-            Request::Unlock(request) => commands::lock::unlock(core, request),
-            Request::Commit(request) => core.write(&request).await,
-            Request::Update(request) => core.write(&request).await,
-            Request::Prepare(request) => core.write(&request).await,
-            Request::Record(request) => commands::record::execute(core, request).await,
-            Request::QueryRecord(request) => commands::query_record::execute(core, request).await,
-            Request::Recover(request) => commands::recover::execute(core, request).await,
-            Request::Resolve(request) => commands::resolve::execute(core, vec![request], false).await,
-            Request::ResolveAll(requests) => commands::resolve::execute(core, requests, true).await,
-            Request::ClearSpan(request) => core.write(&request).await,
-            Request::Gc(request) => commands::gc::execute(core, request).await,
-            Request::Split(request) => commands::split::execute(core, request).await,
-            Request::ReadLease(request) => commands::read_lease::execute(core, request).await,
-            Request::Merge(request) => commands::merge::execute(core, request).await,
+            Request::Get(request) => Box::pin(commands::get::execute(core, request)),
+            Request::Scan(request) => Box::pin(commands::scan::execute(core, request)),
+            Request::Validate(request) => Box::pin(commands::validate::execute(core, request)),
+            Request::Lock(request) => Box::pin(commands::lock::lock(core, request)),
+            Request::Unlock(request) => Box::pin(async move { commands::lock::unlock(core, request) }),
+            Request::Commit(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Update(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Prepare(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Record(request) => Box::pin(commands::record::execute(core, request)),
+            Request::QueryRecord(request) => Box::pin(commands::query_record::execute(core, request)),
+            Request::Recover(request) => Box::pin(commands::recover::execute(core, request)),
+            Request::Resolve(request) => Box::pin(commands::resolve::execute(core, vec![request], false)),
+            Request::ResolveAll(requests) => Box::pin(commands::resolve::execute(core, requests, true)),
+            Request::ClearSpan(request) => Box::pin(async move { core.write(&request).await }),
+            Request::Gc(request) => Box::pin(commands::gc::execute(core, request)),
+            Request::Split(request) => Box::pin(commands::split::execute(core, request)),
+            Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),
+            Request::Merge(request) => Box::pin(commands::merge::execute(core, request)),
         }
     }
 

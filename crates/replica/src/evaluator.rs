@@ -146,7 +146,7 @@ impl Evaluators for Ranges {
 
 impl Evaluator for Leaseholder {
     fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
-        Box::pin(Leaseholder::execute(self, request))
+        Leaseholder::execute(self, request)
     }
 
     fn close(&self) {
