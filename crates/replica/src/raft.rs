@@ -32,6 +32,7 @@ pub(crate) mod snapshot_progress;
 mod snapshot_rate;
 mod state_machine;
 mod types;
+mod watch;
 
 pub(crate) use entry_trace::EntryTrace;
 pub(crate) use group::{Group, GroupConfig, GroupError, Leadership, Outcome};

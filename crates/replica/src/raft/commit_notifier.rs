@@ -1,7 +1,7 @@
 //! [`CommitNotifier`]: tells followers the commit index without a message for each commit.
 //!
 //! openraft's leader sends the commit index as soon as an entry is committed. No client waits for that message: it
-//! only lets the follower apply the entry a little earlier. The next entries carry the same index. So the message is
+//! only lets the follower apply the entry a little earlier. Later entries carry the same index. So the message is
 //! deferred, and mostly never sent.
 //!
 //! ```text
@@ -9,6 +9,8 @@
 //!   entries 8, 7 is committed ──► follower ◄──── is contained here ┘
 //!                                                or is sent alone, after [`DEFER_FOR`]
 //! ```
+//!
+//! Entries carry a new commit index only once in [`DEFER_FOR`], so the follower applies many entries in one batch.
 //!
 //! openraft sees a deferred message as successful. That claims only what the follower has acknowledged before: that it
 //! has every entry up to the one that the message names. It renews no lease.
@@ -19,10 +21,11 @@ use std::time::Duration;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::types::{RaftLogId, RaftVote, Types};
 
-/// How long a follower may not know that an entry is committed. Reads at closed timestamps are seconds behind anyway.
+/// A follower learns of a commit within twice this time. Reads at closed timestamps are seconds behind anyway.
 const DEFER_FOR: Duration = Duration::from_millis(20);
 
 /// The deferred message for one follower. Clones share it.
@@ -34,6 +37,8 @@ struct State {
     /// The last entry that the follower has accepted, and from which leader.
     taken: Option<(RaftVote, RaftLogId)>,
     waiting: Option<AppendEntriesRequest<Types>>,
+    /// The last commit index that was sent with entries, and since when.
+    told: Option<(Option<RaftLogId>, Instant)>,
     /// A task will send the deferred message.
     timed: bool,
 }
@@ -50,16 +55,23 @@ pub(super) enum Then {
 }
 
 impl CommitNotifier {
-    /// Decides whether a request is sent now.
-    pub(super) fn judge(&self, request: &AppendEntriesRequest<Types>) -> Then {
+    /// Decides whether a request is sent now, and with which commit index.
+    pub(super) fn judge(&self, request: &mut AppendEntriesRequest<Types>) -> Then {
         let mut state = self.0.lock();
         let known = state
             .taken
             .as_ref()
             .is_some_and(|(vote, last)| *vote == request.vote && request.prev_log_id.as_ref() == Some(last));
         if !known || !request.entries.is_empty() {
-            // It contains the commit index too.
+            // It contains the commit index too, or openraft sends another request when its entries are committed.
             state.waiting = None;
+            let is_open = request.entries.last().map(|entry| entry.log_id()) > request.leader_commit;
+            match state.told {
+                Some((told, since)) if known && is_open && since.elapsed() < DEFER_FOR => {
+                    request.leader_commit = told;
+                }
+                _ => state.told = Some((request.leader_commit, Instant::now())),
+            }
             return Then::Send;
         }
         state.waiting = Some(request.clone());
@@ -113,32 +125,47 @@ mod tests {
     async fn the_commit_index_is_sent_with_the_next_entries_or_a_moment_later() {
         let commit_notifier = CommitNotifier::default();
         assert_eq!(
-            commit_notifier.judge(&request(1, 4, 0, 4)),
+            commit_notifier.judge(&mut request(1, 4, 0, 4)),
             Then::Send,
             "the follower's log is not known yet"
         );
-        let entries = request(1, 4, 1, 4);
-        assert_eq!(commit_notifier.judge(&entries), Then::Send);
+        let mut entries = request(1, 4, 1, 4);
+        assert_eq!(commit_notifier.judge(&mut entries), Then::Send);
         commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(commit_notifier.judge(&request(1, 5, 0, 5)), Then::Defer);
-        let entries = request(1, 5, 2, 5);
-        assert_eq!(commit_notifier.judge(&entries), Then::Send, "it contains the commit index 5");
+        assert_eq!(commit_notifier.judge(&mut request(1, 5, 0, 5)), Then::Defer);
+        let mut entries = request(1, 5, 2, 5);
+        assert_eq!(commit_notifier.judge(&mut entries), Then::Send, "it replaces the deferred message");
         commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(commit_notifier.judge(&request(1, 7, 0, 6)), Then::Nothing, "a task exists already");
-        assert_eq!(commit_notifier.judge(&request(1, 7, 0, 7)), Then::Nothing);
+        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 6)), Then::Nothing, "a task exists already");
+        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), Then::Nothing);
         assert_eq!(commit_notifier.next().await.and_then(|notice| notice.leader_commit), Some(id(7)));
         assert!(commit_notifier.next().await.is_none());
-        assert_eq!(commit_notifier.judge(&request(1, 7, 0, 7)), Then::Defer);
+        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), Then::Defer);
         assert_eq!(
-            commit_notifier.judge(&request(2, 7, 0, 7)),
+            commit_notifier.judge(&mut request(2, 7, 0, 7)),
             Then::Send,
             "the follower must hear of a new leader"
         );
         commit_notifier.answered(None);
         assert_eq!(
-            commit_notifier.judge(&request(1, 7, 0, 7)),
+            commit_notifier.judge(&mut request(1, 7, 0, 7)),
             Then::Send,
             "the follower may be unreachable"
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn entries_carry_a_new_commit_index_only_now_and_then() {
+        let commit_notifier = CommitNotifier::default();
+        let send = |prev, committed| {
+            let mut entries = request(1, prev, 1, committed);
+            assert_eq!(commit_notifier.judge(&mut entries), Then::Send);
+            commit_notifier.answered(CommitNotifier::last_of(&entries));
+            entries.leader_commit.map(|id| id.index)
+        };
+        assert_eq!([send(4, 4), send(5, 5), send(6, 6)], [Some(4); 3]);
+        tokio::time::advance(DEFER_FOR).await;
+        assert_eq!([send(7, 7), send(8, 8)], [Some(7); 2]);
+        assert_eq!(send(9, 10), Some(10), "no other request follows entries that are committed already");
     }
 }

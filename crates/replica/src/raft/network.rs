@@ -456,10 +456,10 @@ impl RaftNetworkV2<Types> for Peer {
 
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<Types>,
+        mut rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        match self.commit_notifier.judge(&rpc) {
+        match self.commit_notifier.judge(&mut rpc) {
             Then::Send => {}
             Then::Nothing => return Ok(AppendEntriesResponse::Success),
             Then::Defer => {

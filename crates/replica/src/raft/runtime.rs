@@ -1,9 +1,10 @@
-//! The runtime that openraft runs on: tokio, with two changes.
+//! The runtime that openraft runs on: tokio, with three changes.
 //!
 //!   - Random numbers come from a seed in the task ([`scope`]), which every spawned task inherits. So simulation is
 //!     deterministic. A call into openraft that may spawn tasks or draw random numbers must run inside [`scope`].
 //!   - A very short sleep ends at once. openraft sleeps for a microsecond between two completed writes to the log, and
 //!     tokio's timer would make that a millisecond.
+//!   - Its watch channels are cheaper ([`super::watch`]).
 
 use std::future::Future;
 use std::io;
@@ -38,7 +39,7 @@ impl AsyncRuntime for Runtime {
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <Inner as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = <Inner as AsyncRuntime>::ThreadLocalRng;
     type Mpsc = <Inner as AsyncRuntime>::Mpsc;
-    type Watch = <Inner as AsyncRuntime>::Watch;
+    type Watch = super::watch::Watch;
     type Oneshot = <Inner as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <Inner as AsyncRuntime>::Mutex<T>;
 
