@@ -11,7 +11,8 @@ use crate::quiescence::Beat;
 impl Replica {
     /// Call this about once a second: the state of the range, if this replica leads and has followers.
     pub(crate) fn due(&self) -> Option<Beat> {
-        let followers = self.is_leading() && !self.group.is_sole_voter();
+        // Only a range with followers becomes quiescent, and that is quicker to check.
+        let followers = self.is_leading() && (self.is_quiescent() || !self.group.is_sole_voter());
         followers.then(|| {
             self.progress.committed(self.applied_index().unwrap_or(0));
             self.quiescence.beat()

@@ -23,8 +23,12 @@ use super::survey::{History, Survey};
 use crate::cluster::calls::Call;
 use crate::ranges::FIRST_RANGE;
 
-/// The longest interval between two plans.
+/// The interval between two plans.
 const PLAN_EVERY: Duration = Duration::from_secs(5);
+/// A plan looks at each range. If it has nothing to do, the next one comes later by this much for each range …
+const DELAY_PER_RANGE: Duration = Duration::from_millis(5);
+/// … up to this.
+const DELAY_MAX: Duration = Duration::from_secs(10);
 /// When a move is complete, the next plan follows after this pause. The new leaseholder has begun by then.
 const PLAN_AFTER_MOVE: Duration = Duration::from_millis(200);
 /// That pause is at least so many times as long as the last plan took.
@@ -57,6 +61,8 @@ struct Memory {
     replaced: BTreeMap<NodeId, ProcessId>,
     /// How long the last plan took.
     took: Duration,
+    /// The number of ranges in the last plan, if it had nothing to do.
+    settled: u32,
 }
 
 impl Balancer {
@@ -83,7 +89,8 @@ impl Balancer {
 
     /// Waits for the next plan. Meanwhile moves are carried out.
     async fn wait(&self, memory: &mut Memory) {
-        let mut next = Instant::now() + PLAN_EVERY.min(self.limits.merge_after.max(PLAN_AFTER_MOVE));
+        let interval = PLAN_EVERY + (DELAY_PER_RANGE * std::mem::take(&mut memory.settled)).min(DELAY_MAX);
+        let mut next = Instant::now() + interval.min(self.limits.merge_after.max(PLAN_AFTER_MOVE));
         loop {
             tokio::select! {
                 biased;
@@ -173,6 +180,10 @@ impl Balancer {
             }
             memory.moving.push(step.clone());
             memory.running.push(self.carry_out(range.leader, step));
+        }
+        let is_steady = view.complete && view.nodes.values().all(|node| node.live && !node.leaving);
+        if is_steady && memory.moving.is_empty() && memory.failed.is_empty() {
+            memory.settled = u32::try_from(view.ranges.len()).unwrap_or(u32::MAX);
         }
         Ok(())
     }
