@@ -1,5 +1,6 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
 
+mod allocator;
 mod cert;
 mod cgroup;
 mod cluster_version;
@@ -26,7 +27,7 @@ use crate::options::{Cli, Command};
 /// A statement makes dozens of small allocations on several threads. With the system's allocator, they took a quarter
 /// of the CPU time of a point read.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 /// The allocator requests huge pages. Each range has large buffers that are mostly unused: it needs 0.2 MB of memory,
 /// but 2.7 MB with huge pages.

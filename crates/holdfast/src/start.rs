@@ -43,6 +43,8 @@ pub fn run(options: StartOptions) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(threads)
         .thread_name("holdfast")
+        .on_thread_start(crate::allocator::keep)
+        .on_thread_stop(crate::allocator::release)
         .enable_all()
         // Operators and EXPLAIN recurse once for each level of a plan. Pages that are not used take no memory.
         .thread_stack_size(64 << 20)
