@@ -234,3 +234,29 @@ pub fn format_of(formats: &[Format], column: usize) -> Format {
         each => each.get(column).copied().unwrap_or(Format::Text),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use pgwire::messages::response::NotificationResponse;
+    use pgwire::messages::startup::{BackendKeyData, SecretKey};
+
+    use super::*;
+
+    #[test]
+    fn numbers_in_a_message_do_not_depend_on_the_encoding() {
+        // As text, these bytes are `ä`, a zero and an invalid byte.
+        let number = i32::from_be_bytes([0xc3, 0xa4, 0, 0xff]);
+        let written = |encoding| {
+            let mut out = Out { buf: BytesMut::new(), encoding };
+            let key = BackendKeyData::new(number, SecretKey::I32(number));
+            out.message(PgWireBackendMessage::BackendKeyData(key));
+            out.parameters(vec![number as u32, 1184, 2950, 23]);
+            out.copy_response(true, false, 200);
+            out.copy_response(false, true, 200);
+            let notification = NotificationResponse::new(number, "a".into(), "b".into());
+            out.message(PgWireBackendMessage::NotificationResponse(notification));
+            out.buf
+        };
+        assert_eq!(written(Some(Encoding::named("LATIN1").expect("known"))), written(None));
+    }
+}

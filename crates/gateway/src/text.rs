@@ -38,7 +38,7 @@ pub fn from_client(frame: BytesMut, encoding: &'static Encoding) -> Result<Bytes
     Ok(out)
 }
 
-/// Converts the strings of a server message with `encode`.
+/// Converts the strings of a server message with `encode`. A message without text is not changed.
 ///
 /// # Errors
 /// Those of `encode`.
@@ -47,7 +47,8 @@ pub fn to_client(message: &[u8], encode: impl Fn(&str) -> Result<Vec<u8>>) -> Re
     let (head, after) = match message.first() {
         Some(b'T') => (2, 18),
         Some(b'A') => (4, 0),
-        _ => (0, 0),
+        Some(b'E' | b'N' | b'S' | b'C') => (0, 0),
+        _ => return Ok(BytesMut::from(message)),
     };
     let mut out = BytesMut::with_capacity(message.len());
     let mut at = (HEADER + head).min(message.len());
