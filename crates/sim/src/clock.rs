@@ -26,6 +26,11 @@ pub struct SimClock {
 }
 
 impl SimClock {
+    /// The offset from true time, in nanoseconds.
+    pub fn ahead(&self) -> i64 {
+        self.ahead.load(Ordering::Relaxed)
+    }
+
     /// Sets the offset from true time, in nanoseconds.
     pub fn set_ahead(&self, ahead: i64) {
         self.ahead.store(ahead, Ordering::Relaxed);

@@ -315,6 +315,14 @@ impl Cluster {
         self.machines[node].is_member.get()
     }
 
+    /// Whether a node has stopped because of its clock, and may do so. The limit is 0.4 of `--max-offset`, and a node
+    /// measures with an error of up to 0.1.
+    fn explains_clock_stop(&self, node: Host, why: &str) -> bool {
+        let (own, near) = (self.machines[node].clock.ahead(), self.settings.max_offset * 3 / 10);
+        let is_far = |other: &Machine| Duration::from_nanos(other.clock.ahead().abs_diff(own)) > near;
+        why.starts_with("the clock of this machine differs") && self.machines.iter().any(is_far)
+    }
+
     /// Runs every node for one tick.
     ///
     /// # Errors
@@ -329,6 +337,8 @@ impl Cluster {
                 process.tick();
             }
             let end = machine.ended.borrow_mut().take();
+            let by_clock = matches!(&end, Some(End::Failed(why)) if self.explains_clock_stop(node, why));
+            let machine = &mut self.machines[node];
             match end {
                 None => {}
                 Some(End::Drained) => {
@@ -345,7 +355,9 @@ impl Cluster {
                     continue;
                 }
                 Some(End::Inconsistent(what)) => return Err(format!("a check by {name} has found: {what}")),
-                Some(End::Failed(why)) if machine.excuses > 0 || machine.excused > machine.started => {
+                Some(End::Failed(why))
+                    if by_clock || machine.excuses > 0 || machine.excused > machine.started =>
+                {
                     machine.process = None;
                     machine.start_at = Some(now + RESTART_AFTER);
                     self.note(node, format_args!("has stopped: {why}"));
