@@ -61,8 +61,8 @@ struct Memory {
     replaced: BTreeMap<NodeId, ProcessId>,
     /// How long the last plan took.
     took: Duration,
-    /// The number of ranges in the last plan, if it had nothing to do.
-    settled: u32,
+    /// The next plan comes later by this much, because the last one had nothing to do.
+    delay: Duration,
 }
 
 impl Balancer {
@@ -89,7 +89,7 @@ impl Balancer {
 
     /// Waits for the next plan. Meanwhile moves are carried out.
     async fn wait(&self, memory: &mut Memory) {
-        let interval = PLAN_EVERY + (DELAY_PER_RANGE * std::mem::take(&mut memory.settled)).min(DELAY_MAX);
+        let interval = PLAN_EVERY + std::mem::take(&mut memory.delay);
         let mut next = Instant::now() + interval.min(self.limits.merge_after.max(PLAN_AFTER_MOVE));
         loop {
             tokio::select! {
@@ -183,7 +183,8 @@ impl Balancer {
         }
         let is_steady = view.complete && view.nodes.values().all(|node| node.live && !node.leaving);
         if is_steady && memory.moving.is_empty() && memory.failed.is_empty() {
-            memory.settled = u32::try_from(view.ranges.len()).unwrap_or(u32::MAX);
+            let ranges = u32::try_from(view.ranges.len()).unwrap_or(u32::MAX);
+            memory.delay = (DELAY_PER_RANGE * ranges).min(DELAY_MAX);
         }
         Ok(())
     }
