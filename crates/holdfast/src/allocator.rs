@@ -1,8 +1,7 @@
 //! [`Allocator`]: mimalloc, behind a small stack of freed blocks for each size and thread.
 //!
-//! mimalloc goes through all blocks of a page before it uses a freed one again. With the sizes that a statement needs,
-//! that is more memory than a core's cache holds, and most allocations miss the cache. The block that was freed last is
-//! still there.
+//! mimalloc does not use a freed block again at once, so an allocation often misses the cache of its core. The block
+//! that was freed last is still in that cache.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;

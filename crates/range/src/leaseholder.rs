@@ -174,7 +174,7 @@ impl Leaseholder {
     /// have none.
     pub fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         let core = &self.0;
-        // A box for each kind: one future for all would be as large as the largest, ten times that of a Get.
+        // A box for each kind: one future for all would be as large as the largest.
         match request {
             Request::Get(request) => Box::pin(commands::get::execute(core, request)),
             Request::Scan(request) => Box::pin(commands::scan::execute(core, request)),

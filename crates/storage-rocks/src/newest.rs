@@ -1,6 +1,6 @@
 //! [`Newest`]: all readers between two writes share one snapshot, and so its idle cursors.
 //!
-//! A new snapshot and a new cursor cost about as much as the seek of a point read.
+//! So a point read mostly needs neither a new snapshot nor a new cursor.
 
 use std::sync::Arc;
 

@@ -6,8 +6,8 @@
 //!
 //! ```text
 //!   entries 7 ──────────────────► follower       "7 is committed" ─┐ deferred
-//!   entries 8, 7 is committed ──► follower ◄──── is contained here ┘
-//!                                                or is sent alone, after [`DEFER_FOR`]
+//!   entries 8 ──────────────────► follower ◄──── is dropped here ──┘
+//!   entries 9, 8 is committed ──► follower       if no entries follow, it is sent after [`DEFER_FOR`]
 //! ```
 //!
 //! Entries carry a new commit index only once in [`DEFER_FOR`], so the follower applies many entries in one batch.
