@@ -95,3 +95,20 @@ CREATE MATERIALIZED VIEW busy AS SELECT day, count(*) AS visits FROM visit GROUP
 CREATE UNIQUE INDEX ON busy (day);
 CREATE MATERIALIZED VIEW busiest AS SELECT max(visits) AS visits FROM busy;
 CREATE MATERIALIZED VIEW later AS SELECT 1 AS one WITH NO DATA;
+
+CREATE TYPE tools.hours AS RANGE (subtype = time);
+CREATE DOMAIN opening AS tools.hours_multirange;
+CREATE TABLE desk (
+    ward int,
+    id int,
+    shift tools.hours DEFAULT tools.hours('08:00', '16:00'),
+    open opening,
+    PRIMARY KEY (ward, id),
+    EXCLUDE USING gist (id WITH =, shift WITH &&)
+);
+CREATE VIEW morning AS SELECT id, shift * tools.hours(NULL, '12:00') AS shift FROM desk;
+CREATE TABLE clerk (ward int, desk int, age int);
+INSERT INTO desk (ward, id, open) VALUES (1, 1, '{[08:00,12:00),[13:00,16:00)}');
+INSERT INTO clerk VALUES (1, 1, 30), (9, 9, 0);
+ALTER TABLE clerk ADD CONSTRAINT adult CHECK (age >= 18) NOT VALID;
+ALTER TABLE clerk ADD FOREIGN KEY (ward, desk) REFERENCES desk ON DELETE SET NULL (desk) NOT VALID;

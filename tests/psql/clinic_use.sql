@@ -30,3 +30,6 @@ REFRESH MATERIALIZED VIEW CONCURRENTLY busy;
 SELECT * FROM busy ORDER BY day;
 SELECT what FROM history ORDER BY what;
 TABLE inbox;
+SELECT shift, open FROM morning JOIN (SELECT id, open FROM desk) AS desk USING (id);
+DELETE FROM desk;
+SELECT * FROM clerk ORDER BY ward;

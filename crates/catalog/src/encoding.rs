@@ -2,6 +2,7 @@
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
 mod access;
+mod constraints;
 mod distribution;
 mod first_release;
 mod reader;
@@ -174,7 +175,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         3 => Descriptor::Table(r.table(OnCommit::PreserveRows)?.into()),
         9 => Descriptor::Table(r.table(OnCommit::DeleteRows)?.into()),
         10 => Descriptor::Table(r.table(OnCommit::Drop)?.into()),
-        kind @ (types::COMPOSITE_KIND | types::DOMAIN_KIND) => {
+        kind @ (types::COMPOSITE_KIND | types::DOMAIN_KIND | types::RANGE_KIND) => {
             Descriptor::Type(r.type_with_parts(kind)?.into())
         }
         11 => Descriptor::Type(
@@ -382,6 +383,41 @@ mod tests {
             assert!(format!("{descriptor:?}").contains(expected), "{descriptor:?}");
             assert_eq!(encode(&descriptor).expect("encodes"), bytes);
         }
+    }
+
+    #[test]
+    fn the_format_of_a_range_type_does_not_change() {
+        let bytes = b"\x01\x1b\x64\x65\x06\x07\x01r\x01o\x17\0\x66\x67";
+        let descriptor = decode(bytes).expect("decodes");
+        let Descriptor::Type(ty) = &descriptor else { panic!("{descriptor:?}") };
+        let (partner, partner_array) = (DescriptorId(102), DescriptorId(103));
+        let range =
+            RangeDescriptor { subtype: datum::Type::Int4, is_multirange: false, partner, partner_array };
+        assert_eq!(ty.range(), Some(&range));
+        assert_eq!(encode(&descriptor).expect("encodes"), bytes);
+    }
+
+    #[test]
+    fn columns_of_range_types_and_options_of_constraints_survive_encoding() {
+        let id = |n: u32| DescriptorId(20_000 + n);
+        let range = RangeDescriptor {
+            subtype: datum::Type::Time,
+            is_multirange: true,
+            partner: id(2),
+            partner_array: id(3),
+        };
+        let ty = range.ty(unnamed(id(0), id(1)), None);
+        let mut before = table();
+        before.checks[0].not_valid = true;
+        before.foreign_keys[0].not_valid = true;
+        before.foreign_keys[0].delete_columns = before.foreign_keys[0].columns.clone();
+        before.columns[0].ty = ty.array_of().expect("has arrays").into();
+        before.columns[0].missing = Datum::Null;
+        let before = Descriptor::Table(before.into());
+        assert_eq!(
+            format!("{:?}", decode(&encode(&before).expect("encodes")).expect("decodes")),
+            format!("{before:?}")
+        );
     }
 
     #[test]

@@ -46,7 +46,12 @@ pub fn table() -> TableDescriptor {
             state: IndexState::WriteOnly,
         }],
         next_index_id: 2,
-        checks: vec![CheckDescriptor { oid: DescriptorId(9), name: "c".into(), expr: "a <> ''".into() }],
+        checks: vec![CheckDescriptor {
+            oid: DescriptorId(9),
+            name: "c".into(),
+            expr: "a <> ''".into(),
+            not_valid: false,
+        }],
         foreign_keys: vec![ForeignKeyDescriptor {
             oid: DescriptorId(10),
             name: "f".into(),
@@ -54,6 +59,8 @@ pub fn table() -> TableDescriptor {
             target: DescriptorId(16384),
             target_columns: vec![1],
             on_delete: ReferentialAction::Cascade,
+            delete_columns: Vec::new(),
+            not_valid: false,
             on_update: ReferentialAction::SetDefault,
             match_full: true,
             deferrable: true,

@@ -193,6 +193,11 @@ impl<'s> Resolver<'s> {
         match &descriptor.kind {
             TypeKind::Enum => descriptor.ty(shown),
             TypeKind::Domain(domain) => self.present(domain.base.ty),
+            TypeKind::Range(range) => {
+                let partner = self.snapshot.type_by_id(range.partner);
+                let partner = partner.map(|ty| ty.identity(self.snapshot.shown_name(ty.schema, &ty.name)));
+                range.ty(descriptor.identity(shown), partner)
+            }
             TypeKind::Composite(composite) => {
                 let (oid, array_oid, name) =
                     (descriptor.id.0, descriptor.array_id.0, descriptor.name.clone());

@@ -120,6 +120,7 @@ fn receive(reader: &mut Reader<'_>, ty: Type) -> Result<Datum> {
         }
         Type::Bytea => Datum::Bytea(reader.rest().into()),
         Type::Builtin(found) => found.value((found.definition().receive)(reader.rest())?),
+        Type::Range(found) => found.receive(reader.rest())?,
         Type::Date => {
             let date = reader.i32()?;
             if date != i32::MIN && date != i32::MAX && !is_date(date) {

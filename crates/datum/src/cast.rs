@@ -286,6 +286,7 @@ fn text_volatility(ty: Type) -> Volatility {
         | Type::Interval
         | Type::Enum(_)
         | Type::Composite(_)
+        | Type::Range(_)
         | Type::Record => STABLE,
         Type::Builtin(found) if found.definition().stable_text => STABLE,
         object if object.is_object() => STABLE,

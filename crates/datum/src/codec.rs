@@ -347,6 +347,7 @@ fn from_slice(mut bytes: &[u8], ty: Type, depth: usize) -> Decoded<Datum> {
         other if other.is_textual() => Datum::Text(SmolStr::new(text(input)?)),
         Type::Bytea => Datum::Bytea((*input).into()),
         Type::Builtin(found) => found.value(*input),
+        Type::Range(found) => found.tag().value(*input),
         Type::Json => Datum::Json(Arc::from(text(input)?)),
         Type::Numeric => Datum::Numeric(big_numeric_from(input)?),
         Type::Jsonb => Datum::Jsonb(Arc::new(take_jsonb(input, depth)?)),

@@ -560,6 +560,11 @@ impl Expr {
         let mut volatility = Volatility::Immutable;
         self.walk(&mut |e| {
             let own = match e {
+                // `||` casts the operand that is not text.
+                Expr::Call { function, args, .. } if matches!(function.name, "anytextcat" | "textanycat") => {
+                    let other = args.iter().map(Expr::ty).find(|ty| *ty != Type::Text);
+                    crate::fold::cast_volatility(other.unwrap_or(Type::Text), Type::Text)
+                }
                 Expr::Call { function, .. } | Expr::AnyAll { function, .. } => function.volatility,
                 Expr::Cast { expr, to, .. } => crate::fold::cast_volatility(expr.ty(), to.ty),
                 _ => Volatility::Immutable,

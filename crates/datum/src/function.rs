@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 use base::map::HashMap;
 
 use crate::aggregate::AggregateFunction;
-use crate::builtin::{Builtin, PARTS, Part};
+use crate::builtin::{Builtin, PARTS, Part, range};
 use crate::error::Result;
 use crate::expr::EvalContext;
 use crate::functions::registry;
@@ -47,6 +47,10 @@ pub enum ArgType {
     AnyArray,
     /// anyenum: an enum type, as AnyElement's.
     AnyEnum,
+    /// anyrange: a range type. AnyElement is its subtype.
+    AnyRange,
+    /// anymultirange: the multirange type of AnyRange.
+    AnyMultirange,
     /// "any": any type.
     Any,
 }
@@ -60,6 +64,10 @@ pub enum ReturnType {
     AnyElement,
     /// An array of AnyElement's type.
     AnyArray,
+    /// The range type of the arguments.
+    AnyRange,
+    /// The multirange type of the arguments.
+    AnyMultirange,
 }
 
 /// A scalar function's code. Strict functions never see NULL.
@@ -435,6 +443,7 @@ fn matches(params: &[ArgType], variadic: bool, args: &[Type]) -> bool {
     }
     let mut element: Option<Type> = None;
     let mut same = |ty: Type| *element.get_or_insert(ty) == ty;
+    let family = range_family(params, args);
     args.iter().enumerate().all(|(i, &ty)| match params.get(i).or(params.last()) {
         Some(ArgType::Exact(wanted)) => *wanted == ty,
         Some(ArgType::AnyElement) => same(ty),
@@ -444,8 +453,20 @@ fn matches(params: &[ArgType], variadic: bool, args: &[Type]) -> bool {
             Type::Array(element) => same(*element),
             _ => false,
         },
+        Some(ArgType::AnyRange) => family.is_some_and(|found| found.range == ty && same(found.element)),
+        Some(ArgType::AnyMultirange) => {
+            family.is_some_and(|found| found.multirange == ty && same(found.element))
+        }
         Some(ArgType::Any) => true,
         None => false,
+    })
+}
+
+/// The range types that AnyRange and AnyMultirange mean: those of the first such argument.
+pub fn range_family(params: &[ArgType], args: &[Type]) -> Option<range::Family> {
+    args.iter().enumerate().find_map(|(i, ty)| match params.get(i).or(params.last())? {
+        ArgType::AnyRange | ArgType::AnyMultirange => range::family(*ty),
+        _ => None,
     })
 }
 
@@ -455,6 +476,7 @@ pub fn return_type(ret: ReturnType, params: &[ArgType], args: &[Type]) -> Option
         args.iter().enumerate().find_map(|(i, ty)| match params.get(i).or(params.last())? {
             ArgType::AnyElement | ArgType::AnyNonArray | ArgType::AnyEnum => Some(*ty),
             ArgType::AnyArray => ty.element(),
+            ArgType::AnyRange | ArgType::AnyMultirange => Some(range::family(*ty)?.element),
             _ => None,
         })
     };
@@ -463,5 +485,7 @@ pub fn return_type(ret: ReturnType, params: &[ArgType], args: &[Type]) -> Option
         ReturnType::AnyElement => element(),
         // array_agg of arrays has the type of its argument.
         ReturnType::AnyArray => element()?.innermost().array_of(),
+        ReturnType::AnyRange => Some(range_family(params, args)?.range),
+        ReturnType::AnyMultirange => Some(range_family(params, args)?.multirange),
     }
 }

@@ -65,7 +65,7 @@ pub fn is_lossless(ty: Type) -> bool {
         Type::Array(element) => is_lossless(*element),
         Type::Composite(found) => found.fields().iter().all(|field| is_lossless(field.ty.ty)),
         Type::Builtin(found) => found.definition().order != Order::Keyed,
-        Type::Float4 | Type::Float8 | Type::Numeric | Type::Interval | Type::Jsonb => false,
+        Type::Float4 | Type::Float8 | Type::Numeric | Type::Interval | Type::Jsonb | Type::Range(_) => false,
         _ => true,
     }
 }
@@ -274,6 +274,7 @@ fn decode_body(input: &mut &[u8], ty: Type, desc: bool) -> Decoded<Datum> {
         }
         Type::Bytea => Datum::Bytea(decode_bytes(input, desc)?.into()),
         Type::Builtin(found) => found.with_key(decode_bytes(input, desc)?),
+        Type::Range(found) => found.tag().with_key(decode_bytes(input, desc)?),
         Type::Interval => {
             let span = (u128::from_be_bytes(fixed(input, desc)?) ^ (1 << 127)) as i128;
             Datum::Interval(Interval::from_span(span))

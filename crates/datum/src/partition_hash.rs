@@ -31,19 +31,21 @@ pub fn supports(ty: Type) -> bool {
 
 /// The hash of a key whose types are supported. NULLs do not count.
 pub fn of_key(key: &[Datum]) -> u64 {
-    key.iter().filter_map(of_value).fold(0, |all: u64, hash| {
+    key.iter().filter_map(|value| of_value(value, SEED)).fold(0, |all: u64, hash| {
         all ^ hash.wrapping_add(0x49a0_f4dd_15e5_a8e3).wrapping_add(all << 54).wrapping_add(all >> 7)
     })
 }
 
-fn of_value(value: &Datum) -> Option<u64> {
+/// The hash of a value of a supported type. With the seed 0, its lower half is PostgreSQL's hash of 32 bits.
+pub(crate) fn of_value(value: &Datum, seed: u64) -> Option<u64> {
+    let of_bytes = |bytes: &[u8]| lookup3(bytes, seed);
     // Equal integers of different widths have the same hash.
     let integer = |value: i64| {
         let high = (value >> 32) as u32;
         of_bytes(&(value as u32 ^ if value < 0 { !high } else { high }).to_le_bytes())
     };
     let float = |value: f64| match value {
-        _ if value == 0.0 => SEED,
+        _ if value == 0.0 => seed,
         _ if value.is_nan() => of_bytes(&f64::NAN.to_le_bytes()),
         _ => of_bytes(&value.to_le_bytes()),
     };
@@ -64,7 +66,7 @@ fn of_value(value: &Datum) -> Option<u64> {
     })
 }
 
-fn of_bytes(bytes: &[u8]) -> u64 {
+fn lookup3(bytes: &[u8], seed: u64) -> u64 {
     let add = |state: &mut [u32; 3], words: [u32; 3]| {
         state.iter_mut().zip(words).for_each(|(own, word)| *own = own.wrapping_add(word));
     };
@@ -75,8 +77,10 @@ fn of_bytes(bytes: &[u8]) -> u64 {
         [word(0), word(4), word(8)]
     };
     let mut state = [0x9e37_79b9_u32.wrapping_add(bytes.len() as u32).wrapping_add(3_923_095); 3];
-    add(&mut state, [(SEED >> 32) as u32, SEED as u32, 0]);
-    mix(&mut state);
+    if seed != 0 {
+        add(&mut state, [(seed >> 32) as u32, seed as u32, 0]);
+        mix(&mut state);
+    }
     let mut blocks = bytes.chunks_exact(12);
     for block in &mut blocks {
         add(&mut state, words(block));

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::builtin::range::user::RangeType;
 use crate::builtin::{self, Builtin};
 use crate::composite::CompositeType;
 use crate::enums::EnumType;
@@ -101,6 +102,8 @@ pub enum Type {
     Enum(&'static EnumType),
     /// A composite type; its values are held as [`crate::Datum::Record`].
     Composite(&'static CompositeType),
+    /// A user's range or multirange type; its values are held as [`crate::Datum::Packed`].
+    Range(&'static RangeType),
 }
 
 /// The row of pg_type for a type that is not an array.
@@ -230,6 +233,9 @@ impl Type {
             return found.facts();
         }
         if let Type::Enum(found) = base {
+            return found.facts();
+        }
+        if let Type::Range(found) = base {
             return found.facts();
         }
         if let Type::Builtin(found) = base {

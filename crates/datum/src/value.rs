@@ -203,7 +203,9 @@ impl Datum {
             Datum::Numeric(_) => ty == Type::Numeric,
             Datum::Text(_) => ty.is_textual() || ty == Type::Void,
             Datum::Bytea(_) => ty == Type::Bytea,
-            Datum::Packed(own, _) => ty == Type::Builtin(*own),
+            Datum::Packed(own, _) => {
+                ty == Type::Builtin(*own) || matches!(ty, Type::Range(found) if found.tag() == *own)
+            }
             Datum::Date(_) => ty == Type::Date,
             Datum::Time(_) => ty == Type::Time,
             Datum::TimeTz(..) => ty == Type::TimeTz,

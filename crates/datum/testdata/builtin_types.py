@@ -4,15 +4,13 @@
     PGHOST=... PGPORT=... PGUSER=... python3 testdata/builtin_types.py [--missing]
 
 It asks a PostgreSQL 15 for all overloads that take or return one of these types. An overload is taken if src/builtin
-has a function with the name of its C function (prosrc). Overloads for anyrange are repeated for each range type.
+has a function with the name of its C function (prosrc).
 """
 
-import itertools
 import json
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -25,13 +23,8 @@ PLAIN = {
     "numeric": "Numeric", "text": "Text", "bytea": "Bytea", "date": "Date", "timestamp": "Timestamp",
     "timestamptz": "TimestampTz", "jsonb": "Jsonb",
 }  # fmt: skip
+POLYMORPHIC = {"anyrange": "AnyRange", "anymultirange": "AnyMultirange", "anyelement": "AnyElement"}
 BUILTIN = {name: variant for variant, name in re.findall(r'\(\s*Builtin::(\w+),\s*"(\w+)",\s*\d+,', CODE)}
-RANGES = [
-    (f"{prefix}range", f"{prefix}multirange", element)
-    for prefix, element in [("int4", "int4"), ("int8", "int8"), ("num", "numeric"), ("date", "date"),
-                            ("ts", "timestamp"), ("tstz", "timestamptz")]
-    if f"{prefix}range" in BUILTIN
-]  # fmt: skip
 COMPARISONS = {"=": "Eq", "<>": "Ne", "<": "Lt", "<=": "Le", ">": "Gt", ">=": "Ge"}
 # Types whose comparison operators are no B-tree order.
 UNORDERED = {"point", "box", "path", "polygon", "circle", "lseg", "line"}
@@ -58,8 +51,6 @@ SHARED = [("^multirange", "range"), ("macaddr8", "macaddr"),
           (r"^((point|box|circle)_distance|dist_(pc|cpoint|pb|bp))$", "shape_distance"),
           (r"^((point|box)_(add|sub|mul|div)|(path|circle)_(add|sub|mul|div)_pt)$", r"shape_\3\5"),
           (r"^(box|circle|lseg|path|poly)_(center|area|length|npoints)$", r"shape_\2")]  # fmt: skip
-# PostgreSQL has one OID for all range types. The others get OIDs from here on.
-FIRST_OWN_OID = 15_000
 
 
 def query(select: str) -> list[Row]:
@@ -91,22 +82,20 @@ def rust_type(name: str) -> str | None:
     if name.startswith("_"):
         element = rust_type(name[1:])
         return element and f"Type::Array(&{element})"
+    if name in POLYMORPHIC:
+        return POLYMORPHIC[name]
     if name in BUILTIN:
         return f"Builtin(B::{BUILTIN[name]})"
     return f"Type::{PLAIN[name]}" if name in PLAIN else None
 
 
-def instances(proc: Row) -> Iterator[list[str]]:
-    """The types of the parameters and of the result: once, or once for each range type."""
+def signature(proc: Row) -> list[str] | None:
+    """The types of the parameters and of the result, if one of them is in src/builtin."""
     types = [*proc["args"], proc["result"]]
     if proc["variadic"]:
         types[-2] = types[-2].removeprefix("_")
-    if {"anyrange", "anymultirange"} & set(types):
-        for names in RANGES:
-            concrete = dict(zip(("anyrange", "anymultirange", "anyelement"), names, strict=True))
-            yield [concrete.get(name, name) for name in types]
-    elif any(name.removeprefix("_") in BUILTIN for name in types) or proc["name"].startswith("xml_is_"):
-        yield types
+    is_own = any(name.removeprefix("_") in BUILTIN or name in ("anyrange", "anymultirange") for name in types)
+    return types if is_own or proc["name"].startswith("xml_is_") else None
 
 
 def code_name(proc: Row, types: list[str], symbol: str | None, code: dict[str, str]) -> str:
@@ -143,25 +132,25 @@ def main() -> None:
         from pg_operator o left join pg_operator c on c.oid = o.oprcom left join pg_operator n on n.oid = o.oprnegate
         order by o.oid""")
     code = implemented()
-    function_oids, operator_oids = itertools.count(FIRST_OWN_OID), itertools.count(FIRST_OWN_OID)
     tables: dict[str, list[str]] = {"functions": [], "operators": [], "sets": [], "aggregates": []}
     for proc in procs:
         own = [operator for operator in operators if operator["function"] == proc["oid"]]
         symbol = own[0]["symbol"] if own else None
         name, volatility = proc["name"], VOLATILITY[proc["volatility"]]
         strict, variadic = json.dumps(proc["strict"] and not proc["variadic"]), json.dumps(proc["variadic"])
-        for number, types in enumerate(instances(proc)):
+        if types := signature(proc):
             rust = [rust_type(each) for each in types]
             found = code.get(code_name(proc, types, symbol, code))
             if None in rust or not (name in AGGREGATES if proc["kind"] == "a" else found):
-                if "--missing" in sys.argv and None not in rust and number == 0:
+                if "--missing" in sys.argv and None not in rust:
                     print(name, types, proc["source"], file=sys.stderr)
                 continue
-            oid = proc["oid"] if number == 0 else next(function_oids)
-            result = f"Returns({rust[-1]})"
+            oid = proc["oid"]
+            result = f"ReturnType::{rust[-1]}" if types[-1] in POLYMORPHIC else f"Returns({rust[-1]})"
+            params = [str(each) if each in POLYMORPHIC.values() else f"Exact({each})" for each in rust]
             # Each parameter with a default adds an overload without it.
             for count in range(len(types) - 1, len(types) - 2 - proc["defaults"], -1):
-                args = "&[" + ", ".join(f"Exact({each})" for each in rust[:count]) + "]"
+                args = "&[" + ", ".join(params[:count]) + "]"
                 head = f'name: "{name}", oid: {oid}, args: {args}'
                 if proc["kind"] == "a":
                     kind = f"partial: {json.dumps(AGGREGATES[name] != 'Collect')}, kind: AggregateKind::{AGGREGATES[name]}"
@@ -178,9 +167,8 @@ def main() -> None:
                         f'f("{name}", {oid}, {args}, {variadic}, {result}, {strict}, {volatility}, {found}, {order}, {shown})'
                     )
             for operator in own:
-                operator_oid = operator["oid"] if number == 0 else next(operator_oids)
                 symbols = f'"{operator["commutator"]}", "{operator["negator"]}"'
-                tables["operators"].append(f'o("{operator["symbol"]}", {operator_oid}, {oid}, {symbols})')
+                tables["operators"].append(f'o("{operator["symbol"]}", {operator["oid"]}, {oid}, {symbols})')
     body = "".join(
         f"    {field}: &[\n" + "".join(f"        {line},\n" for line in lines) + "    ],\n"
         for field, lines in tables.items()
@@ -194,11 +182,11 @@ HEAD = """//! The functions, operators and aggregates of the types in [`crate::b
 
 use super::{Builtin as B, Part};
 use crate::aggregate::{AggregateFunction, AggregateKind};
-use crate::function::ArgType::Exact;
+use crate::function::ArgType::{AnyElement, AnyMultirange, AnyRange, Exact};
 use crate::function::Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
 use crate::function::ReturnType::Exact as Returns;
-use crate::function::SetFunction;
 use crate::function::Volatility::{Immutable, Stable};
+use crate::function::{ReturnType, SetFunction};
 use crate::functions::registry::Code::Plain;
 use crate::functions::registry::{f, o};
 use crate::functions::{compare, misc};

@@ -231,6 +231,10 @@ fn no_function_panics() {
                     ArgType::AnyElement | ArgType::AnyNonArray | ArgType::Any => Some(polymorphic),
                     ArgType::AnyArray => polymorphic.array_of(),
                     ArgType::AnyEnum => Some(size),
+                    ArgType::AnyRange => Type::from_name("int4range").filter(|_| polymorphic == Type::Int4),
+                    ArgType::AnyMultirange => {
+                        Type::from_name("int4multirange").filter(|_| polymorphic == Type::Int4)
+                    }
                 })
                 .collect();
             let Some(types) = types else { continue };

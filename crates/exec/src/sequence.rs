@@ -148,6 +148,25 @@ impl Sequences {
         done.map_err(|error| from_txn(&error))
     }
 
+    /// Before a change of a sequence's options: drops the cached values, and returns them to the sequence unless another
+    /// block was taken after them. Other sessions may take values meanwhile.
+    pub async fn give_back(&self, sequence: &SequenceDescriptor) -> Result<()> {
+        let block = self.blocks.lock().remove(&sequence.id);
+        let done = self.coordinator.run(TxnOptions::default(), |txn| {
+            let sequence = sequence.clone();
+            Box::pin(async move {
+                let key = keys::sequence(sequence.id);
+                let stored = txn.get(std::slice::from_ref(&key), None).await?;
+                let state = match stored.first().and_then(Option::as_ref) {
+                    Some(bytes) => seen(&sequence, decode(bytes).map_err(txn::Error::User)?, block),
+                    None => initial(&sequence),
+                };
+                txn.put(key, encode(state))
+            })
+        });
+        done.await.map_err(|error| from_txn(&error))
+    }
+
     /// The state of a sequence as sessions have seen it, without the cached values. A session that continues from this
     /// state (after a restored dump, for example) gets no value that another node may have returned.
     pub async fn state(&self, sequence: &SequenceDescriptor) -> Result<SequenceState> {
@@ -164,14 +183,19 @@ impl Sequences {
             None => return Ok(initial(sequence)),
         };
         let block = self.blocks.lock().get(&id).copied();
-        // Other nodes have taken values after this block.
-        let Some(block) = block.filter(|block| block.last() == stored.last) else { return Ok(stored) };
-        let last = block.next.wrapping_sub(block.increment);
-        Ok(if (sequence.min..=sequence.max).contains(&last) {
-            SequenceState { last, called: true }
-        } else {
-            SequenceState { last: block.next, called: false }
-        })
+        Ok(seen(sequence, stored, block))
+    }
+}
+
+/// A stored state without the values that are left in this node's block.
+fn seen(sequence: &SequenceDescriptor, stored: SequenceState, block: Option<Block>) -> SequenceState {
+    // Other nodes have taken values after this block.
+    let Some(block) = block.filter(|block| block.last() == stored.last) else { return stored };
+    let last = block.next.wrapping_sub(block.increment);
+    if (sequence.min..=sequence.max).contains(&last) {
+        SequenceState { last, called: true }
+    } else {
+        SequenceState { last: block.next, called: false }
     }
 }
 

@@ -51,3 +51,8 @@ SELECT * FROM shapes;
 SELECT p <-> point(0, 0), b @> p, c @> p, g @> p, area(b), center(b), b && box '2,2,5,5', p + p, b * point '0,1', length(h), g::box, p ~= '1,2' FROM shapes;
 SELECT '(1,2'::point;
 SELECT p FROM shapes ORDER BY p;
+-- Hashes and binary formats have PostgreSQL's values.
+SELECT hashtext(''), hashtext('lock'), hashtext('a text of more than twelve bytes: äöü'), hashtextextended('lock', 0), hashtextextended('lock', -7), hashname('lock');
+SELECT hashint2(-1::int2), hashint4(-1), hashint8(-5000000000), hashint8extended(1, 42), hashoid(4000000000), hashfloat4(1.5), hashfloat8(0), hashfloat8extended(0, 3);
+SELECT uuid_hash('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'), timestamp_hash('2020-01-01'), time_hash_extended('10:00', 1);
+SELECT int8send(258), int4send(-1), uuid_send('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'), float8send(1), numeric_send(1.5), timestamptz_send('2000-01-02 00:00+00'), boolsend(true);

@@ -293,6 +293,25 @@ async fn each_value_of_a_sequence_is_returned_once() {
     assert_eq!(client.one("SELECT count(*) || ' ' || max(id) FROM t").await, "400 400");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn alter_sequence_repeats_no_value_that_is_drawn_meanwhile() {
+    let world = World::new().await;
+    let (mut drawing, mut altering) = (world.client().await, world.client().await);
+    altering.run("CREATE SEQUENCE s").await;
+    let alter = tokio::spawn(async move {
+        for _ in 0..300 {
+            assert!(altering.run("ALTER SEQUENCE s NO CYCLE").await.contains("ALTER SEQUENCE"));
+        }
+    });
+    let mut last = 0;
+    while !alter.is_finished() {
+        let value: i64 = drawing.one("SELECT nextval('s')").await.parse().unwrap();
+        assert!(value > last, "{value} follows {last}");
+        last = value;
+    }
+    alter.await.unwrap();
+}
+
 /// A client that continues from the last value, as a restored dump does, gets no value twice.
 #[tokio::test]
 async fn last_value_includes_values_of_other_nodes() {

@@ -297,6 +297,9 @@ pub fn foreign_key(
         };
         out.push_str(&format!(" ON {event} {action}"));
     }
+    if !key.delete_columns.is_empty() {
+        out.push_str(&format!(" ({})", column_list(table, key.delete_columns.iter().copied())));
+    }
     out + deferrability(key.deferrable, key.initially_deferred)
 }
 

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use datum::builtin::range::FAMILIES;
 use datum::expr::TestSession;
 use datum::function::{self, ArgType, Function, SetFunction};
 use datum::functions::registry::SET_FUNCTIONS;
@@ -55,7 +56,11 @@ fn call(callee: Callee, lines: &[&str]) -> Result<Vec<(Datum, Type)>> {
         .iter()
         .zip(params)
         .find(|(_, p)| matches!(p, ArgType::AnyElement | ArgType::AnyNonArray | ArgType::AnyArray));
-    let element = polymorphic.map_or(Type::Int4, |(line, _)| likely(line));
+    let family = FAMILIES[lines.len() % FAMILIES.len()];
+    let element = match params.iter().any(|p| matches!(p, ArgType::AnyRange | ArgType::AnyMultirange)) {
+        true => family.element,
+        false => polymorphic.map_or(Type::Int4, |(line, _)| likely(line)),
+    };
     let (mut args, mut types) = (Vec::new(), Vec::new());
     let session = TestSession::default();
     for i in 0..count {
@@ -64,6 +69,8 @@ fn call(callee: Callee, lines: &[&str]) -> Result<Vec<(Datum, Type)>> {
             Some(ArgType::Exact(ty)) => *ty,
             Some(ArgType::AnyElement | ArgType::AnyNonArray) => element,
             Some(ArgType::AnyArray) => element.array_of().unwrap_or(Type::Array(&Type::Text)),
+            Some(ArgType::AnyRange) => family.range,
+            Some(ArgType::AnyMultirange) => family.multirange,
             Some(ArgType::Any) | None => likely(line),
             // Enums live in a catalog; those of `sql` have them.
             Some(ArgType::AnyEnum) => return Err(Error::internal("an enum needs a session")),

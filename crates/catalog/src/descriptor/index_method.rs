@@ -114,9 +114,9 @@ impl OperatorClass {
         match self.input {
             "text" => matches!(ty, Type::Text | Type::Varchar) || name == "citext",
             "inet" => matches!(name.as_str(), "inet" | "cidr"),
+            "anymultirange" => datum::builtin::range::is_multirange(ty),
+            "anyrange" => datum::builtin::range::is_range(ty),
             _ if crate::is_users(ty) => false,
-            "anymultirange" => name.ends_with("multirange"),
-            "anyrange" => name.ends_with("range") && !name.ends_with("multirange"),
             input => name == input,
         }
     }

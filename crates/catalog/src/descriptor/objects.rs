@@ -117,6 +117,7 @@ impl TypeDescriptor {
         match &self.kind {
             TypeKind::Enum => {}
             TypeKind::Domain(domain) => return domain.base.ty,
+            TypeKind::Range(range) => return range.ty(self.identity(shown), None),
             TypeKind::Composite(composite) => {
                 let (name, fields) = (self.name.clone(), composite.fields.clone());
                 return CompositeDefinition {
@@ -142,7 +143,7 @@ impl TypeDescriptor {
     }
 }
 
-/// Whether a type, or its element type, is an enum or a composite type.
+/// Whether a type, or its element type, is an enum, a composite type or a user's range type.
 pub fn is_users(ty: Type) -> bool {
-    matches!(ty.innermost(), Type::Enum(_) | Type::Composite(_))
+    matches!(ty.innermost(), Type::Enum(_) | Type::Composite(_) | Type::Range(_))
 }

@@ -1,5 +1,6 @@
 //! [`RoutineDescriptor`]: a function or procedure that a user has created.
 
+use datum::builtin::range;
 use datum::function::Volatility;
 use datum::{ColumnType, Type};
 
@@ -148,6 +149,10 @@ pub enum Polymorphic {
     NonArray = 2776,
     /// anyenum
     Enum = 3500,
+    /// anyrange
+    Range = 3831,
+    /// anymultirange
+    Multirange = 4537,
     /// anycompatible
     Compatible = 5077,
     /// anycompatiblearray
@@ -203,13 +208,10 @@ impl RoutineDescriptor {
     /// What a declared type means in a call. `args` has the type of each parameter that the call passes.
     pub fn resolve(&self, ty: RoutineType, args: &[Option<Type>]) -> Option<Type> {
         let RoutineType::Polymorphic(wanted) = ty else { return ty.exact() };
-        let element = self.params.iter().zip(args).find_map(|(param, arg)| match param.ty {
-            RoutineType::Polymorphic(own) if own.is_compatible() == wanted.is_compatible() => {
-                if own.is_array() { arg.and_then(|ty| ty.element()) } else { *arg }
-            }
+        self.params.iter().zip(args).find_map(|(param, arg)| match param.ty {
+            RoutineType::Polymorphic(own) if own.determines(wanted) => wanted.given(own, (*arg)?),
             _ => None,
-        })?;
-        if wanted.is_array() { element.array_of() } else { Some(element) }
+        })
     }
 
     /// The objects that cannot be dropped without it.
@@ -290,12 +292,14 @@ impl Mode {
 
 impl RoutineType {
     /// The types that only routines have, with their names.
-    pub const PSEUDO: [(RoutineType, &str); 8] = [
+    pub const PSEUDO: [(RoutineType, &str); 10] = [
         (RoutineType::Trigger, "trigger"),
         (RoutineType::Polymorphic(Polymorphic::Element), "anyelement"),
         (RoutineType::Polymorphic(Polymorphic::Array), "anyarray"),
         (RoutineType::Polymorphic(Polymorphic::NonArray), "anynonarray"),
         (RoutineType::Polymorphic(Polymorphic::Enum), "anyenum"),
+        (RoutineType::Polymorphic(Polymorphic::Range), "anyrange"),
+        (RoutineType::Polymorphic(Polymorphic::Multirange), "anymultirange"),
         (RoutineType::Polymorphic(Polymorphic::Compatible), "anycompatible"),
         (RoutineType::Polymorphic(Polymorphic::CompatibleArray), "anycompatiblearray"),
         (RoutineType::Polymorphic(Polymorphic::CompatibleNonArray), "anycompatiblenonarray"),
@@ -352,5 +356,30 @@ impl Polymorphic {
     /// Whether it is an array of its family's type.
     pub fn is_array(self) -> bool {
         matches!(self, Polymorphic::Array | Polymorphic::CompatibleArray)
+    }
+
+    /// Whether it is anyrange or anymultirange.
+    pub fn is_range(self) -> bool {
+        matches!(self, Polymorphic::Range | Polymorphic::Multirange)
+    }
+
+    /// Whether an argument of this type tells what the other one means. Several range types can have one subtype.
+    pub fn determines(self, other: Polymorphic) -> bool {
+        self.is_compatible() == other.is_compatible() && (self.is_range() || !other.is_range())
+    }
+
+    /// What it means if `known`, which determines it, means `ty`. `None` if `ty` does not fit.
+    pub fn given(self, known: Polymorphic, ty: Type) -> Option<Type> {
+        let element = match known {
+            _ if known.is_range() => range::family(ty)?.element,
+            _ if known.is_array() => ty.element()?,
+            _ => ty,
+        };
+        match self {
+            Polymorphic::Range => Some(range::family(ty)?.range),
+            Polymorphic::Multirange => Some(range::family(ty)?.multirange),
+            _ if self.is_array() => element.array_of(),
+            _ => Some(element),
+        }
     }
 }

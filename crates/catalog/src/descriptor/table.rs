@@ -266,6 +266,8 @@ pub struct CheckDescriptor {
     pub name: String,
     /// SQL text.
     pub expr: String,
+    /// NOT VALID: rows from before it was added may violate it.
+    pub not_valid: bool,
 }
 
 /// What ON DELETE and ON UPDATE do with the referencing rows.
@@ -306,6 +308,10 @@ pub struct ForeignKeyDescriptor {
     pub deferrable: bool,
     /// INITIALLY DEFERRED.
     pub initially_deferred: bool,
+    /// NOT VALID: rows from before it was added may violate it.
+    pub not_valid: bool,
+    /// The columns of ON DELETE SET NULL (…) or SET DEFAULT (…). Empty means all.
+    pub delete_columns: Vec<ColumnId>,
 }
 
 impl ForeignKeyDescriptor {

@@ -3,7 +3,7 @@
 use datum::enums::EnumDefinition;
 use datum::{Buckets, ColumnType, Datum, Result, Type};
 
-use super::types::{COMPOSITE, COMPOSITE_ARRAY};
+use super::types::{COMPOSITE, COMPOSITE_ARRAY, RANGE, RANGE_ARRAY};
 use super::writer::{ENUM, ENUM_ARRAY};
 use crate::corrupt;
 use crate::descriptor::*;
@@ -113,6 +113,9 @@ impl<'a> Reader<'a> {
         if matches!(oid, COMPOSITE | COMPOSITE_ARRAY) {
             return self.composite_type(oid);
         }
+        if matches!(oid, RANGE | RANGE_ARRAY) {
+            return self.range_type(oid);
+        }
         if !matches!(u64::from(oid), ENUM | ENUM_ARRAY) {
             return Type::from_oid(oid).ok_or_else(|| unknown(oid));
         }
@@ -168,7 +171,7 @@ impl<'a> Reader<'a> {
             next_column_id: self.small()?,
             indexes: self.list(|r| r.index())?,
             next_index_id: self.small()?,
-            checks: self.list(|r| Ok(CheckDescriptor { oid: r.id()?, name: r.text()?, expr: r.text()? }))?,
+            checks: self.list(|r| r.check())?,
             foreign_keys: self.list(|r| r.foreign_key())?,
             triggers: Default::default(),
             referenced_by: self.list(|r| r.id())?,
@@ -259,6 +262,10 @@ impl<'a> Reader<'a> {
         })
     }
 
+    pub fn check(&mut self) -> Result<CheckDescriptor> {
+        Ok(CheckDescriptor { oid: self.id()?, name: self.text()?, expr: self.text()?, not_valid: false })
+    }
+
     pub fn foreign_key(&mut self) -> Result<ForeignKeyDescriptor> {
         Ok(ForeignKeyDescriptor {
             oid: self.id()?,
@@ -271,6 +278,8 @@ impl<'a> Reader<'a> {
             match_full: self.flag()?,
             deferrable: self.flag()?,
             initially_deferred: self.flag()?,
+            not_valid: false,
+            delete_columns: Vec::new(),
         })
     }
 

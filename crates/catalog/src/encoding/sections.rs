@@ -5,6 +5,7 @@
 
 use datum::Result;
 
+use super::constraints::{DELETE_COLUMNS, NOT_VALID};
 use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
@@ -17,6 +18,7 @@ impl Writer {
         self.table_sections(table)?;
         self.triggers(&table.triggers);
         self.key_rules(table);
+        self.constraint_options(table);
         Ok(())
     }
 }
@@ -29,6 +31,7 @@ impl Reader<'_> {
                 tag @ (INDEX_METHOD..=MATERIALIZED | EXCLUSION) => self.table_section(tag, &mut table)?,
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
+                tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }

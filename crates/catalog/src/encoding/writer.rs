@@ -89,6 +89,10 @@ impl Writer {
             self.uint(u64::from(composite.definition().array_oid));
             return self.int(i64::from(ty.typmod));
         }
+        if let Type::Range(range) = ty.ty.innermost() {
+            self.range_type(range.definition(), matches!(ty.ty, Type::Array(_)));
+            return self.int(i64::from(ty.typmod));
+        }
         let found = ty.ty.enum_type();
         self.uint(match ty.ty {
             Type::Enum(_) => ENUM,

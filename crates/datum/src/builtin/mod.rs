@@ -86,6 +86,8 @@ builtins! {
     TsMultirange => range::TS_MULTI,
     TstzRange => range::TSTZ,
     TstzMultirange => range::TSTZ_MULTI,
+    UserRange => range::USER,
+    UserMultirange => range::USER_MULTI,
     Inet => inet::INET,
     Cidr => inet::CIDR,
     TsVector => crate::search::types::TSVECTOR,
@@ -95,8 +97,14 @@ builtins! {
 }
 
 /// The tables that [`crate::function`] merges into the registry.
-pub(crate) static PARTS: &[&Part] =
-    &[&registry::PART, &tid::PART, &crate::search::registry::PART, &crate::extensions::registry::PART];
+pub(crate) static PARTS: &[&Part] = &[
+    &registry::PART,
+    &tid::PART,
+    &range::user::PART,
+    &crate::functions::internal::PART,
+    &crate::search::registry::PART,
+    &crate::extensions::registry::PART,
+];
 
 /// A table of functions, in any order.
 pub(crate) struct Part {
@@ -230,6 +238,11 @@ impl Builtin {
         Datum::Packed(self, Arc::new(bytes.into()))
     }
 
+    /// Whether it is no type, but the tag of the values of many types: those of [`range::user`].
+    pub(crate) fn is_shared(self) -> bool {
+        matches!(self, Builtin::UserRange | Builtin::UserMultirange)
+    }
+
     /// The type with this OID.
     pub fn from_oid(oid: u32) -> Option<Builtin> {
         Builtin::ALL.iter().copied().find(|ty| ty.definition().facts.oid == oid)
@@ -268,18 +281,19 @@ impl Builtin {
 
 /// The rows of pg_type for all these types.
 pub fn all_facts() -> impl Iterator<Item = &'static TypeFacts> {
-    Builtin::ALL.iter().map(|ty| &ty.definition().facts)
+    Builtin::ALL.iter().filter(|ty| !ty.is_shared()).map(|ty| &ty.definition().facts)
 }
 
 /// The casts of all these types.
 pub fn all_casts() -> impl Iterator<Item = &'static Cast> {
-    Builtin::ALL.iter().flat_map(|ty| ty.definition().casts)
+    Builtin::ALL.iter().filter(|ty| !ty.is_shared()).flat_map(|ty| ty.definition().casts)
 }
 
 /// The cast between two types, if the definition of one of them has it.
 pub(crate) fn find_cast(from: Type, to: Type) -> Option<&'static Cast> {
     let of = |ty: Type| match ty {
         Type::Builtin(ty) => ty.definition().casts.iter().find(|cast| cast.from == from && cast.to == to),
+        Type::Range(found) if ty == from && found.partner() == to => found.tag().definition().casts.first(),
         _ => None,
     };
     of(from).or_else(|| of(to))

@@ -279,6 +279,13 @@ fn convert_binary<'b>(ty: Type, bytes: &'b [u8], convert: Convert<'_>) -> Result
             reader.i32()?;
             Some(Parts::Fields(composite.fields()))
         }),
+        // The number of ranges, or the flags of one range.
+        Type::Range(found) => {
+            convert_parts(bytes, convert, |reader| match found.definition().is_multirange {
+                true => reader.i32().map(|_| Parts::Of(found.partner())),
+                false => reader.take(1).map(|_| Parts::Of(found.definition().subtype)),
+            })
+        }
         Type::Record => convert_parts(bytes, convert, |reader| {
             reader.i32()?;
             Some(Parts::Typed)

@@ -20,6 +20,7 @@ pub mod datetime;
 pub(crate) mod declare;
 pub mod encoding;
 pub mod enums;
+pub(crate) mod internal;
 pub mod json;
 pub mod json_build;
 pub mod json_text;

@@ -62,6 +62,7 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
             let value = found.value((found.definition().input)(text, settings)?).bounded()?;
             crate::cast::apply_typmod(value, ty, false)?
         }
+        Type::Range(found) => found.parse(text, settings)?.bounded()?,
         Type::Json => {
             json::validate(text)?;
             Datum::Json(Arc::from(text))

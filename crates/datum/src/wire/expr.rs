@@ -246,6 +246,8 @@ const ANY_ARRAY: u8 = 2;
 const ANY_ENUM: u8 = 3;
 const ANY: u8 = 4;
 const ANY_NON_ARRAY: u8 = 5;
+const ANY_RANGE: u8 = 6;
+const ANY_MULTIRANGE: u8 = 7;
 
 fn put_function(name: &str, args: &[ArgType], variadic: bool, out: &mut Vec<u8>) {
     super::put_slice(out, name.as_bytes());
@@ -261,6 +263,8 @@ fn put_function(name: &str, args: &[ArgType], variadic: bool, out: &mut Vec<u8>)
             ArgType::AnyArray => out.push(ANY_ARRAY),
             ArgType::AnyNonArray => out.push(ANY_NON_ARRAY),
             ArgType::AnyEnum => out.push(ANY_ENUM),
+            ArgType::AnyRange => out.push(ANY_RANGE),
+            ArgType::AnyMultirange => out.push(ANY_MULTIRANGE),
             ArgType::Any => out.push(ANY),
         }
     }
@@ -276,6 +280,8 @@ fn take_signature<'a>(input: &mut &'a [u8]) -> Decoded<(&'a str, bool, Vec<ArgTy
             ANY_ARRAY => ArgType::AnyArray,
             ANY_NON_ARRAY => ArgType::AnyNonArray,
             ANY_ENUM => ArgType::AnyEnum,
+            ANY_RANGE => ArgType::AnyRange,
+            ANY_MULTIRANGE => ArgType::AnyMultirange,
             ANY => ArgType::Any,
             _ => return Err(DecodeError("unknown kind of parameter")),
         });

@@ -6,6 +6,7 @@ use base::encoding::{DecodeError, take_u8};
 
 use super::{Decoded, Wire, put_list, room, take_str};
 use crate::builtin::Builtin;
+use crate::builtin::range::user::{RangeDefinition, TypeIdentity};
 use crate::codec::{put_entry, take_body, take_varint};
 use crate::enums::{EnumDefinition, EnumLabel};
 use crate::error::sqlstate;
@@ -19,6 +20,7 @@ const SCALAR: u8 = 0;
 const ENUM: u8 = 1;
 const ARRAY: u8 = 2;
 const COMPOSITE: u8 = 3;
+const RANGE: u8 = 4;
 
 impl Wire for Type {
     fn put(&self, out: &mut Vec<u8>) {
@@ -34,6 +36,10 @@ impl Wire for Type {
             Type::Composite(found) => {
                 out.push(COMPOSITE);
                 super::composite::put(found.definition(), out);
+            }
+            Type::Range(found) => {
+                out.push(RANGE);
+                found.definition().put(out);
             }
             scalar => {
                 out.push(SCALAR);
@@ -52,6 +58,7 @@ pub(super) fn take_type(input: &mut &[u8], depth: usize) -> Decoded<Type> {
         SCALAR => Type::from_oid(u32::take(input)?).ok_or(DecodeError("unknown type")),
         ENUM => Ok(EnumDefinition::take(input)?.intern()),
         COMPOSITE => Ok(super::composite::take(input, depth)?.intern()),
+        RANGE => Ok(RangeDefinition::take(input)?.intern()),
         ARRAY if input.first() == Some(&ARRAY) => Err(DecodeError("array of arrays")),
         ARRAY => match take_type(input, depth + 1)? {
             Type::Array(_) => Err(DecodeError("array of arrays")),
@@ -82,6 +89,26 @@ impl Wire for EnumLabel {
 
     fn take(input: &mut &[u8]) -> Decoded<EnumLabel> {
         Ok(EnumLabel { rank: Wire::take(input)?, name: Wire::take(input)? })
+    }
+}
+
+impl Wire for RangeDefinition {
+    fn put(&self, out: &mut Vec<u8>) {
+        (self.subtype.oid(), self.is_multirange).put(out);
+        for identity in [&self.own, &self.partner] {
+            (identity.oid, identity.array_oid, identity.name.clone()).put(out);
+            identity.shown.put(out);
+        }
+    }
+
+    fn take(input: &mut &[u8]) -> Decoded<RangeDefinition> {
+        let (subtype, is_multirange) = Wire::take(input)?;
+        let subtype = Type::from_oid(subtype).ok_or(DecodeError("unknown type"))?;
+        let mut identity = || -> Decoded<TypeIdentity> {
+            let (oid, array_oid, name) = Wire::take(input)?;
+            Ok(TypeIdentity { oid, array_oid, name, shown: Wire::take(input)? })
+        };
+        Ok(RangeDefinition { subtype, is_multirange, own: identity()?, partner: identity()? })
     }
 }
 

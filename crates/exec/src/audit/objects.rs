@@ -88,7 +88,9 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::CreateTable(create) => new(&create.name),
         S::CreateTableAs(create) => new(&create.name),
         S::CreateView(create) => new(&create.name),
-        S::CreateSequence { name, .. } | S::CreateType { name, .. } => new(name),
+        S::CreateSequence { name, .. } | S::CreateType { name, .. } | S::CreateRange { name, .. } => {
+            new(name)
+        }
         S::Refresh(refresh) => one(refresh.view.id),
         S::CreateRoutine(create) => new(&create.name),
         S::AlterRoutine(routine) => one(routine.id),

@@ -14,7 +14,6 @@ use super::Ddl;
 use super::create::{ROWID, check_audit_option};
 use super::names::has_constraint;
 use super::rewrite::{TableScan, contains_nulls};
-use crate::dml::foreign_keys;
 use crate::operators::eval_rows;
 
 impl Ddl<'_> {
@@ -24,7 +23,7 @@ impl Ddl<'_> {
         for action in &alter.actions {
             self.alter_with_descendants(alter, action).await?;
         }
-        Ok(())
+        self.check_retyped_columns(alter).await
     }
 
     /// `bound` is the table as it was when the statement was bound. Expressions refer to its columns by position.
@@ -154,6 +153,12 @@ impl Ddl<'_> {
                     )));
                 }
                 self.keys_still_fit(&old, column, *ty)?;
+                if let Generated::Identity { sequence, .. } = old.columns[at].generated
+                    && let Some(sequence) = self.catalog().sequence_by_id(sequence).cloned()
+                {
+                    let options = sql::statement::SequenceOptions { ty: Some(ty.ty), ..Default::default() };
+                    self.alter_sequence(&sequence, &options).await?;
+                }
                 let mut new = (*old).clone();
                 new.columns[at].ty = *ty;
                 // Expressions that use the column must still be valid with its new type.
@@ -317,25 +322,9 @@ impl Ddl<'_> {
                 self.put_table(new)?;
                 Ok(())
             }
-            AlterAction::ValidateConstraint(name) => {
-                if let Some(check) = old.checks.iter().find(|check| check.name == *name) {
-                    let catalog = self.state.session.catalog.clone();
-                    let expr = crate::expressions::over_table(&check.expr, &old, &catalog)?;
-                    self.check_rows(&old, name, &expr).await
-                } else if let Some(key) = old.foreign_keys.iter().find(|key| key.name == *name) {
-                    let key = key.clone();
-                    self.check_key(&old, key).await
-                } else if has_constraint(&old, name) {
-                    Err(Error::new(
-                        sqlstate::WRONG_OBJECT_TYPE,
-                        format!(
-                            "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
-                            old.name
-                        ),
-                    ))
-                } else {
-                    Err(undefined_constraint(&old, name))
-                }
+            AlterAction::ValidateConstraint(name) => self.validate_constraint(&old, name).await,
+            AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
+                self.alter_constraint(&old, name, *deferrable, *initially_deferred)
             }
             AlterAction::Name(change) => {
                 let mut new = (*old).clone();
@@ -457,9 +446,8 @@ impl Ddl<'_> {
             .position(|c| c.name == spec.name && !c.hidden)
             .ok_or_else(|| Error::internal("an added column does not exist"))?;
         let fill = match (&spec.generated, &spec.default) {
-            (GeneratedSpec::Stored(expr), _) => {
-                Some(crate::expressions::over_table(&expr.text, old, &self.state.session.catalog)?)
-            }
+            // The rewrite computes it.
+            (GeneratedSpec::Stored(_), _) => Some(Expr::Const(Datum::Null, spec.ty.ty)),
             (GeneratedSpec::Serial | GeneratedSpec::Identity { .. }, _) => {
                 let sequence = new.columns[at].owned_sequence.unwrap_or(DescriptorId(0));
                 let arg = Expr::Const(Datum::Oid(sequence.0), Type::RegClass);
@@ -473,13 +461,6 @@ impl Ddl<'_> {
                 Some(sql::bind_column_default(&new.columns[at], &self.state.session.catalog)?)
             }
             (GeneratedSpec::No, None) => None,
-        };
-        let fill = match (fill, &spec.generated) {
-            (Some(value), GeneratedSpec::Stored(_)) if spec.ty.has_domains() => {
-                let value = Expr::Cast { expr: Box::new(value), to: spec.ty.ty.into(), explicit: false };
-                Some(datum::domains::check_call(value, spec.ty, false, ""))
-            }
-            (fill, _) => fill,
         };
         // The constraints of a domain apply to the value of each row, so an empty table does not violate them.
         let constant = fill.as_ref().filter(|expr| {
@@ -549,6 +530,11 @@ impl Ddl<'_> {
             if let Generated::Stored { expr } = &column.generated
                 && mentions(expr)?
             {
+                if cascade {
+                    self.report_cascade(&[format!("column {} of table {}", column.name, old.name)]);
+                    Box::pin(self.alter_drop_column(old, column.id, true)).await?;
+                    return Box::pin(self.alter_drop_column(&self.table(old.id)?, id, true)).await;
+                }
                 return Err(Error::new(
                     sqlstate::DEPENDENT_OBJECTS_STILL_EXIST,
                     format!(
@@ -674,6 +660,9 @@ impl Ddl<'_> {
             ConstraintKind::Check { expr, .. } => {
                 self.add_table_constraint(&mut new, spec).await?;
                 let name = new.checks.last().map(|check| check.name.clone()).unwrap_or_default();
+                if let Some(check) = new.checks.last_mut() {
+                    check.not_valid = self.is_marked_not_valid(spec);
+                }
                 if !spec.not_valid {
                     // An earlier action of this statement may have moved the columns since it was bound.
                     let expr = crate::expressions::over_table(&expr.text, &old, &self.state.session.catalog)?;
@@ -684,6 +673,9 @@ impl Ddl<'_> {
             }
             ConstraintKind::ForeignKey { .. } => {
                 self.add_table_constraint(&mut new, spec).await?;
+                if let Some(key) = new.foreign_keys.last_mut() {
+                    key.not_valid = self.is_marked_not_valid(spec);
+                }
                 let target = new.foreign_keys.last().map(|key| key.target);
                 let table = self.put_table(new)?;
                 if let Some(target) = target.filter(|target| *target != id) {
@@ -750,53 +742,6 @@ impl Ddl<'_> {
             ..spec.clone()
         };
         Box::pin(self.alter_add_constraint(table.id, &spec)).await
-    }
-
-    /// Checks that all rows of a table satisfy a condition. Otherwise returns 23514.
-    pub(super) async fn check_rows(
-        &mut self,
-        table: &Arc<TableDescriptor>,
-        name: &str,
-        expr: &datum::Expr,
-    ) -> Result<()> {
-        let schema = self.catalog().schema_by_id(table.schema).map(|schema| schema.name.clone());
-        let mut cx = self.cx();
-        let mut scan = TableScan::new(table, &mut cx)?;
-        while let Some(batch) = scan.next(&mut cx).await? {
-            for row in batch.rows() {
-                if cx.waiting(|cx| expr.eval(row, &cx.eval())).await?.as_bool() == Some(false) {
-                    return Err(Error::new(
-                        sqlstate::CHECK_VIOLATION,
-                        format!(
-                            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
-                            table.name
-                        ),
-                    )
-                    .table(schema.unwrap_or_default(), table.name.clone())
-                    .constraint(name));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that all rows of a table satisfy a foreign key. Otherwise returns 23503.
-    pub(super) async fn check_key(
-        &mut self,
-        table: &Arc<TableDescriptor>,
-        key: ForeignKeyDescriptor,
-    ) -> Result<()> {
-        let mut only = (**table).clone();
-        only.foreign_keys = vec![key];
-        only.version = self.node.catalog.next_version();
-        let only = Arc::new(only);
-        let mut cx = self.cx();
-        let mut scan = TableScan::new(table, &mut cx)?;
-        while let Some(batch) = scan.next(&mut cx).await? {
-            let rows: Vec<&[Datum]> = batch.rows().collect();
-            foreign_keys::validate(&only, &rows, &mut cx).await?;
-        }
-        foreign_keys::finish(&mut cx).await
     }
 
     /// Checks that foreign keys over a column, or referencing it, can compare it after a change of its type.
@@ -903,7 +848,7 @@ pub(super) fn undefined_column(table: &TableDescriptor, name: &str) -> Error {
     )
 }
 
-fn undefined_constraint(table: &TableDescriptor, name: &str) -> Error {
+pub(super) fn undefined_constraint(table: &TableDescriptor, name: &str) -> Error {
     Error::new(
         sqlstate::UNDEFINED_OBJECT,
         format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name),

@@ -119,6 +119,11 @@ impl Ddl<'_> {
             A::AddColumn { .. } if table.is_partition() => {
                 Err(wrong_type("cannot add column to a partition"))
             }
+            A::ValidateConstraint(name)
+                if *skips && shared_checks(table).any(|check| check.name == *name && check.not_valid) =>
+            {
+                Err(invalid("constraint must be validated on child tables too"))
+            }
             A::AddColumn { .. } if *skips => Err(invalid("column must be added to child tables too")),
             A::AddColumn { column, .. }
                 if matches!(column.generated, GeneratedSpec::Identity { .. }) && !change.below.is_empty() =>

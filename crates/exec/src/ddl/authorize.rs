@@ -75,6 +75,10 @@ impl Rules<'_> {
                 self.create_in(name.schema)?;
                 self.use_types(kind.parts())
             }
+            S::CreateRange { name, multirange, .. } => {
+                self.create_in(name.schema)?;
+                self.create_in(multirange.schema)
+            }
             S::AlterType { ty, change: AlterType::Attributes { result, .. } } => {
                 rights.require_owner(ty.id)?;
                 let known = ty.kind.parts();

@@ -309,7 +309,7 @@ impl Ddl<'_> {
                 let name = self.constraint_name(table, spec.name.as_deref(), second, "check")?;
                 let oid = self.next_id().await?;
                 table.inheritance.private_checks.extend(no_inherit.then_some(oid));
-                table.checks.push(CheckDescriptor { oid, name, expr: expr.text.clone() });
+                table.checks.push(CheckDescriptor { oid, name, expr: expr.text.clone(), not_valid: false });
                 Ok(())
             }
             ConstraintKind::ForeignKey { .. } => self.add_foreign_key(table, spec).await,
@@ -326,8 +326,15 @@ impl Ddl<'_> {
     }
 
     async fn add_foreign_key(&mut self, table: &mut TableDescriptor, spec: &ConstraintSpec) -> Result<()> {
-        let ConstraintKind::ForeignKey { columns, target, target_columns, on_delete, on_update, match_full } =
-            &spec.kind
+        let ConstraintKind::ForeignKey {
+            columns,
+            target,
+            target_columns,
+            on_delete,
+            delete_columns,
+            on_update,
+            match_full,
+        } = &spec.kind
         else {
             return Ok(());
         };
@@ -345,7 +352,23 @@ impl Ddl<'_> {
                 })
                 .collect()
         };
-        let here = ids(table, columns)?;
+        let (here, delete_columns) = (ids(table, columns)?, ids(table, delete_columns)?);
+        // The action would set a column that is then computed again.
+        let is_generated = |c: &ColumnDescriptor| matches!(c.generated, Generated::Stored { .. });
+        if table.columns.iter().any(|column| here.contains(&column.id) && is_generated(column)) {
+            use ReferentialAction::{Cascade, SetDefault, SetNull};
+            let event = match (on_update, on_delete) {
+                (Cascade | SetNull | SetDefault, _) => Some("UPDATE"),
+                (_, SetNull | SetDefault) => Some("DELETE"),
+                _ => None,
+            };
+            if let Some(event) = event {
+                let message = format!(
+                    "invalid ON {event} action for foreign key constraint containing generated column"
+                );
+                return Err(Error::new(sqlstate::SYNTAX_ERROR, message));
+            }
+        }
         // An earlier part of the statement may have changed the catalog since the statement was bound.
         let parent = match target {
             Some(target) => Some(self.table(target.id)?),
@@ -359,8 +382,8 @@ impl Ddl<'_> {
                     format!("there is no primary key for referenced table \"{}\"", parent_ref.name),
                 )
             })?;
-            let ids = layout::key_columns(key);
-            parent_ref.columns.iter().filter(|c| ids.contains(&c.id)).map(|c| c.name.clone()).collect()
+            let name = |id| parent_ref.columns.iter().find(|c| c.id == id).map(|c| c.name.clone());
+            layout::key_columns(key).into_iter().filter_map(name).collect()
         } else {
             target_columns.clone()
         };
@@ -407,6 +430,12 @@ impl Ddl<'_> {
         let target = parent_ref.id;
         let second = joined(columns);
         let name = self.constraint_name(table, spec.name.as_deref(), second.as_deref(), "fkey")?;
+        for (from, to) in here.iter().zip(&there) {
+            let own = table.columns.iter().find(|column| column.id == *from);
+            if let Some((own, other)) = own.zip(parent_ref.columns.iter().find(|column| column.id == *to)) {
+                sql::keys_comparable(&name, &own.name, own.ty.ty, &other.name, other.ty.ty)?;
+            }
+        }
         let oid = self.next_id().await?;
         if target == table.id && !table.referenced_by.contains(&target) {
             table.referenced_by.push(target);
@@ -422,6 +451,8 @@ impl Ddl<'_> {
             match_full: *match_full,
             deferrable: spec.deferrable,
             initially_deferred: spec.initially_deferred,
+            not_valid: false,
+            delete_columns,
         });
         Ok(())
     }

@@ -35,17 +35,16 @@ impl Ddl<'_> {
                 domain.not_null = *not_null;
             }
             AlterDomain::AddCheck(check, not_valid) => {
-                let oid = self.add_domain_check(domain, &ty.name, check.clone()).await?;
-                if *not_valid {
-                    domain.not_valid.push(oid);
-                } else {
+                let added = CheckDescriptor { not_valid: *not_valid, ..check.clone() };
+                self.add_domain_check(domain, &ty.name, added).await?;
+                if !*not_valid {
                     self.check_stored_values(ty, Some(&check.expr)).await?;
                 }
             }
             AlterDomain::Validate(name) => {
                 let check = find(domain, name)?;
                 self.check_stored_values(ty, Some(&check.expr)).await?;
-                domain.not_valid.retain(|oid| *oid != check.oid);
+                domain.checks.iter_mut().for_each(|own| own.not_valid &= own.oid != check.oid);
             }
             AlterDomain::DropConstraint(name, true) if find(domain, name).is_err() => {
                 self.notice(sqlstate::SUCCESSFUL_COMPLETION, about(name, "does not exist, skipping"));
@@ -53,7 +52,6 @@ impl Ddl<'_> {
             AlterDomain::DropConstraint(name, _) => {
                 let oid = find(domain, name)?.oid;
                 domain.checks.retain(|check| check.oid != oid);
-                domain.not_valid.retain(|other| *other != oid);
                 self.remove_attachments(oid)?;
             }
             AlterDomain::RenameConstraint(name, new_name) => {
@@ -65,20 +63,19 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Gives a constraint an OID, and a name if it has none, and adds it to a domain. Returns the OID.
+    /// Gives a constraint an OID, and a name if it has none, and adds it to a domain.
     pub(super) async fn add_domain_check(
         &self,
         domain: &mut DomainDescriptor,
         name: &str,
         mut check: CheckDescriptor,
-    ) -> Result<DescriptorId> {
+    ) -> Result<()> {
         if check.name.is_empty() {
             check.name =
                 choose(name, None, "check", |free| domain.checks.iter().any(|other| other.name == free));
         }
         let oid = self.next_id().await?;
-        insert_check(domain, name, CheckDescriptor { oid, ..check })?;
-        Ok(oid)
+        insert_check(domain, name, CheckDescriptor { oid, ..check })
     }
 
     /// Tests a condition on all stored values of a domain. Without a condition, the values must not be NULL.

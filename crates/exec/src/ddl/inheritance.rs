@@ -58,6 +58,8 @@ impl Ddl<'_> {
             self.check_persistence(&child, &parent, new.bound.as_ref().map(|_| "create"))?;
             self.link(id, parent.id, new.bound.clone())?;
             for check in shared_checks(&parent) {
+                // The new table has no rows that could violate it.
+                let check = &CheckDescriptor { not_valid: false, ..check.clone() };
                 if self.inherit_check(id, check, false).await? && own.contains(&check.name) {
                     self.notice_merged(&check.name);
                 }
@@ -266,6 +268,9 @@ impl Ddl<'_> {
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
         if let Some(own) = table.checks.iter().find(|own| own.name == *name) {
+            if own.not_valid && !check.not_valid {
+                return Err(not_valid_conflict(name, "relation", &table));
+            }
             // A partition does not keep a constraint of its parent as its own.
             if table.is_partition() && !table.inheritance.inherited_checks.contains(&own.oid) {
                 self.change_table(child, |table| table.inheritance.inherited_checks.push(own.oid))?;
@@ -288,6 +293,13 @@ impl Ddl<'_> {
     pub(super) fn descendants(&self, id: DescriptorId) -> Vec<Arc<TableDescriptor>> {
         self.catalog().with_descendants(id).into_iter().skip(1).collect()
     }
+}
+
+/// The error for a child whose constraint is NOT VALID while that of the parent is valid.
+fn not_valid_conflict(name: &str, noun: &str, child: &TableDescriptor) -> Error {
+    let message =
+        format!("constraint \"{name}\" conflicts with NOT VALID constraint on {noun} \"{}\"", child.name);
+    Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message)
 }
 
 fn refuse_partitioned_parent(parent: &TableDescriptor) -> Result<()> {
@@ -322,6 +334,9 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
     for check in shared_checks(parent) {
         let (name, table) = (&check.name, &child.name);
         let own = child.checks.iter().find(|own| own.name == *name);
+        if own.is_some_and(|own| own.not_valid && !check.not_valid) {
+            return Err(not_valid_conflict(name, "child table", child));
+        }
         let own = own.ok_or_else(|| mismatch(format!("child table is missing constraint \"{name}\"")))?;
         if own.expr != check.expr {
             return Err(mismatch(format!(

@@ -124,9 +124,8 @@ impl Ddl<'_> {
         sequence: &Arc<SequenceDescriptor>,
         options: &SequenceOptions,
     ) -> Result<()> {
-        let before = self.node.sequences.state(sequence).await?;
         let next = apply_sequence_options((**sequence).clone(), options, false)?;
-        let state = match options.restart {
+        match options.restart {
             Some(at) => {
                 let last = at.unwrap_or(next.start);
                 if last < next.min || last > next.max {
@@ -139,12 +138,11 @@ impl Ddl<'_> {
                         "RESTART value ({last}) cannot be {which} than {side} ({bound})"
                     )));
                 }
-                SequenceState { last, called: false }
+                self.node.sequences.set(next.id, SequenceState { last, called: false }).await?;
             }
-            None => before,
-        };
-        // The values that this node has cached follow the old definition.
-        self.node.sequences.set(next.id, state).await?;
+            // The values that this node has cached follow the old definition.
+            None => self.node.sequences.give_back(sequence).await?,
+        }
         self.put(next.id, Descriptor::Sequence(Arc::new(next)))
     }
 

@@ -9,6 +9,7 @@ mod alter;
 mod alter_descendants;
 mod analyze;
 mod authorize;
+mod constraints;
 mod create;
 mod domains;
 mod drop;
@@ -108,6 +109,9 @@ impl Ddl<'_> {
             Statement::AlterRoutineName { routine, change } => self.change_routine(routine, change)?,
             Statement::CreateView(create) => self.create_view(create).await?,
             Statement::CreateType { name, labels, kind } => self.create_type(name, labels, kind).await?,
+            Statement::CreateRange { name, multirange, subtype } => {
+                self.create_range(name, multirange, *subtype).await?
+            }
             Statement::AlterType { ty, change } => self.alter_type(ty, change).await?,
             Statement::CreateSchema { name, if_not_exists, owner } => {
                 self.create_schema(name, *if_not_exists, owner.as_deref()).await?;

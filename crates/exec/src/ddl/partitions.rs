@@ -288,9 +288,10 @@ impl Ddl<'_> {
         parent: &TableDescriptor,
         pattern: &ForeignKeyDescriptor,
     ) -> Result<DescriptorId> {
-        let columns =
-            pattern.columns.iter().map(|id| column_in(table, parent, *id)).collect::<Result<_>>()?;
-        let mut key = ForeignKeyDescriptor { columns, ..pattern.clone() };
+        let own =
+            |ids: &[ColumnId]| ids.iter().map(|id| column_in(table, parent, *id)).collect::<Result<_>>();
+        let (columns, delete_columns) = (own(&pattern.columns)?, own(&pattern.delete_columns)?);
+        let mut key = ForeignKeyDescriptor { columns, delete_columns, ..pattern.clone() };
         let is_same = |own: &&ForeignKeyDescriptor| {
             table.inheritance.parent_of(own.oid).is_none()
                 && **own == ForeignKeyDescriptor { oid: own.oid, name: own.name.clone(), ..key.clone() }

@@ -56,7 +56,7 @@ impl TableScan {
 
 impl Ddl<'_> {
     /// Copies the rows of `old` to a new storage as rows of `new`. Each column is an expression over the old row
-    /// (`None`: a new hidden key). Also writes the new descriptor.
+    /// (`None`: a new hidden key). Generated columns are computed again. Also writes the new descriptor.
     pub(super) async fn rewrite(
         &mut self,
         old: &Arc<TableDescriptor>,
@@ -73,6 +73,7 @@ impl Ddl<'_> {
         let mut cx = self.cx();
         let mut scan = TableScan::new(old, &mut cx)?;
         let writer = RowWriter::filling(&new, &cx)?;
+        let generated = sql::bind_generated(&new, &cx.session().catalog)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             let mut rows: Vec<Vec<Datum>> = Vec::with_capacity(batch.len());
             let session = cx.session().clone();
@@ -85,6 +86,9 @@ impl Ddl<'_> {
                             Some(expr) => expr.eval(input, eval)?,
                             None => Datum::Null,
                         });
+                    }
+                    for (at, expr) in &generated {
+                        row[*at] = expr.eval(&row, eval)?;
                     }
                     session.row_done();
                     rows.push(row);

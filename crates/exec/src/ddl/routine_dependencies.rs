@@ -171,7 +171,6 @@ impl Ddl<'_> {
             Some(None) => {}
             Some(Some(at)) => {
                 let oid = domain.checks.remove(at).oid;
-                domain.not_valid.retain(|other| *other != oid);
                 self.remove_attachments(oid)?;
             }
         }

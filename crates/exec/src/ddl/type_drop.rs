@@ -33,7 +33,7 @@ struct Dropped<'a> {
 
 impl Ddl<'_> {
     /// Removes a type. With `cascade`, also the columns, attributes and domains of this type, and the views that name
-    /// it.
+    /// it. A range type and its multirange type go together.
     pub(super) async fn drop_type(
         &mut self,
         ty: &Arc<TypeDescriptor>,
@@ -46,9 +46,15 @@ impl Ddl<'_> {
         }
         let catalog = self.state.session.catalog.clone();
         let shown = self.catalog().shown_name(ty.schema, &ty.name);
-        let dropped =
-            Dropped { id: ty.id, name: &ty.name, what: format!("type {shown}"), shown, catalog: &catalog };
-        self.drop_dependents_of_type(&dropped, cascade, named, along).await?;
+        let partner = ty.range().and_then(|range| catalog.snapshot.type_by_id(range.partner));
+        for one in [ty].into_iter().chain(partner) {
+            let (what, shown) = (format!("type {shown}"), self.catalog().shown_name(one.schema, &one.name));
+            let dropped = Dropped { id: one.id, name: &one.name, what, shown, catalog: &catalog };
+            self.drop_dependents_of_type(&dropped, cascade, named, along).await?;
+        }
+        if let Some(partner) = partner {
+            self.remove(partner.id)?;
+        }
         for check in ty.domain().iter().flat_map(|domain| &domain.checks) {
             self.remove_attachments(check.oid)?;
         }

@@ -40,7 +40,7 @@ impl Ddl<'_> {
                 format!("relation \"{}\" already exists", table.name),
             ));
         }
-        if other.is_some_and(|ty| ty.domain().is_some()) {
+        if other.is_some_and(|ty| ty.domain().is_some() || ty.range().is_some()) {
             return Err(Error::new(
                 sqlstate::DUPLICATE_OBJECT,
                 format!("type \"{}\" already exists", table.name),
@@ -288,7 +288,7 @@ fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
 /// Whether a stored expression of a table may name a type. It reads no more than the text.
 pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     let quoted = datum::deparse::quote_name(name);
-    let forms = [format!("::{quoted}"), format!(".{quoted}")];
+    let forms = [format!("::{quoted}"), format!(".{quoted}"), format!("{quoted}(")];
     let names = |text: &String| forms.iter().any(|form| text.contains(form));
     let in_column = |c: &ColumnDescriptor| {
         c.default.as_ref().is_some_and(names)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::enums::{first_ranks, rank_between};
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Error, Result, Type};
 use sql::Renaming;
 use sql::statement::{AlterType, NameChange, NewName};
 
@@ -79,7 +79,7 @@ impl Ddl<'_> {
             kind: kind.clone(),
         };
         match &mut ty.kind {
-            TypeKind::Enum => {}
+            TypeKind::Enum | TypeKind::Range(_) => {}
             TypeKind::Composite(composite) => {
                 self.is_taken(schema, &name.name, false)?;
                 composite.relation = self.next_id().await?;
@@ -91,6 +91,33 @@ impl Ddl<'_> {
             }
         }
         self.put_type(ty)
+    }
+
+    /// Creates a range type and its multirange type.
+    pub(super) async fn create_range(
+        &mut self,
+        name: &NewName,
+        multirange: &NewName,
+        subtype: Type,
+    ) -> Result<()> {
+        let range_ids = (self.next_id().await?, self.next_id().await?);
+        let multirange_ids = (self.next_id().await?, self.next_id().await?);
+        let both = [(name, false, range_ids, multirange_ids), (multirange, true, multirange_ids, range_ids)];
+        for (name, is_multirange, (id, array_id), (partner, partner_array)) in both {
+            let schema = self.schema_for(name).await?;
+            self.type_is_free(schema, &name.name)?;
+            self.put_type(TypeDescriptor {
+                id,
+                array_id,
+                database: self.database(),
+                schema,
+                name: name.name.clone(),
+                owner: self.user(),
+                labels: Vec::new(),
+                kind: TypeKind::Range(RangeDescriptor { subtype, is_multirange, partner, partner_array }),
+            })?;
+        }
+        Ok(())
     }
 
     pub(super) async fn alter_type(&mut self, old: &Arc<TypeDescriptor>, change: &AlterType) -> Result<()> {

@@ -14,7 +14,7 @@ use base::{Key, Span};
 use catalog::{IndexLayout, TableDescriptor};
 use datum::builtin::range;
 use datum::error::sqlstate;
-use datum::{Datum, Error, Result, Type};
+use datum::{Datum, Error, Result};
 use txn::{OwnWrites, ScanOptions};
 
 use super::{RowWriter, violation};
@@ -97,9 +97,8 @@ pub(crate) async fn conflict(
         }
     }
     let all = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
-    let is_range = |ty: Type| range::family(ty).is_some_and(|family| Type::Builtin(family.range) == ty);
     let by_neighbours =
-        matches!(tests[..], [(_, ty, function)] if is_range(ty) && function.operator == Some("&&"));
+        matches!(tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"));
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
     let mut scans = match by_neighbours {
         true => vec![

@@ -500,21 +500,23 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                     if rows.is_empty() && child.triggers.is_empty() {
                         continue;
                     }
+                    let is_partial = new.is_none() && !key.delete_columns.is_empty();
+                    let columns = if is_partial { &key.delete_columns } else { &key.columns };
                     let replacement = match (action, &new) {
                         (ReferentialAction::Cascade, None) => {
                             delete_rows(&child, &rows, cx).await?;
                             continue;
                         }
                         (ReferentialAction::Cascade, Some(new)) => assigned(new, here, there, cx)?,
-                        (ReferentialAction::SetNull, _) => vec![Datum::Null; key.columns.len()],
-                        _ => defaults(&child, &key.columns, cx).await?,
+                        (ReferentialAction::SetNull, _) => vec![Datum::Null; columns.len()],
+                        _ => defaults(&child, columns, cx).await?,
                     };
                     let replacement =
-                        crate::domains::checked_columns(&child, &key.columns, replacement, cx).await?;
-                    set_columns(&child, &key.columns, &replacement, &rows, cx).await?;
+                        crate::domains::checked_columns(&child, columns, replacement, cx).await?;
+                    set_columns(&child, columns, &replacement, &rows, cx).await?;
                     // The default may be the key that was deleted, and the new key may have been rounded to it.
                     if action == ReferentialAction::SetDefault
-                        || rows.first().is_some_and(|row| values_of(&child, &key.columns, row) == replacement)
+                        || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
                     {
                         let child = child.clone();
                         unreferenced.push(Unreferenced { child, constraint: key.oid, values: old });
@@ -564,12 +566,7 @@ async fn set_columns(
     }
     let writer = RowWriter::new(table, cx)?;
     let catalog = cx.session().catalog.clone();
-    let mut generated = Vec::new();
-    for (ordinal, column) in table.columns.iter().enumerate() {
-        if let Generated::Stored { expr } = &column.generated {
-            generated.push((ordinal, crate::expressions::over_table(expr, table, &catalog)?));
-        }
-    }
+    let generated = sql::bind_generated(table, &catalog)?;
     let mut checks = Vec::new();
     for check in &table.checks {
         checks.push((check.name.clone(), crate::expressions::over_table(&check.expr, table, &catalog)?));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use base::Key;
 use base::map::HashMap;
-use catalog::{DescriptorId, Generated, IndexId, TREE_COLUMNS, TableDescriptor};
+use catalog::{DescriptorId, IndexId, TREE_COLUMNS, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Expr, Result};
 use parking_lot::Mutex;
@@ -76,17 +76,11 @@ impl TreeWriter {
             self.tree.column_named(&column.name).filter(|_| !column.hidden)
         };
         let sources: Vec<Option<usize>> = table.columns.iter().map(source).collect();
-        let mut generated = Vec::new();
-        for (at, (column, source)) in table.columns.iter().zip(&sources).enumerate() {
-            if let Generated::Stored { expr } = &column.generated
-                && source
-                    .and_then(|at| self.tree.columns.get(at))
-                    .is_none_or(|own| own.generated != column.generated)
-            {
-                let expr = Box::new(over_table(expr, table, catalog)?);
-                generated.push((at, Expr::Cast { expr, to: column.ty, explicit: false }));
-            }
-        }
+        let mut generated = sql::bind_generated(table, catalog)?;
+        generated.retain(|(at, _)| {
+            let above = sources[*at].and_then(|source| self.tree.columns.get(source));
+            above.is_none_or(|own| own.generated != table.columns[*at].generated)
+        });
         let checks = table
             .checks
             .iter()

@@ -22,6 +22,7 @@ use std::sync::{Arc, Weak};
 
 use base::memory::Reservation;
 use catalog::{CatalogView, RoutineDescriptor, RoutineKind, RoutineType, Snapshot};
+use datum::builtin::Builtin;
 use datum::value::Array;
 use datum::{ColumnType, Datum, Error, Result, Type};
 use parking_lot::Mutex;
@@ -72,8 +73,9 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
 /// Checks the syntax of a routine that is being created, and the types of its variables.
 pub(crate) fn validate(routine: &RoutineDescriptor, session: &StatementSession) -> Result<()> {
     let example = |ty: RoutineType| match ty {
-        RoutineType::Polymorphic(which) if which.is_array() => Type::Array(&Type::Int4),
-        RoutineType::Polymorphic(_) => Type::Int4,
+        RoutineType::Polymorphic(which) => {
+            which.given(catalog::Polymorphic::Range, Type::Builtin(Builtin::Int4Range)).unwrap_or(Type::Int4)
+        }
         _ => ty.exact().map_or(Type::Record, |ty| session.catalog.snapshot.present_type(ty)),
     };
     let types: Vec<Type> = routine.params.iter().map(|param| example(param.ty)).collect();

@@ -121,16 +121,18 @@ impl<'a> Reader<'a> {
             }
             return (index.constraint || index.primary).then(|| deparse::key_constraint(table, index));
         }
+        let mark = |not_valid| if not_valid { " NOT VALID" } else { "" };
         for domain in snapshot.types(self.catalog.database).filter_map(|ty| ty.domain()) {
             if let Some(check) = domain.checks.iter().find(|check| check.oid == id) {
-                let suffix = if domain.not_valid.contains(&id) { " NOT VALID" } else { "" };
-                return Some(deparse::domain_constraint(check, self.style(pretty)) + suffix);
+                return Some(deparse::domain_constraint(check, self.style(pretty)) + mark(check.not_valid));
             }
         }
         for table in snapshot.tables(self.catalog.database) {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {
                 let suffix = if table.inheritance.private_checks.contains(&id) { " NO INHERIT" } else { "" };
-                return Some(deparse::check_constraint(check, self.style(pretty)) + suffix);
+                return Some(
+                    deparse::check_constraint(check, self.style(pretty)) + suffix + mark(check.not_valid),
+                );
             }
             if let Some(found) = table.triggers.list.iter().filter_map(|t| t.constraint).find(|c| c.oid == id)
             {
@@ -142,7 +144,7 @@ impl<'a> Reader<'a> {
             if let Some(key) = table.foreign_keys.iter().find(|key| key.oid == id) {
                 let target = snapshot.table_by_id(key.target)?;
                 let name = relation_name(self.catalog, target.schema, &target.name);
-                return Some(deparse::foreign_key(table, key, target, &name));
+                return Some(deparse::foreign_key(table, key, target, &name) + mark(key.not_valid));
             }
         }
         None

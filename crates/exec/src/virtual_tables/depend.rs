@@ -87,6 +87,9 @@ impl Edges<'_> {
                 self.user_type(Object(CLASS, composite.relation, field.id), field.ty);
             }
         }
+        if let Some(range) = ty.range().filter(|range| range.is_multirange) {
+            self.push(own, Object(TYPE, range.partner, 0), INTERNAL);
+        }
         let Some(domain) = ty.domain() else { return };
         self.user_type(own, domain.base);
         let base = datum::ColumnType { ty: self.catalog.snapshot.type_of(ty), ..domain.base };

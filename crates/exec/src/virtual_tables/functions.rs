@@ -713,6 +713,8 @@ fn function_arguments(proc: &Proc) -> String {
             datum::function::ReturnType::Exact(ty) => ty.to_string(),
             datum::function::ReturnType::AnyElement => "anyelement".to_owned(),
             datum::function::ReturnType::AnyArray => "anyarray".to_owned(),
+            datum::function::ReturnType::AnyRange => "anyrange".to_owned(),
+            datum::function::ReturnType::AnyMultirange => "anymultirange".to_owned(),
         };
         if !out.is_empty() {
             out.push_str(", ");

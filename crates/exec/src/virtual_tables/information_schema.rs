@@ -154,7 +154,7 @@ fn measures(ty: ColumnType) -> Measures {
 pub(super) fn data_type(ty: Type) -> String {
     match ty {
         Type::Array(_) => "ARRAY".to_owned(),
-        Type::Enum(_) | Type::Composite(_) => "USER-DEFINED".to_owned(),
+        Type::Enum(_) | Type::Composite(_) | Type::Range(_) => "USER-DEFINED".to_owned(),
         member if datum::extensions::of_member(member.oid()).is_some() => "USER-DEFINED".to_owned(),
         other => other.to_string(),
     }

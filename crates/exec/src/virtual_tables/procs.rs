@@ -29,6 +29,8 @@ const ANY_COMPATIBLE: u32 = 5077;
 const ANY_COMPATIBLE_ARRAY: u32 = 5078;
 const ANY_ELEMENT: u32 = 2283;
 const ANY_ENUM: u32 = 3500;
+const ANY_RANGE: u32 = 3831;
+const ANY_MULTIRANGE: u32 = 4537;
 const ANY_NON_ARRAY: u32 = 2776;
 const INTERNAL: u32 = 2281;
 
@@ -133,6 +135,8 @@ fn argument(arg: ArgType) -> u32 {
         ArgType::AnyArray => ANY_ARRAY,
         ArgType::AnyNonArray => ANY_NON_ARRAY,
         ArgType::AnyEnum => ANY_ENUM,
+        ArgType::AnyRange => ANY_RANGE,
+        ArgType::AnyMultirange => ANY_MULTIRANGE,
         ArgType::Any => ANY,
     }
 }
@@ -142,6 +146,8 @@ fn result(ret: ReturnType) -> u32 {
         ReturnType::Exact(ty) => ty.oid(),
         ReturnType::AnyElement => ANY_ELEMENT,
         ReturnType::AnyArray => ANY_ARRAY,
+        ReturnType::AnyRange => ANY_RANGE,
+        ReturnType::AnyMultirange => ANY_MULTIRANGE,
     }
 }
 

@@ -1,5 +1,8 @@
 //! pg_range, and what pg_type and pg_opclass say about range types.
 
+use std::sync::Arc;
+
+use catalog::TypeDescriptor;
 use catalog::system_tables::pg_catalog::PG_RANGE;
 use datum::builtin::range::{FAMILIES, family};
 use datum::{Batch, Datum, Result, Type};
@@ -17,17 +20,22 @@ pub(super) const MULTIRANGE_CLASS: (u32, u32, &str, u32) = (10080, 4199, "multir
 
 /// The typtype and the operator class of a range or multirange type.
 pub(super) fn kind(ty: Type) -> Option<(&'static str, u32)> {
-    let is_range = Type::Builtin(family(ty)?.range) == ty;
+    let is_range = family(ty)?.range == ty;
     Some(if is_range { ("r", RANGE_CLASS.0) } else { ("m", MULTIRANGE_CLASS.0) })
 }
 
-fn pg_range(_: &VirtualContext<'_>) -> Result<Batch> {
+fn pg_range(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_RANGE);
-    for family in FAMILIES {
+    let snapshot = &ctx.catalog.snapshot;
+    let is_range = |ty: &&Arc<TypeDescriptor>| ty.range().is_some_and(|range| !range.is_multirange);
+    let users =
+        snapshot.types(ctx.catalog.database).filter(is_range).filter_map(|ty| family(snapshot.type_of(ty)));
+    for family in FAMILIES.iter().copied().chain(users) {
         rows.push([
-            ("rngtypid", Datum::Oid(Type::Builtin(family.range).oid())),
+            ("rngtypid", Datum::Oid(family.range.oid())),
             ("rngsubtype", Datum::Oid(family.element.oid())),
-            ("rngmultitypid", Datum::Oid(Type::Builtin(family.multirange).oid())),
+            ("rngmultitypid", Datum::Oid(family.multirange.oid())),
+            ("rngcollation", Datum::Oid(family.element.facts().collation)),
             ("rngsubopc", Datum::Oid(super::types::operator_class(family.element))),
         ]);
     }

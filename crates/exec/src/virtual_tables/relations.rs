@@ -381,6 +381,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("oid", oid(check.oid)),
                 ("conkey", columns(&mut mentioned.into_iter())),
                 ("conbin", text(&check.expr)),
+                ("convalidated", Datum::Bool(!check.not_valid)),
             ]);
             rows.push(row);
         }
@@ -409,7 +410,11 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("condeferred", Datum::Bool(key.initially_deferred)),
                 ("conkey", columns(&mut key.columns.iter().copied())),
                 ("confkey", columns(&mut key.target_columns.iter().copied())),
+                ("convalidated", Datum::Bool(!key.not_valid)),
             ]);
+            if !key.delete_columns.is_empty() {
+                row.push(("confdelsetcols", columns(&mut key.delete_columns.iter().copied())));
+            }
             rows.push(row);
         }
     }

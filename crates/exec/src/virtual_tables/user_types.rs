@@ -64,6 +64,9 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
     let types = snapshot.types(ctx.catalog.database).map(|ty| {
         let (like, mut own) = match &ty.kind {
             TypeKind::Enum => (snapshot.type_of(ty), vec![("typtype", text("e"))]),
+            TypeKind::Range(range) => {
+                (snapshot.type_of(ty), vec![("typtype", text(if range.is_multirange { "m" } else { "r" }))])
+            }
             TypeKind::Composite(found) => composite(found.relation),
             TypeKind::Domain(domain) => {
                 let base = ColumnType { ty: snapshot.type_of(ty), ..domain.base };
@@ -165,7 +168,7 @@ pub fn constraint_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
                 ("conname", text(&check.name)),
                 ("connamespace", oid(ty.schema)),
                 ("contype", text("c")),
-                ("convalidated", Datum::Bool(!domain.not_valid.contains(&check.oid))),
+                ("convalidated", Datum::Bool(!check.not_valid)),
                 ("contypid", oid(ty.id)),
                 ("conislocal", Datum::Bool(true)),
                 ("confupdtype", text(" ")),

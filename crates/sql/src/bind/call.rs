@@ -170,6 +170,10 @@ impl Binder<'_> {
         if !may_aggregate && let Some(found) = self.routine_value(call, pos)? {
             return Ok(found);
         }
+        let is_built_in = known_schema && (may_aggregate || !function::functions(name).is_empty());
+        if !is_built_in && let Some(found) = self.range_constructor(call, pos)? {
+            return Ok(found);
+        }
         if let Some(call) = self.without_names(call, pos)? {
             return self.call(&call, pos);
         }

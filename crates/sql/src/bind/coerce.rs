@@ -2,6 +2,7 @@
 //! overloads.
 
 use catalog::DescriptorId;
+use datum::builtin::range;
 use datum::cast::{self, CastContext};
 use datum::error::sqlstate;
 use datum::function::{ArgType, ReturnType};
@@ -43,6 +44,8 @@ fn accepts(param: ArgType, arg: Type) -> bool {
         ArgType::AnyArray => arg == Type::Unknown || arg.element().is_some(),
         ArgType::AnyNonArray => arg.element().is_none(),
         ArgType::AnyEnum => matches!(arg, Type::Unknown | Type::Enum(_)),
+        ArgType::AnyRange => arg == Type::Unknown || range::is_range(arg),
+        ArgType::AnyMultirange => arg == Type::Unknown || range::is_multirange(arg),
         ArgType::Exact(ty) => can_coerce(arg, ty, Coercion::Implicit),
     }
 }
@@ -111,10 +114,15 @@ pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: boo
         {
             return Choice::One(index);
         }
-        // Two arrays, where one is written as a literal: `array[1] || NULL` joins them, and appends no element.
-        if other.is_some_and(|ty| matches!(ty, Type::Array(_)))
-            && let Some(both) =
-                fitting.iter().find(|c| c.param(0) == ArgType::AnyArray && c.param(1) == ArgType::AnyArray)
+        // Two arrays or ranges, where one is written as a literal: `array[1] || NULL` joins them, and appends no
+        // element.
+        let param = other.and_then(|ty| match ty {
+            Type::Array(_) => Some(ArgType::AnyArray),
+            _ if range::is_range(ty) => Some(ArgType::AnyRange),
+            _ => range::is_multirange(ty).then_some(ArgType::AnyMultirange),
+        });
+        if let Some(param) = param
+            && let Some(both) = fitting.iter().find(|c| c.param(0) == param && c.param(1) == param)
         {
             return Choice::One(both.index);
         }
@@ -233,7 +241,7 @@ pub(crate) fn choose(candidates: &[Candidate<'_>], types: &[Type], operator: boo
             }
         }
     }
-    // Overloads for inet, ranges and similar types were added after the first release. They must not make a call
+    // Overloads for inet, bit and similar types were added after the first release. They must not make a call
     // ambiguous that it accepted, such as `unnest($1)`.
     let before = left.len();
     left.retain(|c| !c.args.iter().any(|arg| matches!(arg, ArgType::Exact(Type::Builtin(_)))));
@@ -268,11 +276,21 @@ pub(crate) fn resolve_polymorphic(params: &[ArgType], types: &[Type]) -> Option<
             return None;
         }
     }
+    let family = datum::function::range_family(params, types);
+    if let Some(family) = family {
+        // Unlike in PostgreSQL, an element is cast to the subtype: `numrange(1, 5) @> 2`.
+        element.is_none_or(|ty| can_coerce(ty, family.element, Coercion::Implicit)).then_some(())?;
+        element = Some(family.element);
+    }
     types
         .iter()
         .enumerate()
         .map(|(i, ty)| match param(i) {
             ArgType::Exact(t) => Some(t),
+            ArgType::AnyRange => Some(family?.range).filter(|own| ty == own || *ty == Type::Unknown),
+            ArgType::AnyMultirange => {
+                Some(family?.multirange).filter(|own| ty == own || *ty == Type::Unknown)
+            }
             ArgType::Any => Some(if *ty == Type::Unknown { Type::Text } else { *ty }),
             ArgType::AnyElement | ArgType::AnyNonArray => Some(element.unwrap_or(Type::Text)),
             // An untyped NULL does not tell which enum is meant.

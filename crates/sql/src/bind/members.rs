@@ -136,10 +136,7 @@ impl Binder<'_> {
                 .is_some_and(|e| self.reached(e, Some(schema.text.as_str())).is_some())
         };
         let all: Vec<&'static Function> = function::functions(&name.text).iter().filter(is_member).collect();
-        let is_aggregate = call.star || call.distinct || call.filter.is_some() || !call.order_by.is_empty();
-        let is_plain =
-            call.over.is_none() && !call.variadic && call.args.iter().all(|arg| arg.name.is_none());
-        if all.is_empty() || is_aggregate || !is_plain {
+        if all.is_empty() || !call.is_plain() {
             return Ok(None);
         }
         let args = call.args.iter().map(|arg| self.expr(&arg.value)).collect::<Result<Vec<Expr>>>()?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Mode, Parameter, Polymorphic, RoutineDescriptor, RoutineType};
 use datum::Type;
+use datum::builtin::range::{self, Family};
 use datum::function::ArgType;
 
 use super::coerce::common;
@@ -100,13 +101,14 @@ pub(super) fn overloads(
 /// What the polymorphic types mean in one call.
 pub(super) struct Resolved {
     element: Option<Type>,
+    range: Option<Family>,
     compatible: Type,
 }
 
 impl Resolved {
     /// From the declared and the actual type of each argument. `None` if they do not agree.
     pub fn of(args: impl Iterator<Item = (RoutineType, Type)>) -> Option<Resolved> {
-        let (mut element, mut compatible) = (None, Vec::new());
+        let (mut element, mut range, mut compatible) = (None, None, Vec::new());
         let mut families = Vec::new();
         for (declared, actual) in args {
             let RoutineType::Polymorphic(which) = declared else { continue };
@@ -114,7 +116,13 @@ impl Resolved {
             if actual == Type::Unknown {
                 continue;
             }
-            let ty = if which.is_array() { actual.element()? } else { actual };
+            let ty = Polymorphic::Element.given(which, actual)?;
+            if which.is_range() {
+                let family = range::family(actual)?;
+                if *range.get_or_insert(family) != family || which.given(which, actual) != Some(actual) {
+                    return None;
+                }
+            }
             if which.is_compatible() {
                 compatible.push(ty);
             } else if *element.get_or_insert(ty) != ty {
@@ -128,12 +136,14 @@ impl Resolved {
             Polymorphic::CompatibleNonArray => compatible.element().is_none(),
             _ => true,
         };
-        families.iter().all(fits).then_some(Resolved { element, compatible })
+        families.iter().all(fits).then_some(Resolved { element, range, compatible })
     }
 
     /// The type that a declared one means, if the arguments tell.
     pub fn ty(&self, declared: RoutineType) -> Option<Type> {
         match declared {
+            RoutineType::Polymorphic(Polymorphic::Range) => Some(self.range?.range),
+            RoutineType::Polymorphic(Polymorphic::Multirange) => Some(self.range?.multirange),
             RoutineType::Polymorphic(which) => {
                 let element = if which.is_compatible() { self.compatible } else { self.element? };
                 if which.is_array() { element.array_of() } else { Some(element) }

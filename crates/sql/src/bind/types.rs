@@ -1,14 +1,18 @@
-//! Types that CREATE TYPE has made: finding them by name.
+//! Types that CREATE TYPE has made: finding them and their constructors by name.
 
 use std::sync::Arc;
 
 use catalog::{DescriptorId, TypeDescriptor};
+use datum::builtin::range::user::{constructor_call, constructor_parameters};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Result, Type};
+use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::Binder;
+use super::call::signature;
+use super::coerce::{Coercion, can_coerce};
 use super::ddl::full;
-use crate::parse::ast::Name;
+use super::errors::no_function;
+use crate::parse::ast::{FunctionCall, Name, Pos};
 
 impl Binder<'_> {
     /// A user-defined type by name; `None` if there is none. Expressions in the catalog name types of the schema
@@ -59,6 +63,28 @@ impl Binder<'_> {
             self.depend_on_type(id);
         }
         Ok(found)
+    }
+
+    /// Binds a call if it names a user's range or multirange type.
+    pub(super) fn range_constructor(&mut self, call: &FunctionCall, pos: Pos) -> Result<Option<Expr>> {
+        if !call.is_plain() || self.find_type(&call.name)?.is_none_or(|ty| ty.range().is_none()) {
+            return Ok(None);
+        }
+        let Some(ty @ Type::Range(range)) = self.user_type(&call.name)?.map(|found| found.ty) else {
+            return Ok(None);
+        };
+        let args = call.args.iter().map(|arg| self.expr(&arg.value)).collect::<Result<Vec<Expr>>>()?;
+        let types: Vec<Type> = args.iter().map(Expr::ty).collect();
+        let missing = || no_function(&signature(&full(&call.name), &types)).at(pos as usize);
+        let fit = |wanted: &Vec<Type>| {
+            types.iter().zip(wanted).all(|(from, to)| can_coerce(*from, *to, Coercion::Implicit))
+        };
+        let wanted = constructor_parameters(range, args.len()).filter(fit).ok_or_else(missing)?;
+        let mut coerced = Vec::with_capacity(args.len());
+        for ((expr, arg), to) in args.into_iter().zip(&call.args).zip(wanted) {
+            coerced.push(self.coerce(expr, arg.value.pos, to)?);
+        }
+        constructor_call(ty, coerced).map(Some).ok_or_else(missing)
     }
 
     /// Records that the statement uses a type, so that DROP TYPE and ALTER TYPE find it.

@@ -104,6 +104,13 @@ impl Binder<'_> {
             finish: None,
             finish_extra: create.finish_extra,
         };
+        if routine
+            .params
+            .iter()
+            .any(|param| matches!(param.ty, RoutineType::Polymorphic(own) if own.is_range()))
+        {
+            return Err(Error::unsupported("an aggregate for anyrange or anymultirange"));
+        }
         // The functions of a polymorphic aggregate must take any type. Two types that have nothing in common show that.
         let mut results = Vec::new();
         for sample in [Type::Uuid, Type::Bool] {

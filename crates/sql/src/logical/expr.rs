@@ -31,7 +31,10 @@ pub(crate) fn same_expr(a: &Expr, b: &Expr) -> bool {
         (Expr::AnyAll { function: f, all: x, .. }, Expr::AnyAll { function: g, all: y, .. }) => {
             std::ptr::eq(*f, *g) && x == y
         }
-        (Expr::Cast { to: s, explicit: x, .. }, Expr::Cast { to: t, explicit: y, .. }) => s == t && x == y,
+        // Only an explicit cast cuts a value to the length of a modifier.
+        (Expr::Cast { to: s, explicit: x, .. }, Expr::Cast { to: t, explicit: y, .. }) => {
+            s == t && (x == y || s.typmod < 0)
+        }
         (Expr::MinMax { greatest: x, .. }, Expr::MinMax { greatest: y, .. }) => x == y,
         (Expr::IsDistinct { negated: x, .. }, Expr::IsDistinct { negated: y, .. }) => x == y,
         (Expr::Field(_, i, _), Expr::Field(_, j, _)) => i == j,

@@ -282,7 +282,7 @@ pub(crate) fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::CreateView(_) => StatementKind::Ddl("CREATE VIEW"),
         S::CreateType { .. } => StatementKind::Ddl("CREATE TYPE"),
         S::DefineType { definition, .. } => StatementKind::Ddl(match **definition {
-            ast::TypeDefinition::Composite(_) => "CREATE TYPE",
+            ast::TypeDefinition::Composite(_) | ast::TypeDefinition::Range(_) => "CREATE TYPE",
             ast::TypeDefinition::Domain(_) => "CREATE DOMAIN",
         }),
         S::AlterDomain { .. } => StatementKind::Ddl("ALTER DOMAIN"),

@@ -121,6 +121,15 @@ pub enum AlterAction {
     },
     /// VALIDATE CONSTRAINT.
     ValidateConstraint(String),
+    /// ALTER CONSTRAINT.
+    AlterConstraint {
+        /// The name of a foreign key.
+        name: String,
+        /// DEFERRABLE.
+        deferrable: bool,
+        /// INITIALLY DEFERRED.
+        initially_deferred: bool,
+    },
     /// RENAME TO, SET SCHEMA, OWNER TO.
     Name(NameChange),
     /// SET (…) and RESET (…) of the options that have an effect.

@@ -112,6 +112,15 @@ pub enum Statement {
         /// What it is. The OIDs of its parts are not assigned yet, and constraints may have no names.
         kind: catalog::TypeKind,
     },
+    /// CREATE TYPE … AS RANGE.
+    CreateRange {
+        /// The schema and name of the range type.
+        name: NewName,
+        /// Those of its multirange type.
+        multirange: NewName,
+        /// The type of the bounds.
+        subtype: datum::Type,
+    },
     /// ALTER TYPE.
     AlterType {
         /// The type.

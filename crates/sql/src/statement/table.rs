@@ -138,6 +138,8 @@ pub enum ConstraintKind {
         target_columns: Vec<String>,
         /// ON DELETE.
         on_delete: ReferentialAction,
+        /// The columns that ON DELETE sets, which are among `columns`. Empty means all.
+        delete_columns: Vec<String>,
         /// ON UPDATE.
         on_update: ReferentialAction,
         /// MATCH FULL.

@@ -186,7 +186,12 @@ impl TestCatalog {
                 }
                 ConstraintKind::Check { expr, .. } => {
                     let oid = self.id();
-                    table.checks.push(CheckDescriptor { oid, name, expr: expr.text.clone() });
+                    table.checks.push(CheckDescriptor {
+                        oid,
+                        name,
+                        expr: expr.text.clone(),
+                        not_valid: false,
+                    });
                 }
                 _ => {}
             }

@@ -1,6 +1,6 @@
 //! The operators and functions of ranges and multiranges. Each serves all types and all combinations of the two.
 
-use super::{Cut, Span, Spans, data_exception, family_of, spans};
+use super::{Cut, Shape, Span, Spans, data_exception, spans};
 use crate::Datum;
 use crate::builtin::Builtin;
 use crate::error::{Error, Result, sqlstate};
@@ -25,10 +25,10 @@ scalars! {
     range_overleft(a: spans, b: spans) => in_order(a.upper(), b.upper());
     range_overright(a: spans, b: spans) => in_order(b.lower(), a.lower());
     range_adjacent(a: spans, b: spans) => !a.list.is_empty() && (a.upper() == b.lower() || a.lower() == b.upper());
-    range_union(a: spans, b: spans) => contiguous(a.ty, [a.list, b.list].concat(), "union");
-    range_minus(a: spans, b: spans) => contiguous(a.ty, minus(&a, &b), "difference");
-    range_intersect(a: spans, b: spans) => Spans::new(a.ty, intersection(&a, &b));
-    range_merge(a: spans, b: spans) => Spans::new(a.ty, [a.list, b.list].concat()).map(hull);
+    range_union(a: spans, b: spans) => contiguous(a.shape, [a.list, b.list].concat(), "union");
+    range_minus(a: spans, b: spans) => contiguous(a.shape, minus(&a, &b), "difference");
+    range_intersect(a: spans, b: spans) => Spans::new(a.shape, intersection(&a, &b));
+    range_merge(a: spans, b: spans) => hull(Spans::new(a.shape, [a.list, b.list].concat()));
     range_merge_from_range(a: spans) => hull(a);
     range_as_multirange(a: spans) => a.as_multirange();
 }
@@ -36,7 +36,7 @@ scalars! {
 macro_rules! constructors {
     ($($name:ident => $ty:ident;)*) => { $(
         pub(crate) fn $name(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
-            make(Builtin::$ty, args)
+            make(Shape::built_in(Builtin::$ty)?, args)
         }
     )* };
 }
@@ -59,16 +59,16 @@ constructors! {
 /// `unnest`: the ranges of a multirange.
 pub(crate) fn range_unnest(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
     let [value] = args else { return Err(arity("unnest")) };
-    let Spans { family, list, .. } = spans(value)?;
+    let Spans { shape, list } = spans(value)?;
     list.into_iter()
-        .map(|span| Ok(vec![Spans { ty: family.range, family, list: vec![span] }.answer()?]))
+        .map(|span| Ok(vec![Spans { shape: shape.range(), list: vec![span] }.answer()?]))
         .collect()
 }
 
 /// `range_agg`: the union of ranges or multiranges, of which none is NULL.
 pub(crate) fn union_of(values: &[Datum]) -> Result<Datum> {
     match values.first() {
-        Some(first) => make(spans(first)?.family.multirange, values),
+        Some(first) => make(spans(first)?.shape.multirange(), values),
         None => Ok(Datum::Null),
     }
 }
@@ -76,11 +76,12 @@ pub(crate) fn union_of(values: &[Datum]) -> Result<Datum> {
 /// One step of `range_intersect_agg`.
 pub(crate) fn intersection_of(a: &Datum, b: &Datum) -> Result<Datum> {
     let (a, b) = (spans(a)?, spans(b)?);
-    Spans::new(a.ty, intersection(&a, &b)).answer()
+    Spans::new(a.shape, intersection(&a, &b)).answer()
 }
 
-fn make(ty: Builtin, args: &[Datum]) -> Result<Datum> {
-    if family_of(ty)?.multirange == ty {
+/// The constructor of a type: from two bounds and perhaps flags, or from any number of ranges.
+pub(super) fn make(shape: Shape, args: &[Datum]) -> Result<Datum> {
+    if !shape.is_range() {
         let mut all = Vec::new();
         for range in args {
             if range.is_null() {
@@ -89,7 +90,7 @@ fn make(ty: Builtin, args: &[Datum]) -> Result<Datum> {
             }
             all.append(&mut spans(range)?.list);
         }
-        return Spans::new(ty, all).answer();
+        return Spans::new(shape, all).answer();
     }
     let (lower, upper, flags) = match args {
         [lower, upper] => (lower, upper, "[)"),
@@ -103,8 +104,8 @@ fn make(ty: Builtin, args: &[Datum]) -> Result<Datum> {
         return Err(Error::new(sqlstate::SYNTAX_ERROR, "invalid range bound flags")
             .hint("Valid values are \"[]\", \"[)\", \"(]\", and \"()\"."));
     };
-    let span = Span::new((lower.clone(), *open == b'['), (upper.clone(), *close == b']'))?;
-    Spans::new(ty, span.into_iter().collect()).answer()
+    let span = Span::new(shape, (lower.clone(), *open == b'['), (upper.clone(), *close == b']'))?;
+    Spans::new(shape, span.into_iter().collect()).answer()
 }
 
 fn has(a: &Spans, value: &Datum) -> bool {
@@ -120,13 +121,13 @@ fn in_order(first: Option<&Cut>, second: Option<&Cut>) -> bool {
 /// The smallest range that contains the value.
 fn hull(a: Spans) -> Spans {
     let span = a.lower().zip(a.upper()).and_then(|(lower, upper)| Span::between(lower, upper));
-    Spans { ty: a.family.range, family: a.family, list: span.into_iter().collect() }
+    Spans { shape: a.shape.range(), list: span.into_iter().collect() }
 }
 
 /// A result of the type, which has no gaps if it is a range type.
-fn contiguous(ty: Builtin, list: Vec<Span>, operation: &str) -> Result<Spans> {
-    let result = Spans::new(ty, list)?;
-    if result.is_range() && result.list.len() > 1 {
+fn contiguous(shape: Shape, list: Vec<Span>, operation: &str) -> Result<Spans> {
+    let result = Spans::new(shape, list);
+    if shape.is_range() && result.list.len() > 1 {
         return Err(data_exception(&format!("result of range {operation} would not be contiguous")));
     }
     Ok(result)

@@ -8,11 +8,15 @@
 //! ```
 //! These bytes sort as PostgreSQL sorts the values. Keys lose the scale of numbers. So numrange and nummultirange are
 //! [`Order::Keyed`]: the rest has the values of the cuts once more, in the format of [`crate::codec`].
+//!
+//! The values of [`user`] types are always [`Order::Keyed`]. Their key begins with the OID of the subtype (4 bytes, big
+//! endian). They have a rest only if keys lose a part of the subtype's values.
 
 pub mod functions;
 mod text;
+pub mod user;
 
-use super::{Builtin, Cast, Definition, Order, damaged, facts, keyed, split_keyed};
+use super::{Builtin, Cast, Definition, Order, damaged, facts, keyed, split_keyed, take};
 use crate::cast::CastContext;
 use crate::error::{Error, Result, sqlstate};
 use crate::functions::{Answer, out_of_range};
@@ -20,12 +24,12 @@ use crate::types::TypeFacts;
 use crate::{Datum, Type, codec, datetime, key};
 
 /// A range type, its multirange type, and the type of their elements.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Family {
     /// The range type.
-    pub range: Builtin,
+    pub range: Type,
     /// The multirange type.
-    pub multirange: Builtin,
+    pub multirange: Type,
     /// The subtype.
     pub element: Type,
 }
@@ -34,17 +38,18 @@ macro_rules! families {
     ($($element:ident, $order:ident, $align:literal:
         $range_static:ident (Builtin::$range:ident, $($range_facts:literal),*),
         $multi_static:ident (Builtin::$multi:ident, $($multi_facts:literal),*);)*) => {
-        /// All range types.
-        pub static FAMILIES: &[Family] =
-            &[$(Family { range: Builtin::$range, multirange: Builtin::$multi, element: Type::$element }),*];
+        /// All built-in range types.
+        pub static FAMILIES: &[Family] = &[$(Family {
+            range: Type::Builtin(Builtin::$range),
+            multirange: Type::Builtin(Builtin::$multi),
+            element: Type::$element,
+        }),*];
+        /// The tags of the values of each range type and of its multirange type.
+        static TAGS: &[(Builtin, Builtin)] =
+            &[$((Builtin::$range, Builtin::$multi),)* (Builtin::UserRange, Builtin::UserMultirange)];
         $(
             pub(super) static $range_static: Definition = Definition {
-                casts: &[Cast {
-                    from: Type::Builtin(Builtin::$range),
-                    to: Type::Builtin(Builtin::$multi),
-                    context: CastContext::Explicit,
-                    convert: |value, _, _| spans(value)?.as_multirange().answer(),
-                }],
+                casts: &[to_multirange(Builtin::$range, Builtin::$multi)],
                 ..families!(@one $range, $order, $align, [$($range_facts),*], "range")
             };
             pub(super) static $multi_static: Definition =
@@ -62,9 +67,9 @@ macro_rules! families {
                         concat!($io, "_in"), concat!($io, "_out"), concat!($io, "_recv"), concat!($io, "_send"),
                     ])
                 },
-                |input, settings| text::parse(input, Builtin::$ty, settings)?.bytes(),
+                |input, settings| text::parse(input, Shape::built_in(Builtin::$ty)?, settings)?.bytes(),
                 |bytes, settings, out| text::write(&Spans::read(Builtin::$ty, bytes)?, settings, out),
-                |bytes| text::receive(bytes, Builtin::$ty)?.bytes(),
+                |bytes| text::receive(bytes, Shape::built_in(Builtin::$ty)?)?.bytes(),
                 |bytes, out| text::send(&Spans::read(Builtin::$ty, bytes)?, out),
             )
         }
@@ -86,14 +91,72 @@ families! {
         TSTZ_MULTI (Builtin::TstzMultirange, "tstzmultirange", 4534, 6153);
 }
 
-/// The family of a range or multirange type.
-pub fn family(ty: Type) -> Option<&'static Family> {
-    let Type::Builtin(ty) = ty else { return None };
-    FAMILIES.iter().find(|family| family.range == ty || family.multirange == ty)
+/// The values of all users' range types. They have the OID of anyrange, but no row in pg_type.
+pub(super) static USER: Definition = Definition {
+    casts: &[to_multirange(Builtin::UserRange, Builtin::UserMultirange)],
+    ..families!(@one UserRange, Keyed, 'd', ["anyrange", 3831, 0], "range")
+};
+pub(super) static USER_MULTI: Definition =
+    families!(@one UserMultirange, Keyed, 'd', ["anymultirange", 4537, 0], "multirange");
+
+const fn to_multirange(range: Builtin, multirange: Builtin) -> Cast {
+    Cast {
+        from: Type::Builtin(range),
+        to: Type::Builtin(multirange),
+        context: CastContext::Explicit,
+        convert: |value, _, _| spans(value)?.as_multirange().answer(),
+    }
 }
 
-fn family_of(ty: Builtin) -> Result<&'static Family> {
-    family(Type::Builtin(ty)).ok_or_else(|| Error::internal("a value is no range"))
+/// The family of a range or multirange type.
+pub fn family(ty: Type) -> Option<Family> {
+    match ty {
+        Type::Builtin(_) => {
+            FAMILIES.iter().find(|family| family.range == ty || family.multirange == ty).copied()
+        }
+        Type::Range(found) => {
+            let (definition, partner) = (found.definition(), found.partner());
+            let (range, multirange) = if definition.is_multirange { (partner, ty) } else { (ty, partner) };
+            Some(Family { range, multirange, element: definition.subtype })
+        }
+        _ => None,
+    }
+}
+
+/// Whether it is a range type, and not a multirange type.
+pub fn is_range(ty: Type) -> bool {
+    family(ty).is_some_and(|family| family.range == ty)
+}
+
+/// Whether it is a multirange type.
+pub fn is_multirange(ty: Type) -> bool {
+    family(ty).is_some_and(|family| family.multirange == ty)
+}
+
+/// What a value knows of its type.
+#[derive(Clone, Copy)]
+struct Shape {
+    tag: Builtin,
+    element: Type,
+}
+
+impl Shape {
+    fn built_in(tag: Builtin) -> Result<Shape> {
+        let family = family(Type::Builtin(tag)).ok_or_else(|| Error::internal("a value is no range"))?;
+        Ok(Shape { tag, element: family.element })
+    }
+
+    fn is_range(self) -> bool {
+        TAGS.iter().any(|(range, _)| *range == self.tag)
+    }
+
+    fn range(self) -> Shape {
+        TAGS.iter().find(|tags| tags.1 == self.tag).map_or(self, |tags| Shape { tag: tags.0, ..self })
+    }
+
+    fn multirange(self) -> Shape {
+        TAGS.iter().find(|tags| tags.0 == self.tag).map_or(self, |tags| Shape { tag: tags.1, ..self })
+    }
 }
 
 /// A position between values. `[1` and `1)` are the cut before 1; `(1` and `1]` are the cut after it.
@@ -114,14 +177,13 @@ struct Span {
 
 /// A range or a multirange.
 pub(crate) struct Spans {
-    ty: Builtin,
-    family: &'static Family,
+    shape: Shape,
     list: Vec<Span>,
 }
 
 impl Answer for Spans {
     fn answer(self) -> Result<Datum> {
-        Ok(self.ty.value(self.bytes()?))
+        Ok(self.shape.tag.value(self.bytes()?))
     }
 }
 
@@ -158,14 +220,15 @@ impl Cut {
 
 impl Span {
     /// The span between two bounds, each with whether it is inclusive. NULL is no bound. `None` if it is empty.
-    fn new(lower: (Datum, bool), upper: (Datum, bool)) -> Result<Option<Span>> {
+    fn new(shape: Shape, lower: (Datum, bool), upper: (Datum, bool)) -> Result<Option<Span>> {
         if !lower.0.is_null() && !upper.0.is_null() && lower.0 > upper.0 {
             return Err(data_exception("range lower bound must be less than or equal to range upper bound"));
         }
         let lower = if lower.0.is_null() { Cut::First } else { Cut::At(lower.0, !lower.1) };
         let upper = if upper.0.is_null() { Cut::Last } else { Cut::At(upper.0, upper.1) };
-        if lower >= upper {
-            return Ok(None);
+        // A user's type has no canonical function, so it is continuous.
+        if lower >= upper || shape.tag.is_shared() {
+            return Ok(Span::between(&lower, &upper));
         }
         Ok(Span::between(&lower.canonical()?, &upper.canonical()?))
     }
@@ -177,7 +240,7 @@ impl Span {
 
 impl Spans {
     /// The union of spans in any order.
-    fn new(ty: Builtin, mut spans: Vec<Span>) -> Result<Spans> {
+    fn new(shape: Shape, mut spans: Vec<Span>) -> Spans {
         spans.sort_by(|a, b| a.lower.cmp(&b.lower));
         let mut list: Vec<Span> = Vec::with_capacity(spans.len());
         for span in spans {
@@ -190,15 +253,11 @@ impl Spans {
                 _ => list.push(span),
             }
         }
-        Ok(Spans { ty, family: family_of(ty)?, list })
-    }
-
-    fn is_range(&self) -> bool {
-        self.ty == self.family.range
+        Spans { shape, list }
     }
 
     fn as_multirange(self) -> Spans {
-        Spans { ty: self.family.multirange, ..self }
+        Spans { shape: self.shape.multirange(), ..self }
     }
 
     fn lower(&self) -> Option<&Cut> {
@@ -210,8 +269,12 @@ impl Spans {
     }
 
     fn bytes(&self) -> Result<Vec<u8>> {
-        let has_rest = self.ty.definition().order == Order::Keyed;
+        let Shape { tag, element } = self.shape;
+        let has_rest = !key::is_lossless(element);
         let (mut out, mut rest) = (Vec::new(), Vec::new());
+        if tag.is_shared() {
+            out.extend(element.oid().to_be_bytes());
+        }
         for cut in self.list.iter().flat_map(|span| [&span.lower, &span.upper]) {
             match cut {
                 Cut::First => out.push(0),
@@ -226,19 +289,24 @@ impl Spans {
                 Cut::Last => out.push(2),
             }
         }
-        Ok(if has_rest { keyed(&out, &rest) } else { out })
+        Ok(if tag.definition().order == Order::Keyed { keyed(&out, &rest) } else { out })
     }
 
-    fn read(ty: Builtin, bytes: &[u8]) -> Result<Spans> {
-        let family = family_of(ty)?;
+    fn read(tag: Builtin, bytes: &[u8]) -> Result<Spans> {
         let (mut input, mut rest) =
-            if ty.definition().order == Order::Keyed { split_keyed(bytes)? } else { (bytes, &[][..]) };
+            if tag.definition().order == Order::Keyed { split_keyed(bytes)? } else { (bytes, &[][..]) };
+        let shape = if tag.is_shared() {
+            let oid = take(&mut input).ok().map(u32::from_be_bytes);
+            Shape { tag, element: oid.and_then(Type::from_oid).ok_or_else(damaged)? }
+        } else {
+            Shape::built_in(tag)?
+        };
         let mut cut = |input: &mut &[u8]| match input.split_off_first() {
             Some(0) => Ok(Cut::First),
             Some(1) => {
-                let mut value = key::decode(input, family.element, false, false)?;
+                let mut value = key::decode(input, shape.element, false, false)?;
                 if !rest.is_empty() {
-                    value = codec::take_datum(&mut rest, family.element)?;
+                    value = codec::take_datum(&mut rest, shape.element)?;
                 }
                 Ok(Cut::At(value, *input.split_off_first().ok_or_else(damaged)? != 0))
             }
@@ -249,7 +317,7 @@ impl Spans {
         while !input.is_empty() {
             list.push(Span { lower: cut(&mut input)?, upper: cut(&mut input)? });
         }
-        Ok(Spans { ty, family, list })
+        Ok(Spans { shape, list })
     }
 }
 

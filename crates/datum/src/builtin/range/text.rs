@@ -1,12 +1,12 @@
 //! The text and binary formats of ranges and multiranges.
 
-use super::{Cut, Span, Spans, family_of};
+use super::{Cut, Shape, Span, Spans};
+use crate::Datum;
 use crate::binary::{from_binary, to_binary};
-use crate::builtin::{Builtin, at_end, is_space, take, too_short};
+use crate::builtin::{at_end, is_space, take, too_short};
 use crate::error::{Error, Result, sqlstate};
 use crate::settings::FormatSettings;
 use crate::text::{from_text, to_string};
-use crate::{Datum, Type};
 
 const EMPTY: u8 = 1;
 const LOWER_INCLUSIVE: u8 = 2;
@@ -24,10 +24,9 @@ fn after_empty(text: &str) -> Option<&str> {
 }
 
 /// Reads a value of the type.
-pub(super) fn parse(text: &str, ty: Builtin, settings: &FormatSettings) -> Result<Spans> {
-    let family = family_of(ty)?;
-    if ty == family.range {
-        return Spans::new(ty, parse_range(text, family.element, settings)?.into_iter().collect());
+pub(super) fn parse(text: &str, shape: Shape, settings: &FormatSettings) -> Result<Spans> {
+    if shape.is_range() {
+        return Ok(Spans::new(shape, parse_range(text, shape, settings)?.into_iter().collect()));
     }
     let bad = |detail: &str| malformed("multirange", text, detail);
     let inside =
@@ -44,7 +43,7 @@ pub(super) fn parse(text: &str, ty: Builtin, settings: &FormatSettings) -> Resul
                 let (_, from_end) =
                     bound(rest, &[']', ')']).ok_or_else(|| bad("Unexpected end of input."))?;
                 let (range, after) = rest.split_at(rest.len() - from_end.len() + 1);
-                list.extend(parse_range(range, family.element, settings)?);
+                list.extend(parse_range(range, shape, settings)?);
                 after
             }
             _ => return Err(bad("Expected range start.")),
@@ -60,7 +59,7 @@ pub(super) fn parse(text: &str, ty: Builtin, settings: &FormatSettings) -> Resul
     if !rest[1..].chars().all(is_space) {
         return Err(bad("Junk after closing right brace."));
     }
-    Spans::new(ty, list)
+    Ok(Spans::new(shape, list))
 }
 
 /// The text before the first of `ends` that is not quoted, without its quotes, and the rest from that character on.
@@ -78,7 +77,7 @@ fn bound<'t>(text: &'t str, ends: &[char]) -> Option<(String, &'t str)> {
     }
 }
 
-fn parse_range(text: &str, element: Type, settings: &FormatSettings) -> Result<Option<Span>> {
+fn parse_range(text: &str, shape: Shape, settings: &FormatSettings) -> Result<Option<Span>> {
     const ENDS: &[char] = &[',', ']', ')'];
     let bad = |detail: &str| malformed("range", text, detail);
     let start = text.trim_start_matches(is_space);
@@ -99,17 +98,19 @@ fn parse_range(text: &str, element: Type, settings: &FormatSettings) -> Result<O
     }
     let value = |written: &str, text: &str| match written.starts_with(ENDS) {
         true => Ok(Datum::Null),
-        false => from_text(text, element.into(), settings),
+        false => from_text(text, shape.element.into(), settings),
     };
-    Span::new((value(first, &lower)?, start.starts_with('[')), (value(second, &upper)?, end.starts_with(']')))
+    Span::new(
+        shape,
+        (value(first, &lower)?, start.starts_with('[')),
+        (value(second, &upper)?, end.starts_with(']')),
+    )
 }
 
 /// Appends the text of a value.
 pub(super) fn write(value: &Spans, settings: &FormatSettings, out: &mut Vec<u8>) -> Result<()> {
-    // Only spaces need quotes: the subtypes have no other special characters in their text.
     let shown = |cut: &Cut| {
-        let text = cut.value().map(|v| to_string(v, value.family.element, settings)).unwrap_or_default();
-        if text.contains(' ') { format!("\"{text}\"") } else { text }
+        cut.value().map(|bound| quoted(to_string(bound, value.shape.element, settings))).unwrap_or_default()
     };
     let ranges = value.list.iter().map(|span| {
         let open = if matches!(span.lower, Cut::At(_, false)) { '[' } else { '(' };
@@ -117,7 +118,7 @@ pub(super) fn write(value: &Spans, settings: &FormatSettings, out: &mut Vec<u8>)
         format!("{open}{},{}{close}", shown(&span.lower), shown(&span.upper))
     });
     let text = match ranges.collect::<Vec<_>>().join(",") {
-        text if !value.is_range() => format!("{{{text}}}"),
+        text if !value.shape.is_range() => format!("{{{text}}}"),
         text if text.is_empty() => "empty".to_owned(),
         text => text,
     };
@@ -125,18 +126,25 @@ pub(super) fn write(value: &Spans, settings: &FormatSettings, out: &mut Vec<u8>)
     Ok(())
 }
 
+/// The text of a bound, in quotes if it needs them.
+fn quoted(text: String) -> String {
+    if !text.is_empty() && !text.contains(|c| is_space(c) || "\"\\()[],".contains(c)) {
+        return text;
+    }
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\"\""))
+}
+
 /// Reads the binary format.
-pub(super) fn receive(mut bytes: &[u8], ty: Builtin) -> Result<Spans> {
-    let family = family_of(ty)?;
-    if ty == family.range {
-        return Spans::new(ty, receive_range(bytes, family.element)?.into_iter().collect());
+pub(super) fn receive(mut bytes: &[u8], shape: Shape) -> Result<Spans> {
+    if shape.is_range() {
+        return Ok(Spans::new(shape, receive_range(bytes, shape)?.into_iter().collect()));
     }
     let mut list = Vec::new();
     for _ in 0..u32::from_be_bytes(take(&mut bytes)?) {
-        list.extend(receive_range(take_sized(&mut bytes)?, family.element)?);
+        list.extend(receive_range(take_sized(&mut bytes)?, shape)?);
     }
     at_end(bytes)?;
-    Spans::new(ty, list)
+    Ok(Spans::new(shape, list))
 }
 
 fn take_sized<'b>(bytes: &mut &'b [u8]) -> Result<&'b [u8]> {
@@ -144,18 +152,18 @@ fn take_sized<'b>(bytes: &mut &'b [u8]) -> Result<&'b [u8]> {
     bytes.split_off(..length).ok_or_else(too_short)
 }
 
-fn receive_range(mut bytes: &[u8], element: Type) -> Result<Option<Span>> {
+fn receive_range(mut bytes: &[u8], shape: Shape) -> Result<Option<Span>> {
     let [flags] = take(&mut bytes)?;
     if flags & EMPTY != 0 {
         return at_end(bytes).map(|()| None);
     }
     let mut value = |absent: u8| match flags & absent {
-        0 => from_binary(take_sized(&mut bytes)?, element),
+        0 => from_binary(take_sized(&mut bytes)?, shape.element),
         _ => Ok(Datum::Null),
     };
     let (lower, upper) = (value(NO_LOWER)?, value(NO_UPPER)?);
     at_end(bytes)?;
-    Span::new((lower, flags & LOWER_INCLUSIVE != 0), (upper, flags & UPPER_INCLUSIVE != 0))
+    Span::new(shape, (lower, flags & LOWER_INCLUSIVE != 0), (upper, flags & UPPER_INCLUSIVE != 0))
 }
 
 /// Appends the binary format.
@@ -164,7 +172,7 @@ pub(super) fn send(value: &Spans, out: &mut Vec<u8>) -> Result<()> {
         out.extend_from_slice(&(bytes.len() as u32).to_be_bytes());
         out.extend_from_slice(bytes);
     };
-    if !value.is_range() {
+    if !value.shape.is_range() {
         out.extend_from_slice(&(value.list.len() as u32).to_be_bytes());
     } else if value.list.is_empty() {
         out.push(EMPTY);
@@ -181,10 +189,10 @@ pub(super) fn send(value: &Spans, out: &mut Vec<u8>) -> Result<()> {
         let mut range = vec![lower | upper];
         for bound in [&span.lower, &span.upper].into_iter().filter_map(Cut::value) {
             let mut bytes = Vec::new();
-            to_binary(bound, value.family.element, &mut bytes)?;
+            to_binary(bound, value.shape.element, &mut bytes)?;
             put_sized(&bytes, &mut range);
         }
-        if value.is_range() { out.append(&mut range) } else { put_sized(&range, out) }
+        if value.shape.is_range() { out.append(&mut range) } else { put_sized(&range, out) }
     }
     Ok(())
 }

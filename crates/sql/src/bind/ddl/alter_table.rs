@@ -23,6 +23,23 @@ use crate::parse::ast::{
 };
 use crate::statement::{AlterAction, AlterTable, ConstraintKind, Drop, Statement};
 
+/// What the earlier actions of a statement have changed.
+#[derive(Default)]
+struct Altered {
+    /// The table has a primary key.
+    primary: bool,
+    /// The columns that have lost their identity or their generation expression.
+    ordinary: Vec<SmolStr>,
+}
+
+impl Altered {
+    /// How the values of a column are generated, if it is from before the statement and still as it was.
+    fn generated<'t>(&self, table: &'t TableDescriptor, name: &Name) -> Option<&'t Generated> {
+        let column = table.columns.iter().find(|c| c.name == name.text.as_str());
+        column.filter(|_| !self.ordinary.contains(&name.text)).map(|column| &column.generated)
+    }
+}
+
 impl Binder<'_> {
     pub(crate) fn alter_relation(
         &mut self,
@@ -124,12 +141,12 @@ impl Binder<'_> {
             }
         }
         let mut known: Columns = table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
-        let mut primary = table.indexes.iter().any(|i| i.primary);
+        let mut state = Altered { primary: table.indexes.iter().any(|i| i.primary), ..Altered::default() };
         let mut out = Vec::with_capacity(actions.len());
         let mut actions: Vec<&Alter> = actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
         for action in actions {
-            let bound = self.alter_action(&table, action, &mut known, &mut primary)?;
+            let bound = self.alter_action(&table, action, &mut known, &mut state)?;
             out.push(bound);
         }
         Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out, only })))
@@ -140,7 +157,7 @@ impl Binder<'_> {
         table: &Arc<TableDescriptor>,
         action: &Alter,
         known: &mut Columns,
-        primary: &mut bool,
+        state: &mut Altered,
     ) -> Result<AlterAction> {
         let find = |known: &Columns, name: &Name| -> Result<usize> {
             let hidden = table.columns.iter().any(|c| c.hidden && c.name == name.text.as_str());
@@ -166,8 +183,9 @@ impl Binder<'_> {
                     known.push((def.name.text.clone(), ty));
                 }
                 let (column, constraints) =
-                    self.column_spec(&table.name, def, known, Some(table), *primary)?;
-                *primary |= constraints.iter().any(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
+                    self.column_spec(&table.name, def, known, Some(table), state.primary && !exists)?;
+                state.primary |= !exists
+                    && constraints.iter().any(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
                 AlterAction::AddColumn { column, constraints, if_not_exists: *if_not_exists }
             }
             Alter::SetOptions(options) => {
@@ -188,7 +206,7 @@ impl Binder<'_> {
                         let column =
                             table.columns.iter().find(|c| c.name == name.text.as_str()).map(|c| c.id);
                         let key = table.indexes.iter().find(|i| i.primary).map(catalog::layout::key_columns);
-                        *primary &= !key.is_some_and(|key| key.iter().any(|id| Some(*id) == column));
+                        state.primary &= !key.is_some_and(|key| key.iter().any(|id| Some(*id) == column));
                     }
                     Err(_) if *if_exists => {}
                     Err(e) => return Err(e),
@@ -209,8 +227,8 @@ impl Binder<'_> {
             }
             Alter::SetDefault(name, default) => {
                 let i = find(known, name)?;
-                if let Some(column) = table.columns.iter().find(|c| c.name == name.text.as_str()) {
-                    let what = match column.generated {
+                if let Some(generated) = state.generated(table, name) {
+                    let what = match generated {
                         Generated::Identity { .. } => Some("an identity column"),
                         Generated::Stored { .. } => Some("a generated column"),
                         Generated::No => None,
@@ -232,10 +250,7 @@ impl Binder<'_> {
             Alter::SetNotNull(name, not_null) => {
                 find(known, name)?;
                 if !not_null {
-                    let identity = table.columns.iter().any(|c| {
-                        c.name == name.text.as_str() && matches!(c.generated, Generated::Identity { .. })
-                    });
-                    if identity {
+                    if matches!(state.generated(table, name), Some(Generated::Identity { .. })) {
                         return Err(Error::new(
                             sqlstate::SYNTAX_ERROR,
                             format!(
@@ -244,7 +259,7 @@ impl Binder<'_> {
                             ),
                         ));
                     }
-                    let in_key = table.indexes.iter().filter(|i| i.primary && *primary).any(|i| {
+                    let in_key = table.indexes.iter().filter(|i| i.primary && state.primary).any(|i| {
                         catalog::layout::key_columns(i).iter().any(|id| {
                             table.columns.iter().any(|c| c.id == *id && c.name == name.text.as_str())
                         })
@@ -261,6 +276,15 @@ impl Binder<'_> {
             Alter::SetType(name, ty, using) => {
                 let i = find(known, name)?;
                 let to = self.column_type_of(ty)?.0;
+                let generated = state.generated(table, name);
+                if matches!(generated, Some(Generated::Identity { .. })) {
+                    require_identity_type(to.ty)?;
+                }
+                if using.is_some() && matches!(generated, Some(Generated::Stored { .. })) {
+                    let message = "cannot specify USING when altering type of generated column";
+                    return Err(Error::new(sqlstate::INVALID_COLUMN_DEFINITION, message)
+                        .detail(format!("Column \"{}\" is a generated column.", name.text)));
+                }
                 let using = match using {
                     Some(e) => {
                         let bound = self.over_row(&table.name, known, e, Clause::Using)?;
@@ -310,10 +334,12 @@ impl Binder<'_> {
             }
             Alter::DropIdentity(name, if_exists) => {
                 find(known, name)?;
+                state.ordinary.push(name.text.clone());
                 AlterAction::DropIdentity { name: name.text.to_string(), if_exists: *if_exists }
             }
             Alter::DropExpression(name, if_exists) => {
                 find(known, name)?;
+                state.ordinary.push(name.text.clone());
                 AlterAction::DropExpression { name: name.text.to_string(), if_exists: *if_exists }
             }
             Alter::AddConstraint(constraint) => {
@@ -324,15 +350,15 @@ impl Binder<'_> {
                     ConstraintKind::PrimaryKey { .. } | ConstraintKind::UsingIndex { primary: true, .. }
                 );
                 if is_primary {
-                    if *primary {
+                    if state.primary {
                         return Err(multiple_primary_keys(&table.name));
                     }
-                    *primary = true;
+                    state.primary = true;
                 }
                 AlterAction::AddConstraint(found)
             }
             Alter::DropConstraint(name, if_exists, cascade) => {
-                *primary &= !table.indexes.iter().any(|i| i.primary && i.name == name.text.as_str());
+                state.primary &= !table.indexes.iter().any(|i| i.primary && i.name == name.text.as_str());
                 AlterAction::DropConstraint {
                     name: name.text.to_string(),
                     if_exists: *if_exists,
@@ -343,9 +369,16 @@ impl Binder<'_> {
                 AlterAction::RenameConstraint { name: name.text.to_string(), new_name: new.text.to_string() }
             }
             Alter::ValidateConstraint(name) => AlterAction::ValidateConstraint(name.text.to_string()),
-            Alter::AlterConstraint(name) => {
-                return Err(Error::unsupported("ALTER CONSTRAINT").at(name.pos as usize));
+            Alter::AlterConstraint(name, attributes) if attributes.not_valid || attributes.no_inherit => {
+                let mark = if attributes.not_valid { "NOT VALID" } else { "NO INHERIT" };
+                let message = format!("FOREIGN KEY constraints cannot be marked {mark}");
+                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(name.pos as usize));
             }
+            Alter::AlterConstraint(name, attributes) => AlterAction::AlterConstraint {
+                name: name.text.to_string(),
+                deferrable: attributes.deferrable,
+                initially_deferred: attributes.initially_deferred,
+            },
             Alter::RenameTo(_) | Alter::SetSchema(_) | Alter::OwnerTo(_) => match self.name_change(action)? {
                 Some(change) => AlterAction::Name(change),
                 None => AlterAction::Nothing,
@@ -388,7 +421,7 @@ fn pass(action: &Alter) -> u8 {
         | Alter::SetNotNull(_, false) => 0,
         Alter::SetType(..) => 1,
         Alter::AddColumn(..) => 2,
-        Alter::SetNotNull(_, true) | Alter::SetIdentity(..) => 3,
+        Alter::SetNotNull(_, true) => 3,
         Alter::AddConstraint(constraint) => match constraint.kind {
             TableConstraintKind::ForeignKey { .. } | TableConstraintKind::Check { .. } => 5,
             _ => 4,

@@ -156,17 +156,30 @@ impl Binder<'_> {
                 }
             }
         }
+        let mut delete_columns = Vec::new();
+        for name in strings(&references.delete_columns) {
+            if !known.iter().any(|c| c.0 == name.as_str()) {
+                return Err(missing_key_column(&name));
+            }
+            if !columns.iter().any(|column| column.text == name.as_str()) {
+                let message = format!(
+                    "column \"{name}\" referenced in ON DELETE SET action must be part of foreign key"
+                );
+                return Err(Error::new(sqlstate::INVALID_COLUMN_REFERENCE, message));
+            }
+            if !delete_columns.contains(&name) {
+                delete_columns.push(name);
+            }
+        }
         // A table that is being created can refer to itself, although it is not in the catalog yet.
         let itself = match self.find_table(&references.table)? {
             Some(found) => this.is_some_and(|t| t.id == found.id),
             None => this.is_none() && references.table.last().is_some_and(|n| n.text == table),
         };
         let mut target_columns = strings(&references.columns);
-        let target = if itself {
-            this.cloned()
-        } else {
-            Some(self.stored_table(&references.table).map_err(without_position)?)
-        };
+        // The same statement may add the referenced key to the table itself. So `exec` looks for that key.
+        let target =
+            if itself { None } else { Some(self.stored_table(&references.table).map_err(without_position)?) };
         if let Some(found) = &target {
             if found.materialized.is_some() {
                 return Err(Error::new(
@@ -199,9 +212,10 @@ impl Binder<'_> {
         }
         Ok(ConstraintKind::ForeignKey {
             columns: strings(columns),
-            target: if itself { None } else { target },
+            target,
             target_columns,
             on_delete: references.on_delete,
+            delete_columns,
             on_update: references.on_update,
             match_full: references.match_full,
         })

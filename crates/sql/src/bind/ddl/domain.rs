@@ -44,13 +44,7 @@ impl Binder<'_> {
         // A domain starts with the default of the domain below it.
         let below = base.domain().and_then(|oid| self.catalog.type_by_id(DescriptorId(oid)));
         let default = default.unwrap_or_else(|| below.and_then(|below| below.domain()?.default.clone()));
-        Ok(DomainDescriptor {
-            base,
-            not_null: not_null == Some(true),
-            default,
-            checks,
-            not_valid: Vec::new(),
-        })
+        Ok(DomainDescriptor { base, not_null: not_null == Some(true), default, checks })
     }
 
     pub(crate) fn alter_domain(&mut self, name: &[Name], change: &ast::AlterDomain) -> Result<Statement> {
@@ -120,6 +114,6 @@ impl Binder<'_> {
         let bound = self.check_text("", &[(DOMAIN_VALUE.into(), base)], e, Clause::Check, "CHECK");
         let expr = bound.map_err(crate::bind::from::without_position)?.text;
         let name = name.map_or_else(String::new, |name| name.text.to_string());
-        Ok(CheckDescriptor { oid: DescriptorId(0), name, expr })
+        Ok(CheckDescriptor { oid: DescriptorId(0), name, expr, not_valid: false })
     }
 }

@@ -89,7 +89,7 @@ fn check_operator(symbol: &str, ty: Type, is_btree: bool) -> Result<()> {
     let is_member = match symbol {
         "=" => true,
         "<>" => !is_btree && range::family(ty).is_none(),
-        "&&" | "-|-" | "~=" => !is_btree && matches!(ty, Type::Builtin(_)),
+        "&&" | "-|-" | "~=" => !is_btree && matches!(ty, Type::Builtin(_) | Type::Range(_)),
         _ => {
             let message = format!("operator {symbol}({ty},{ty}) is not commutative");
             return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message)

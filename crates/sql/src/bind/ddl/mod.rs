@@ -19,6 +19,7 @@ mod materialized;
 mod names;
 mod partition;
 mod policy;
+mod range_type;
 mod role;
 mod routine;
 pub(crate) mod routine_names;

@@ -219,12 +219,13 @@ impl Binder<'_> {
             || routine.params.iter().any(|param| param.mode == Mode::Table);
         for ty in outputs.into_iter().chain([routine.returns]) {
             let RoutineType::Polymorphic(wanted) = ty else { continue };
-            let tells = |param: &Parameter| matches!(param.ty, RoutineType::Polymorphic(own) if own.is_compatible() == wanted.is_compatible());
+            let tells = |param: &Parameter| matches!(param.ty, RoutineType::Polymorphic(own) if own.determines(wanted));
             if !routine.inputs().any(tells) {
                 let inputs = match wanted.is_compatible() {
                     true => {
                         "anycompatible, anycompatiblearray, anycompatiblenonarray, anycompatiblerange, or anycompatiblemultirange"
                     }
+                    false if wanted.is_range() => "anyrange or anymultirange",
                     false => "anyelement, anyarray, anynonarray, anyenum, anyrange, or anymultirange",
                 };
                 return Err(invalid_definition("cannot determine result data type")

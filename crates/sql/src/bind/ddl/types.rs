@@ -18,10 +18,11 @@ use crate::statement::{AlterType, Statement};
 const ATTRIBUTES_MAX: u32 = 1600;
 
 impl Binder<'_> {
-    /// CREATE TYPE … AS (…) and CREATE DOMAIN.
+    /// CREATE TYPE of all types but enums, and CREATE DOMAIN.
     pub(crate) fn define_type(&mut self, name: &[Name], definition: &TypeDefinition) -> Result<Statement> {
         let name = self.new_name(name, false)?;
         let kind = match definition {
+            TypeDefinition::Range(options) => return self.define_range(name, options),
             TypeDefinition::Domain(def) => TypeKind::Domain(self.domain(def)?),
             TypeDefinition::Composite(attributes) => {
                 let mut made = CompositeDescriptor {
@@ -127,6 +128,15 @@ impl Binder<'_> {
         if let Some(table) = table {
             let message = format!("cannot drop type {0} because table {0} requires it", table.name);
             let hint = format!("You can drop table {} instead.", table.name);
+            return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message).hint(hint));
+        }
+        if let Some(ty) = &found
+            && let Type::Range(range) = self.catalog.type_of(ty)
+            && range.definition().is_multirange
+        {
+            let (own, owner) = (&range.definition().own.shown, range.partner());
+            let message = format!("cannot drop type {own} because type {owner} requires it");
+            let hint = format!("You can drop type {owner} instead.");
             return Err(Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message).hint(hint));
         }
         Ok(found)

@@ -14,7 +14,7 @@ use crate::bind::scope::Clause;
 use crate::bind::writable::Writable;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
-use crate::parse::ast::{self, ConflictTarget, Pos};
+use crate::parse::ast::{self, ConflictTarget};
 use crate::plan::{OnConflict, RowStep};
 
 impl Binder<'_> {
@@ -26,7 +26,7 @@ impl Binder<'_> {
         (existing, proposed): (&[ColId], &[ColId]),
         plans: &mut RowPlans,
     ) -> Result<OnConflict> {
-        let index = self.arbiter(target, &clause.target, clause.pos)?;
+        let index = self.arbiter(target, insert.alias.as_ref(), &clause.target)?;
         let mut deferrable = target.table.indexes.iter().filter(|other| other.rules.deferrable);
         if let Some(found) = deferrable.find(|other| index.is_none_or(|index| index == other.id)) {
             let message = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
@@ -163,8 +163,8 @@ impl Binder<'_> {
     fn arbiter(
         &mut self,
         written: &Writable,
+        alias: Option<&ast::Name>,
         target: &ConflictTarget,
-        pos: Pos,
     ) -> Result<Option<catalog::IndexId>> {
         let table = &written.table;
         match target {
@@ -182,12 +182,13 @@ impl Binder<'_> {
             ConflictTarget::Columns(keys, filter) => {
                 let columns: Vec<(SmolStr, ColumnType)> =
                     written.shown.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
+                let name = alias.map_or(table.name.as_str(), |alias| alias.text.as_str());
                 let mut wanted = Vec::with_capacity(keys.len());
                 for key in keys {
-                    wanted.push(self.over_row(&table.name, &columns, key, Clause::IndexExpr)?);
+                    wanted.push(self.over_row(name, &columns, key, Clause::IndexExpr)?);
                 }
                 let filter = match filter {
-                    Some(e) => Some(self.over_row(&table.name, &columns, e, Clause::IndexPredicate)?),
+                    Some(e) => Some(self.over_row(name, &columns, e, Clause::IndexPredicate)?),
                     None => None,
                 };
                 let same = |a: &Expr, b: &Expr| same_expr(&plain(a), &plain(b));
@@ -221,7 +222,6 @@ impl Binder<'_> {
                         return Ok(Some(index.id));
                     }
                 }
-                let _ = pos;
                 Err(Error::new(
                     sqlstate::INVALID_COLUMN_REFERENCE,
                     "there is no unique or exclusion constraint matching the ON CONFLICT specification",

@@ -120,6 +120,8 @@ pub struct References {
     pub match_partial: bool,
     /// ON DELETE
     pub on_delete: catalog::ReferentialAction,
+    /// The columns after ON DELETE SET NULL or SET DEFAULT.
+    pub delete_columns: Vec<Name>,
     /// ON UPDATE
     pub on_update: catalog::ReferentialAction,
 }
@@ -304,7 +306,7 @@ pub enum AlterAction {
     /// VALIDATE CONSTRAINT
     ValidateConstraint(Name),
     /// ALTER CONSTRAINT
-    AlterConstraint(Name),
+    AlterConstraint(Name, ConstraintAttributes),
     /// RENAME TO
     RenameTo(Name),
     /// SET SCHEMA

@@ -255,3 +255,12 @@ pub struct FrameSpec {
 
 /// One end of a frame.
 pub type FrameBound = datum::window::FrameBound<Box<Expr>>;
+
+impl FunctionCall {
+    /// Whether it has only arguments by position: no names, no VARIADIC, and no clause of an aggregate or a window.
+    pub fn is_plain(&self) -> bool {
+        let is_aggregate = self.star || self.distinct || self.filter.is_some() || !self.order_by.is_empty();
+        let has_clause = is_aggregate || self.within_group.is_some() || self.over.is_some();
+        !has_clause && !self.variadic && self.args.iter().all(|arg| arg.name.is_none())
+    }
+}

@@ -1,14 +1,29 @@
-//! Composite types and domains.
+//! Composite types, domains and range types.
 
-use super::{AlterAction, ColumnDef, Expr, Name, TypeName};
+use super::{AlterAction, ColumnDef, Expr, Name, QName, TypeName};
 
-/// The definition in CREATE TYPE … AS (…) or CREATE DOMAIN.
+/// The definition in CREATE TYPE … AS (…), CREATE TYPE … AS RANGE or CREATE DOMAIN.
 #[derive(Clone, Debug)]
 pub enum TypeDefinition {
     /// The attributes of a composite type. Their only constraint is COLLATE.
     Composite(Vec<ColumnDef>),
     /// The base type and the constraints of a domain, written like those of a column.
     Domain(ColumnDef),
+    /// The options of a range type.
+    Range(RangeOptions),
+}
+
+/// The options of CREATE TYPE … AS RANGE.
+#[derive(Clone, Debug, Default)]
+pub struct RangeOptions {
+    /// SUBTYPE
+    pub subtype: Option<TypeName>,
+    /// COLLATION
+    pub collation: Option<QName>,
+    /// SUBTYPE_DIFF
+    pub subtype_diff: Option<QName>,
+    /// MULTIRANGE_TYPE_NAME
+    pub multirange: Option<QName>,
 }
 
 /// An action of ALTER TYPE on a composite type.

@@ -57,8 +57,8 @@ impl Parser<'_> {
             K::ALTER => {
                 if self.eat(K::CONSTRAINT) {
                     let name = self.col_id()?;
-                    self.constraint_attributes()?;
-                    return Ok(AlterAction::AlterConstraint(name));
+                    let attributes = self.constraint_attributes()?.unwrap_or_default();
+                    return Ok(AlterAction::AlterConstraint(name, attributes));
                 }
                 self.eat(K::COLUMN);
                 if self.peek().tok == Tok::Integer {

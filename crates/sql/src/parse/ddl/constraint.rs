@@ -101,6 +101,7 @@ impl Parser<'_> {
             match_full: false,
             match_partial: false,
             on_delete: ReferentialAction::NoAction,
+            delete_columns: Vec::new(),
             on_update: ReferentialAction::NoAction,
         };
         loop {
@@ -113,24 +114,32 @@ impl Parser<'_> {
                     self.expect(K::SIMPLE)?;
                 }
             } else if self.eat_all(&[K::ON, K::DELETE]) {
-                out.on_delete = self.referential_action()?;
+                (out.on_delete, out.delete_columns) = self.referential_action()?;
             } else if self.eat_all(&[K::ON, K::UPDATE]) {
-                out.on_update = self.referential_action()?;
+                let (action, columns) = self.referential_action()?;
+                if let Some(first) = columns.first() {
+                    let what = if action == ReferentialAction::SetNull { "NULL" } else { "DEFAULT" };
+                    let message =
+                        format!("a column list with SET {what} is only supported for ON DELETE actions");
+                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).at(first.pos as usize));
+                }
+                out.on_update = action;
             } else {
                 return Ok(out);
             }
         }
     }
 
-    fn referential_action(&mut self) -> Result<ReferentialAction> {
+    /// An action, and the columns that it sets if it names some.
+    fn referential_action(&mut self) -> Result<(ReferentialAction, Vec<Name>)> {
         if self.eat(K::CASCADE) {
-            return Ok(ReferentialAction::Cascade);
+            return Ok((ReferentialAction::Cascade, Vec::new()));
         }
         if self.eat(K::RESTRICT) {
-            return Ok(ReferentialAction::Restrict);
+            return Ok((ReferentialAction::Restrict, Vec::new()));
         }
         if self.eat_all(&[K::NO, K::ACTION]) {
-            return Ok(ReferentialAction::NoAction);
+            return Ok((ReferentialAction::NoAction, Vec::new()));
         }
         let action = if self.eat_all(&[K::SET, K::NULL]) {
             ReferentialAction::SetNull
@@ -139,10 +148,7 @@ impl Parser<'_> {
         } else {
             return Err(self.error());
         };
-        if self.is_punct(b'(') {
-            return Err(Error::unsupported("ON DELETE SET NULL of some columns").at(self.pos() as usize));
-        }
-        Ok(action)
+        Ok((action, self.opt_name_list()?))
     }
 
     /// DEFERRABLE, INITIALLY …, NOT VALID; `None` if there are none.

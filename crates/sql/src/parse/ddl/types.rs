@@ -1,6 +1,7 @@
 //! CREATE TYPE and ALTER TYPE.
 
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 
 use crate::parse::ast::*;
 use crate::parse::keywords::K;
@@ -19,14 +20,49 @@ impl Parser<'_> {
                 definition: Box::new(TypeDefinition::Composite(attributes)),
             });
         }
+        if self.eat_all(&[K::AS, K::RANGE]) {
+            let mut options = RangeOptions::default();
+            self.paren_list(|p| p.range_option(&mut options))?;
+            return Ok(Statement::DefineType { name, definition: Box::new(TypeDefinition::Range(options)) });
+        }
         if !(self.is(K::AS) && self.kw_at(1) == K::ENUM) {
-            return self.refuse("CREATE TYPE of other types than enums and composite types");
+            return self.refuse("CREATE TYPE of a base type");
         }
         self.i += 2;
         self.expect_punct(b'(')?;
         let labels = if self.is_punct(b')') { Vec::new() } else { self.list(Self::string)? };
         self.expect_punct(b')')?;
         Ok(Statement::CreateType { name, labels })
+    }
+
+    fn range_option(&mut self, options: &mut RangeOptions) -> Result<()> {
+        let name = self.col_label()?;
+        if !self.eat_op("=") {
+            return Err(self.error());
+        }
+        let is_repeated = match name.text.as_str() {
+            "subtype" => options.subtype.replace(self.type_name()?).is_some(),
+            "collation" => options.collation.replace(self.qname()?).is_some(),
+            "subtype_diff" => options.subtype_diff.replace(self.qname()?).is_some(),
+            "multirange_type_name" => options.multirange.replace(self.qname()?).is_some(),
+            option @ ("canonical" | "subtype_opclass") => {
+                return Err(
+                    Error::unsupported(format!("the option {option} of a range type")).at(name.pos as usize)
+                );
+            }
+            other => {
+                return Err(Error::new(
+                    sqlstate::SYNTAX_ERROR,
+                    format!("type attribute \"{other}\" not recognized"),
+                ));
+            }
+        };
+        if is_repeated {
+            return Err(
+                Error::new(sqlstate::SYNTAX_ERROR, "conflicting or redundant options").at(name.pos as usize)
+            );
+        }
+        Ok(())
     }
 
     /// After ALTER TYPE.

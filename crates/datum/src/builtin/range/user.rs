@@ -1,0 +1,255 @@
+//! The range types of CREATE TYPE … AS RANGE, and their multirange types.
+//!
+//! The subtype is a built-in type. A value names it, so only the input functions need the [`RangeType`].
+//! Definitions live as long as the process, like those of [`crate::enums`]. Equal definitions are kept once.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
+
+use super::{Shape, functions, text};
+use crate::builtin::{Builtin, Part};
+use crate::error::{Error, Result};
+use crate::expr::{EvalContext, Expr};
+use crate::function::ArgType::{AnyElement, AnyMultirange, AnyRange, Exact};
+use crate::function::Volatility::Immutable;
+use crate::function::{self, ReturnType};
+use crate::functions::registry::Code::Typed;
+use crate::functions::registry::f;
+use crate::functions::{Answer, arity};
+use crate::settings::FormatSettings;
+use crate::types::TypeFacts;
+use crate::{Datum, Type, extensions, key};
+
+/// The OIDs and the names of a type.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TypeIdentity {
+    /// pg_type OID.
+    pub oid: u32,
+    /// OID of the type of its arrays.
+    pub array_oid: u32,
+    /// typname
+    pub name: String,
+    /// What SQL calls it: quoted where it must be, and with its schema unless that is `public`.
+    pub shown: String,
+}
+
+/// The definition of a range or multirange type.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RangeDefinition {
+    /// The type of the bounds. [`can_be_subtype`] is true for it.
+    pub subtype: Type,
+    /// Which of the two it is.
+    pub is_multirange: bool,
+    /// This type.
+    pub own: TypeIdentity,
+    /// The multirange type of a range type, or the range type of a multirange type.
+    pub partner: TypeIdentity,
+}
+
+/// A user's range or multirange type. It lives as long as the process, and equals other versions of the same type.
+pub struct RangeType {
+    definition: RangeDefinition,
+    partner: OnceLock<Type>,
+    facts: OnceLock<TypeFacts>,
+}
+
+static KNOWN: LazyLock<Mutex<BTreeMap<RangeDefinition, &'static RangeType>>> = LazyLock::new(Mutex::default);
+
+/// Whether a range type can have this subtype: a built-in type with an order, whose text needs no catalog.
+pub fn can_be_subtype(ty: Type) -> bool {
+    let is_built_in = Type::from_oid(ty.oid()) == Some(ty) && extensions::of_member(ty.oid()).is_none();
+    is_built_in && key::is_indexable(ty) && !ty.innermost().is_object()
+}
+
+impl RangeDefinition {
+    /// The type of this definition.
+    pub fn intern(self) -> Type {
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        Type::Range(known.entry(self).or_insert_with_key(|definition| {
+            let definition = definition.clone();
+            Box::leak(Box::new(RangeType { definition, partner: OnceLock::new(), facts: OnceLock::new() }))
+        }))
+    }
+}
+
+impl RangeType {
+    /// Its definition.
+    pub fn definition(&self) -> &RangeDefinition {
+        &self.definition
+    }
+
+    /// The type of [`RangeDefinition::partner`].
+    pub fn partner(&self) -> Type {
+        *self.partner.get_or_init(|| {
+            let RangeDefinition { subtype, is_multirange, own, partner } = self.definition.clone();
+            RangeDefinition { subtype, is_multirange: !is_multirange, own: partner, partner: own }.intern()
+        })
+    }
+
+    /// The tag of its values.
+    pub(crate) fn tag(&self) -> Builtin {
+        if self.definition.is_multirange { Builtin::UserMultirange } else { Builtin::UserRange }
+    }
+
+    fn shape(&self) -> Shape {
+        Shape { tag: self.tag(), element: self.definition.subtype }
+    }
+
+    /// Reads the text format.
+    pub(crate) fn parse(&self, input: &str, settings: &FormatSettings) -> Result<Datum> {
+        text::parse(input, self.shape(), settings)?.answer()
+    }
+
+    /// Reads the binary format.
+    pub(crate) fn receive(&self, bytes: &[u8]) -> Result<Datum> {
+        text::receive(bytes, self.shape())?.answer()
+    }
+
+    pub(crate) fn facts(&'static self) -> &'static TypeFacts {
+        let own = &self.definition.own;
+        self.facts.get_or_init(|| TypeFacts {
+            ty: Type::Range(self),
+            name: &own.name,
+            oid: own.oid,
+            array_oid: own.array_oid,
+            category: 'R',
+            align: if self.definition.subtype.facts().align == 'd' { 'd' } else { 'i' },
+            sql_name: &own.shown,
+            ..self.tag().definition().facts
+        })
+    }
+}
+
+/// The function behind the constructors. Its first argument is a NULL of the type that it makes.
+const CONSTRUCTOR: &str = "range_of_type";
+
+#[rustfmt::skip]
+pub(in crate::builtin) static PART: Part = Part {
+    functions: &[
+        f(CONSTRUCTOR, 12_902, &[AnyRange, AnyElement, AnyElement], false, ReturnType::AnyRange, false, Immutable, Typed(construct), None, None),
+        f(CONSTRUCTOR, 12_903, &[AnyRange, AnyElement, AnyElement, Exact(Type::Text)], false, ReturnType::AnyRange, false, Immutable, Typed(construct), None, None),
+        f(CONSTRUCTOR, 12_904, &[AnyMultirange, AnyRange], true, ReturnType::AnyMultirange, false, Immutable, Typed(construct), None, None),
+    ],
+    operators: &[],
+    sets: &[],
+    aggregates: &[],
+};
+
+fn construct(args: &[Datum], types: &[Type], _: &EvalContext<'_>) -> Result<Datum> {
+    let (Some((_, args)), Some(ty)) = (args.split_first(), types.first()) else {
+        return Err(arity(CONSTRUCTOR));
+    };
+    let shape = match ty {
+        Type::Range(found) => found.shape(),
+        Type::Builtin(tag) => Shape::built_in(*tag)?,
+        _ => return Err(Error::internal("a constructor has no range type")),
+    };
+    functions::make(shape, args)
+}
+
+/// The types of the parameters of a type's constructor with so many arguments, if there is one.
+pub fn constructor_parameters(ty: &RangeType, count: usize) -> Option<Vec<Type>> {
+    let subtype = ty.definition.subtype;
+    match count {
+        _ if ty.definition.is_multirange => Some(vec![ty.partner(); count]),
+        2 => Some(vec![subtype, subtype]),
+        3 => Some(vec![subtype, subtype, Type::Text]),
+        _ => None,
+    }
+}
+
+/// The call of a type's constructor. The arguments have the types of [`constructor_parameters`].
+pub fn constructor_call(ty: Type, mut args: Vec<Expr>) -> Option<Expr> {
+    args.insert(0, Expr::Const(Datum::Null, ty));
+    let types: Vec<Type> = args.iter().map(Expr::ty).collect();
+    Some(Expr::Call { function: function::function(CONSTRUCTOR, &types)?, args, ty })
+}
+
+/// The inverse of [`constructor_call`].
+pub fn as_constructor_call(expr: &Expr) -> Option<(Type, &[Expr])> {
+    match expr {
+        Expr::Call { function, args, ty } if function.name == CONSTRUCTOR => Some((*ty, args.get(1..)?)),
+        _ => None,
+    }
+}
+
+impl fmt::Debug for RangeType {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}#{}", self.definition.own.name, self.definition.own.oid)
+    }
+}
+
+impl PartialEq for RangeType {
+    fn eq(&self, other: &RangeType) -> bool {
+        self.definition.own.oid == other.definition.own.oid
+    }
+}
+
+impl Eq for RangeType {}
+
+impl Hash for RangeType {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.definition.own.oid.hash(state);
+    }
+}
+
+impl PartialOrd for RangeType {
+    fn partial_cmp(&self, other: &RangeType) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for RangeType {
+    fn cmp(&self, other: &RangeType) -> Ordering {
+        self.definition.own.oid.cmp(&other.definition.own.oid)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::Wire;
+    use crate::{binary, codec, text};
+
+    fn range_of(subtype: Type) -> (Type, Type) {
+        let identity =
+            |oid, name: &str| TypeIdentity { oid, array_oid: oid + 1, name: name.into(), shown: name.into() };
+        let (own, partner) = (identity(71_000, "r"), identity(71_002, "m"));
+        let ty = RangeDefinition { subtype, is_multirange: false, own, partner }.intern();
+        (ty, super::super::family(ty).expect("is a range").multirange)
+    }
+
+    #[test]
+    fn values_go_through_every_format() {
+        let settings = FormatSettings::default();
+        let (range, multirange) = range_of(Type::Text);
+        let cases = [(range, "empty"), (range, r#"["","a,""b\\"]"#), (multirange, r#"{(,a),["b c",)}"#)];
+        for (ty, written) in cases {
+            let value = text::from_text(written, ty.into(), &settings).expect("reads");
+            assert_eq!(text::to_string(&value, ty, &settings), written);
+            let mut bytes = Vec::new();
+            binary::to_binary(&value, ty, &mut bytes).expect("is sent");
+            assert_eq!(binary::from_binary(&bytes, ty).expect("is received"), value);
+            let mut bytes = Vec::new();
+            codec::put_datum(&mut bytes, &value);
+            assert_eq!(codec::take_datum(&mut bytes.as_slice(), ty).expect("is read back"), value);
+            let mut bytes = Vec::new();
+            key::encode(&value, true, false, &mut bytes).expect("fits a key");
+            let from_key = key::decode(&mut bytes.as_slice(), ty, true, false).expect("is read back");
+            assert_eq!(text::to_string(&from_key, ty, &settings), written);
+            assert_eq!(Datum::from_bytes(&value.to_bytes()).ok(), Some(value));
+            assert_eq!(Type::from_bytes(&ty.to_bytes()).map(|ty| ty.to_string()).ok(), Some(ty.to_string()));
+        }
+    }
+
+    #[test]
+    fn stored_bytes_do_not_change() {
+        let (range, _) = range_of(Type::Int2);
+        let value = text::from_text("(1,2]", range.into(), &FormatSettings::default()).expect("reads");
+        let Datum::Packed(_, bytes) = value else { panic!("{value:?}") };
+        assert_eq!(**bytes, [0, 0, 0, 14, 0, 0, 0, 21, 1, 0x10, 0x80, 1, 1, 1, 0x10, 0x80, 2, 1]);
+    }
+}

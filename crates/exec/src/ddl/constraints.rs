@@ -1,0 +1,173 @@
+//! Checks existing rows against a constraint, and runs VALIDATE CONSTRAINT and ALTER CONSTRAINT.
+
+use std::sync::Arc;
+
+use base::version::Version;
+use catalog::{ColumnId, ForeignKeyDescriptor, TableDescriptor};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
+use sql::statement::{AlterAction, AlterTable, ConstraintSpec};
+
+use super::Ddl;
+use super::alter::undefined_constraint;
+use super::names::has_constraint;
+use super::rewrite::TableScan;
+use crate::dml::foreign_keys;
+
+impl Ddl<'_> {
+    /// Whether a constraint that is added to a table gets the mark NOT VALID. The first release accepts the clause, but
+    /// cannot read the mark. So it is not stored during an upgrade.
+    pub(super) fn is_marked_not_valid(&self, spec: &ConstraintSpec) -> bool {
+        spec.not_valid && self.node.version.is_active(Version::PLACEMENT)
+    }
+
+    /// VALIDATE CONSTRAINT. It also checks a constraint without the mark, which may be from the first release.
+    pub(super) async fn validate_constraint(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        name: &str,
+    ) -> Result<()> {
+        let mut new = (**table).clone();
+        let mark = if let Some(check) = new.checks.iter_mut().find(|check| check.name == name) {
+            let expr = crate::expressions::over_table(&check.expr, table, &self.state.session.catalog)?;
+            self.check_rows(table, name, &expr).await?;
+            &mut check.not_valid
+        } else if let Some(key) = new.foreign_keys.iter_mut().find(|key| key.name == name) {
+            self.check_key(table, key.clone()).await?;
+            &mut key.not_valid
+        } else {
+            return Err(wrong_constraint(table, name, "a foreign key or check constraint"));
+        };
+        if std::mem::take(mark) {
+            self.put_table(new)?;
+        }
+        Ok(())
+    }
+
+    /// ALTER CONSTRAINT, also for the copies of the foreign key in all partitions.
+    pub(super) fn alter_constraint(
+        &mut self,
+        table: &TableDescriptor,
+        name: &str,
+        deferrable: bool,
+        initially_deferred: bool,
+    ) -> Result<()> {
+        let Some(key) = table.foreign_keys.iter().find(|key| key.name == name) else {
+            return Err(wrong_constraint(table, name, "a foreign key constraint"));
+        };
+        if table.inheritance.parent_of(key.oid).is_some() {
+            let message = format!("cannot alter constraint \"{name}\" on relation \"{}\"", table.name);
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .hint("You may alter the constraint it derives from, instead."));
+        }
+        let mut changed = vec![(table.id, key.oid)];
+        for below in self.descendants(table.id) {
+            let is_copy = |key: &&ForeignKeyDescriptor| {
+                changed.iter().any(|(_, oid)| below.inheritance.parent_of(key.oid) == Some(*oid))
+            };
+            let copy = below.foreign_keys.iter().find(is_copy);
+            changed.extend(copy.map(|key| (below.id, key.oid)));
+        }
+        changed.into_iter().try_for_each(|(id, oid)| {
+            self.change_table(id, |table| {
+                for key in table.foreign_keys.iter_mut().filter(|key| key.oid == oid) {
+                    (key.deferrable, key.initially_deferred) = (deferrable, initially_deferred);
+                }
+            })
+        })
+    }
+
+    /// After all actions of ALTER TABLE: a new type or USING may have changed values. So the valid CHECK constraints and
+    /// foreign keys over these columns are checked again, and those that reference them.
+    pub(super) async fn check_retyped_columns(&mut self, alter: &AlterTable) -> Result<()> {
+        let is_retyped = |column: &str| {
+            alter
+                .actions
+                .iter()
+                .any(|action| matches!(action, AlterAction::SetType { name, .. } if name == column))
+        };
+        for table in self.catalog().with_descendants(alter.table.id) {
+            let retyped: Vec<ColumnId> =
+                table.columns.iter().filter(|c| is_retyped(&c.name)).map(|c| c.id).collect();
+            if retyped.is_empty() {
+                continue;
+            }
+            self.refresh();
+            for check in table.checks.iter().filter(|check| !check.not_valid) {
+                let expr = crate::expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
+                let column = |at: &u32| table.columns.get(*at as usize);
+                if expr.columns().iter().filter_map(column).any(|c| retyped.contains(&c.id)) {
+                    self.check_rows(&table, &check.name, &expr).await?;
+                }
+            }
+            let has_one = |columns: &[ColumnId]| columns.iter().any(|id| retyped.contains(id));
+            let others = table.referenced_by.iter().copied().filter(|id| *id != table.id);
+            for id in [table.id].into_iter().chain(others) {
+                let child = self.table(id)?;
+                for key in child.foreign_keys.iter().filter(|key| !key.not_valid) {
+                    let is_here = id == table.id && has_one(&key.columns);
+                    if is_here || (key.target == table.id && has_one(&key.target_columns)) {
+                        self.check_key(&child, key.clone()).await?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that all rows of a table satisfy a condition. Otherwise returns 23514.
+    pub(super) async fn check_rows(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        name: &str,
+        expr: &datum::Expr,
+    ) -> Result<()> {
+        let schema = self.catalog().schema_by_id(table.schema).map(|schema| schema.name.clone());
+        let mut cx = self.cx();
+        let mut scan = TableScan::new(table, &mut cx)?;
+        while let Some(batch) = scan.next(&mut cx).await? {
+            for row in batch.rows() {
+                if cx.waiting(|cx| expr.eval(row, &cx.eval())).await?.as_bool() == Some(false) {
+                    return Err(Error::new(
+                        sqlstate::CHECK_VIOLATION,
+                        format!(
+                            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
+                            table.name
+                        ),
+                    )
+                    .table(schema.unwrap_or_default(), table.name.clone())
+                    .constraint(name));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that all rows of a table satisfy a foreign key. Otherwise returns 23503.
+    pub(super) async fn check_key(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        key: ForeignKeyDescriptor,
+    ) -> Result<()> {
+        let mut only = (**table).clone();
+        only.foreign_keys = vec![key];
+        only.version = self.node.catalog.next_version();
+        let only = Arc::new(only);
+        let mut cx = self.cx();
+        let mut scan = TableScan::new(table, &mut cx)?;
+        while let Some(batch) = scan.next(&mut cx).await? {
+            let rows: Vec<&[Datum]> = batch.rows().collect();
+            foreign_keys::validate(&only, &rows, &mut cx).await?;
+        }
+        foreign_keys::finish(&mut cx).await
+    }
+}
+
+/// The error for a constraint that does not exist, or is not of the wanted kind.
+fn wrong_constraint(table: &TableDescriptor, name: &str, wanted: &str) -> Error {
+    if !has_constraint(table, name) {
+        return undefined_constraint(table, name);
+    }
+    let message = format!("constraint \"{name}\" of relation \"{}\" is not {wanted}", table.name);
+    Error::new(sqlstate::WRONG_OBJECT_TYPE, message)
+}

@@ -1,0 +1,60 @@
+//! CREATE TYPE … AS RANGE.
+
+use datum::builtin::range::user::can_be_subtype;
+use datum::error::sqlstate;
+use datum::function::{self, Comparison};
+use datum::{Error, Result};
+
+use super::names::full;
+use crate::bind::Binder;
+use crate::bind::call::signature;
+use crate::parse::ast::RangeOptions;
+use crate::statement::{NewName, Statement};
+
+/// The maximum length of a name in bytes.
+const NAME_MAX: usize = 63;
+
+impl Binder<'_> {
+    pub(super) fn define_range(&mut self, name: NewName, options: &RangeOptions) -> Result<Statement> {
+        let Some(written) = &options.subtype else {
+            return Err(Error::new(sqlstate::SYNTAX_ERROR, "type attribute \"subtype\" is required"));
+        };
+        let declared = self.type_of(written)?;
+        let subtype = declared.ty;
+        if function::comparison(Comparison::Lt, subtype).is_none() {
+            let message =
+                format!("data type {subtype} has no default operator class for access method \"btree\"");
+            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
+        }
+        if declared.has_domains() || !can_be_subtype(subtype) {
+            let shown = self.catalog.type_name(declared);
+            return Err(Error::unsupported(format!("a range of type {shown}"))
+                .hint("Use a built-in type as the subtype."));
+        }
+        if let Some(collation) = &options.collation {
+            self.check_collation(collation, declared)?;
+        }
+        // The function only helps to build GiST indexes. So it must exist, but it is not stored.
+        if let Some(diff) = &options.subtype_diff
+            && self.routines_named(diff)?.is_empty()
+            && diff.last().is_none_or(|last| function::functions(&last.text).is_empty())
+        {
+            let message = format!("function {} does not exist", signature(&full(diff), &[subtype, subtype]));
+            return Err(Error::new(sqlstate::UNDEFINED_FUNCTION, message));
+        }
+        let multirange = match &options.multirange {
+            Some(given) => self.new_name(given, false)?,
+            None => NewName { name: multirange_name(&name.name), ..name.clone() },
+        };
+        Ok(Statement::CreateRange { name, multirange, subtype })
+    }
+}
+
+/// The default name of the multirange type of a range type.
+fn multirange_name(range: &str) -> String {
+    const SUFFIX: &str = "_multirange";
+    if range.contains("range") {
+        return datum::text::truncate_name(&range.replacen("range", "multirange", 1)).to_owned();
+    }
+    format!("{}{SUFFIX}", &range[..range.floor_char_boundary(NAME_MAX - SUFFIX.len())])
+}
