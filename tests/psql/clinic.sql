@@ -112,3 +112,5 @@ INSERT INTO desk (ward, id, open) VALUES (1, 1, '{[08:00,12:00),[13:00,16:00)}')
 INSERT INTO clerk VALUES (1, 1, 30), (9, 9, 0);
 ALTER TABLE clerk ADD CONSTRAINT adult CHECK (age >= 18) NOT VALID;
 ALTER TABLE clerk ADD FOREIGN KEY (ward, desk) REFERENCES desk ON DELETE SET NULL (desk) NOT VALID;
+CREATE TYPE weight AS RANGE (subtype = float8);
+CREATE TABLE scale (low float8, fits weight DEFAULT weight(0, 1), EXCLUDE USING gist (weight(low, low + 1) WITH &&));

@@ -71,7 +71,13 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
             });
         }
         Descriptor::Sequence(d) => {
-            w.byte(4);
+            // Nodes of the first release know only the first kind.
+            if d.counter == d.id {
+                w.byte(4);
+            } else {
+                w.byte(28);
+                w.id(d.counter);
+            }
             w.id(d.id);
             w.id(d.database);
             w.id(d.schema);
@@ -199,6 +205,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             .into(),
         ),
         4 => Descriptor::Sequence(r.sequence()?.into()),
+        28 => Descriptor::Sequence(SequenceDescriptor { counter: r.id()?, ..r.sequence()? }.into()),
         16 => Descriptor::Routine(r.routine()?.into()),
         // The first release stored any text as a password, and never checked it. It does not count.
         5 => Descriptor::Role(RoleDescriptor { password: None, ..r.role()? }.into()),
@@ -394,6 +401,15 @@ mod tests {
         let range =
             RangeDescriptor { subtype: datum::Type::Int4, is_multirange: false, partner, partner_array };
         assert_eq!(ty.range(), Some(&range));
+        assert_eq!(encode(&descriptor).expect("encodes"), bytes);
+    }
+
+    #[test]
+    fn the_format_of_a_restarted_sequence_does_not_change() {
+        let bytes = b"\x01\x1c\x65\x64\x06\x07\x01s\x01o\x17\x02\x02\x02\x02\x02\0\0";
+        let descriptor = decode(bytes).expect("decodes");
+        let Descriptor::Sequence(sequence) = &descriptor else { panic!("{descriptor:?}") };
+        assert_eq!((sequence.id.0, sequence.counter.0), (100, 101));
         assert_eq!(encode(&descriptor).expect("encodes"), bytes);
     }
 

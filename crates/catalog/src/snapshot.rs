@@ -452,7 +452,7 @@ impl Snapshot {
         let table = Arc::make_mut(table);
         for column in &mut table.columns {
             column.ty.ty = self.present_type(column.ty.ty);
-            if column.ty.ty.innermost().is_row()
+            if crate::user_types::values_name_type(column.ty.ty)
                 && let Ok(missing) = crate::user_types::renewed_value(&column.missing, column.ty.ty)
             {
                 column.missing = missing;

@@ -136,7 +136,12 @@ impl TypeDescriptor {
     }
 }
 
-/// Converts a value to another version of its composite type, as storing and reading it would. Bytes are a value that
+/// Whether the values of a type point to a version of a user's type: rows, and arrays of users' types.
+pub fn values_name_type(ty: Type) -> bool {
+    is_users(ty) && matches!(ty, Type::Composite(_) | Type::Array(_))
+}
+
+/// Converts a value to another version of its type, as storing and reading it would. Bytes are a value that
 /// [`crate::encoding`] could not decode without the type's definition.
 pub fn renewed_value(value: &Datum, ty: Type) -> datum::Result<Datum> {
     if let Datum::Bytea(bytes) = value {

@@ -99,11 +99,6 @@ fn show_inner(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
             list(args, names, out);
             out.push(')');
         }
-        _ if let Some((ty, args)) = crate::builtin::range::user::as_constructor_call(expr) => {
-            out.push_str(&format!("{ty}("));
-            list(args, names, out);
-            out.push(')');
-        }
         Expr::Call { function, args, .. } => match (function.operator, args.as_slice()) {
             (Some(symbol), [left, right]) => {
                 out.push('(');

@@ -52,7 +52,7 @@ impl Block {
 
 type LastBlock = Arc<tokio::sync::Mutex<Option<(i64, Duration)>>>;
 
-/// The sequences, with the values that this node has reserved.
+/// The sequences, with the values that this node has reserved. An id here is [`SequenceDescriptor::counter`].
 pub(crate) struct Sequences {
     coordinator: Arc<Coordinator>,
     env: Env,
@@ -94,7 +94,7 @@ impl Sequences {
 
     /// Reserves the next block of values, unless some are left.
     pub async fn fetch(&self, sequence: &SequenceDescriptor) -> Result<()> {
-        let id = sequence.id;
+        let id = sequence.counter;
         let last_block = self.last_blocks.lock().entry(id).or_default().clone();
         let mut last = last_block.lock().await;
         // Another task may have fetched a block meanwhile.
@@ -113,7 +113,7 @@ impl Sequences {
             .run(TxnOptions::default(), |txn| {
                 let sequence = sequence.clone();
                 Box::pin(async move {
-                    let key = keys::sequence(sequence.id);
+                    let key = keys::sequence(sequence.counter);
                     let stored = txn.get(std::slice::from_ref(&key), None).await?;
                     let state = match stored.first().and_then(Option::as_ref) {
                         Some(bytes) => decode(bytes).map_err(txn::Error::User)?,
@@ -151,11 +151,11 @@ impl Sequences {
     /// Before a change of a sequence's options: drops the cached values, and returns them to the sequence unless another
     /// block was taken after them. Other sessions may take values meanwhile.
     pub async fn give_back(&self, sequence: &SequenceDescriptor) -> Result<()> {
-        let block = self.blocks.lock().remove(&sequence.id);
+        let block = self.blocks.lock().remove(&sequence.counter);
         let done = self.coordinator.run(TxnOptions::default(), |txn| {
             let sequence = sequence.clone();
             Box::pin(async move {
-                let key = keys::sequence(sequence.id);
+                let key = keys::sequence(sequence.counter);
                 let stored = txn.get(std::slice::from_ref(&key), None).await?;
                 let state = match stored.first().and_then(Option::as_ref) {
                     Some(bytes) => seen(&sequence, decode(bytes).map_err(txn::Error::User)?, block),
@@ -170,7 +170,7 @@ impl Sequences {
     /// The state of a sequence as sessions have seen it, without the cached values. A session that continues from this
     /// state (after a restored dump, for example) gets no value that another node may have returned.
     pub async fn state(&self, sequence: &SequenceDescriptor) -> Result<SequenceState> {
-        let id = sequence.id;
+        let id = sequence.counter;
         let stored = self
             .coordinator
             .run(TxnOptions { read_only: true, ..TxnOptions::default() }, |txn| {
@@ -287,6 +287,7 @@ mod tests {
             cycle,
             cache: 1,
             owned_by: None,
+            counter: DescriptorId(1),
         }
     }
 

@@ -135,7 +135,7 @@ pub(crate) fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
             }
             Descriptor::Routine(routine) if routine.schema == schema => {}
             Descriptor::Sequence(sequence) if sequence.schema == schema => {
-                rows.push(Span::point(keys::sequence(id)));
+                rows.push(Span::point(keys::sequence(sequence.counter)));
             }
             Descriptor::Type(ty) if ty.schema == schema => {}
             _ => continue,

@@ -39,3 +39,18 @@ CREATE TABLE coin (amount int REFERENCES price ON UPDATE CASCADE);
 INSERT INTO price VALUES (2);
 INSERT INTO coin VALUES (2);
 UPDATE price SET amount = 2.2;
+-- Changes that would give a stored query another meaning, or break a constraint, are refused.
+CREATE TABLE near (a int, b int);
+CREATE TABLE far (a int);
+CREATE VIEW by_name AS SELECT b FROM near NATURAL JOIN far;
+ALTER TABLE far ADD b int;
+CREATE FUNCTION near_with(c int) RETURNS bigint RETURN (SELECT count(*) FROM near WHERE a = c);
+ALTER TABLE near ADD c int;
+CREATE TABLE crossed (a int, b int, twice int GENERATED ALWAYS AS (a * 2) STORED CHECK (twice < 10));
+INSERT INTO crossed VALUES (1, 2);
+ALTER TABLE crossed ALTER a TYPE bigint USING b, ALTER b TYPE bigint USING a;
+ALTER TABLE crossed ALTER a TYPE bigint USING a * 100;
+ALTER TABLE crossed ALTER a TYPE bigint USING a * 3;
+SELECT * FROM crossed;
+CREATE TYPE padded AS RANGE (subtype = char(3));
+CREATE TYPE lasting AS RANGE (subtype = int, multirange_type_name = pg_temp.brief);

@@ -47,6 +47,13 @@ SELECT width(1);
 SELECT width('{}'::int4multirange);
 SELECT ends(int4range(1, 5), 'a'::text);
 CREATE FUNCTION bad(x anyelement) RETURNS anyrange LANGUAGE sql AS 'SELECT NULL';
+-- Another function with the name does not hide the constructor.
+CREATE FUNCTION floatrange(json) RETURNS floatrange LANGUAGE sql AS 'SELECT floatrange(1, 2)';
+INSERT INTO shift (during) VALUES ('[19:00,20:00)') RETURNING load, floatrange('0'::json);
+DROP FUNCTION floatrange(json);
+SET search_path = '';
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'public.shift'::regclass AND adnum = 2;
+RESET search_path;
 -- Stored expressions and views follow a new name.
 CREATE VIEW wide AS SELECT floatrange(0, upper(load)) AS r FROM shift WHERE NOT isempty(load);
 ALTER TYPE floatrange RENAME TO span;

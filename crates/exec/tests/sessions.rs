@@ -312,6 +312,17 @@ async fn alter_sequence_repeats_no_value_that_is_drawn_meanwhile() {
     alter.await.unwrap();
 }
 
+#[tokio::test]
+async fn a_restart_reaches_the_values_that_another_node_has_cached() {
+    let world = World::new().await;
+    let second = world.gateway(2, 1).await;
+    let (mut here, mut there) = (world.client().await, world.client_of(&second).await);
+    here.run("CREATE SEQUENCE s").await;
+    assert_eq!(there.one("SELECT nextval('s')").await, "1");
+    here.run("ALTER SEQUENCE s RESTART WITH 1000").await;
+    assert_eq!(there.one("SELECT nextval('s')").await, "1000");
+}
+
 /// A client that continues from the last value, as a restored dump does, gets no value twice.
 #[tokio::test]
 async fn last_value_includes_values_of_other_nodes() {

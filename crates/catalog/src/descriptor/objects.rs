@@ -75,6 +75,9 @@ pub struct SequenceDescriptor {
     pub cache: i64,
     /// OWNED BY table.column.
     pub owned_by: Option<(DescriptorId, ColumnId)>,
+    /// The id in the key of its state: its own at first. A restart assigns a new one, so a rollback returns to the old
+    /// state, and no node uses its cached values any more.
+    pub counter: DescriptorId,
 }
 
 /// A type made by CREATE TYPE or CREATE DOMAIN.

@@ -302,6 +302,7 @@ impl<'a> Reader<'a> {
             cycle: self.flag()?,
             cache,
             owned_by: self.option(|r| Ok((r.id()?, r.small()?)))?,
+            counter: id,
         })
     }
 

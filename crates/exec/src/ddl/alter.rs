@@ -76,10 +76,12 @@ impl Ddl<'_> {
                         format!("column \"{new_name}\" of relation \"{}\" already exists", old.name),
                     ));
                 }
+                let meanings = self.pin_names(&old, &[name, new_name])?;
                 let change = Renaming::Column { table: old.id, column, name: new_name };
                 let views = self.rename_in_views(views, change)?;
                 self.rename_column(&old, name, new_name)?;
-                self.put_views(views)
+                self.put_views(views)?;
+                self.check_meanings(&meanings)
             }
             AlterAction::SetDefault { name, default } => {
                 let text = default.as_ref().map(|default| default.text.clone());
@@ -152,8 +154,8 @@ impl Ddl<'_> {
                         self.describe(id)
                     )));
                 }
-                self.keys_still_fit(&old, column, *ty)?;
                 if let Generated::Identity { sequence, .. } = old.columns[at].generated
+                    && matches!(ty.ty, Type::Int2 | Type::Int4 | Type::Int8)
                     && let Some(sequence) = self.catalog().sequence_by_id(sequence).cloned()
                 {
                     let options = sql::statement::SequenceOptions { ty: Some(ty.ty), ..Default::default() };
@@ -173,9 +175,23 @@ impl Ddl<'_> {
                         IndexKeyKind::Expression(text, _) => Some(text),
                         IndexKeyKind::Column(_) => None,
                     });
-                let checks = new.checks.iter().map(|check| &check.expr);
-                for text in checks.chain(generated).chain(predicates).chain(keys) {
-                    crate::expressions::over_table(text, &new, &catalog)?;
+                for check in &new.checks {
+                    crate::expressions::over_table(&check.expr, &new, &catalog)?;
+                }
+                let immutable = generated
+                    .map(|text| (text, "generation expression is not immutable"))
+                    .chain(
+                        predicates
+                            .map(|text| (text, "functions in index predicate must be marked IMMUTABLE")),
+                    )
+                    .chain(keys.map(|text| (text, "functions in index expression must be marked IMMUTABLE")));
+                for (text, message) in immutable {
+                    let expr = crate::expressions::over_table(text, &new, &catalog)?;
+                    if expr.columns().contains(&(at as u32))
+                        && expr.declared_volatility() != Volatility::Immutable
+                    {
+                        return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
+                    }
                 }
                 let shape = new.clone();
                 for key in new.indexes.iter_mut().flat_map(|index| &mut index.keys) {
@@ -437,6 +453,13 @@ impl Ddl<'_> {
         old: &Arc<TableDescriptor>,
         spec: &ColumnSpec,
     ) -> Result<()> {
+        let meanings = self.pin_names(old, &[&spec.name])?;
+        self.add_filled_column(old, spec).await?;
+        self.check_meanings(&meanings)
+    }
+
+    /// Adds a column, and gives the existing rows their values.
+    async fn add_filled_column(&mut self, old: &Arc<TableDescriptor>, spec: &ColumnSpec) -> Result<()> {
         let mut new = (**old).clone();
         self.add_column(&mut new, spec).await?;
         self.check_generated_columns(&new)?;
@@ -742,40 +765,6 @@ impl Ddl<'_> {
             ..spec.clone()
         };
         Box::pin(self.alter_add_constraint(table.id, &spec)).await
-    }
-
-    /// Checks that foreign keys over a column, or referencing it, can compare it after a change of its type.
-    fn keys_still_fit(&self, table: &TableDescriptor, column: ColumnId, ty: datum::ColumnType) -> Result<()> {
-        let mut tables = vec![Arc::new(table.clone())];
-        for child in table.referenced_by.iter().filter(|child| **child != table.id) {
-            tables.push(self.table(*child)?);
-        }
-        for child in &tables {
-            for key in &child.foreign_keys {
-                for (from, to) in key.columns.iter().zip(&key.target_columns) {
-                    let (own, other, other_column) = if child.id == table.id && *from == column {
-                        (true, key.target, *to)
-                    } else if key.target == table.id && *to == column {
-                        (false, child.id, *from)
-                    } else {
-                        continue;
-                    };
-                    let other = self.table(other)?;
-                    let Some(at) = other.column_ordinal(other_column) else { continue };
-                    let mut other = other.columns[at].clone();
-                    if other.id == column && child.id == table.id && key.target == table.id {
-                        other.ty = ty;
-                    }
-                    let name = table.column_ordinal(column).map_or("", |at| table.columns[at].name.as_str());
-                    if own {
-                        sql::keys_comparable(&key.name, name, ty.ty, &other.name, other.ty.ty)?;
-                    } else {
-                        sql::keys_comparable(&key.name, &other.name, other.ty.ty, name, ty.ty)?;
-                    }
-                }
-            }
-        }
-        Ok(())
     }
 
     pub(super) async fn alter_drop_constraint(

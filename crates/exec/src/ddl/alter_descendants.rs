@@ -428,7 +428,11 @@ impl Ddl<'_> {
                 table.checks.retain(|check| change.skips || !checks.contains(&check.oid));
             })?;
             for column in columns.into_iter().filter(|_| !change.skips) {
-                self.alter_drop_column(&self.table(id)?, column, cascade).await?;
+                // A generated column goes with the column that it reads.
+                let table = self.table(id)?;
+                if table.column_ordinal(column).is_some() {
+                    self.alter_drop_column(&table, column, cascade).await?;
+                }
             }
             pending.extend(&table.inheritance.children);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::version::Version;
-use catalog::{ColumnId, ForeignKeyDescriptor, TableDescriptor};
+use catalog::{ColumnId, ForeignKeyDescriptor, Generated, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use sql::statement::{AlterAction, AlterTable, ConstraintSpec};
@@ -87,11 +87,19 @@ impl Ddl<'_> {
                 .any(|action| matches!(action, AlterAction::SetType { name, .. } if name == column))
         };
         for table in self.catalog().with_descendants(alter.table.id) {
-            let retyped: Vec<ColumnId> =
+            let mut retyped: Vec<ColumnId> =
                 table.columns.iter().filter(|c| is_retyped(&c.name)).map(|c| c.id).collect();
             if retyped.is_empty() {
                 continue;
             }
+            // The rewrite has computed the generated columns again.
+            retyped.extend(
+                table
+                    .columns
+                    .iter()
+                    .filter(|c| matches!(c.generated, Generated::Stored { .. }))
+                    .map(|c| c.id),
+            );
             self.refresh();
             for check in table.checks.iter().filter(|check| !check.not_valid) {
                 let expr = crate::expressions::over_table(&check.expr, &table, &self.state.session.catalog)?;
@@ -104,10 +112,13 @@ impl Ddl<'_> {
             let others = table.referenced_by.iter().copied().filter(|id| *id != table.id);
             for id in [table.id].into_iter().chain(others) {
                 let child = self.table(id)?;
-                for key in child.foreign_keys.iter().filter(|key| !key.not_valid) {
+                for key in &child.foreign_keys {
                     let is_here = id == table.id && has_one(&key.columns);
                     if is_here || (key.target == table.id && has_one(&key.target_columns)) {
-                        self.check_key(&child, key.clone()).await?;
+                        check_key_types(&child, key, &*self.table(key.target)?)?;
+                        if !key.not_valid {
+                            self.check_key(&child, key.clone()).await?;
+                        }
                     }
                 }
             }
@@ -150,7 +161,8 @@ impl Ddl<'_> {
         key: ForeignKeyDescriptor,
     ) -> Result<()> {
         let mut only = (**table).clone();
-        only.foreign_keys = vec![key];
+        only.foreign_keys =
+            vec![ForeignKeyDescriptor { deferrable: false, initially_deferred: false, ..key }];
         only.version = self.node.catalog.next_version();
         let only = Arc::new(only);
         let mut cx = self.cx();
@@ -161,6 +173,21 @@ impl Ddl<'_> {
         }
         foreign_keys::finish(&mut cx).await
     }
+}
+
+/// Returns 42804 if a foreign key cannot compare its columns with those that it references.
+pub(super) fn check_key_types(
+    table: &TableDescriptor,
+    key: &ForeignKeyDescriptor,
+    target: &TableDescriptor,
+) -> Result<()> {
+    for (from, to) in key.columns.iter().zip(&key.target_columns) {
+        let own = table.columns.iter().find(|column| column.id == *from);
+        if let Some((own, other)) = own.zip(target.columns.iter().find(|column| column.id == *to)) {
+            sql::keys_comparable(&key.name, &own.name, own.ty.ty, &other.name, other.ty.ty)?;
+        }
+    }
+    Ok(())
 }
 
 /// The error for a constraint that does not exist, or is not of the wanted kind.

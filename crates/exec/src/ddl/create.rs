@@ -430,17 +430,11 @@ impl Ddl<'_> {
         let target = parent_ref.id;
         let second = joined(columns);
         let name = self.constraint_name(table, spec.name.as_deref(), second.as_deref(), "fkey")?;
-        for (from, to) in here.iter().zip(&there) {
-            let own = table.columns.iter().find(|column| column.id == *from);
-            if let Some((own, other)) = own.zip(parent_ref.columns.iter().find(|column| column.id == *to)) {
-                sql::keys_comparable(&name, &own.name, own.ty.ty, &other.name, other.ty.ty)?;
-            }
-        }
         let oid = self.next_id().await?;
         if target == table.id && !table.referenced_by.contains(&target) {
             table.referenced_by.push(target);
         }
-        table.foreign_keys.push(ForeignKeyDescriptor {
+        let key = ForeignKeyDescriptor {
             oid,
             name,
             columns: here,
@@ -453,7 +447,9 @@ impl Ddl<'_> {
             initially_deferred: spec.initially_deferred,
             not_valid: false,
             delete_columns,
-        });
+        };
+        super::constraints::check_key_types(table, &key, parent.as_deref().unwrap_or(table))?;
+        table.foreign_keys.push(key);
         Ok(())
     }
 
@@ -541,6 +537,10 @@ impl Ddl<'_> {
             .options
             .extend(create.options.iter().filter(|(name, _)| !audited || name != AUDIT_LOG).cloned());
         check_audit_option(&table)?;
+        let added: Vec<&str> =
+            create.columns.iter().skip(table.columns.len()).map(|(name, _)| name.as_str()).collect();
+        let is_widened = self.catalog().get(table.id).is_some() && !added.is_empty();
+        let meanings = is_widened.then(|| self.pin_names(&table, &added)).transpose()?;
         table.columns.clear();
         for (id, (name, ty)) in (1..).zip(&create.columns) {
             table.columns.push(ColumnDescriptor {
@@ -557,7 +557,7 @@ impl Ddl<'_> {
         }
         table.next_column_id = table.columns.len() as ColumnId + 1;
         self.put_table(table)?;
-        Ok(())
+        meanings.map_or(Ok(()), |meanings| self.check_meanings(&meanings))
     }
 
     /// Writes a new sequence.
@@ -585,6 +585,7 @@ impl Ddl<'_> {
             cycle: false,
             cache: 1,
             owned_by: None,
+            counter: id,
         };
         let sequence = super::misc::apply_sequence_options(fresh, options, true)?;
         self.put(id, Descriptor::Sequence(Arc::new(sequence)))?;

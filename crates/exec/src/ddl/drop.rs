@@ -476,7 +476,8 @@ impl Ddl<'_> {
     }
 
     pub(super) fn remove_sequence(&mut self, id: DescriptorId) -> Result<()> {
-        self.discard(base::Span::point(keys::sequence(id)));
+        let counter = self.catalog().sequence_by_id(id).map_or(id, |sequence| sequence.counter);
+        self.discard(base::Span::point(keys::sequence(counter)));
         self.remove(id)
     }
 

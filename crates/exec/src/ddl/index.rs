@@ -99,9 +99,6 @@ impl Ddl<'_> {
             label.unwrap_or("idx"),
             &also,
         )?;
-        if constraint && spec.name.is_some() {
-            self.constraint_name(table, Some(&name), None, "key")?;
-        }
         let id = table.next_index_id;
         table.next_index_id += 1;
         Ok(IndexDescriptor {

@@ -138,12 +138,30 @@ impl Ddl<'_> {
                         "RESTART value ({last}) cannot be {which} than {side} ({bound})"
                     )));
                 }
-                self.node.sequences.set(next.id, SequenceState { last, called: false }).await?;
+                return self.restart_sequence(next, last).await;
             }
             // The values that this node has cached follow the old definition.
             None => self.node.sequences.give_back(sequence).await?,
         }
         self.put(next.id, Descriptor::Sequence(Arc::new(next)))
+    }
+
+    /// Writes a sequence whose next value is `next`.
+    pub(super) async fn restart_sequence(
+        &mut self,
+        mut sequence: SequenceDescriptor,
+        next: i64,
+    ) -> Result<()> {
+        // During an upgrade, the nodes of the first release use the state under the id of the sequence.
+        if self.node.version.is_active(base::version::Version::PLACEMENT) {
+            self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));
+            sequence.counter = self.next_id().await?;
+        }
+        // A sequence without a state begins at its start.
+        if sequence.counter == sequence.id || next != sequence.start {
+            self.node.sequences.set(sequence.counter, SequenceState { last: next, called: false }).await?;
+        }
+        self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))
     }
 
     pub(super) fn change_sequence(

@@ -9,6 +9,7 @@ mod alter;
 mod alter_descendants;
 mod analyze;
 mod authorize;
+mod column_names;
 mod constraints;
 mod create;
 mod domains;

@@ -92,7 +92,7 @@ impl Ddl<'_> {
     }
 
     /// The tables of the session's database that have policies.
-    fn tables_with_policies(&self) -> impl Iterator<Item = (&TableDescriptor, &[Policy])> {
+    pub(super) fn tables_with_policies(&self) -> impl Iterator<Item = (&TableDescriptor, &[Policy])> {
         self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty()).filter_map(
             |(id, access)| {
                 let table =
@@ -103,7 +103,11 @@ impl Ddl<'_> {
     }
 
     /// Binds a condition in the catalog as it is now, without privileges.
-    fn bind_condition<'t>(&self, text: &'t str, table: &TableDescriptor) -> Result<PolicyText<'t>> {
+    pub(super) fn bind_condition<'t>(
+        &self,
+        text: &'t str,
+        table: &TableDescriptor,
+    ) -> Result<PolicyText<'t>> {
         let session = &self.state.session;
         let catalog =
             SessionCatalog { snapshot: self.tx.catalog.clone(), rights: None, ..session.catalog.clone() };

@@ -86,20 +86,23 @@ impl Ddl<'_> {
 
     /// The routines whose standard body reads or writes a column.
     pub(super) fn routines_over_column(&self, table: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
+        let mut found = self.routines_over(table);
+        found.retain(|id| {
+            self.columns_of_routine(*id).is_some_and(|columns| columns.contains(&(table, column)))
+        });
+        found
+    }
+
+    /// The columns that the standard body of a routine reads or writes. `None` if it cannot be bound.
+    pub(super) fn columns_of_routine(&self, id: DescriptorId) -> Option<Vec<(DescriptorId, ColumnId)>> {
         let session = &self.state.session;
         let catalog = catalog::SessionCatalog {
             snapshot: self.tx.catalog.clone(),
             rights: None,
             ..session.catalog.clone()
         };
-        let mut found = self.routines_over(table);
-        found.retain(|id| {
-            self.catalog().present_routine(*id).is_some_and(|routine| {
-                sql::columns_in_body(&routine, &catalog, &session.bind_context(&[]))
-                    .is_ok_and(|columns| columns.contains(&(table, column)))
-            })
-        });
-        found
+        let routine = self.catalog().present_routine(id)?;
+        sql::columns_in_body(&routine, &catalog, &session.bind_context(&[])).ok()
     }
 
     /// The name of a routine in messages about dependencies.

@@ -9,7 +9,6 @@ use datum::{Error, Result};
 use txn::{OwnWrites, ScanOptions};
 
 use super::Ddl;
-use crate::sequence::SequenceState;
 
 impl Ddl<'_> {
     /// TRUNCATE.
@@ -87,8 +86,7 @@ impl Ddl<'_> {
                 for sequence in self.catalog().owned_sequences(&old, None) {
                     let sequence = self.catalog().sequence_by_id(sequence).cloned();
                     if let Some(sequence) = sequence {
-                        let state = SequenceState { last: sequence.start, called: false };
-                        self.node.sequences.set(sequence.id, state).await?;
+                        self.restart_sequence((*sequence).clone(), sequence.start).await?;
                     }
                 }
             }

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use catalog::user_types::renewed_value;
+use catalog::user_types::{renewed_value, values_name_type};
 use catalog::*;
 use datum::composite::{CompositeType, DEPTH_MAX};
 use datum::domains::{as_check_call, check_call};
@@ -288,7 +288,7 @@ fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
 /// Whether a stored expression of a table may name a type. It reads no more than the text.
 pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     let quoted = datum::deparse::quote_name(name);
-    let forms = [format!("::{quoted}"), format!(".{quoted}"), format!("{quoted}(")];
+    let forms = [format!("::{quoted}"), format!(".{quoted}")];
     let names = |text: &String| forms.iter().any(|form| text.contains(form));
     let in_column = |c: &ColumnDescriptor| {
         c.default.as_ref().is_some_and(names)
@@ -346,9 +346,7 @@ impl Renewal<'_> {
             return Ok(check_call(call.value.clone(), to, call.explicit, &self.now.type_name(to)));
         }
         Ok(match (new, old) {
-            (Expr::Const(value, _), _) if ty.innermost().composite().is_some() => {
-                Expr::Const(renewed_value(&value, ty)?, ty)
-            }
+            (Expr::Const(value, _), _) if values_name_type(ty) => Expr::Const(renewed_value(&value, ty)?, ty),
             (Expr::Const(value, _), _) => Expr::Const(value, ty),
             (Expr::Array(items, element), _) => {
                 Expr::Array(items, if let Type::Array(new) = ty { new } else { element })

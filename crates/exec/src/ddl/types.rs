@@ -174,7 +174,15 @@ impl Ddl<'_> {
                 new.schema = *schema;
                 views = Some(self.move_in_views(old.id, *schema, &new.name)?);
             }
-            AlterType::Name(NameChange::Owner(owner)) => new.owner = self.owner(owner)?,
+            AlterType::Name(NameChange::Owner(owner)) => {
+                new.owner = self.owner(owner)?;
+                // The owner of a range type or of its multirange type can drop both.
+                if let Some(partner) = old.range().map(|range| range.partner)
+                    && let Some(changed) = self.with_owner(partner, &new.owner)
+                {
+                    self.put(partner, changed)?;
+                }
+            }
         }
         self.put_type(new)?;
         self.renew_users(&before, old.id)?;

@@ -15,7 +15,7 @@ pub(super) struct RenamedViews(Vec<(DescriptorId, String)>, RenamedPolicies);
 
 impl Ddl<'_> {
     /// The catalog for a view's query, which uses the search path of the time when the view was made.
-    fn view_catalog(&self, view: &TableDescriptor, search_path: &[String]) -> SessionCatalog {
+    pub(super) fn view_catalog(&self, view: &TableDescriptor, search_path: &[String]) -> SessionCatalog {
         let session = &self.state.session;
         let (snapshot, temporary) = (self.tx.catalog.clone(), self.shared.temporary());
         let present = SessionCatalog { snapshot, temporary, ..session.catalog.clone() };

@@ -227,15 +227,15 @@ impl StatementSession {
     /// The caller checks the privileges: an identity column needs none.
     pub fn nextval(&self, id: DescriptorId) -> Result<i64> {
         self.check_writable("nextval()", id)?;
-        if self.catalog.snapshot.sequence_by_id(id).is_none() {
+        let Some(counter) = self.catalog.snapshot.sequence_by_id(id).map(|sequence| sequence.counter) else {
             return Err(match self.catalog.snapshot.table_by_id(id) {
                 Some(table) => {
                     Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("\"{}\" is not a sequence", table.name))
                 }
                 None => crate::sequence::undefined(id),
             });
-        }
-        let Some(value) = self.recorded.next(id, || self.node.sequences.draw(id)) else {
+        };
+        let Some(value) = self.recorded.next(counter, || self.node.sequences.draw(counter)) else {
             return Err(self.want(Wanted::Next(id)));
         };
         self.shared.currval.lock().insert(id, value);
@@ -258,8 +258,8 @@ impl StatementSession {
                 ),
             ));
         }
-        if !self.recorded.was_set(id, value, called) {
-            return Err(self.want(Wanted::Set(id, value, called)));
+        if !self.recorded.was_set(sequence.counter, value, called) {
+            return Err(self.want(Wanted::Set(sequence.counter, value, called)));
         }
         if called {
             self.shared.currval.lock().insert(id, value);

@@ -167,11 +167,11 @@ impl Binder<'_> {
         if let Some(found) = self.user_aggregate(call, may_aggregate, pos)? {
             return Ok(found);
         }
-        if !may_aggregate && let Some(found) = self.routine_value(call, pos)? {
+        let is_built_in = known_schema && (may_aggregate || !function::functions(name).is_empty());
+        if !is_built_in && let Some(found) = self.range_constructor(call)? {
             return Ok(found);
         }
-        let is_built_in = known_schema && (may_aggregate || !function::functions(name).is_empty());
-        if !is_built_in && let Some(found) = self.range_constructor(call, pos)? {
+        if !may_aggregate && let Some(found) = self.routine_value(call, pos)? {
             return Ok(found);
         }
         if let Some(call) = self.without_names(call, pos)? {

@@ -8,11 +8,9 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::Binder;
-use super::call::signature;
 use super::coerce::{Coercion, can_coerce};
 use super::ddl::full;
-use super::errors::no_function;
-use crate::parse::ast::{FunctionCall, Name, Pos};
+use crate::parse::ast::{FunctionCall, Name};
 
 impl Binder<'_> {
     /// A user-defined type by name; `None` if there is none. Expressions in the catalog name types of the schema
@@ -65,26 +63,26 @@ impl Binder<'_> {
         Ok(found)
     }
 
-    /// Binds a call if it names a user's range or multirange type.
-    pub(super) fn range_constructor(&mut self, call: &FunctionCall, pos: Pos) -> Result<Option<Expr>> {
-        if !call.is_plain() || self.find_type(&call.name)?.is_none_or(|ty| ty.range().is_none()) {
-            return Ok(None);
-        }
-        let Some(ty @ Type::Range(range)) = self.user_type(&call.name)?.map(|found| found.ty) else {
+    /// Binds a call if it fits the constructor of a user's range or multirange type.
+    pub(super) fn range_constructor(&mut self, call: &FunctionCall) -> Result<Option<Expr>> {
+        let found = if call.is_plain() { self.find_type(&call.name)? } else { None };
+        let Some(ty @ Type::Range(range)) =
+            found.filter(|ty| ty.range().is_some()).map(|ty| self.catalog.type_of(&ty))
+        else {
             return Ok(None);
         };
-        let args = call.args.iter().map(|arg| self.expr(&arg.value)).collect::<Result<Vec<Expr>>>()?;
-        let types: Vec<Type> = args.iter().map(Expr::ty).collect();
-        let missing = || no_function(&signature(&full(&call.name), &types)).at(pos as usize);
-        let fit = |wanted: &Vec<Type>| {
-            types.iter().zip(wanted).all(|(from, to)| can_coerce(*from, *to, Coercion::Implicit))
-        };
-        let wanted = constructor_parameters(range, args.len()).filter(fit).ok_or_else(missing)?;
-        let mut coerced = Vec::with_capacity(args.len());
-        for ((expr, arg), to) in args.into_iter().zip(&call.args).zip(wanted) {
-            coerced.push(self.coerce(expr, arg.value.pos, to)?);
+        let Some(wanted) = constructor_parameters(range, call.args.len()) else { return Ok(None) };
+        let mut args = Vec::with_capacity(wanted.len());
+        for arg in &call.args {
+            args.push((self.expr(&arg.value)?, arg.value.pos));
         }
-        constructor_call(ty, coerced).map(Some).ok_or_else(missing)
+        if !args.iter().zip(&wanted).all(|((arg, _), to)| can_coerce(arg.ty(), *to, Coercion::Implicit)) {
+            return Ok(None);
+        }
+        // Records the use of the type.
+        self.user_type(&call.name)?;
+        let coerced = args.into_iter().zip(wanted).map(|((arg, pos), to)| self.coerce(arg, pos, to));
+        Ok(constructor_call(ty, coerced.collect::<Result<_>>()?))
     }
 
     /// Records that the statement uses a type, so that DROP TYPE and ALTER TYPE find it.

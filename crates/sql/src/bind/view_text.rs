@@ -80,8 +80,8 @@ pub(crate) struct Mentions {
     sequences: Vec<(DescriptorId, Pos)>,
     /// Extensions whose members it uses.
     extensions: Vec<DescriptorId>,
-    /// Columns that are named without their table, and the name of the table there.
-    bare: BTreeMap<Pos, SmolStr>,
+    /// Columns that are named without their table, with the name of the table there and their own.
+    bare: BTreeMap<Pos, (SmolStr, SmolStr)>,
     /// Literals (true) and columns that are read as another type than their own.
     casts: BTreeMap<Pos, (Type, bool)>,
 }
@@ -261,6 +261,27 @@ impl<'t> ViewText<'t> {
         named.filter_map(|id| self.mentions.known.get(id).copied()).collect()
     }
 
+    /// The column that each name in the text means, if that is one of a table or view.
+    pub fn meanings(&self) -> Vec<Option<(DescriptorId, ColumnId)>> {
+        let named = self.mentions.columns.iter().map(|(id, _)| id).chain(&self.mentions.merged);
+        named.map(|id| self.mentions.known.get(id).copied()).collect()
+    }
+
+    /// The text in which the columns with these names have their tables, and `*` is written out. So a new column with
+    /// one of the names does not change it.
+    ///
+    /// # Errors
+    /// Those of reading the text, which has been read before.
+    pub fn pinned(&self, names: &[&str]) -> Result<String> {
+        let mut edits = self.mentions.star_edits(self.text)?;
+        for (pos, (owner, name)) in &self.mentions.bare {
+            if names.contains(&name.as_str()) {
+                edits.push((*pos as usize..*pos as usize, format!("{}.", quote_identifier(owner))));
+            }
+        }
+        Ok(splice(self.text, 0..self.text.len(), edits))
+    }
+
     /// The text as PostgreSQL shows it, with the tables and casts that binding has found. `names` gives the name to
     /// show for an object. It ends with the object's own name: `shop.orders` for `orders`.
     ///
@@ -297,13 +318,13 @@ impl<'t> ViewText<'t> {
                 .and_then(name);
             let ty = users.unwrap_or_else(|| ColumnType::plain(*ty).to_string());
             let new = match bare.remove(pos) {
-                Some(owner) => format!("({}.{operand})::{ty}", quote_identifier(&owner)),
+                Some((owner, _)) => format!("({}.{operand})::{ty}", quote_identifier(&owner)),
                 None if operand.ends_with('\'') => format!("{operand}::{ty}"),
                 None => format!("({operand})::{ty}"),
             };
             out.push((range, new));
         }
-        let prefix = |(pos, owner): (Pos, SmolStr)| {
+        let prefix = |(pos, (owner, _)): (Pos, (SmolStr, SmolStr))| {
             (pos as usize..pos as usize, format!("{}.", quote_identifier(&owner)))
         };
         out.extend(bare.into_iter().map(prefix));
@@ -411,7 +432,7 @@ impl Binder<'_> {
             && let Some(owner) = self.owner_of(id, &column.text)
             && let Some(mentions) = self.noted()
         {
-            mentions.bare.insert(column.pos, owner);
+            mentions.bare.insert(column.pos, (owner, column.text.clone()));
         }
     }
 

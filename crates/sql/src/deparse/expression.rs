@@ -148,9 +148,6 @@ impl Show<'_> {
                 let (id, _, args) = datum::routine::parts(args).unwrap_or_default();
                 self.call(&crate::stored_routine_name(catalog::DescriptorId(id)), args);
             }
-            _ if let Some((ty, args)) = datum::builtin::range::user::as_constructor_call(expr) => {
-                self.call(&ty.to_string(), args);
-            }
             Expr::Call { .. } if datum::variadic::parts(expr).is_some() => {
                 let Some((name, first, array)) = datum::variadic::parts(expr) else { return };
                 self.push(&format!("{}(", quote_identifier(name)));

@@ -630,6 +630,17 @@ impl<'a> Printer<'a> {
                     return self.push(")");
                 }
             }
+            (datum::builtin::range::user::CONSTRUCTOR, [first, rest @ ..]) => {
+                if let ExprKind::Cast(_, ty) = &first.value.kind {
+                    self.type_name(ty);
+                    self.push("(");
+                    for (i, arg) in rest.iter().enumerate() {
+                        self.push(if i > 0 { ", " } else { "" });
+                        self.expr(&arg.value, Parent::None);
+                    }
+                    return self.push(")");
+                }
+            }
             _ => {}
         }
         let stored = crate::bind::routine_call::stored_routine_id(call);

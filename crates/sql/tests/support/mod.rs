@@ -90,6 +90,7 @@ impl TestCatalog {
         let id = self.id();
         self.sequences.push(Arc::new(SequenceDescriptor {
             id,
+            counter: id,
             database: DATABASE,
             schema: PUBLIC,
             name: name.into(),

@@ -59,9 +59,10 @@ pub struct RangeType {
 static KNOWN: LazyLock<Mutex<BTreeMap<RangeDefinition, &'static RangeType>>> = LazyLock::new(Mutex::default);
 
 /// Whether a range type can have this subtype: a built-in type with an order, whose text needs no catalog.
+/// Bounds are compared without their type, so the padding of `character` would count.
 pub fn can_be_subtype(ty: Type) -> bool {
     let is_built_in = Type::from_oid(ty.oid()) == Some(ty) && extensions::of_member(ty.oid()).is_none();
-    is_built_in && key::is_indexable(ty) && !ty.innermost().is_object()
+    is_built_in && key::is_indexable(ty) && !ty.innermost().is_object() && ty.innermost() != Type::Bpchar
 }
 
 impl RangeDefinition {
@@ -123,8 +124,9 @@ impl RangeType {
     }
 }
 
-/// The function behind the constructors. Its first argument is a NULL of the type that it makes.
-const CONSTRUCTOR: &str = "range_of_type";
+/// The function behind the constructors. Its first argument is a NULL of the type that it makes. Stored expressions
+/// have this form, which no other function can hide.
+pub const CONSTRUCTOR: &str = "range_of_type";
 
 #[rustfmt::skip]
 pub(in crate::builtin) static PART: Part = Part {
@@ -166,14 +168,6 @@ pub fn constructor_call(ty: Type, mut args: Vec<Expr>) -> Option<Expr> {
     args.insert(0, Expr::Const(Datum::Null, ty));
     let types: Vec<Type> = args.iter().map(Expr::ty).collect();
     Some(Expr::Call { function: function::function(CONSTRUCTOR, &types)?, args, ty })
-}
-
-/// The inverse of [`constructor_call`].
-pub fn as_constructor_call(expr: &Expr) -> Option<(Type, &[Expr])> {
-    match expr {
-        Expr::Call { function, args, ty } if function.name == CONSTRUCTOR => Some((*ty, args.get(1..)?)),
-        _ => None,
-    }
 }
 
 impl fmt::Debug for RangeType {

@@ -145,11 +145,43 @@ impl Binder<'_> {
         let mut out = Vec::with_capacity(actions.len());
         let mut actions: Vec<&Alter> = actions.iter().collect();
         actions.sort_by_key(|action| pass(action));
+        self.order_retyping(&table, &known, &mut actions)?;
         for action in actions {
             let bound = self.alter_action(&table, action, &mut known, &mut state)?;
             out.push(bound);
         }
         Ok(Statement::AlterTable(Box::new(AlterTable { table, actions: out, only })))
+    }
+
+    /// USING reads the row from before the statement, but each action rewrites the table. So an action comes before
+    /// those that change a column that it reads. Returns 0A000 if there is no such order.
+    fn order_retyping(
+        &mut self,
+        table: &TableDescriptor,
+        known: &Columns,
+        actions: &mut [&Alter],
+    ) -> Result<()> {
+        let start =
+            actions.iter().position(|action| matches!(action, Alter::SetType(..))).unwrap_or_default();
+        let mut pending = Vec::new();
+        for action in &actions[start..] {
+            let Alter::SetType(name, _, using) = action else { break };
+            let using =
+                using.as_ref().map(|e| self.over_row(&table.name, known, e, Clause::Using)).transpose()?;
+            let read = using.iter().flat_map(Expr::columns).filter_map(|at| known.get(at as usize));
+            let others: Vec<&SmolStr> =
+                read.map(|column| &column.0).filter(|read| **read != name.text).collect();
+            pending.push((*action, &name.text, others));
+        }
+        for place in actions[start..].iter_mut().take(pending.len()) {
+            let is_unread = |name| pending.iter().all(|(_, _, read)| !read.contains(name));
+            let next = pending.iter().position(|(_, name, _)| is_unread(name)).ok_or_else(|| {
+                Error::unsupported("changing the types of columns whose USING expressions read each other")
+                    .hint("Copy one of the columns to a new column first.")
+            })?;
+            *place = pending.remove(next).0;
+        }
+        Ok(())
     }
 
     fn alter_action(
@@ -276,11 +308,7 @@ impl Binder<'_> {
             Alter::SetType(name, ty, using) => {
                 let i = find(known, name)?;
                 let to = self.column_type_of(ty)?.0;
-                let generated = state.generated(table, name);
-                if matches!(generated, Some(Generated::Identity { .. })) {
-                    require_identity_type(to.ty)?;
-                }
-                if using.is_some() && matches!(generated, Some(Generated::Stored { .. })) {
+                if using.is_some() && matches!(state.generated(table, name), Some(Generated::Stored { .. })) {
                     let message = "cannot specify USING when altering type of generated column";
                     return Err(Error::new(sqlstate::INVALID_COLUMN_DEFINITION, message)
                         .detail(format!("Column \"{}\" is a generated column.", name.text)));

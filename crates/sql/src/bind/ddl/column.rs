@@ -101,17 +101,6 @@ impl Binder<'_> {
                     spec.not_null = true;
                 }
                 ColumnConstraintKind::Stored(e) => {
-                    let both = match spec.generated {
-                        GeneratedSpec::Stored(_) => Some("multiple generation clauses"),
-                        GeneratedSpec::Identity { .. } => Some("both identity and generation expression"),
-                        GeneratedSpec::Serial => Some("both default and generation expression"),
-                        GeneratedSpec::No => None,
-                    };
-                    if let Some(both) = both {
-                        return conflict(format!(
-                            "{both} specified for column \"{name}\" of table \"{table}\""
-                        ));
-                    }
                     let value = self.generated_text(table, known, &name, ty, e)?;
                     spec.generated = GeneratedSpec::Stored(value);
                 }
@@ -230,11 +219,7 @@ impl Binder<'_> {
             )
             .hint("You will need to rewrite or cast the expression.")
         })?;
-        let shown = if ty.ty.is_row() {
-            self.bound_text(expr.clone(), known)
-        } else {
-            shown
-        };
+        let shown = if ty.ty.is_row() { self.bound_text(expr.clone(), known) } else { shown };
         Ok(BoundText { text: shown.text, expr })
     }
 

@@ -1,5 +1,6 @@
 //! CREATE TYPE … AS RANGE.
 
+use catalog::SESSION_SCHEMA;
 use datum::builtin::range::user::can_be_subtype;
 use datum::error::sqlstate;
 use datum::function::{self, Comparison};
@@ -46,6 +47,11 @@ impl Binder<'_> {
             Some(given) => self.new_name(given, false)?,
             None => NewName { name: multirange_name(&name.name), ..name.clone() },
         };
+        if (name.schema == SESSION_SCHEMA) != (multirange.schema == SESSION_SCHEMA) {
+            return Err(Error::unsupported(
+                "a range type and a multirange type of which only one is temporary",
+            ));
+        }
         Ok(Statement::CreateRange { name, multirange, subtype })
     }
 }

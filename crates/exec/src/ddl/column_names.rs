@@ -1,0 +1,123 @@
+//! Keeps the meaning of stored queries when a table or view gets a column, or a column gets another name.
+//!
+//! Views, policies and standard bodies of routines are stored as text and bound at each use. A new name could make a name
+//! in them ambiguous, or take it over. So the names get their tables before the change, and are compared after it.
+
+use std::collections::BTreeSet;
+
+use catalog::{ColumnId, DescriptorId, TableDescriptor};
+use datum::{Error, Result};
+use sql::ViewText;
+
+use super::Ddl;
+
+/// The columns that the names in a stored query mean. `None` if it cannot be bound.
+type Columns = Option<Vec<Option<(DescriptorId, ColumnId)>>>;
+
+/// The stored queries that may name a table, each with a description and its columns.
+pub(super) struct Meanings {
+    table: DescriptorId,
+    names: Vec<String>,
+    queries: Vec<(String, Columns)>,
+}
+
+impl Ddl<'_> {
+    /// Call it before these names are added to a table, and [`Ddl::check_meanings`] afterwards.
+    pub(super) fn pin_names(&mut self, table: &TableDescriptor, names: &[&str]) -> Result<Meanings> {
+        for id in self.views_mentioning(table) {
+            let view = self.table(id)?;
+            let pinned = self.with_view_text(&view, |text| text.pinned(names)).transpose()?;
+            if let Some(pinned) = pinned.filter(|text| view.query().is_some_and(|(query, _)| query != text)) {
+                self.change_table(id, |view| {
+                    if let Some((query, _)) = view.query_mut() {
+                        *query = pinned;
+                    }
+                })?;
+            }
+        }
+        for id in self
+            .policies_over(table.id, None)
+            .into_iter()
+            .map(|(id, _)| id)
+            .chain([table.id])
+            .collect::<BTreeSet<_>>()
+        {
+            let (owner, mut access) = (self.table(id)?, self.access(id));
+            let before = access.policies.clone();
+            for text in
+                access.policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check))
+            {
+                // Only the tables of a subquery compete with the policy's own row.
+                if let Ok(bound) = self.bind_condition(text, &owner)
+                    && !bound.names.objects().is_empty()
+                {
+                    *text = bound.names.pinned(names)?;
+                }
+            }
+            if access.policies != before {
+                self.put_access(id, access)?;
+            }
+        }
+        self.meanings(table.id, names.iter().map(|name| name.to_lowercase()).collect())
+    }
+
+    /// Returns 0A000 if a name in a stored query means another column than before.
+    pub(super) fn check_meanings(&self, before: &Meanings) -> Result<()> {
+        let now = self.meanings(before.table, before.names.clone())?;
+        let mut both = before.queries.iter().zip(&now.queries);
+        match both.find(|(before, now)| before.1.is_some() && before != now) {
+            Some(((what, _), _)) => {
+                Err(Error::unsupported(format!("a new column name that changes the meaning of {what}"))
+                    .hint("Write the columns with their tables there, and use USING in place of NATURAL."))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn meanings(&self, table: DescriptorId, names: Vec<String>) -> Result<Meanings> {
+        let mut queries = Vec::new();
+        for id in self.views_mentioning(&*self.table(table)?) {
+            queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
+        }
+        for (owner, policies) in self.tables_with_policies() {
+            for policy in policies {
+                for text in policy.using.iter().chain(&policy.check) {
+                    let columns = self.bind_condition(text, owner).ok().map(|bound| bound.names.meanings());
+                    queries.push((format!("policy {}", policy.name), columns));
+                }
+            }
+        }
+        let has_name = |id: &DescriptorId| {
+            let body = self.catalog().routine_by_id(*id).map(|routine| routine.body.to_lowercase());
+            body.is_some_and(|body| {
+                body.split(|c: char| !c.is_alphanumeric() && c != '_')
+                    .any(|word| names.iter().any(|name| name == word))
+            })
+        };
+        // The columns of a body include those of whole rows. So only a body that has one of the names is compared.
+        for id in self.routines_over(table).into_iter().filter(has_name) {
+            let columns = self.columns_of_routine(id).map(|columns| columns.into_iter().map(Some).collect());
+            queries.push((self.describe(id), columns));
+        }
+        Ok(Meanings { table, names, queries })
+    }
+
+    /// The views whose text contains the name of a table. It binds none of them.
+    fn views_mentioning(&self, table: &TableDescriptor) -> Vec<DescriptorId> {
+        // Quotes in the name are doubled in the text.
+        let start = table.name.split('"').next().unwrap_or_default().to_lowercase();
+        let views = self.catalog().tables(self.database()).filter(|view| view.id != table.id);
+        let mentions = |query: &str| query.to_lowercase().contains(&start);
+        views
+            .filter(|view| view.query().is_some_and(|(query, _)| mentions(query)))
+            .map(|view| view.id)
+            .collect()
+    }
+
+    fn with_view_text<T>(&self, view: &TableDescriptor, read: impl FnOnce(&ViewText<'_>) -> T) -> Option<T> {
+        let (query, path) = view.query()?;
+        let text =
+            ViewText::new(query, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));
+        text.ok().map(|text| read(&text))
+    }
+}

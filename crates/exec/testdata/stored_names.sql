@@ -1,0 +1,47 @@
+-- A new or renamed column does not change what the names in views and policies mean.
+CREATE TABLE t (a int, b int);
+CREATE TABLE u (k int, c int);
+CREATE TABLE u_child () INHERITS (u);
+INSERT INTO t VALUES (1, 10), (2, 20);
+INSERT INTO u VALUES (1, 5);
+CREATE VIEW found AS SELECT a FROM t WHERE EXISTS (SELECT * FROM u WHERE k = a);
+CREATE VIEW joined AS SELECT b, c FROM t JOIN u ON t.a = u.k ORDER BY b;
+CREATE VIEW whole AS SELECT u IS NULL AS missing FROM u;
+CREATE FUNCTION rows_of_u() RETURNS bigint RETURN (SELECT count(u) FROM u);
+CREATE ROLE stored_names_reader;
+GRANT SELECT ON t, u TO stored_names_reader;
+ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+CREATE POLICY known ON t USING (EXISTS (SELECT 1 FROM u WHERE k = a));
+ALTER TABLE u ADD a int DEFAULT 1, ADD b int;
+SELECT * FROM found;
+SELECT * FROM joined;
+SELECT *, rows_of_u() FROM whole;
+DROP FUNCTION rows_of_u;
+SET ROLE stored_names_reader;
+SELECT * FROM t;
+RESET ROLE;
+-- The renamed column gets the name of a nearer one, and then a nearer one gets its name.
+ALTER TABLE t RENAME a TO c;
+SELECT * FROM found;
+SELECT * FROM joined;
+ALTER TABLE t RENAME c TO z;
+ALTER TABLE u RENAME c TO z;
+SELECT * FROM found;
+SELECT * FROM joined;
+SET ROLE stored_names_reader;
+SELECT * FROM t;
+RESET ROLE;
+CREATE VIEW inner_view AS SELECT k FROM u;
+CREATE VIEW outer_view AS SELECT b FROM t, inner_view WHERE z = k;
+CREATE OR REPLACE VIEW inner_view AS SELECT k, 0 AS b, 2 AS z FROM u;
+SELECT * FROM outer_view;
+DROP OWNED BY stored_names_reader;
+DROP ROLE stored_names_reader;
+-- Arrays of an enum follow the new name of a value.
+CREATE TYPE size AS ENUM ('s', 'm');
+CREATE TABLE shirt (id int, one size CHECK (one = ANY ('{s,m}')));
+INSERT INTO shirt VALUES (1, 's');
+ALTER TABLE shirt ADD sizes size[] DEFAULT '{s,m}';
+ALTER TYPE size RENAME VALUE 'm' TO 'medium';
+INSERT INTO shirt VALUES (2, 'medium');
+SELECT * FROM shirt ORDER BY id;
