@@ -86,3 +86,14 @@ PREPARE m (text, int) AS MERGE INTO stock s USING (SELECT $1 AS item, $2 AS n) v
 EXECUTE m ('fig', 1);
 EXECUTE m ('yam', 2);
 SELECT * FROM stock ORDER BY item;
+-- A row that a WITH of the statement has changed is not changed again.
+CREATE TABLE once (id int PRIMARY KEY, v int UNIQUE);
+INSERT INTO once VALUES (1, 0);
+WITH a AS (UPDATE once SET v = 7 RETURNING *) MERGE INTO once USING a ON once.id = a.id WHEN MATCHED THEN DELETE;
+WITH a AS (DELETE FROM once RETURNING *) MERGE INTO once USING a ON once.id = a.id WHEN MATCHED THEN UPDATE SET v = 8;
+CREATE FUNCTION pass_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+CREATE TRIGGER pass BEFORE UPDATE ON once FOR EACH ROW EXECUTE FUNCTION pass_row();
+WITH a AS (UPDATE once SET v = 7 RETURNING *) MERGE INTO once USING a ON once.id = a.id WHEN MATCHED THEN UPDATE SET v = 8;
+DROP TRIGGER pass ON once;
+INSERT INTO once VALUES (1, 1), (2, 2) ON CONFLICT (id) DO UPDATE SET id = 2;
+SELECT * FROM once;

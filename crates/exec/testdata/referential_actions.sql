@@ -48,3 +48,24 @@ CREATE TABLE orphan_rest PARTITION OF orphan DEFAULT;
 CREATE TRIGGER "Adopt" AFTER INSERT OR UPDATE ON orphan FOR EACH ROW EXECUTE FUNCTION adopt();
 INSERT INTO orphan VALUES (20);
 UPDATE orphan SET parent = 21;
+-- A row gets its new key on two paths. The checks wait for both.
+CREATE TABLE d_top (id int PRIMARY KEY);
+CREATE TABLE d_side (id int PRIMARY KEY REFERENCES d_top ON UPDATE CASCADE);
+CREATE TABLE d_both (x int REFERENCES d_top ON UPDATE CASCADE, y int REFERENCES d_side ON UPDATE CASCADE, PRIMARY KEY (x, y));
+CREATE TABLE d_bottom (x int, y int, FOREIGN KEY (x, y) REFERENCES d_both ON UPDATE CASCADE);
+INSERT INTO d_top VALUES (1);
+INSERT INTO d_side VALUES (1);
+INSERT INTO d_both VALUES (1, 1);
+INSERT INTO d_bottom VALUES (1, 1);
+UPDATE d_top SET id = 2;
+SELECT * FROM d_bottom;
+-- A function moves a row whose check is waiting.
+CREATE TABLE d_moved (id int PRIMARY KEY, top int REFERENCES d_top ON DELETE SET NULL);
+CREATE FUNCTION d_move(int) RETURNS int LANGUAGE sql AS 'UPDATE d_moved SET id = id + 1 RETURNING id';
+DO $$ BEGIN WITH a AS (INSERT INTO d_moved VALUES (1, 99) RETURNING id) INSERT INTO d_top SELECT 10 + d_move(id) FROM a; EXCEPTION WHEN foreign_key_violation THEN RAISE NOTICE 'refused'; END $$;
+SELECT * FROM d_moved;
+-- A trigger keeps the key that an action removes.
+CREATE FUNCTION d_keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.top = OLD.top; RETURN NEW; END';
+CREATE TRIGGER keep BEFORE UPDATE ON d_moved FOR EACH ROW EXECUTE FUNCTION d_keep();
+DO $$ BEGIN INSERT INTO d_top VALUES (5); INSERT INTO d_moved VALUES (1, 5); DELETE FROM d_top WHERE id = 5; EXCEPTION WHEN foreign_key_violation THEN RAISE NOTICE 'refused'; END $$;
+SELECT * FROM d_moved;

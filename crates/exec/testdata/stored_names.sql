@@ -37,6 +37,21 @@ CREATE OR REPLACE VIEW inner_view AS SELECT k, 0 AS b, 2 AS z FROM u;
 SELECT * FROM outer_view;
 DROP OWNED BY stored_names_reader;
 DROP ROLE stored_names_reader;
+-- GROUP BY names an output column. An inner table hides the name of an outer one. A body reads whole rows.
+CREATE TABLE sale (id int, total int);
+CREATE TABLE items (qty int);
+CREATE TABLE item (k int);
+INSERT INTO sale VALUES (1, 5), (1, 6);
+INSERT INTO items VALUES (5);
+CREATE VIEW daily AS SELECT id + 1 AS day, count(*) FROM sale GROUP BY ROLLUP (day);
+CREATE VIEW large AS SELECT id FROM sale x WHERE EXISTS (SELECT FROM items x WHERE qty < total);
+CREATE FUNCTION sales() RETURNS bigint RETURN (SELECT count(sale) AS day FROM sale);
+ALTER TABLE sale ADD day int;
+SELECT *, sales() FROM daily ORDER BY 1;
+DROP FUNCTION sales;
+ALTER TABLE item ADD total int;
+ALTER TABLE sale RENAME total TO amount;
+SELECT * FROM large;
 -- Arrays of an enum follow the new name of a value.
 CREATE TYPE size AS ENUM ('s', 'm');
 CREATE TABLE shirt (id int, one size CHECK (one = ANY ('{s,m}')));

@@ -42,7 +42,7 @@ pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESE
 pub use crate::bind::index_key_name;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::routine_body::{
-    ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
+    BodyColumns, ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
 };
 pub use crate::bind::routine_call::stored_routine_name;
 pub use crate::bind::routine_of_text;

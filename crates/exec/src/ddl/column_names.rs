@@ -17,7 +17,6 @@ type Columns = Option<Vec<Option<(DescriptorId, ColumnId)>>>;
 /// The stored queries that may name a table, each with a description and its columns.
 pub(super) struct Meanings {
     table: DescriptorId,
-    names: Vec<String>,
     queries: Vec<(String, Columns)>,
 }
 
@@ -26,7 +25,10 @@ impl Ddl<'_> {
     pub(super) fn pin_names(&mut self, table: &TableDescriptor, names: &[&str]) -> Result<Meanings> {
         for id in self.views_mentioning(table) {
             let view = self.table(id)?;
-            let pinned = self.with_view_text(&view, |text| text.pinned(names)).transpose()?;
+            let pinned = self
+                .with_view_text(&view, |text| text.objects().contains(&table.id).then(|| text.pinned(names)))
+                .flatten()
+                .transpose()?;
             if let Some(pinned) = pinned.filter(|text| view.query().is_some_and(|(query, _)| query != text)) {
                 self.change_table(id, |view| {
                     if let Some((query, _)) = view.query_mut() {
@@ -58,12 +60,12 @@ impl Ddl<'_> {
                 self.put_access(id, access)?;
             }
         }
-        self.meanings(table.id, names.iter().map(|name| name.to_lowercase()).collect())
+        self.meanings(table.id)
     }
 
     /// Returns 0A000 if a name in a stored query means another column than before.
     pub(super) fn check_meanings(&self, before: &Meanings) -> Result<()> {
-        let now = self.meanings(before.table, before.names.clone())?;
+        let now = self.meanings(before.table)?;
         let mut both = before.queries.iter().zip(&now.queries);
         match both.find(|(before, now)| before.1.is_some() && before != now) {
             Some(((what, _), _)) => {
@@ -74,7 +76,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn meanings(&self, table: DescriptorId, names: Vec<String>) -> Result<Meanings> {
+    fn meanings(&self, table: DescriptorId) -> Result<Meanings> {
         let mut queries = Vec::new();
         for id in self.views_mentioning(&*self.table(table)?) {
             queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
@@ -87,19 +89,11 @@ impl Ddl<'_> {
                 }
             }
         }
-        let has_name = |id: &DescriptorId| {
-            let body = self.catalog().routine_by_id(*id).map(|routine| routine.body.to_lowercase());
-            body.is_some_and(|body| {
-                body.split(|c: char| !c.is_alphanumeric() && c != '_')
-                    .any(|word| names.iter().any(|name| name == word))
-            })
-        };
-        // The columns of a body include those of whole rows. So only a body that has one of the names is compared.
-        for id in self.routines_over(table).into_iter().filter(has_name) {
-            let columns = self.columns_of_routine(id).map(|columns| columns.into_iter().map(Some).collect());
+        for id in self.routines_over(table) {
+            let columns = self.columns_of_routine(id).map(|columns| columns.meanings);
             queries.push((self.describe(id), columns));
         }
-        Ok(Meanings { table, names, queries })
+        Ok(Meanings { table, queries })
     }
 
     /// The views whose text contains the name of a table. It binds none of them.

@@ -88,13 +88,13 @@ impl Ddl<'_> {
     pub(super) fn routines_over_column(&self, table: DescriptorId, column: ColumnId) -> Vec<DescriptorId> {
         let mut found = self.routines_over(table);
         found.retain(|id| {
-            self.columns_of_routine(*id).is_some_and(|columns| columns.contains(&(table, column)))
+            self.columns_of_routine(*id).is_some_and(|columns| columns.used.contains(&(table, column)))
         });
         found
     }
 
-    /// The columns that the standard body of a routine reads or writes. `None` if it cannot be bound.
-    pub(super) fn columns_of_routine(&self, id: DescriptorId) -> Option<Vec<(DescriptorId, ColumnId)>> {
+    /// The columns in the standard body of a routine. `None` if it cannot be bound.
+    pub(super) fn columns_of_routine(&self, id: DescriptorId) -> Option<sql::BodyColumns> {
         let session = &self.state.session;
         let catalog = catalog::SessionCatalog {
             snapshot: self.tx.catalog.clone(),

@@ -212,7 +212,7 @@ impl<'p> Running<'p> {
             MergeAction::Delete => None,
         };
         let key = writer.key(old, cx)?;
-        if self.touched.contains(&key) {
+        if self.touched.contains(&key) || super::changed::is_own_change(&key, cx)? {
             return Err(super::merge::changed_twice());
         }
         let lock = lock_options(RowLock::Update, LockWaitPolicy::Block, cx);

@@ -57,16 +57,23 @@ impl ReadAt {
     }
 }
 
-/// Leaves out the rows that a data-modifying WITH of the same statement has changed, as PostgreSQL does.
+/// Whether a data-modifying WITH of the same statement has changed the row with this key.
+pub(super) fn is_own_change(key: &Key, cx: &Cx<'_>) -> Result<bool> {
+    match &cx.state.triggers.written {
+        None => Ok(false),
+        Some(written) if cx.state.calls.wrote => Ok(written.contains(key)),
+        Some(_) => cx.txn.is_written_after(key, ReadAt::statement(cx).0),
+    }
+}
+
+/// Leaves out the rows for which [`is_own_change`] is true, as PostgreSQL does.
 pub(super) fn without_own_changes(batch: Batch, writer: &RowWriter, cx: &Cx<'_>) -> Result<Batch> {
-    let Some(written) = &cx.state.triggers.written else { return Ok(batch) };
-    let is_own = |key: &Key| match cx.state.calls.wrote {
-        true => Ok(written.contains(key)),
-        false => cx.txn.is_written_after(key, ReadAt::statement(cx).0),
-    };
+    if cx.state.triggers.written.is_none() {
+        return Ok(batch);
+    }
     let mut out = Batch::with_capacity(batch.width(), batch.len());
     for row in batch.into_rows() {
-        if !is_own(&writer.key(&row[..writer.table().columns.len()], cx)?)? {
+        if !is_own_change(&writer.key(&row[..writer.table().columns.len()], cx)?, cx)? {
             out.push(row);
         }
     }

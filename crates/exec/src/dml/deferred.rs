@@ -19,6 +19,8 @@ pub(crate) struct Triggers {
     pub checks: Vec<Check>,
     /// Rows that were deleted or changed, and may be referenced.
     pub gone: Vec<Gone>,
+    /// The actions for `gone` are running.
+    pub is_acting: bool,
     /// Keys of deferrable unique constraints.
     pub unique: Vec<unique::Pending>,
     /// AFTER triggers.

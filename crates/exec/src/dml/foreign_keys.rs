@@ -138,9 +138,10 @@ fn may_wait(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) ->
     key.deferrable || table.is_partition() || may_get_target(table, key, cx)
 }
 
-/// Whether the statement, a trigger or another part of its WITH may still write the row that a key refers to.
+/// Whether the statement, a trigger, a referential action or another part of its WITH may still write the row that a key refers to.
 fn may_get_target(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> bool {
-    key.target == table.id || !table.triggers.is_empty() || cx.state.triggers.written.is_some()
+    let statement = &cx.state.triggers;
+    key.target == table.id || !table.triggers.is_empty() || statement.written.is_some() || statement.is_acting
 }
 
 /// Checks rows with new values in the columns of a foreign key.
@@ -194,8 +195,10 @@ pub(crate) async fn updated(
         return Ok(());
     }
     for key in &table.foreign_keys {
-        // A check that waits finds its row by the primary key. So a row that moves needs a new one.
-        let moves = if may_wait(table, key, cx) { layout::primary_key(table) } else { Vec::new() };
+        // A check that waits finds its row by the primary key. So a row that moves needs a new one. The check
+        // may be one of the statement that has called this routine.
+        let may_be_waiting = may_wait(table, key, cx) || cx.state.calls.is_nested();
+        let moves = if may_be_waiting { layout::primary_key(table) } else { Vec::new() };
         let differ = |(old, new): &&(&[Datum], &[Datum])| {
             [&key.columns, &moves].iter().any(|ids| values_of(table, ids, old) != values_of(table, ids, new))
         };
@@ -274,6 +277,7 @@ pub(crate) async fn act_and_check(cx: &mut Cx<'_>) -> Result<()> {
     let mut unreferenced = Vec::new();
     loop {
         let gone = std::mem::take(&mut cx.state.triggers.gone);
+        cx.state.triggers.is_acting = !gone.is_empty();
         if gone.is_empty() {
             break;
         }
@@ -514,8 +518,10 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                     let replacement =
                         crate::domains::checked_columns(&child, columns, replacement, cx).await?;
                     set_columns(&child, columns, &replacement, &rows, cx).await?;
-                    // The default may be the key that was deleted, and the new key may have been rounded to it.
+                    // The default may be the key that was deleted, and the new key may have been rounded to it. A
+                    // trigger may have kept it.
                     if action == ReferentialAction::SetDefault
+                        || !child.triggers.is_empty()
                         || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
                     {
                         let child = child.clone();

@@ -72,7 +72,7 @@ pub(crate) async fn make_rows(
     })
     .await?;
     for i in 0..rows.len() {
-        writer.complete(rows.row_mut(i), cx);
+        writer.complete_new(rows.row_mut(i), cx).await?;
         cx.waiting(|cx| writer.check(rows.row(i), checks, cx)).await?;
     }
     Ok(rows)
@@ -246,7 +246,6 @@ async fn upsert(
     {
         return Ok(None);
     }
-    touched.insert(key);
     let mut new = both[..width].to_vec();
     let values = eval_rows(cx, |eval| {
         set.iter().map(|(_, expr)| expr.eval(&both, eval)).collect::<Result<Vec<Datum>>>()
@@ -256,7 +255,9 @@ async fn upsert(
         new[*ordinal] = value;
     }
     writer.tree.as_ref().map_or(Ok(()), |tree| tree.refuse_move(&new, cx))?;
+    writer.complete_new(&mut new, cx).await?;
     cx.waiting(|cx| writer.check(&new, checks, cx)).await?;
+    touched.insert(writer.key(&new, cx)?);
     let old = &both[..width];
     read_at.require_unchanged(writer, [old], "updated", cx)?;
     writer.update(&[(old, &new)], cx).await?;

@@ -53,15 +53,18 @@ impl<'p> Merge<'p> {
             match change {
                 Change::Nothing => continue,
                 Change::Insert(new) => {
-                    writer.complete(new, cx);
+                    writer.complete_new(new, cx).await?;
                     cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
                     continue;
                 }
-                Change::Update(new) => cx.waiting(|cx| writer.check(new, self.checks, cx)).await?,
+                Change::Update(new) => {
+                    writer.complete_new(new, cx).await?;
+                    cx.waiting(|cx| writer.check(new, self.checks, cx)).await?;
+                }
                 Change::Delete => {}
             }
             let key = writer.key(&row[..width], cx)?;
-            if !self.touched.insert(key.clone()) {
+            if !self.touched.insert(key.clone()) || super::changed::is_own_change(&key, cx)? {
                 return Err(changed_twice());
             }
             keys.push(key);

@@ -220,7 +220,7 @@ impl<'p> Target<'p> {
             let value = eval_rows(cx, |eval| value.eval(row, eval)).await?;
             row[*at] = value;
         }
-        writer.complete(row, cx);
+        writer.complete_new(row, cx).await?;
         self.run(policy, (row, &[]), cx).await?;
         let checks = self.checks;
         cx.waiting(|cx| writer.check(row, checks, cx)).await

@@ -128,6 +128,11 @@ impl TreeWriter {
         }
     }
 
+    /// The table that a complete row names, if it generates columns that the parent does not.
+    pub(super) fn generating(&self, row: &[Datum]) -> Option<Arc<Member>> {
+        self.members.lock().get(&self.named_table(row)).filter(|member| !member.generated.is_empty()).cloned()
+    }
+
     /// Makes a row of the tree stand for a stored row.
     pub(super) fn adopt(&self, member: &Member, stored: Vec<Datum>, row: &mut [Datum]) {
         let table = member.table();

@@ -108,7 +108,9 @@ impl Operator for Update<'_> {
                 .await?;
                 if self.table.is_tree() {
                     // RETURNING shows the partition of the new row.
-                    (0..after.len()).for_each(|i| writer.complete(after.row_mut(i), cx));
+                    for i in 0..after.len() {
+                        writer.complete_new(after.row_mut(i), cx).await?;
+                    }
                 }
                 let pairs: Vec<(&[Datum], &[Datum])> =
                     batch.rows().zip(after.rows()).map(|(old, new)| (&old[..width], &new[..width])).collect();

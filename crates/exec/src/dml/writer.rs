@@ -94,6 +94,19 @@ impl RowWriter {
         }
     }
 
+    /// [`RowWriter::complete`] for a row of a statement. A row of a parent table also gets the columns that only its
+    /// partition or child generates, because policies and RETURNING must see them.
+    pub async fn complete_new(&self, row: &mut [Datum], cx: &mut Cx<'_>) -> Result<()> {
+        self.complete(row, cx);
+        if let Some(tree) = &self.tree
+            && let Some(member) = tree.generating(row)
+        {
+            let stored = Box::pin(cx.waiting(|cx| tree.stored(&member, row, cx))).await?;
+            tree.adopt(&member, stored, row);
+        }
+        Ok(())
+    }
+
     /// Checks NOT NULL and CHECK constraints.
     pub fn check(&self, row: &[Datum], checks: &[(String, Expr)], cx: &Cx<'_>) -> Result<()> {
         let table = self.table();

@@ -96,6 +96,11 @@ impl Calls {
         self.session.lock().is_some()
     }
 
+    /// Whether the statement itself runs in a routine.
+    pub fn is_nested(&self) -> bool {
+        self.depth > 0
+    }
+
     pub(super) fn new(nesting: &Nesting) -> Calls {
         Calls { depth: nesting.depth, ..Calls::default() }
     }

@@ -29,7 +29,16 @@ pub fn parse_body(routine: &RoutineDescriptor) -> Result<Vec<Parsed>> {
     }
 }
 
-/// The columns of tables and views that a standard body reads or writes.
+/// The columns of tables and views in a standard body.
+#[derive(Default)]
+pub struct BodyColumns {
+    /// Those that it reads or writes, also as parts of whole rows.
+    pub used: Vec<(catalog::DescriptorId, catalog::ColumnId)>,
+    /// What each name of a column means, as in [`crate::ViewText::meanings`].
+    pub meanings: Vec<Option<(catalog::DescriptorId, catalog::ColumnId)>>,
+}
+
+/// Binds a standard body to find its columns.
 ///
 /// # Errors
 /// Those of parsing and binding.
@@ -37,23 +46,25 @@ pub fn columns_in_body(
     routine: &RoutineDescriptor,
     catalog: &dyn CatalogView,
     context: &BindContext<'_>,
-) -> Result<Vec<(catalog::DescriptorId, catalog::ColumnId)>> {
+) -> Result<BodyColumns> {
     let types: Option<Vec<Type>> = routine.params.iter().map(|param| param.ty.exact()).collect();
-    let Some(types) = types.filter(|_| routine.has_standard_body) else { return Ok(Vec::new()) };
+    let Some(types) = types.filter(|_| routine.has_standard_body) else { return Ok(BodyColumns::default()) };
     let parameters = RoutineParameters::new(routine, &types);
     let hints = parameters.types();
     let context = BindContext { params: &hints, ..*context };
-    let mut found = Vec::new();
+    let mut found = BodyColumns::default();
     for parsed in &parse_body(routine)? {
         let mut binder = Binder::new(catalog, &context, Arc::from(routine.body.as_str()));
         binder.variables = Some(&parameters);
+        binder.mentions = Some(Box::default());
         if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
-            found.extend(query.reads.iter().copied());
+            found.used.extend(query.reads.iter().copied());
         }
         for used in &binder.uses.tables {
             let columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
-            found.extend(columns.map(|column| (used.table, *column)));
+            found.used.extend(columns.map(|column| (used.table, *column)));
         }
+        found.meanings.extend(binder.mentions.iter().flat_map(|mentions| mentions.meanings()));
     }
     Ok(found)
 }

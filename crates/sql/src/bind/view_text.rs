@@ -82,6 +82,8 @@ pub(crate) struct Mentions {
     extensions: Vec<DescriptorId>,
     /// Columns that are named without their table, with the name of the table there and their own.
     bare: BTreeMap<Pos, (SmolStr, SmolStr)>,
+    /// Names in GROUP BY that mean an item of the select list, with its number.
+    grouped_outputs: BTreeMap<Pos, (SmolStr, usize)>,
     /// Literals (true) and columns that are read as another type than their own.
     casts: BTreeMap<Pos, (Type, bool)>,
 }
@@ -99,6 +101,12 @@ impl Mentions {
         let mut edits = self.star_edits(text)?;
         edits.extend(self.object_edits(&tokens(text)?, name));
         Ok(splice(text, part, edits))
+    }
+
+    /// See [`ViewText::meanings`].
+    pub(crate) fn meanings(&self) -> Vec<Option<(DescriptorId, ColumnId)>> {
+        let named = self.columns.iter().map(|(id, _)| id).chain(&self.merged);
+        named.map(|id| self.known.get(id).copied()).collect()
     }
 
     fn object_edits(&self, tokens: &[Token], name: &dyn Fn(DescriptorId) -> Option<String>) -> Vec<Edit> {
@@ -263,12 +271,11 @@ impl<'t> ViewText<'t> {
 
     /// The column that each name in the text means, if that is one of a table or view.
     pub fn meanings(&self) -> Vec<Option<(DescriptorId, ColumnId)>> {
-        let named = self.mentions.columns.iter().map(|(id, _)| id).chain(&self.mentions.merged);
-        named.map(|id| self.mentions.known.get(id).copied()).collect()
+        self.mentions.meanings()
     }
 
-    /// The text in which the columns with these names have their tables, and `*` is written out. So a new column with
-    /// one of the names does not change it.
+    /// The text in which the columns with these names have their tables, GROUP BY has numbers in place of
+    /// them, and `*` is written out. So a new column with one of the names does not change it.
     ///
     /// # Errors
     /// Those of reading the text, which has been read before.
@@ -277,6 +284,13 @@ impl<'t> ViewText<'t> {
         for (pos, (owner, name)) in &self.mentions.bare {
             if names.contains(&name.as_str()) {
                 edits.push((*pos as usize..*pos as usize, format!("{}.", quote_identifier(owner))));
+            }
+        }
+        for token in tokens(self.text)? {
+            if let Some((name, number)) = self.mentions.grouped_outputs.get(&token.pos)
+                && names.contains(&name.as_str())
+            {
+                edits.push((token.pos as usize..token.end as usize, number.to_string()));
             }
         }
         Ok(splice(self.text, 0..self.text.len(), edits))
@@ -445,11 +459,27 @@ impl Binder<'_> {
         }
     }
 
-    /// The name in this query of the table that a column belongs to.
+    /// The name in this query of the table that a column belongs to, unless another table hides it.
     fn owner_of(&self, id: ColId, name: &str) -> Option<SmolStr> {
-        let items = self.levels.iter().rev().flat_map(|level| &level.items);
-        let mut owners = items.filter(|item| item.rel_visible);
-        owners.find(|item| item.cols.iter().any(|c| c.id == id && c.name == name))?.name.clone()
+        let mut nearer: Vec<&SmolStr> = Vec::new();
+        for level in self.levels.iter().rev() {
+            let items = || level.items.iter().filter(|item| item.rel_visible);
+            nearer.extend(items().filter_map(|item| item.name.as_ref()));
+            if let Some(owner) = items().find(|item| item.cols.iter().any(|c| c.id == id && c.name == name)) {
+                return owner
+                    .name
+                    .clone()
+                    .filter(|own| nearer.iter().filter(|other| **other == own).count() == 1);
+            }
+        }
+        None
+    }
+
+    /// A name in GROUP BY that means the item of the select list at this index.
+    pub(super) fn note_grouped_output(&mut self, name: &Name, index: usize) {
+        if let Some(mentions) = self.noted() {
+            mentions.grouped_outputs.insert(name.pos, (name.text.clone(), index + 1));
+        }
     }
 
     pub(super) fn note_merged(&mut self, ids: [ColId; 2]) {

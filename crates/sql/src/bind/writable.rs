@@ -80,9 +80,21 @@ impl Writable {
         let triggers =
             std::iter::once(&self.table).chain(&self.members).flat_map(|table| &table.triggers.list);
         let mut enabled = triggers.filter(|t| t.mode != TriggerMode::Disabled);
+        // A row that moves to another partition is deleted and inserted.
+        let may_move = self.table.is_partitioned() && events.contains(&TriggerEvent::Update);
+        let fires = |trigger: &catalog::TriggerDescriptor| {
+            (may_move && trigger.for_each_row) || events.iter().any(|event| trigger.events.contains(event))
+        };
+        // Policies must see the columns that a partition or child generates.
+        let mut columns = self.members.iter().flat_map(|member| &member.columns);
+        let is_generated = |column: &catalog::ColumnDescriptor| {
+            matches!(column.generated, catalog::Generated::Stored { .. })
+        };
+        let checks_new_rows = self.conds.iter().any(|cond| cond.is_checked)
+            || (self.policies.is_some() && columns.any(is_generated));
         matches!(self.table.kind, RelationKind::View { .. })
-            || enabled.any(|trigger| events.iter().any(|event| trigger.events.contains(event)))
-            || events != [TriggerEvent::Delete] && self.conds.iter().any(|cond| cond.is_checked)
+            || enabled.any(fires)
+            || (events != [TriggerEvent::Delete] && checks_new_rows)
     }
 
     /// Returns 0A000 if one of these columns is computed by a view.

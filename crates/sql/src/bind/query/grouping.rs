@@ -200,6 +200,9 @@ impl Binder<'_> {
                         )
                         .at(at));
                     }
+                    if let ExprKind::Column(name) = &e.kind {
+                        self.note_grouped_output(&name[0], i);
+                    }
                     from_item(self, i)?
                 }
                 None => {
