@@ -353,6 +353,16 @@ impl Expr {
         Expr::Const(Datum::Bool(value), Type::Bool)
     }
 
+    /// Whether the value itself is NULL. SQL's `IS NULL` also is true for a row whose fields are all NULL.
+    pub fn is_null_value(value: Expr) -> Expr {
+        let ty = value.ty();
+        if !ty.is_row() {
+            return Expr::IsNull(Box::new(value));
+        }
+        let null = Expr::Const(Datum::Null, ty);
+        Expr::IsDistinct { left: Box::new(value), right: Box::new(null), negated: true }
+    }
+
     /// A call whose result type is the function's own (not a polymorphic one).
     pub fn call(function: &'static Function, args: Vec<Expr>) -> Expr {
         let types: Vec<Type> = args.iter().map(Expr::ty).collect();

@@ -232,7 +232,7 @@ fn row_checks(
         let column = &table.columns[*ordinal as usize];
         if !column.nullable {
             let value = Expr::Column(*ordinal, column.ty.ty);
-            let condition = Expr::Not(Box::new(Expr::IsNull(Box::new(value))));
+            let condition = Expr::Not(Box::new(Expr::is_null_value(value)));
             let error = Error::new(sqlstate::NOT_NULL_VIOLATION, column.name.clone());
             out.push(RowCheck { condition, error });
         }

@@ -65,7 +65,7 @@ impl Binder<'_> {
 
         let key = catalog::layout::primary_key_ordinals(&table).first().and_then(|at| old.get(*at));
         let key = key.ok_or_else(|| Error::internal("a table without a primary index"))?;
-        let is_missing = Expr::IsNull(Box::new(self.column(*key)));
+        let is_missing = Expr::is_null_value(self.column(*key));
         let mut once = Vec::new();
         let mut steps = Vec::with_capacity(merge.steps.len());
         let mut refuted: Vec<Expr> = Vec::new();

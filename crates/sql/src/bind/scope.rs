@@ -575,7 +575,7 @@ impl Binder<'_> {
         if absent.is_empty() {
             return value;
         }
-        let tests = absent.iter().map(|id| Expr::IsNull(Box::new(self.column(*id)))).collect();
+        let tests = absent.iter().map(|id| Expr::is_null_value(self.column(*id))).collect();
         let ty = value.ty();
         Expr::Case {
             whens: vec![(Expr::And(tests), Expr::Const(Datum::Null, ty))],

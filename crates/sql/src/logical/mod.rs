@@ -55,7 +55,7 @@ pub(crate) struct CteRel {
     pub(crate) rel: Rel,
     /// It is never inlined.
     pub(crate) materialized: bool,
-    /// It is always inlined: NOT MATERIALIZED, or it depends on its place.
+    /// It is always inlined: NOT MATERIALIZED and not volatile, or it depends on its place.
     pub(crate) inline: bool,
     pub(crate) writes: bool,
     /// It reads outer columns or a recursive query around it ([`Rel::With`]).

@@ -366,7 +366,8 @@ fn sargs(wanted: &Wanted<'_>, cond: &Expr) -> Vec<(usize, Sarg)> {
             sarg.map(|sarg| (column, sarg)).into_iter().collect()
         }
         Expr::Or(branches) => parts(wanted, branches).into_iter().collect(),
-        Expr::IsNull(inner) => match position(inner) {
+        // A row whose fields are all NULL passes the test, but its key is not NULL.
+        Expr::IsNull(inner) if !inner.ty().is_row() => match position(inner) {
             Some(column) => vec![(column, Sarg::Null)],
             None => Vec::new(),
         },

@@ -622,7 +622,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         if call.filter.is_some() {
             return Ok(None);
         }
-        let known = Expr::Not(Box::new(Expr::IsNull(Box::new(value.clone()))));
+        let known = Expr::Not(Box::new(Expr::is_null_value(value.clone())));
         let known = match input {
             Rel::Scan { .. } => filtered(input.clone(), vec![known]),
             Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => {

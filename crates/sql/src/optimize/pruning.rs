@@ -120,7 +120,7 @@ impl<'a> Pruner<'a> {
                     _ => None,
                 }
             }
-            Expr::IsNull(value) => match (self.key.as_slice(), bound) {
+            Expr::IsNull(value) if !value.ty().is_row() => match (self.key.as_slice(), bound) {
                 ([(key, _), ..], PartitionValues::Range(..)) if same_expr(key, &plain(value)) => {
                     Some(Expr::bool(false))
                 }

@@ -8,7 +8,7 @@ use datum::{Datum, Expr};
 
 use super::rewrite::Columns;
 use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, strip, volatile};
+use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, strip, varies, volatile};
 use crate::plan::JoinKind;
 use crate::stack::with_stack;
 
@@ -87,7 +87,7 @@ fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Exp
                 Some((filtered(input, own), correlated))
             }
             Rel::Project { input, exprs } => {
-                if exprs.iter().any(|(_, e)| volatile(e) || (!exists && outer.touches(e))) {
+                if exprs.iter().any(|(_, e)| volatile(e) || (!exists && (outer.touches(e) || may_fail(e)))) {
                     return None;
                 }
                 let (input, correlated) = decorrelated(*input, outer, exists)?;
@@ -124,6 +124,21 @@ fn decorrelated(rel: Rel, outer: &Columns, exists: bool) -> Option<(Rel, Vec<Exp
             other if other.free_cols().iter().any(|id| outer.contains(*id)) => None,
             other => Some((other, Vec::new())),
         }
+    })
+}
+
+/// Whether ordinary data can make the expression fail. A join would compute it for rows that no outer row selects.
+/// An overflow in `+`, `-` or `*` is too rare to give up the join for.
+fn may_fail(expr: &Expr) -> bool {
+    expr.any(&|part| match part {
+        Expr::Call { function, .. } => {
+            function.comparison.is_none() && !matches!(function.operator, Some("+" | "-" | "*"))
+        }
+        Expr::Cast { expr, to, .. } => {
+            let (from, to) = (expr.ty(), to.ty);
+            !(to.is_textual() || (from.is_numeric() && to.is_numeric()))
+        }
+        _ => false,
     })
 }
 
@@ -193,7 +208,7 @@ fn grouped(
     let reads_outer = |e: &Expr| outer.touches(e);
     let own_exprs =
         aggs.iter().flat_map(|(_, a)| a.args.iter().chain(&a.filter).chain(a.order_by.iter().map(|o| &o.0)));
-    if own_exprs.clone().any(reads_outer) || reads_outer(&result) || volatile(&result) {
+    if own_exprs.clone().any(|e| reads_outer(e) || may_fail(e)) || reads_outer(&result) || varies(inner) {
         return None;
     }
     if !inner.free_cols().iter().any(|id| outer.contains(*id)) {

@@ -143,7 +143,7 @@ impl Binder<'_> {
         let key = self.column(*key.ok_or_else(|| Error::internal("a table without a primary index"))?);
         let (tests, mut subqueries) = ([Test::New(Privileges::UPDATE), Test::NewVisible], Vec::new());
         let violation = self.violation(policies, &tests, &self.columns(new), &mut subqueries)?;
-        let whens = vec![(Expr::Not(Box::new(Expr::IsNull(Box::new(key)))), violation)];
+        let whens = vec![(Expr::Not(Box::new(Expr::is_null_value(key))), violation)];
         let conds = vec![refusal(Expr::Case { whens, otherwise: None, ty: Type::Text })];
         Ok(Rel::Filter { input: Box::new(attach_all(written, subqueries)), conds })
     }

@@ -21,7 +21,7 @@ impl Binder<'_> {
             return None;
         }
         let IndexKeyKind::Column(key) = table.indexes.first()?.keys.first()?.what else { return None };
-        let is_inserted = Expr::IsNull(Box::new(self.column(*existing.get(table.column_ordinal(key)?)?)));
+        let is_inserted = Expr::is_null_value(self.column(*existing.get(table.column_ordinal(key)?)?));
         let xid = |number| Expr::Const(Datum::Oid(number), Type::Xid);
         let value = Expr::Case {
             whens: vec![(is_inserted, xid(0))],

@@ -336,7 +336,7 @@ impl Binder<'_> {
             let tests = items
                 .into_iter()
                 .map(|e| {
-                    let test = Expr::IsNull(Box::new(e));
+                    let test = Expr::is_null_value(e);
                     if negated { Expr::Not(Box::new(test)) } else { test }
                 })
                 .collect::<Vec<_>>();

@@ -94,7 +94,7 @@ impl Binder<'_> {
         self.ctes.push(CteRel {
             name: name.to_string(),
             materialized: cte.materialized == Some(true) || writes,
-            inline: (cte.materialized == Some(false) || dependent) && !writes,
+            inline: ((cte.materialized == Some(false) && !varies(&rel)) || dependent) && !writes,
             writes,
             dependent,
             local: dependent && (cte.materialized == Some(true) || varies(&rel)),

@@ -276,6 +276,15 @@ impl Binder<'_> {
             }
             grouping.push((id, positions));
         }
+        // A constant that GROUP BY names by its position is NULL in the sets without it, like any other key.
+        for item in
+            items.iter_mut().filter(|i| !single && matches!(i.expr, Expr::Const(..) | Expr::Param(..)))
+        {
+            let value = self.resolve_unknown(item.expr.clone())?;
+            if let Some((id, key)) = keys.iter().find(|(_, k)| same_expr(k, &value)) {
+                item.expr = Expr::Column(*id, key.ty());
+            }
+        }
         let mut extra: Vec<ColId> = Vec::new();
         let mut level_parts: Vec<&mut Expr> = Vec::new();
         let mut windows = std::mem::take(&mut self.level().windows);

@@ -1,0 +1,14 @@
+-- A plan does not change how often, or for which rows, an expression is evaluated.
+CREATE SEQUENCE s;
+WITH c AS NOT MATERIALIZED (SELECT nextval('s') AS n) SELECT a.n = b.n FROM c a, c b;
+CREATE TABLE o (id int, k int);
+CREATE TABLE i (k int, v text);
+INSERT INTO o VALUES (1, 1), (2, 1), (3, 2), (4, 2);
+INSERT INTO i VALUES (1, '1'), (2, '2'), (9, 'not a number');
+SELECT count(DISTINCT n) FROM (SELECT (SELECT max(nextval('s')) FROM i WHERE i.k = o.k) AS n FROM o) x;
+SELECT id, (SELECT sum(v::int) FROM i WHERE i.k = o.k) FROM o ORDER BY id;
+SELECT id, (SELECT sum(10 / (9 - i.k)) FROM i WHERE i.k = o.k) FROM o ORDER BY id;
+SELECT id FROM o WHERE 1 IN (SELECT v::int FROM i WHERE i.k = o.k) ORDER BY id;
+-- A constant is a grouping key like any other.
+SELECT 'x' AS c, count(*) FROM o GROUP BY ROLLUP (1) ORDER BY 1;
+SELECT 7 AS c, k, count(*) FROM o GROUP BY GROUPING SETS ((c), (k)) ORDER BY 2;
