@@ -12,3 +12,6 @@ SELECT id FROM o WHERE 1 IN (SELECT v::int FROM i WHERE i.k = o.k) ORDER BY id;
 -- A constant is a grouping key like any other.
 SELECT 'x' AS c, count(*) FROM o GROUP BY ROLLUP (1) ORDER BY 1;
 SELECT 7 AS c, k, count(*) FROM o GROUP BY GROUPING SETS ((c), (k)) ORDER BY 2;
+SELECT 'x' AS a, 'x' AS b, count(*) FROM o GROUP BY ROLLUP (1) ORDER BY 1;
+SELECT 7 AS a, 7 AS b, count(*) FROM o GROUP BY ROLLUP (b) ORDER BY 2;
+SELECT 7 AS a, 7 AS b, count(*) FROM o GROUP BY ROLLUP (a, b) ORDER BY 1, 2;

@@ -204,6 +204,8 @@ pub(crate) struct Aggregates {
     pub(crate) pending: Vec<Pending>,
     /// Set-returning functions in GROUP BY.
     pub(crate) sets: Vec<SetCall>,
+    /// The constant output columns that GROUP BY names, each with the position of its key.
+    pub(crate) constants: Vec<(usize, usize)>,
 }
 
 /// Calls over one window.

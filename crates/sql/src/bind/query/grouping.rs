@@ -155,8 +155,10 @@ impl Binder<'_> {
             }
             Ok(())
         };
-        let from_item = |b: &mut Self, i: usize| -> Result<Expr> {
+        let mut constant = None;
+        let mut from_item = |b: &mut Self, i: usize| -> Result<Expr> {
             let expr = items[i].expr.clone();
+            constant = matches!(expr, Expr::Const(..) | Expr::Param(..)).then_some(i);
             no_aggregate(b, &expr)?;
             // Subqueries of the item are needed before grouping.
             let used = expr_cols(&expr);
@@ -217,9 +219,16 @@ impl Binder<'_> {
             }
         };
         let expr = self.resolve_unknown(expr)?;
-        if let Some(i) = exprs.iter().position(|(x, _)| same_expr(x, &expr)) {
+        let constants = &mut self.level().aggs.constants;
+        let known = match constant {
+            // Two output columns with the same constant are two keys.
+            Some(item) => constants.iter().find(|(named, _)| *named == item).map(|(_, key)| *key),
+            None => exprs.iter().position(|(x, _)| same_expr(x, &expr)),
+        };
+        if let Some(i) = known {
             return Ok(i);
         }
+        constants.extend(constant.map(|item| (item, exprs.len())));
         exprs.push((expr, e.pos));
         Ok(exprs.len() - 1)
     }
@@ -277,13 +286,8 @@ impl Binder<'_> {
             grouping.push((id, positions));
         }
         // A constant that GROUP BY names by its position is NULL in the sets without it, like any other key.
-        for item in
-            items.iter_mut().filter(|i| !single && matches!(i.expr, Expr::Const(..) | Expr::Param(..)))
-        {
-            let value = self.resolve_unknown(item.expr.clone())?;
-            if let Some((id, key)) = keys.iter().find(|(_, k)| same_expr(k, &value)) {
-                item.expr = Expr::Column(*id, key.ty());
-            }
+        for (item, key) in aggs.constants.into_iter().filter(|_| !single) {
+            items[item].expr = Expr::Column(keys[key].0, keys[key].1.ty());
         }
         let mut extra: Vec<ColId> = Vec::new();
         let mut level_parts: Vec<&mut Expr> = Vec::new();
