@@ -197,7 +197,7 @@ impl Ord for EnumType {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ColumnType, Datum, FormatSettings, binary, codec, key, text};
+    use crate::{ColumnType, Datum, FormatSettings, binary, codec, text};
 
     fn mood(names: &[&str]) -> Type {
         let labels = first_ranks().zip(names).map(|(rank, name)| EnumLabel { rank, name: (*name).into() });
@@ -224,17 +224,7 @@ mod tests {
         let array = ty.array_of().expect("has arrays");
         let settings = FormatSettings::default();
         for (ty, written) in [(ty, "a"), (array, "{b,\"x,y\",NULL}")] {
-            let value = text::from_text(written, ColumnType::plain(ty), &settings).expect("reads");
-            assert_eq!(text::to_string(&value, ty, &settings), written);
-            let mut bytes = Vec::new();
-            binary::to_binary(&value, ty, &mut bytes).expect("is sent");
-            assert_eq!(binary::from_binary(&bytes, ty).expect("is received"), value);
-            let mut bytes = Vec::new();
-            codec::put_datum(&mut bytes, &value);
-            assert_eq!(codec::take_datum(&mut bytes.as_slice(), ty).expect("is read back"), value);
-            let mut bytes = Vec::new();
-            key::encode(&value, true, false, &mut bytes).expect("fits a key");
-            assert_eq!(key::decode(&mut bytes.as_slice(), ty, true, false).expect("is read back"), value);
+            crate::testing::through_every_format(ty, written);
         }
         let mut bytes = Vec::new();
         binary::to_binary(&Datum::Int8(STEP), ty, &mut bytes).expect("is sent");

@@ -34,6 +34,8 @@ pub mod routine;
 pub mod row;
 pub mod search;
 pub mod settings;
+#[cfg(test)]
+mod testing;
 pub mod text;
 pub mod types;
 pub mod value;

@@ -78,12 +78,14 @@ impl Ddl<'_> {
 
     fn meanings(&self, table: DescriptorId) -> Result<Meanings> {
         let mut queries = Vec::new();
-        for id in self.views_mentioning(&*self.table(table)?) {
+        let changed = self.table(table)?;
+        for id in self.views_mentioning(&changed) {
             queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
         }
         for (owner, policies) in self.tables_with_policies() {
             for policy in policies {
-                for text in policy.using.iter().chain(&policy.check) {
+                let texts = policy.using.iter().chain(&policy.check);
+                for text in texts.filter(|text| owner.id == table || mentions(text, &changed)) {
                     let columns = self.bind_condition(text, owner).ok().map(|bound| bound.names.meanings());
                     queries.push((format!("policy {}", policy.name), columns));
                 }
@@ -98,12 +100,9 @@ impl Ddl<'_> {
 
     /// The views whose text contains the name of a table. It binds none of them.
     fn views_mentioning(&self, table: &TableDescriptor) -> Vec<DescriptorId> {
-        // Quotes in the name are doubled in the text.
-        let start = table.name.split('"').next().unwrap_or_default().to_lowercase();
         let views = self.catalog().tables(self.database()).filter(|view| view.id != table.id);
-        let mentions = |query: &str| query.to_lowercase().contains(&start);
         views
-            .filter(|view| view.query().is_some_and(|(query, _)| mentions(query)))
+            .filter(|view| view.query().is_some_and(|(query, _)| mentions(query, table)))
             .map(|view| view.id)
             .collect()
     }
@@ -114,4 +113,10 @@ impl Ddl<'_> {
             ViewText::new(query, &self.view_catalog(view, path), &self.state.session.bind_context(&[]));
         text.ok().map(|text| read(&text))
     }
+}
+
+/// Whether a stored text may contain the name of a table.
+fn mentions(text: &str, table: &TableDescriptor) -> bool {
+    // Quotes in the name are doubled in the text.
+    text.to_lowercase().contains(&table.name.split('"').next().unwrap_or_default().to_lowercase())
 }

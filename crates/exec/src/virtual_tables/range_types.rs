@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::TypeDescriptor;
 use catalog::system_tables::pg_catalog::PG_RANGE;
-use datum::builtin::range::{FAMILIES, family};
+use datum::builtin::range::{FAMILIES, family, is_range};
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::Rows;
@@ -20,8 +20,7 @@ pub(super) const MULTIRANGE_CLASS: (u32, u32, &str, u32) = (10080, 4199, "multir
 
 /// The typtype and the operator class of a range or multirange type.
 pub(super) fn kind(ty: Type) -> Option<(&'static str, u32)> {
-    let is_range = family(ty)?.range == ty;
-    Some(if is_range { ("r", RANGE_CLASS.0) } else { ("m", MULTIRANGE_CLASS.0) })
+    family(ty).map(|_| if is_range(ty) { ("r", RANGE_CLASS.0) } else { ("m", MULTIRANGE_CLASS.0) })
 }
 
 fn pg_range(ctx: &VirtualContext<'_>) -> Result<Batch> {

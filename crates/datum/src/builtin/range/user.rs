@@ -205,8 +205,8 @@ impl Ord for RangeType {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text;
     use crate::wire::Wire;
-    use crate::{binary, codec, text};
 
     fn range_of(subtype: Type) -> (Type, Type) {
         let identity =
@@ -218,22 +218,10 @@ mod tests {
 
     #[test]
     fn values_go_through_every_format() {
-        let settings = FormatSettings::default();
         let (range, multirange) = range_of(Type::Text);
         let cases = [(range, "empty"), (range, r#"["","a,""b\\"]"#), (multirange, r#"{(,a),["b c",)}"#)];
         for (ty, written) in cases {
-            let value = text::from_text(written, ty.into(), &settings).expect("reads");
-            assert_eq!(text::to_string(&value, ty, &settings), written);
-            let mut bytes = Vec::new();
-            binary::to_binary(&value, ty, &mut bytes).expect("is sent");
-            assert_eq!(binary::from_binary(&bytes, ty).expect("is received"), value);
-            let mut bytes = Vec::new();
-            codec::put_datum(&mut bytes, &value);
-            assert_eq!(codec::take_datum(&mut bytes.as_slice(), ty).expect("is read back"), value);
-            let mut bytes = Vec::new();
-            key::encode(&value, true, false, &mut bytes).expect("fits a key");
-            let from_key = key::decode(&mut bytes.as_slice(), ty, true, false).expect("is read back");
-            assert_eq!(text::to_string(&from_key, ty, &settings), written);
+            let value = crate::testing::through_every_format(ty, written);
             assert_eq!(Datum::from_bytes(&value.to_bytes()).ok(), Some(value));
             assert_eq!(Type::from_bytes(&ty.to_bytes()).map(|ty| ty.to_string()).ok(), Some(ty.to_string()));
         }

@@ -325,10 +325,8 @@ impl Binder<'_> {
         if let (true, Some(composite)) = (negated, value.ty().composite()) {
             // IS NOT NULL is true if no field is NULL.
             let field = |(at, field): (u32, &datum::composite::Field)| {
-                let ty = field.ty.ty;
-                let (left, right) =
-                    (Expr::Field(Box::new(value.clone()), at, ty), Expr::Const(Datum::Null, ty));
-                Expr::IsDistinct { left: Box::new(left), right: Box::new(right), negated: false }
+                let field = Expr::Field(Box::new(value.clone()), at, field.ty.ty);
+                Expr::Not(Box::new(Expr::is_null_value(field)))
             };
             return Expr::And((0..).zip(composite.fields()).map(field).collect());
         }
