@@ -6,12 +6,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use rocksdb::{ColumnFamily, DB, FlushOptions, Range, ReadOptions, ReadTier, WriteOptions};
+use rocksdb::{
+    ColumnFamily, DB, FlushOptions, IngestExternalFileOptions, Range, ReadOptions, ReadTier, WriteOptions,
+};
+use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};
 
 use crate::disk_space::{DiskSpace, Level};
 use crate::error::engine_error;
 use crate::newest::Newest;
+use crate::sorted_files::FileWriter;
 
 /// How an instance makes writes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +40,7 @@ pub(crate) struct Shared {
     pub db: DB,
     durability: Durability,
     spaces: Vec<Space>,
-    disk_space: DiskSpace,
+    pub disk_space: DiskSpace,
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
     damage: OnceLock<String>,
@@ -240,6 +244,27 @@ impl Engine for RocksEngine {
             Durability::Flush if sync => self.sync(),
             _ => Ok(()),
         }
+    }
+
+    fn sorted_writer(&self) -> Box<dyn SortedWriter> {
+        Box::new(FileWriter::new(self.shared.clone()))
+    }
+
+    fn ingest(&self, sorted: &Sorted) -> Result<()> {
+        let files = match sorted {
+            Sorted::Batch(batch) => return self.write_reserved(batch, false),
+            Sorted::Files(files) => files.iter().map(SortedFile::path).collect(),
+        };
+        // The files are durable at once, and a crash must leave a prefix of all writes.
+        self.sync()?;
+        let shared = &*self.shared;
+        let mut options = IngestExternalFileOptions::default();
+        options.set_move_files(true);
+        let family = shared.column_family(Space::Mvcc)?;
+        shared.db.ingest_external_file_cf_opts(family, &options, files).map_err(|e| shared.failed(&e))?;
+        self.newest.release();
+        shared.writes.fetch_add(1, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Counts only files, not the writes that are not flushed yet.

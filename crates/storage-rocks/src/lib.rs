@@ -6,6 +6,7 @@
 //! ├── LOCK       held while the engines are in use
 //! ├── data/      spaces Mvcc and Local. No write-ahead log: the Raft logs replay what was not flushed (T13).
 //! │              All column families are flushed together, so the files are always consistent.
+//! │              `incoming/` has the files of snapshots that are being received.
 //! └── log/       space Log: Raft logs and votes, and the state of the node. The write-ahead log is synced per batch.
 //! ```
 //!
@@ -24,6 +25,7 @@ mod newest;
 mod open;
 mod options;
 pub mod replacement;
+mod sorted_files;
 
 pub use engine::{Durability, RocksEngine};
 pub use error::OpenError;

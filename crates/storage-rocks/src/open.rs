@@ -113,6 +113,7 @@ pub(crate) fn open_with(
     let cache = options.cache();
     let instance = |name: &str, durability, spaces: Vec<Space>| -> Result<RocksEngine, OpenError> {
         let at = path.join(name);
+        crate::sorted_files::clear(&at).map_err(|e| io_error(path, &e))?;
         let settings = options
             .instance(durability, created || new_data == Some(name))
             .map_err(|e| open_error(path, &e))?;

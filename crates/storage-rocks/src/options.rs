@@ -107,6 +107,11 @@ impl Options {
         space: Space,
         cache: &Cache,
     ) -> Result<ColumnFamilyDescriptor, rocksdb::Error> {
+        Ok(ColumnFamilyDescriptor::new(space.name(), self.family(space, cache)?))
+    }
+
+    /// The options of the column family of a space.
+    pub(crate) fn family(&self, space: Space, cache: &Cache) -> Result<rocksdb::Options, rocksdb::Error> {
         let mut table = BlockBasedOptions::default();
         table.set_block_cache(cache);
         table.set_format_version(6);
@@ -151,7 +156,7 @@ impl Options {
             Space::Log => options.set_write_buffer_size(self.log_memtable_bytes),
         }
         options.set_block_based_table_factory(&table);
-        Ok(ColumnFamilyDescriptor::new(space.name(), options))
+        Ok(options)
     }
 }
 

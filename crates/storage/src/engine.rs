@@ -17,7 +17,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::batch::WriteBatch;
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::sorted::{Sorted, SortedWriter};
 
 /// A space of keys within an engine. Each space has its own keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -91,6 +92,19 @@ pub trait Engine: Send + Sync + 'static {
     /// that was accepted while there was space. Callers check [`Engine::health`] before they accept more work.
     fn write_reserved(&self, batch: &WriteBatch, sync: bool) -> Result<()> {
         if sync { self.write_synced(batch) } else { self.write(batch) }
+    }
+
+    /// A writer of entries for [`Engine::ingest`].
+    fn sorted_writer(&self) -> Box<dyn SortedWriter> {
+        Box::new(WriteBatch::new())
+    }
+
+    /// Adds the entries, as one [`Engine::write_reserved`] without a sync does. After a success it must not be repeated.
+    fn ingest(&self, sorted: &Sorted) -> Result<()> {
+        match sorted {
+            Sorted::Batch(batch) => self.write_reserved(batch, false),
+            Sorted::Files(_) => Err(Error::Corrupt("this engine cannot adopt files".into())),
+        }
     }
 
     /// The approximate size of `[start, end)` in bytes, without reading the data. Writes that were not synced may be

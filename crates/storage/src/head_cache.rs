@@ -26,6 +26,7 @@ use crate::batch::{Op, WriteBatch};
 use crate::engine::{Cursor, CursorOptions, Engine, EngineStats, Health, Snapshot, Space};
 use crate::error::Result;
 use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, user_key_prefix};
+use crate::sorted::{Sorted, SortedWriter};
 
 /// Heads with more bytes than this are not cached: copying them costs as much as finding them.
 const HEAD_BYTES_MAX: usize = 1024;
@@ -250,6 +251,20 @@ impl Engine for HeadCache {
 
     fn write_reserved(&self, batch: &WriteBatch, sync: bool) -> Result<()> {
         self.around(batch, || self.inner.write_reserved(batch, sync))
+    }
+
+    fn sorted_writer(&self) -> Box<dyn SortedWriter> {
+        self.inner.sorted_writer()
+    }
+
+    fn ingest(&self, sorted: &Sorted) -> Result<()> {
+        if let Sorted::Batch(batch) = sorted {
+            return self.around(batch, || self.inner.ingest(sorted));
+        }
+        // For the cache it is a range deletion: any head may change.
+        let mut any = WriteBatch::new();
+        any.delete_range(Space::Mvcc, &[], &[0xff]);
+        self.around(&any, || self.inner.ingest(sorted))
     }
 
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {

@@ -1,0 +1,98 @@
+//! [`FileWriter`]: writes sorted entries to SST files that RocksDB can adopt.
+//!
+//! The files are in a directory of the instance that RocksDB does not read. It is deleted when the instance is opened.
+
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
+
+use rocksdb::{Cache, SstFileWriter};
+use storage::sorted::{Sorted, SortedFile, SortedWriter};
+use storage::{Error, Op, Result, Space, WriteBatch};
+
+use crate::engine::Shared;
+use crate::error::engine_error;
+use crate::options::Options;
+
+const DIRECTORY: &str = "incoming";
+/// Fewer bytes than this stay in memory: small files make reads slower.
+const BATCH_BYTES_MAX: usize = 4 << 20;
+/// A file ends at about the size of those that compactions write.
+const FILE_BYTES: u64 = 32 << 20;
+
+/// The format of the files. A writer only borrows it.
+static FORMAT: LazyLock<std::result::Result<rocksdb::Options, rocksdb::Error>> =
+    LazyLock::new(|| Options::default().family(Space::Mvcc, &Cache::new_lru_cache(0)));
+
+/// Deletes the files that the last process has left in an instance.
+pub(crate) fn clear(instance: &Path) -> io::Result<()> {
+    match std::fs::remove_dir_all(instance.join(DIRECTORY)) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
+        _ => Ok(()),
+    }
+}
+
+/// See the module.
+pub(crate) struct FileWriter {
+    shared: Arc<Shared>,
+    /// The entries, until there is a file.
+    batch: WriteBatch,
+    /// Writes the last of the files.
+    open: Option<SstFileWriter<'static>>,
+    files: Vec<SortedFile>,
+}
+
+impl FileWriter {
+    pub(crate) fn new(shared: Arc<Shared>) -> FileWriter {
+        FileWriter { shared, batch: WriteBatch::new(), open: None, files: Vec::new() }
+    }
+
+    fn put_in_file(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.shared.disk_space.check(key.len() + value.len())?;
+        let mut writer = match self.open.take() {
+            Some(writer) => writer,
+            None => self.begin_file()?,
+        };
+        writer.put(key, value).map_err(|e| engine_error(&e))?;
+        if writer.file_size() >= FILE_BYTES {
+            return writer.finish().map_err(|e| engine_error(&e));
+        }
+        self.open = Some(writer);
+        Ok(())
+    }
+
+    fn begin_file(&mut self) -> Result<SstFileWriter<'static>> {
+        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        let directory = self.shared.db.path().join(DIRECTORY);
+        std::fs::create_dir_all(&directory)
+            .map_err(|e| Error::Io(format!("{}: {e}", directory.display())))?;
+        let file = SortedFile(directory.join(format!("{}.sst", NUMBER.fetch_add(1, Ordering::Relaxed))));
+        let writer = SstFileWriter::create(FORMAT.as_ref().map_err(engine_error)?);
+        writer.open(file.path()).map_err(|e| engine_error(&e))?;
+        self.files.push(file);
+        Ok(writer)
+    }
+}
+
+impl SortedWriter for FileWriter {
+    fn put(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        if self.files.is_empty() && self.batch.byte_len() < BATCH_BYTES_MAX {
+            self.batch.put(Space::Mvcc, key, value);
+            return Ok(());
+        }
+        for op in std::mem::take(&mut self.batch).iter() {
+            if let Op::Put { key, value, .. } = op {
+                self.put_in_file(key, value)?;
+            }
+        }
+        self.put_in_file(key, value)
+    }
+
+    fn finish(mut self: Box<Self>) -> Result<Sorted> {
+        if let Some(mut writer) = self.open.take() {
+            writer.finish().map_err(|e| engine_error(&e))?;
+        }
+        Ok(if self.files.is_empty() { Sorted::Batch(self.batch) } else { Sorted::Files(self.files) })
+    }
+}
