@@ -520,6 +520,10 @@ impl Router {
         }
         nodes.reverse();
         let (Inner { here, view, .. }, leaseholder) = (&*self.0, self.0.cache.leaseholder(range.id));
+        // A range whose replicas have moved still answers, so the descriptor here may lack its leaseholder for long.
+        if let Some(moved_to) = leaseholder.filter(|node| !nodes.contains(node)) {
+            nodes.push(moved_to);
+        }
         let leads = |node: &NodeId| Some(*node) == leaseholder;
         if any_replica {
             nodes.sort_by_key(|node| (node == here, view.is_live(*node), view.closeness(*node), leads(node)));

@@ -397,6 +397,19 @@ fn follows_hints_to_the_leaseholder_and_remembers_it() {
 }
 
 #[test]
+fn remembers_a_leaseholder_that_the_descriptor_lacks() {
+    run(async {
+        let world = Arc::new(World::new(ranges(&[], 2, 1, &[2, 3, 4])));
+        *world.leader.lock() = NodeId(4);
+        let (router, _) = router(&world, ranges(&[], 1, 1, &[1, 2, 3]), 1);
+        for _ in 0..2 {
+            router.send(Request::Get(GetRequest { keys: vec![key(1)], read: read() })).await.unwrap();
+        }
+        assert_eq!(*world.log.lock(), ["n1 r1", "n4 r1", "n4 r1"]);
+    });
+}
+
+#[test]
 fn finds_the_leaseholder_without_hints() {
     run(async {
         let mut world = World::new(ranges(&[], 1, 1, &[1, 2, 3]));
