@@ -13,6 +13,8 @@ pub(super) const REPLICA_COST: u64 = 16 << 20;
 const ARRIVING_MAX: usize = 2;
 /// How many leaderships move at the same time.
 const TRANSFERS_MAX: usize = 16;
+/// Of ranges with few requests, one in so many may move its leadership, if that is more. Each plan reads all ranges.
+const RANGES_PER_TRANSFER: usize = 64;
 
 /// See the module.
 pub(super) struct Draft<'v> {
@@ -132,6 +134,11 @@ impl<'v> Draft<'v> {
     /// Whether another leadership can move now.
     pub fn can_transfer(&self) -> bool {
         self.transfers < TRANSFERS_MAX
+    }
+
+    /// The same for a range with few requests.
+    pub fn can_transfer_quiet(&self) -> bool {
+        self.transfers < TRANSFERS_MAX.max(self.ranges.len() / RANGES_PER_TRANSFER)
     }
 
     pub fn stored(&self, node: NodeId) -> u64 {

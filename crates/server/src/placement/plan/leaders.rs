@@ -1,6 +1,6 @@
 //! Moves of leaderships: to the places that zones prefer, to the clients, and to nodes that lead less.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use base::{Key, NodeId, RangeId};
 
@@ -107,17 +107,36 @@ impl Draft<'_> {
     }
 
     pub(super) fn even_out_leaders(&mut self) {
-        while self.can_transfer() {
-            let can = |range: &RangeView, to| {
-                !range.is_busy()
-                    && !is_planner(range)
-                    && range.voters.contains(&to)
-                    && self.may_lead(range, to)
-            };
-            let Some((id, to)) = self.best_transfer(|_| 1.0, |average| average * EVEN_COUNT, can) else {
+        let mut led = self.led(|_| 1.0);
+        let slack = EVEN_COUNT * led.values().sum::<f64>() / led.len().max(1) as f64;
+        let is_uneven = |from: f64, to: f64| from - to - 1.0 > slack;
+        // The ranges whose leadership can go from one node to another.
+        let least = led.values().copied().fold(f64::MAX, f64::min);
+        let mut movable: BTreeMap<(NodeId, NodeId), VecDeque<RangeId>> = BTreeMap::new();
+        if led.values().any(|count| is_uneven(*count, least)) {
+            for (id, range) in self.free_ranges().filter(|(_, range)| !range.is_busy() && !is_planner(range))
+            {
+                for to in range.voters.iter().filter(|to| self.may_lead(range, **to)) {
+                    movable.entry((range.leader, *to)).or_default().push_back(id);
+                }
+            }
+        }
+        while self.can_transfer_quiet() {
+            let counts = |(from, to): (NodeId, NodeId)| Some((*led.get(&from)?, *led.get(&to)?));
+            let pairs = movable.keys().filter_map(|pair| Some((*pair, counts(*pair)?)));
+            let uneven = pairs.filter(|(_, (from, to))| is_uneven(*from, *to));
+            let Some(((from, to), _)) = uneven.min_by_key(|(_, (from, to))| (to - from) as i64) else {
                 return;
             };
-            self.add(id, Change::Leader { to }, Reason::Leaders);
+            match movable.get_mut(&(from, to)).and_then(VecDeque::pop_front) {
+                Some(id) if self.free.contains(&id) => {
+                    self.add(id, Change::Leader { to }, Reason::Leaders);
+                    led.entry(from).and_modify(|count| *count -= 1.0);
+                    led.entry(to).and_modify(|count| *count += 1.0);
+                }
+                Some(_) => {}
+                None => drop(movable.remove(&(from, to))),
+            }
         }
     }
 }

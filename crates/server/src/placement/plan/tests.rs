@@ -199,6 +199,15 @@ fn idle_ranges_are_led_by_all_nodes() {
 }
 
 #[test]
+fn a_plan_moves_more_leaderships_if_there_are_many_ranges() {
+    let mut view = cluster(&[""; 3], vec![range(&[1, 2, 3], 1, 0); 3_200]);
+    assert_eq!(plan(&view).len(), 50);
+    // Each one moves at most once, until the nodes differ by about 5 %.
+    let moved = settle(&mut view).len();
+    assert!((2_090..=2_133).contains(&moved), "{moved}");
+}
+
+#[test]
 fn constraints_and_lease_preferences_are_followed() {
     let places = ["region=eu", "region=eu", "region=eu", "region=us,zone=a", "region=us,zone=b"];
     let with = |settings: &[(&str, &str)]| {
