@@ -1,6 +1,6 @@
 """Measures how a cluster of real nodes grows, shrinks, spreads its load and survives the loss of a zone.
 
-    python -m growth BINARY grow [--megabytes N] | hot | zone | idle [--ranges N]
+    python -m growth BINARY grow [--megabytes N] [--rebalance-rate N] | hot [--rows N] [--pin] | zone | idle [--ranges N]
 """
 
 import argparse
@@ -85,13 +85,16 @@ def grow(cluster: Cluster, options: argparse.Namespace) -> None:
     assert cluster.sql("SELECT count(*) FROM large")[0]["count"] == rows
 
 
-def hot(cluster: Cluster, _: argparse.Namespace) -> None:
+def hot(cluster: Cluster, options: argparse.Namespace) -> None:
     """One table of ten gets nine tenths of the reads."""
+    more = options.rows - 1
+    summing = f"\\set a random(1, {ACCOUNTS - more})\n\\set b :a + {more}\nSELECT sum(n) FROM account WHERE id BETWEEN :a AND :b;\n"
+    read = summing if more else READ
     scripts = {}
     for table in range(10):
         cluster.sql(f"CREATE TABLE t{table} (id int PRIMARY KEY, n int)")
         cluster.sql(f"INSERT INTO t{table} SELECT i, i FROM generate_series(1, {ACCOUNTS}) i")
-        scripts[READ.replace("account", f"t{table}")] = 81 if table == 4 else 1
+        scripts[read.replace("account", f"t{table}")] = 81 if table == 4 else 1
     load = Load(cluster, [0, 1, 2, 3], scripts)
     for second in range(5, 65, 5):
         rate = len(load.run(5)) / 5
@@ -154,12 +157,17 @@ def main() -> None:
     parser.add_argument("binary")
     parser.add_argument("scenario", choices=SCENARIOS)
     parser.add_argument("--megabytes", type=int, default=3000)
+    parser.add_argument("--rebalance-rate", help="the flag of the nodes")
     parser.add_argument("--ranges", type=int, default=10_000)
+    parser.add_argument("--rows", type=int, default=1, help="how many rows a read of the scenario hot adds up")
+    parser.add_argument("--pin", action="store_true", help="let each node use one core only")
     parser.add_argument("--keep", type=pathlib.Path, help="an empty folder for the data and logs, which stay there")
     options = parser.parse_args()
     scenario, localities, flags = SCENARIOS[options.scenario]
+    if options.rebalance_rate:
+        flags = [*flags, "--rebalance-rate", options.rebalance_rate]
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags)
+        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags, options.pin)
         try:
             scenario(cluster, options)
         finally:

@@ -1,5 +1,6 @@
 """Real nodes that can be added and removed, and pgbench as their load."""
 
+import os
 import pathlib
 import subprocess
 import time
@@ -12,10 +13,10 @@ from psycopg.rows import dict_row
 
 
 class Cluster:
-    """One node for each locality; "" is none."""
+    """One node for each locality; "" is none. With `pin`, each node runs on one core only."""
 
-    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str]) -> None:
-        self.binary, self.folder, self.flags = binary, folder, flags
+    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str], pin: bool = False) -> None:
+        self.binary, self.folder, self.flags, self.pin = binary, folder, flags, pin
         self.addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in localities]
         self.nodes: list[Node] = []
         for addr, locality in zip(self.addrs, localities):
@@ -28,7 +29,12 @@ class Cluster:
         command = ["--insecure", "--join", ",".join(self.addrs), *ports, *flags, *self.flags]
         node = Node(len(self.nodes), self.folder, self.binary, None, command)
         self.nodes.append(node)
+        cores = sorted(os.sched_getaffinity(0))
+        if self.pin:
+            # The node inherits it.
+            os.sched_setaffinity(0, [cores[len(self.nodes) % len(cores)]])
         node.start()
+        os.sched_setaffinity(0, cores)
         return node
 
     def add(self) -> Node:
