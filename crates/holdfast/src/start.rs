@@ -319,6 +319,7 @@ async fn config(chosen: &Chosen, dir: &DataDir, telemetry: Telemetry) -> Result<
         // Coordinators resolve their intents within milliseconds. A transaction that meets an older one recovers it.
         recover_after: Duration::from_secs(5),
         log_bytes_max: 16 << 20,
+        hibernate_after: Duration::from_secs(5),
         drain_wait: chosen.drain_wait,
         drain_timeout: chosen.drain_timeout,
     })

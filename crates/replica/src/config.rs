@@ -15,6 +15,9 @@ pub struct Config {
     pub beat: Duration,
     /// How old a timestamp is when it is closed. A commit that takes longer must move to a later timestamp.
     pub close_behind: Duration,
+    /// A replica without Raft operations for this long hibernates, at the latest after twice this time. It is longer
+    /// than the pause between the heartbeats of a few quiescent ranges, so that small clusters do not hibernate.
+    pub hibernate_after: Duration,
     /// How many entries of a range are in flight at once. Further commands wait and share the next entry. A few
     /// entries hide the latency of a sync; many would make each entry small.
     pub entries_in_flight_max: usize,
@@ -51,6 +54,7 @@ impl Default for Config {
             heartbeat_interval: Duration::from_millis(150),
             beat: Duration::from_secs(1),
             close_behind: Duration::from_secs(2),
+            hibernate_after: Duration::from_secs(5),
             entries_in_flight_max: 4,
             entry_bytes_max: 1 << 20,
             company_wait_max: Duration::from_millis(10),

@@ -15,6 +15,7 @@ pub(crate) struct Metrics {
     pub(crate) incarnations: Counter,
     pub(crate) replicas: Gauge,
     pub(crate) leaders: Gauge,
+    pub(crate) hibernating: Gauge,
     pub(crate) truncations: Counter,
     pub(crate) forced_flushes: Counter,
     pub(crate) closed_reads: Counter,
@@ -72,6 +73,11 @@ impl Metrics {
             incarnations: counter("range_incarnation_total", "Incarnations begun by replicas of this node."),
             replicas: registry.gauge("range_replicas", &[], "Replicas on this node."),
             leaders: registry.gauge("range_leaseholders", &[], "Ranges whose leaseholder is this node."),
+            hibernating: registry.gauge(
+                "range_replicas_hibernating",
+                &[],
+                "Idle replicas on this node that have released the memory of their Raft instance.",
+            ),
             truncations: counter("raft_log_truncation_total", "Truncations of a range's log."),
             forced_flushes: counter(
                 "raft_log_forced_flush_total",

@@ -107,7 +107,7 @@ impl PendingSplits {
         let _stopping = self.queue.send(Some(range));
     }
 
-    /// The replica is open.
+    /// The replica is open, or never will be.
     pub(crate) fn opened(&self, range: RangeId) {
         self.awaited.send_modify(|awaited| {
             awaited.remove(&range);

@@ -11,6 +11,8 @@ pub enum Bug {
     ForgetLowWaterMark,
     /// Grant votes, and stand for election, right after opening (T7a).
     VoteWithinLease,
+    /// Grant votes, and stand for election, although a heartbeat was accepted during a hibernation (H2).
+    VoteAfterHibernation,
     /// Lead again after a restart in the same term (T7a).
     RestoreLeader,
     /// Purge the log beyond what is durable (T13).

@@ -178,6 +178,7 @@ impl Replica {
             snapshot_rate: shared.snapshot_rate.clone(),
             lease: lease.clone(),
             quiescent: quiescence.flag(),
+            hibernating: shared.metrics.hibernating.clone(),
             bugs,
         };
         let group = Arc::new(Group::open(config, log, machine).await.map_err(|e| error(e.to_string()))?);
@@ -485,6 +486,10 @@ impl Replica {
                 if !self.is_led() {
                     self.requested.notify_one();
                 }
+                if self.leaseholder().is_none() && self.group.is_leaving() {
+                    // It may never hear of a leader again.
+                    return Err(KvError::NotLeader { range: self.range, hint: None });
+                }
                 let _span = base::trace::span(base::trace::Kind::LeaseWait);
                 let waiting = self.wait_until_leading(is_read);
                 let found = match tokio::time::timeout(self.shared.config.leaseholder_wait_max, waiting).await
@@ -644,7 +649,9 @@ impl Replica {
         // This leader has applied the log. It can be new itself: a joint configuration may have elected it.
         let is_new = |node: NodeId| node != self.shared.node && !before.voters().any(|voter| voter == node);
         for node in voters.iter().filter(|node| is_new(**node)) {
-            self.wait_until_applied_at(*node, before.generation).await?;
+            // M2: an earlier replica on its node may continue with the log, and fail at a merge from the time when it was
+            // away. As a voter it could cost the quorum.
+            self.wait_until_applied_at(*node, before.generation, APPLIED_WITHIN).await?;
         }
         // A member is not told of its removal. It notices the silence of the leader, unless it was last told that the range
         // is quiescent.
@@ -667,11 +674,15 @@ impl Replica {
         Ok(())
     }
 
-    /// M2: waits until a learner has applied this generation of the descriptor. An earlier replica on its node may continue
-    /// with the log, and fail at a merge from the time when it was away. As a voter it could cost the quorum.
-    async fn wait_until_applied_at(&self, node: NodeId, generation: u64) -> Result<(), KvError> {
+    /// Waits until another member has applied this generation of the descriptor.
+    pub(crate) async fn wait_until_applied_at(
+        &self,
+        node: NodeId,
+        generation: u64,
+        within: Duration,
+    ) -> Result<(), KvError> {
         let Shared { transport, config, node: here, .. } = &*self.shared;
-        let deadline = tokio::time::Instant::now() + APPLIED_WITHIN;
+        let deadline = tokio::time::Instant::now() + within;
         while tokio::time::Instant::now() < deadline {
             let reply = transport.call(node, self.range, Message::which(*here), config.lease).await;
             if reply.ok().and_then(Reply::into_range).is_some_and(|there| there.generation >= generation) {

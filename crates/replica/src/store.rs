@@ -87,6 +87,11 @@ const TRUNCATE_AGAIN: Duration = Duration::from_secs(10);
 /// The pause between two checks. Under load some log always grows.
 const TRUNCATE_PAUSE: Duration = Duration::from_millis(100);
 
+/// A pass over this many replicas takes about a third of a millisecond: each one misses the CPU's cache.
+const REPLICAS_PER_PASS: usize = 1_000;
+/// See [`Store::idle_factor`]. Quiescent ranges must not wait much longer for their first heartbeat.
+const IDLE_FACTOR_MAX: u32 = 20;
+
 /// How many undecided intents of a span are considered. Beyond them a read may have to ask other nodes whether an
 /// intent is committed.
 const INTENTS_MAX: usize = 10_000;
@@ -171,6 +176,16 @@ struct Inner {
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
     incoming_snapshots: IncomingSnapshots,
+}
+
+/// What [`Inner::beat`] remembers.
+#[derive(Default)]
+struct Beating {
+    rotation: HeartbeatRotation,
+    /// The quiescent ranges that were led here at the last pass over all ranges, sorted.
+    quiescent: Vec<RangeId>,
+    /// The number of beats since then.
+    since_all: u32,
 }
 
 /// The range descriptors on an engine, sorted by range id.
@@ -347,12 +362,12 @@ impl Store {
         let inner = Arc::downgrade(&store.0);
         let beat = store.0.shared.config.beat;
         let beating = store.0.shared.env.spawn("beat", async move {
-            let mut rotation = HeartbeatRotation::default();
+            let mut beating = Beating::default();
             loop {
                 tokio::time::sleep(beat).await;
                 let Some(inner) = inner.upgrade() else { return };
                 inner.shared.check_snapshots.age();
-                inner.beat(&mut rotation).await;
+                inner.beat(&mut beating).await;
             }
         });
         let inner = Arc::downgrade(&store.0);
@@ -487,6 +502,12 @@ impl Store {
         }
         // It may have been opened meanwhile.
         self.0.get(range)
+    }
+
+    /// By how much a periodic task stretches the interval between its passes over all ranges. So their cost does not
+    /// grow with the number of idle ranges.
+    pub fn idle_factor(&self) -> u32 {
+        self.0.idle_factor()
     }
 
     /// The clock whose time bounds the timestamps that leaseholders here write at.
@@ -659,6 +680,20 @@ impl Store {
         replica.change_voters(voters).await
     }
 
+    /// Waits until the replica on another node has applied this descriptor of a range that is led here.
+    ///
+    /// # Errors
+    /// If that takes longer than `within`.
+    pub async fn wait_until_applied_at(
+        &self,
+        node: NodeId,
+        range: &RangeDescriptor,
+        within: Duration,
+    ) -> Result<(), KvError> {
+        let replica = self.0.get(range.id).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
+        replica.wait_until_applied_at(node, range.generation, within).await
+    }
+
     /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. Returns once
     /// other replicas lead, or after a timeout.
     pub async fn hand_over(&self, to: impl Fn(&RangeDescriptor) -> Option<NodeId>) {
@@ -814,16 +849,33 @@ impl Inner {
         }
     }
 
+    fn idle_factor(&self) -> u32 {
+        let passes = self.replicas.read().len().div_ceil(REPLICAS_PER_PASS);
+        u32::try_from(passes).unwrap_or(u32::MAX).clamp(1, IDLE_FACTOR_MAX)
+    }
+
     /// The work of leaders about once a second: closes timestamps and tells the followers.
-    async fn beat(&self, rotation: &mut HeartbeatRotation) {
-        let (replicas, led) = (self.replicas.read().len(), self.all_that(Replica::is_leading));
+    async fn beat(&self, beating: &mut Beating) {
+        beating.since_all += 1;
+        let among = if beating.since_all >= self.idle_factor() { Among::All } else { Among::Active };
+        let led = self.among(among, Replica::is_leading);
         self.update_active(&led);
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
-        let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());
-        let sending: BTreeSet<RangeId> =
-            rotation.next(&quiescent.collect::<Vec<_>>(), replicas).into_iter().collect();
-        // Skip the other quiescent ranges: there may be thousands.
-        due.retain(|(due, r)| *due != Beat::Quiescent || sending.contains(&r.range()));
+        if among == Among::All {
+            let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());
+            (beating.quiescent, beating.since_all) = (quiescent.collect(), 0);
+        }
+        // Only some of the quiescent ranges: there may be thousands.
+        due.retain(|(due, _)| *due != Beat::Quiescent);
+        let replicas = self.replicas.read().len();
+        let sending = beating
+            .rotation
+            .next(&beating.quiescent, replicas)
+            .into_iter()
+            .filter_map(|range| self.get(range));
+        due.extend(
+            sending.filter(|replica| replica.is_quiescent()).map(|replica| (Beat::Quiescent, replica)),
+        );
         let beats = futures::future::join_all(due.iter().map(|(due, replica)| replica.beat(*due))).await;
         let mut told: BTreeMap<NodeId, Vec<Closed>> = BTreeMap::new();
         for (closed, followers) in beats.into_iter().flatten() {

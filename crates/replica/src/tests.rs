@@ -3,6 +3,7 @@
 mod consistency;
 mod crash;
 mod expired_lease;
+mod hibernation;
 mod interrupted;
 mod life;
 mod lost_quorum;

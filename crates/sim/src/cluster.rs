@@ -47,6 +47,8 @@ pub struct Settings {
     pub dead_after: Duration,
     /// See [`Config::max_offset`].
     pub max_offset: Duration,
+    /// See [`Config::hibernate_after`].
+    pub hibernate_after: Duration,
     /// See [`Config::range_limits`].
     pub range_limits: Limits,
     /// The cluster is created at the oldest version. The first node keeps it there until it is restarted.
@@ -404,6 +406,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         recover_after: Duration::from_secs(2),
         // Enough for a few hundred commits.
         log_bytes_max: 100 << 10,
+        hibernate_after: settings.hibernate_after,
         drain_wait: Duration::ZERO,
         process_bytes: None,
         scan_helpers: 1,

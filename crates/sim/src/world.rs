@@ -42,7 +42,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     };
     let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1) };
     let upgrades = options.seed % 7 == 6;
-    let settings = Settings { dead_after, max_offset, range_limits, upgrades };
+    // In most runs, replicas hibernate between two heartbeats, or between two writes.
+    let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
+    let settings = Settings { dead_after, max_offset, hibernate_after, range_limits, upgrades };
     let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));

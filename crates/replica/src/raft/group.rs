@@ -1,4 +1,4 @@
-//! [`Group`]: the open Raft instance of a range, without openraft's types.
+//! [`Group`]: the Raft group of a range, without openraft's types.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::IntoFuture;
@@ -7,21 +7,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::env::{Env, Rng};
+use base::metrics::Gauge;
 use base::{NodeId, RangeId};
 use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::ClientWriteError;
 use openraft::impls::EmptyNode;
-use openraft::metrics::RaftServerMetrics;
 use openraft::raft::{Precondition, TransferLeaderError, VoteResponse};
-use openraft::type_config::alias::{CommittedLeaderIdOf, SnapshotOf, WatchReceiverOf};
-use openraft::{ChangeMembers, Raft, ServerState, SnapshotPolicy, StepDownPolicy};
+use openraft::type_config::alias::{CommittedLeaderIdOf, SnapshotOf};
+use openraft::{ChangeMembers, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use proto::wire::replication::{LogId, Proposal};
 
 use super::campaign::Campaign;
 use super::codec::{log_id_from, log_id_to, stored_membership_to, vote_to};
 use super::entry_trace::EntryTrace;
+use super::instance::{self, Instance, LeadershipWatch, Running};
 use super::log_retention::LogRetention;
 use super::log_store::LogStore;
 use super::network::{Head, Message, Peers, Piece, Reply, Request, Response, Transport};
@@ -63,6 +64,8 @@ pub(crate) struct GroupConfig<'a> {
     pub(crate) lease: Arc<Lease>,
     /// Sent to the followers with every message.
     pub(crate) quiescent: Arc<AtomicBool>,
+    /// Counts the replicas that hibernate.
+    pub(crate) hibernating: Gauge,
     /// Planted bugs.
     pub(crate) bugs: Bugs,
 }
@@ -71,7 +74,7 @@ pub(crate) struct GroupConfig<'a> {
 pub(crate) struct Group {
     range: RangeId,
     node: NodeId,
-    raft: Raft<Types, StateMachine>,
+    instance: Instance,
     log: LogStore,
     env: Env,
     rng: Rng,
@@ -79,14 +82,16 @@ pub(crate) struct Group {
     log_retention: LogRetention,
     /// The replica was opened with a vote and without a log.
     vote_without_log: bool,
-    /// T7a: the replica was opened less than L ago, with a vote for another node on its disk.
-    voting_suspended: AtomicBool,
+    /// T7a: the replica was opened less than L ago, with a vote for another node on its disk. It does not hibernate
+    /// meanwhile.
+    voting_suspended: Mutex<Option<Running>>,
     /// When to ask for votes, while there is no leader.
     campaign: Mutex<Campaign>,
     /// See [`Group::tick`].
     ticks: AtomicBool,
     /// See [`Group::allow_heartbeats`].
     heartbeats_allowed: AtomicBool,
+    bugs: Bugs,
 }
 
 /// The leader, as far as this replica knows.
@@ -109,14 +114,9 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-/// Waits for changes of [`Group::leadership`].
-pub(crate) struct LeadershipWatch(WatchReceiverOf<Types, RaftServerMetrics<Types>>);
-
-impl LeadershipWatch {
-    /// Waits for a change. `false`: the instance is closed.
-    pub(crate) async fn changed(&mut self) -> bool {
-        self.0.changed().await.is_ok()
-    }
+/// The replica does not hibernate while this exists.
+pub(crate) struct Awake {
+    _raft: Option<Running>,
 }
 
 /// Why an operation of a group failed.
@@ -184,22 +184,35 @@ impl Group {
             transport: with.transport,
             lease: with.lease,
             quiescent: with.quiescent,
+            hibernation: Arc::default(),
+            inherited: log.inherited(),
             env: with.env,
         };
-        let opening = Raft::build(with.node.0, Arc::new(config), peers, log.clone(), machine);
-        let raft = scope(rng.next_u64(), opening).await.map_err(|e| error(e.to_string()))?;
-        if voting_suspended {
-            raft.runtime_config().elect(false);
-        }
-        scope(rng.next_u64(), async { raft.run() }).await;
-        let voting_suspended = AtomicBool::new(voting_suspended);
+        let parts = instance::Parts {
+            node: with.node,
+            config,
+            peers,
+            log: log.clone(),
+            lease: with.config.lease,
+            hibernate_after: with.config.hibernate_after,
+            hibernating: with.hibernating,
+        };
+        let mut suspended = None;
+        let suspend = |raft: &Running| {
+            if voting_suspended {
+                raft.runtime_config().elect(false);
+                suspended = Some(raft.clone());
+            }
+        };
+        let instance = Instance::open(parts, machine, suspend).await.map_err(error)?;
+        let voting_suspended = Mutex::new(suspended);
         let campaign = Mutex::default();
         let (ticks, heartbeats_allowed) = (AtomicBool::new(false), AtomicBool::new(true));
         let staging = Arc::new(with.staging);
         Ok(Group {
             range,
             node: with.node,
-            raft,
+            instance,
             log,
             env,
             rng,
@@ -210,6 +223,7 @@ impl Group {
             campaign,
             ticks,
             heartbeats_allowed,
+            bugs: with.bugs,
         })
     }
 
@@ -221,26 +235,49 @@ impl Group {
         scope(self.rng.next_u64(), work).await
     }
 
+    /// The running instance. Ends a hibernation.
+    async fn raft(&self) -> Result<Running, GroupError> {
+        self.instance.running().await.ok_or_else(|| self.error("closed"))
+    }
+
+    /// Ends a hibernation, and prevents the next one.
+    pub(crate) async fn stay_awake(&self) -> Awake {
+        Awake { _raft: self.instance.running().await }
+    }
+
+    /// Whether the replica hibernates.
+    #[cfg(test)]
+    pub(crate) fn is_hibernating(&self) -> bool {
+        self.instance.is_hibernating()
+    }
+
+    /// H2: whether this replica has promised not to vote while it hibernated, or just before. Ask this while the
+    /// instance runs: until then a heartbeat can renew the promise.
+    fn is_bound(&self) -> bool {
+        self.instance.is_bound() && !self.bugs.has(Bug::VoteAfterHibernation)
+    }
+
     /// Gives a group without a log its first members, and stands for election. Every member may call this, with the
     /// same members. Does nothing if the group has a log.
     pub(crate) async fn initialize(
         &self,
         voters: impl IntoIterator<Item = NodeId>,
     ) -> Result<(), GroupError> {
-        let initialized = self.scoped(self.raft.is_initialized()).await.map_err(|e| self.error(e))?;
+        let raft = self.raft().await?;
+        let initialized = self.scoped(raft.is_initialized()).await.map_err(|e| self.error(e))?;
         if initialized {
             return Ok(());
         }
         let members: BTreeMap<u64, EmptyNode> = voters.into_iter().map(|n| (n.0, EmptyNode::new())).collect();
-        self.scoped(self.raft.initialize(members)).await.map_err(|e| self.error(e))
+        self.scoped(raft.initialize(members)).await.map_err(|e| self.error(e))
     }
 
     /// The current voters: one set, or two during a joint configuration.
     pub(crate) fn voters(&self) -> Vec<BTreeSet<NodeId>> {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let configs = metrics.membership_config.get_joint_config();
-        configs.iter().map(|config| config.iter().copied().map(NodeId).collect()).collect()
+        self.instance.role(|role| {
+            let configs = role.membership_config.get_joint_config();
+            configs.iter().map(|config| config.iter().copied().map(NodeId).collect()).collect()
+        })
     }
 
     /// All voters of the current configuration, sorted.
@@ -252,6 +289,11 @@ impl Group {
     /// Whether this replica is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         self.voters() == [BTreeSet::from([self.node])]
+    }
+
+    /// Whether this replica has no vote, or loses it by a change that has begun.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.voters().last().is_some_and(|newest| !newest.contains(&self.node))
     }
 
     /// A leader that was removed from the range still leads for a moment. It must not change the members any more.
@@ -272,7 +314,8 @@ impl Group {
         keeps_removed: bool,
     ) -> Result<(), GroupError> {
         let leads = Precondition::CommittedLeaderId { committed_leader_id: term.into() };
-        let changing = self.raft.change_membership_if(change, keeps_removed, [leads]);
+        let raft = self.raft().await?;
+        let changing = raft.change_membership_if(change, keeps_removed, [leads]);
         self.scoped(changing).await.map(drop).map_err(|e| self.error(e))
     }
 
@@ -303,7 +346,8 @@ impl Group {
     /// Waits until these nodes have the whole current log.
     async fn catch_up(&self, nodes: &[NodeId]) -> Result<(), GroupError> {
         let begun = tokio::time::Instant::now();
-        let mut metrics = self.raft.data_metrics();
+        let raft = self.raft().await?;
+        let mut metrics = raft.data_metrics();
         let all = metrics.borrow_watched().last_log.as_ref().map(log_id_from);
         for node in nodes {
             loop {
@@ -349,9 +393,7 @@ impl Group {
 
     /// Every member, learners included.
     pub(crate) fn members(&self) -> BTreeSet<NodeId> {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.membership_config.nodes().map(|(id, _)| NodeId(*id)).collect()
+        self.instance.role(|role| role.membership_config.nodes().map(|(id, _)| NodeId(*id)).collect())
     }
 
     /// The voters that have lost log entries which they had acknowledged to this leader.
@@ -365,13 +407,18 @@ impl Group {
     /// keep up with applying.
     pub(crate) fn behind(&self, index: u64) -> BTreeSet<NodeId> {
         let mut behind = self.lost_log();
-        let metrics = self.raft.data_metrics();
+        let stalled = self.log_retention.stalled();
+        let others = self.all_voters().into_iter().filter(|node| *node != self.node);
+        let Some(raft) = self.instance.if_running() else {
+            // H1: all followers have the whole log.
+            behind.extend(others.filter(|node| stalled.contains(node)));
+            return behind;
+        };
+        let metrics = raft.data_metrics();
         let metrics = metrics.borrow_watched();
         let Some(followers) = &metrics.replication else { return behind };
         let has =
             |node: &NodeId| followers.get(&node.0).and_then(|matched| matched.as_ref().map(|id| id.index));
-        let stalled = self.log_retention.stalled();
-        let others = self.all_voters().into_iter().filter(|node| *node != self.node);
         behind.extend(others.filter(|node| has(node).unwrap_or(0) < index || stalled.contains(node)));
         behind
     }
@@ -383,42 +430,43 @@ impl Group {
 
     /// Whether `node` has no vote, according to a membership that was committed at or before the index `applied`.
     pub(crate) fn has_no_vote(&self, node: NodeId, applied: u64) -> bool {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let members = &metrics.membership_config;
-        let is_applied = members.log_id().as_ref().is_some_and(|since| since.index <= applied);
-        is_applied && members.voter_ids().all(|voter| voter != node.0)
+        self.instance.role(|role| {
+            let members = &role.membership_config;
+            let is_applied = members.log_id().as_ref().is_some_and(|since| since.index <= applied);
+            is_applied && members.voter_ids().all(|voter| voter != node.0)
+        })
     }
 
     /// Asks a follower to stand for election now, in spite of the leases that it and the other followers have granted.
     /// The caller no longer serves in this term (T7).
     pub(crate) async fn transfer(&self, to: NodeId) -> Result<(), GroupError> {
-        self.scoped(self.raft.trigger().transfer_leader(to.0)).await.map_err(|e| self.error(e))
+        self.scoped(self.raft().await?.trigger().transfer_leader(to.0)).await.map_err(|e| self.error(e))
     }
 
     /// The leader.
     pub(crate) fn leadership(&self) -> Leadership {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let vote = &metrics.vote;
-        let here = vote.committed && vote.leader_id.voted_for == self.node.0;
-        if here && metrics.state == ServerState::Leader {
-            return Leadership::Here(vote.leader_id.term);
-        }
-        Leadership::Elsewhere(metrics.current_leader.map(NodeId).filter(|n| *n != self.node))
+        self.instance.role(|role| {
+            let vote = &role.vote;
+            let here = vote.committed && vote.leader_id.voted_for == self.node.0;
+            if here && role.state == ServerState::Leader {
+                return Leadership::Here(vote.leader_id.term);
+            }
+            Leadership::Elsewhere(role.current_leader.map(NodeId).filter(|n| *n != self.node))
+        })
     }
 
     /// Waits for changes of [`Group::leadership`].
     pub(crate) fn watch_leadership(&self) -> LeadershipWatch {
-        LeadershipWatch(self.raft.server_metrics())
+        self.instance.watch()
     }
 
     /// Stands for election now, if the replica may vote and does not wait for votes already.
     pub(crate) async fn elect(&self) -> Result<(), GroupError> {
-        if self.is_voting_suspended() || self.awaits_votes() {
+        let raft = self.raft().await?;
+        if self.is_voting_suspended() || self.is_bound() || self.awaits_votes() {
             return Ok(());
         }
-        self.scoped(self.raft.trigger().elect(true)).await.map_err(|e| self.error(e))
+        self.scoped(raft.trigger().elect(true)).await.map_err(|e| self.error(e))
     }
 
     /// Another candidate stands earlier: does not stand for election for this long.
@@ -433,20 +481,26 @@ impl Group {
 
     /// Whether the replica must not ask for votes now. See [`Campaign`].
     fn awaits_votes(&self) -> bool {
-        let metrics = self.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        let term = (metrics.state == ServerState::Candidate).then_some(metrics.vote.leader_id.term);
-        self.campaign.lock().awaits_votes(term, metrics.current_leader.is_some(), &self.rng)
+        let (term, is_led) = self.instance.role(|role| {
+            let term = (role.state == ServerState::Candidate).then_some(role.vote.leader_id.term);
+            (term, role.current_leader.is_some())
+        });
+        self.campaign.lock().awaits_votes(term, is_led, &self.rng)
     }
 
     /// Asks every follower to acknowledge this leader, which renews its lease.
     pub(crate) async fn heartbeat(&self) -> Result<(), GroupError> {
-        self.scoped(self.raft.trigger().heartbeat()).await.map_err(|e| self.error(e))
+        if self.instance.heartbeat() {
+            return Ok(());
+        }
+        self.scoped(self.raft().await?.trigger().heartbeat()).await.map_err(|e| self.error(e))
     }
 
     /// A node is reachable again: if this replica leads, it sends to it at once.
     pub(crate) async fn reset_backoff(&self, node: NodeId) {
-        if let Err(error) = self.scoped(self.raft.trigger().reset_backoff([node.0])).await {
+        // A leader that hibernates has nothing to send.
+        let Some(raft) = self.instance.if_running() else { return };
+        if let Err(error) = self.scoped(raft.trigger().reset_backoff([node.0])).await {
             tracing::debug!(range = %self.range, %error, "closed");
         }
     }
@@ -492,13 +546,13 @@ impl Group {
 
     /// T7a: whether this replica must not vote yet.
     pub(crate) fn is_voting_suspended(&self) -> bool {
-        self.voting_suspended.load(Ordering::Acquire)
+        self.voting_suspended.lock().is_some()
     }
 
     /// T7a: L has passed since the instance was opened, so the replica may vote.
     pub(crate) fn resume_voting(&self) {
-        if self.voting_suspended.swap(false, Ordering::AcqRel) {
-            self.raft.runtime_config().elect(true);
+        if let Some(raft) = self.voting_suspended.lock().take() {
+            raft.runtime_config().elect(true);
         }
     }
 
@@ -516,32 +570,38 @@ impl Group {
         trace: Option<Arc<EntryTrace>>,
         done: impl FnOnce(Outcome) + Send + 'static,
     ) {
-        self.log.announce();
-        let log = self.log.clone();
+        let (range, log) = (self.range, self.log.clone());
+        let settling = log.clone();
         let unknown = ReportOnce(Some(move |outcome| {
             if !matches!(outcome, Outcome::Judged(_)) {
                 // It may never have reached the log.
-                log.settle();
+                settling.settle();
             }
             done(outcome);
         }));
-        let completion = Completion::new(move |result: WriteResult| unknown.tell(outcome(result)));
-        let write = self
-            .raft
-            .write(SharedProposal(Arc::new(proposal), trace))
-            .with_leader(CommittedLeaderIdOf::<Types>::from(term))
-            .responder(completion);
-        // The channel holds far more entries than are ever in flight. If it were full or the core had ended, the
-        // completion would be dropped, which reports "unknown".
-        let sent = tokio::task::unconstrained(write.into_future()).now_or_never();
-        if !matches!(sent, Some(Ok(()))) {
-            tracing::debug!(range = %self.range, "openraft did not accept a proposal");
-        }
+        self.instance.with(move |raft| {
+            log.announce();
+            let awake = raft.clone();
+            let completion = Completion::new(move |result: WriteResult| {
+                unknown.tell(outcome(result));
+                drop(awake);
+            });
+            let write = raft
+                .write(SharedProposal(Arc::new(proposal), trace))
+                .with_leader(CommittedLeaderIdOf::<Types>::from(term))
+                .responder(completion);
+            // The channel holds far more entries than are ever in flight. If it were full or the core had ended, the
+            // completion would be dropped, which reports "unknown".
+            let sent = tokio::task::unconstrained(write.into_future()).now_or_never();
+            if !matches!(sent, Some(Ok(()))) {
+                tracing::debug!(%range, "openraft did not accept a proposal");
+            }
+        });
     }
 
     /// Handles a message of another replica. `None` if the instance is closed.
     pub(crate) async fn receive(&self, message: Message) -> Option<Reply> {
-        let raft = &self.raft;
+        let raft = || self.instance.running();
         let response = match message.0 {
             Request::Vote(_) | Request::PreVote(_) if self.is_voting_suspended() => {
                 Response::Vote(self.no_vote())
@@ -551,11 +611,26 @@ impl Group {
                 let actual = self.no_vote().vote;
                 Response::Transfer(Err(TransferLeaderError::VoteChanged { expected, actual }))
             }
-            Request::Append(r, _) => Response::Append(self.scoped(raft.append_entries(r)).await.ok()?),
-            Request::Vote(r) => Response::Vote(self.scoped(raft.vote(r)).await.ok()?),
-            Request::PreVote(r) => Response::Vote(self.scoped(raft.pre_vote(r)).await.ok()?),
+            Request::Append(r, _) => Response::Append(self.instance.append(r).await?),
+            Request::Vote(r) => {
+                let raft = raft().await?;
+                let declines = self.is_bound() && !r.leadership_transfer;
+                Response::Vote(if declines {
+                    self.no_vote()
+                } else {
+                    self.scoped(raft.vote(r)).await.ok()?
+                })
+            }
+            Request::PreVote(r) => {
+                let raft = raft().await?;
+                Response::Vote(if self.is_bound() {
+                    self.no_vote()
+                } else {
+                    self.scoped(raft.pre_vote(r)).await.ok()?
+                })
+            }
             Request::Transfer(r) => {
-                Response::Transfer(self.scoped(raft.handle_transfer_leader(r)).await.ok()?)
+                Response::Transfer(self.scoped(raft().await?.handle_transfer_leader(r)).await.ok()?)
             }
             Request::Piece(Piece { id, number, writes }) => {
                 let staging = self.staging.clone();
@@ -583,13 +658,16 @@ impl Group {
             last_log_id: applied.last.map(log_id_to),
             last_membership: stored_membership_to(&applied).ok()?,
         };
-        let Some(staged) = self.staging.finish(id, pieces, applied, descriptor) else {
-            return Some(Response::Piece(false));
-        };
+        let staging = self.staging.clone();
+        let staged = self.env.run_blocking(move || staging.finish(id, pieces, applied, descriptor)).await;
+        let staged = staged
+            .inspect_err(|error| tracing::warn!(range = %self.range, %error, "cannot stage a snapshot"));
+        let Ok(Some(staged)) = staged else { return Some(Response::Piece(false)) };
         let staged = staged.claiming(claim);
         let snapshot: SnapshotOf<Types, RangeSnapshot> =
             openraft::storage::Snapshot { meta, snapshot: RangeSnapshot::Staged(staged) };
-        let installing = self.raft.install_full_snapshot(vote, snapshot);
+        let raft = self.instance.running().await?;
+        let installing = raft.install_full_snapshot(vote, snapshot);
         Some(Response::Snapshot(self.scoped(installing).await.ok()?))
     }
 
@@ -628,6 +706,9 @@ impl Group {
         let Some(durable) = durable else { return Ok(self.log.purged()) };
         let upto =
             if ignore_followers { durable.index } else { durable.index.min(self.log_retention.purgeable()) };
+        // H1: a leader keeps its last entry, so that it can hibernate.
+        let kept = self.log.last().filter(|_| matches!(self.leadership(), Leadership::Here(_)));
+        let upto = kept.map_or(upto, |last| upto.min(last.index.saturating_sub(1)));
         if self.log.purged().is_some_and(|purged| purged.index >= upto) {
             return Ok(self.log.purged());
         }
@@ -637,14 +718,15 @@ impl Group {
     /// Purges the log up to this index, with a virtual snapshot that covers it.
     pub(crate) async fn purge(&self, upto: u64) -> Result<Option<LogId>, GroupError> {
         let covers = |id: Option<LogId>| id.is_some_and(|id| id.index >= upto);
-        self.scoped(self.raft.trigger().snapshot()).await.map_err(|e| self.error(e))?;
-        let mut metrics = self.raft.data_metrics();
+        let raft = self.raft().await?;
+        self.scoped(raft.trigger().snapshot()).await.map_err(|e| self.error(e))?;
+        let mut metrics = raft.data_metrics();
         // openraft keeps entries that it is sending to a follower, so this may have no effect now.
         let purging = async {
             while !covers(metrics.borrow_watched().snapshot.as_ref().map(log_id_from)) {
                 metrics.changed().await.map_err(|_| self.error("closed"))?;
             }
-            self.scoped(self.raft.trigger().purge_log(upto)).await.map_err(|e| self.error(e))?;
+            self.scoped(raft.trigger().purge_log(upto)).await.map_err(|e| self.error(e))?;
             while !covers(metrics.borrow_watched().purged.as_ref().map(log_id_from)) {
                 metrics.changed().await.map_err(|_| self.error("closed"))?;
             }
@@ -659,19 +741,22 @@ impl Group {
     /// The last applied entry.
     #[cfg(test)]
     pub(crate) fn last_applied(&self) -> Option<LogId> {
-        self.raft.data_metrics().borrow_watched().last_applied.as_ref().map(log_id_from)
+        match self.instance.if_running() {
+            Some(raft) => raft.data_metrics().borrow_watched().last_applied.as_ref().map(log_id_from),
+            None => self.log.last(),
+        }
     }
 
     /// openraft's metrics, for the message of a failing test.
     #[cfg(test)]
     pub(crate) fn describe(&self) -> String {
-        self.raft.metrics().borrow_watched().to_string()
+        let metrics = self.instance.if_running().map(|raft| raft.metrics().borrow_watched().to_string());
+        metrics.unwrap_or_else(|| "no instance runs".to_owned())
     }
 
     /// Closes the instance. The outcome of entries in flight is unknown.
     pub(crate) async fn shutdown(&self) {
-        // An error means that the core had ended by itself, which its watchers know.
-        drop(self.scoped(self.raft.shutdown()).await);
+        self.instance.shutdown().await;
     }
 }
 

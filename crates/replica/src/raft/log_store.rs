@@ -43,9 +43,22 @@ use crate::planted::{Bug, Bugs};
 const MARK_BYTES: u64 = 64 << 10;
 /// At most this many entries are read from the engine at once.
 const READ_ENTRIES_MAX: u64 = 4096;
+/// A message to a follower takes more entries from the engine until it has this many bytes.
+const MESSAGE_BYTES: usize = 2 << 20;
 
 /// The engine whose durable applied index a purge must respect (T13). Only a log without a state machine has none.
 pub(crate) type PurgeGuard = Option<Arc<dyn Engine>>;
+
+/// The last entry before the newest term of a log, and that term. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct Inherited(Arc<Mutex<Option<(u64, LogId)>>>);
+
+impl Inherited {
+    /// The last entry that the leader of this term has from earlier leaders, if that is known.
+    pub(super) fn by(&self, term: u64) -> Option<LogId> {
+        self.0.lock().filter(|(newest, _)| *newest == term).map(|(_, last)| last)
+    }
+}
 
 /// See the module. Clones are the same log.
 #[derive(Clone)]
@@ -60,6 +73,7 @@ struct Shared {
     bugs: Bugs,
     /// Proposals whose entries the writer waits for.
     announced: AtomicU64,
+    inherited: Inherited,
     state: Mutex<State>,
 }
 
@@ -253,7 +267,18 @@ impl LogStore {
         let tail = Tail { first: next, written: next, ..Tail::default() };
         let state = State { vote, purged, first, last, committed, committed_dirty: false, tail, size };
         let (announced, state) = (AtomicU64::new(0), Mutex::new(state));
-        Ok(LogStore(Arc::new(Shared { range, env, engine, writer, guard, bugs, announced, state })))
+        let inherited = Inherited::default();
+        Ok(LogStore(Arc::new(Shared {
+            range,
+            env,
+            engine,
+            writer,
+            guard,
+            bugs,
+            announced,
+            inherited,
+            state,
+        })))
     }
 
     /// A proposal was handed to Raft: its entry will be appended in a moment, or [`LogStore::settle`] called.
@@ -297,6 +322,32 @@ impl LogStore {
         self.0.state.lock().last.is_none()
     }
 
+    /// Tells where the newest term begins.
+    pub(super) fn inherited(&self) -> Inherited {
+        self.0.inherited.clone()
+    }
+
+    /// The last entry.
+    pub(crate) fn last(&self) -> Option<LogId> {
+        self.0.state.lock().last
+    }
+
+    /// The vote and the last entry, if all entries are durable and applied.
+    pub(super) fn settled(&self) -> Option<(Vote, LogId)> {
+        let state = self.0.state.lock();
+        let last =
+            state.last.filter(|last| state.tail.written > last.index && state.tail.applied == last.index + 1);
+        state.vote.zip(last)
+    }
+
+    /// Waits until all earlier writes are durable, or the log has failed.
+    pub(super) async fn flush(&self) {
+        let (tx, rx) = oneshot::channel();
+        self.0.writer.enqueue(true, |_| {}, Some(Box::new(move |result| drop(tx.send(result.clone())))));
+        // The writer reports its failure itself.
+        drop(rx.await);
+    }
+
     /// The last entry that is purged.
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.0.state.lock().purged
@@ -337,14 +388,50 @@ impl LogStore {
         }
     }
 
-    /// Reads entries `[from, to)`, which have left the tail.
-    async fn read_written(&self, from: u64, to: u64) -> io::Result<Vec<RaftEntry>> {
+    /// Reads the entries that the log has of `range`. Ends earlier once `bytes` bytes have come from the engine.
+    async fn read(&self, range: impl RangeBounds<u64>, bytes: usize) -> io::Result<Vec<RaftEntry>> {
+        loop {
+            let (from, split, epoch, newer) = {
+                let state = self.0.state.lock();
+                let (from, to) = clip(&range, &state);
+                if from >= to {
+                    return Ok(Vec::new());
+                }
+                let split = state.tail.first.clamp(from, to);
+                let skip = (split - state.tail.first.min(split)) as usize;
+                let newer: Vec<_> =
+                    state.tail.entries.iter().skip(skip).take((to - split) as usize).cloned().collect();
+                (from, split, state.tail.epoch, newer)
+            };
+            if from == split {
+                return Ok(newer);
+            }
+            let read = self.read_written(from, split, bytes).await;
+            {
+                let state = self.0.state.lock();
+                if state.first > from || state.tail.epoch != epoch {
+                    // Some of these entries were purged or truncated meanwhile, so that they may not have been found. This
+                    // happens to a replication task of openraft that outlives the leadership of this node.
+                    continue;
+                }
+            }
+            let mut out = read?;
+            if out.len() as u64 == split - from {
+                out.extend(newer);
+            }
+            return Ok(out);
+        }
+    }
+
+    /// Reads entries `[from, to)`, which have left the tail. Ends earlier once it has read `bytes` bytes.
+    async fn read_written(&self, from: u64, to: u64, mut bytes: usize) -> io::Result<Vec<RaftEntry>> {
         let mut out = Vec::new();
         let mut at = from;
-        while at < to {
+        while at < to && bytes > 0 {
             let end = to.min(at + READ_ENTRIES_MAX);
-            let mut chunk = self.read_engine(at, end).await?;
-            if chunk.len() as u64 != end - at {
+            let mut chunk;
+            (chunk, bytes) = self.read_engine(at, end, bytes).await?;
+            if chunk.len() as u64 != end - at && bytes > 0 {
                 return Err(corrupt(self.0.range, format!("entries [{at}, {end}) are not all there")));
             }
             out.append(&mut chunk);
@@ -353,10 +440,11 @@ impl LogStore {
         Ok(out)
     }
 
-    /// Reads what the engine has of the entries `[from, to)`, in one call.
-    async fn read_engine(&self, from: u64, to: u64) -> io::Result<Vec<RaftEntry>> {
+    /// Reads what the engine has of the entries `[from, to)`, in one call, until `left` bytes are used up. Also returns
+    /// how many are not.
+    async fn read_engine(&self, from: u64, to: u64, mut left: usize) -> io::Result<(Vec<RaftEntry>, usize)> {
         let (range, engine) = (self.0.range, self.0.engine.clone());
-        let read = move || -> io::Result<Vec<RaftEntry>> {
+        let mut read = move || -> io::Result<(Vec<RaftEntry>, usize)> {
             let (lower, upper) = keys::entry_span(range, from, to);
             let snapshot = engine.snapshot().map_err(failed)?;
             let mut cursor =
@@ -365,15 +453,16 @@ impl LogStore {
             let mut more = cursor.seek_to_first().map_err(failed)?;
             while more {
                 let bytes = bytes::Bytes::copy_from_slice(cursor.value());
+                left = left.saturating_sub(bytes.len());
                 let entry = Entry::decode_shared(bytes).map_err(|e| corrupt(range, e))?;
                 let expected = from + out.len() as u64;
                 if entry.id.index != expected {
                     return Err(corrupt(range, format!("entry {} where {expected} should be", entry.id)));
                 }
                 out.push(entry_to(entry).map_err(|e| corrupt(range, e))?);
-                more = cursor.next().map_err(failed)?;
+                more = left > 0 && cursor.next().map_err(failed)?;
             }
-            Ok(out)
+            Ok((out, left))
         };
         if to - from <= 1 { read() } else { self.0.env.run_blocking(read).await }
     }
@@ -399,42 +488,13 @@ impl RaftLogReader<Types> for LogStore {
         &mut self,
         range: RB,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        loop {
-            let (from, split, to, epoch, newer) = {
-                let state = self.0.state.lock();
-                let (from, to) = clip(&range, &state);
-                if from >= to {
-                    return Ok(Vec::new());
-                }
-                let split = state.tail.first.clamp(from, to);
-                let skip = (split - state.tail.first.min(split)) as usize;
-                let newer: Vec<_> =
-                    state.tail.entries.iter().skip(skip).take((to - split) as usize).cloned().collect();
-                (from, split, to, state.tail.epoch, newer)
-            };
-            if from == split {
-                return Ok(newer);
-            }
-            let read = self.read_written(from, split).await;
-            {
-                let state = self.0.state.lock();
-                if state.first > from || state.tail.epoch != epoch {
-                    // Some of these entries were purged or truncated meanwhile, so that they may not have been found. This
-                    // happens to a replication task of openraft that outlives the leadership of this node.
-                    continue;
-                }
-            }
-            let mut out = read?;
-            out.extend(newer);
-            debug_assert_eq!(out.len() as u64, to - from);
-            return Ok(out);
-        }
+        self.read(range, usize::MAX).await
     }
 
     /// openraft's replication reads with this. It takes nothing for "no entries to send", and must not be given entries that
     /// begin after a gap.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<RaftEntry>, io::Error> {
-        let entries = self.try_get_log_entries(start..end).await?;
+        let entries = self.read(start..end, MESSAGE_BYTES).await?;
         let is_purged = entries.first().is_some_and(|entry| entry.log_id.index > start);
         Ok(if is_purged { Vec::new() } else { entries })
     }
@@ -523,7 +583,9 @@ impl RaftLogStorage<Types> for LogStore {
             }
             let bytes = entry_from(&entry).encode();
             state.size.append(id.index, bytes.len() as u64);
-            state.last = Some(id);
+            if let Some(before) = state.last.replace(id).filter(|before| before.term < id.term) {
+                *self.0.inherited.0.lock() = Some((id.term, before));
+            }
             state.tail.entries.push_back(entry);
             encoded.push((id.index, bytes));
         }

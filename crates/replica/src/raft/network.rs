@@ -7,7 +7,7 @@
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::env::{Env, Rng};
@@ -25,8 +25,11 @@ use openraft::type_config::alias::SnapshotOf;
 use proto::wire::replication::Applied;
 use proto::{BoxFuture, RangeDescriptor};
 
+use super::codec::log_id_to;
 use super::commit_notifier::{CommitNotifier, Then};
+use super::first_probe::FirstProbe;
 use super::log_retention::LogRetention;
+use super::log_store::Inherited;
 use super::snapshot::{Pieces, RangeSnapshot};
 use super::snapshot_progress::SnapshotProgress;
 use super::snapshot_rate::SnapshotRate;
@@ -272,12 +275,54 @@ impl Transport for NoTransport {
     fn tell_closed(&self, _: NodeId, _: Vec<Closed>) {}
 }
 
+/// What the [`Peer`]s of an instance and its hibernation know of each other.
+#[derive(Default)]
+pub(super) struct Hibernation {
+    /// Requests that wait for an answer.
+    waiting: AtomicUsize,
+    /// A request has ended since the last look.
+    has_ended: AtomicBool,
+    /// The instance stops. openraft may then repeat its last heartbeat, and would log the answer as an error.
+    pub(super) begins: AtomicBool,
+    /// A leader starts its next instance, which searches for the end of each follower's log. All followers have
+    /// acknowledged the whole log, so its requests succeed without a message, and renew no lease.
+    pub(super) ends: AtomicBool,
+}
+
+impl Hibernation {
+    /// Whether the instance waits for an answer, or has got one since the last call. The next one would not act on it.
+    pub(super) fn has_requests(&self) -> bool {
+        let waits = self.waiting.load(Ordering::SeqCst) > 0;
+        self.has_ended.swap(false, Ordering::SeqCst) || waits
+    }
+}
+
+/// A request of an instance, until this is dropped.
+struct Waiting(Arc<Hibernation>);
+
+impl Waiting {
+    fn begin(hibernation: &Arc<Hibernation>) -> Waiting {
+        hibernation.waiting.fetch_add(1, Ordering::SeqCst);
+        Waiting(hibernation.clone())
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.has_ended.store(true, Ordering::SeqCst);
+        self.0.waiting.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
 /// Creates a [`Peer`] for each other replica of the range.
+#[derive(Clone)]
 pub(super) struct Peers {
     pub(super) range: RangeId,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) lease: Arc<Lease>,
     pub(super) quiescent: Arc<AtomicBool>,
+    pub(super) hibernation: Arc<Hibernation>,
+    pub(super) inherited: Inherited,
     pub(super) log_retention: LogRetention,
     pub(super) snapshot_rate: Arc<SnapshotRate>,
     pub(super) env: Env,
@@ -290,6 +335,9 @@ pub(super) struct Peer {
     transport: Arc<dyn Transport>,
     lease: Arc<Lease>,
     quiescent: Arc<AtomicBool>,
+    hibernation: Arc<Hibernation>,
+    inherited: Inherited,
+    first_probe: FirstProbe,
     log_retention: LogRetention,
     snapshot_rate: Arc<SnapshotRate>,
     env: Env,
@@ -302,15 +350,24 @@ impl RaftNetworkFactory<Types> for Peers {
     type Network = Peer;
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> Peer {
+        self.peer(NodeId(target))
+    }
+}
+
+impl Peers {
+    pub(super) fn peer(&self, node: NodeId) -> Peer {
         let (transport, lease) = (self.transport.clone(), self.lease.clone());
         let (env, rng) = (self.env.clone(), self.env.rng().child());
         let quiescent = self.quiescent.clone();
         Peer {
-            node: NodeId(target),
+            node,
             range: self.range,
             transport,
             lease,
             quiescent,
+            hibernation: self.hibernation.clone(),
+            inherited: self.inherited.clone(),
+            first_probe: FirstProbe::default(),
             log_retention: self.log_retention.clone(),
             snapshot_rate: self.snapshot_rate.clone(),
             env,
@@ -322,6 +379,7 @@ impl RaftNetworkFactory<Types> for Peers {
 
 impl Peer {
     async fn call(&self, request: Request, within: Duration) -> Result<Response, Unreachable<Types>> {
+        let _waiting = Waiting::begin(&self.hibernation);
         match self.transport.call(self.node, self.range, Message(request), within).await {
             Ok(Reply(response)) => Ok(response),
             Err(e) => Err(Unreachable::new(&e)),
@@ -333,7 +391,7 @@ impl Peer {
         &self,
         rpc: AppendEntriesRequest<Types>,
         within: Duration,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, Unreachable<Types>>> + Send + 'static {
+    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, Unreachable<Types>>> + Send + use<> {
         use AppendEntriesResponse::{Conflict, PartialSuccess, Success};
         let (node, range, term, lease) = (self.node, self.range, rpc.vote.leader_id.term, self.lease.clone());
         let (transport, log_retention) = (self.transport.clone(), self.log_retention.clone());
@@ -375,6 +433,23 @@ impl Peer {
                 }
                 _ => Err(mismatch(node)),
             }
+        }
+    }
+
+    /// Sends a heartbeat of a leader that hibernates.
+    pub(super) fn heartbeat(
+        self,
+        rpc: AppendEntriesRequest<Types>,
+    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, Unreachable<Types>>> + Send + 'static {
+        let (term, last) = (rpc.vote.leader_id.term, rpc.prev_log_id);
+        // H2: the lease runs from now, not from when the caller polls.
+        let sent = self.append(rpc, self.lease.length());
+        async move {
+            let answer = sent.await?;
+            if let (AppendEntriesResponse::Success, Some(last)) = (&answer, last) {
+                self.log_retention.has(self.node, term, last.index);
+            }
+            Ok(answer)
         }
     }
 
@@ -459,6 +534,25 @@ impl RaftNetworkV2<Types> for Peer {
         mut rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        if self.hibernation.begins.load(Ordering::Acquire) {
+            return Err(Unreachable::from_string("this replica hibernates").into());
+        }
+        if self.hibernation.ends.load(Ordering::Acquire) {
+            return Ok(AppendEntriesResponse::Success);
+        }
+        let _waiting = Waiting::begin(&self.hibernation);
+        let term = rpc.vote.leader_id.term;
+        let inherited = || self.inherited.by(term).map(log_id_to);
+        if let Some(question) = self.first_probe.question(&rpc, inherited)
+            && let Some(last) = question.prev_log_id
+            && self.append(question, REPLY_WAIT_MAX).await? == AppendEntriesResponse::Success
+        {
+            self.first_probe = FirstProbe::Has(last);
+            self.log_retention.has(self.node, term, last.index);
+        }
+        if !self.first_probe.trim(&mut rpc) {
+            return Ok(AppendEntriesResponse::Success);
+        }
         match self.commit_notifier.judge(&mut rpc) {
             Then::Send => {}
             Then::Nothing => return Ok(AppendEntriesResponse::Success),
@@ -467,7 +561,6 @@ impl RaftNetworkV2<Types> for Peer {
                 return Ok(AppendEntriesResponse::Success);
             }
         }
-        let term = rpc.vote.leader_id.term;
         let last = CommitNotifier::last_of(&rpc);
         let all = last.as_ref().map(|(_, last)| *last).or(rpc.prev_log_id);
         // Until the follower has answered, its log is not known.
@@ -577,6 +670,8 @@ mod tests {
         let hybrid = Clock::in_memory(Arc::new(move || physical.wall()), Duration::ZERO);
         let within = Duration::from_secs(1);
         let mut peers = Peers {
+            hibernation: Arc::default(),
+            inherited: Inherited::default(),
             range: R1,
             transport: Arc::new(Empty),
             lease: Arc::new(Lease::new(clock.clone(), hybrid, NodeId(1), within)),

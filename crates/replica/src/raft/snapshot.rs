@@ -7,7 +7,11 @@
 //!                                                  └── after a crash in between, the next start finishes this
 //! ```
 //!
-//! Neither side has more than a piece in memory. Staged pieces that were never installed are deleted with the next
+//! An empty replica, which is the usual receiver, stages the versions and intents apart, as [`Sorted`] entries. It has no
+//! old data to keep, so the engine ingests them before the mark, and they are written only once. After a crash in
+//! between they belong to no replica, and the next start deletes them.
+//!
+//! Neither side has more than a few pieces in memory. Staged pieces that were never installed are deleted with the next
 //! snapshot of the range, or at the next start.
 
 use std::sync::{Arc, Weak};
@@ -18,7 +22,8 @@ use proto::RangeDescriptor;
 use proto::wire::Durable;
 use proto::wire::replication::Applied;
 use storage::keys::{self, RangeState};
-use storage::{Cursor, CursorOptions, Engine, Error, Result, Snapshot, Space, WriteBatch};
+use storage::sorted::{Sorted, SortedWriter};
+use storage::{Cursor, CursorOptions, Engine, Error, Op, Result, Snapshot, Space, WriteBatch};
 
 use crate::incoming_snapshots::Claim;
 use crate::missing_spans;
@@ -28,6 +33,10 @@ use crate::planted::{Bug, Bugs};
 const PIECE_BYTES: usize = 512 << 10;
 /// The format of the mark that exists during an installation.
 const MARK_FORMAT: u8 = 2;
+/// The number of the next piece when no further one is accepted.
+const CLOSED: u64 = u64::MAX;
+/// In place of the staged piece with this number is the range's descriptor, from an ingestion to the mark.
+const INGESTING: u64 = u64::MAX;
 
 /// The contents of a snapshot.
 #[derive(Clone, Default)]
@@ -49,6 +58,8 @@ pub(crate) struct Staged {
     pub applied: Applied,
     /// The range's descriptor at the sender.
     pub descriptor: RangeDescriptor,
+    /// The versions and intents, if they are not in the pieces. Taken when they are ingested.
+    sorted: Option<Arc<Mutex<Option<Sorted>>>>,
     /// While this exists, no other snapshot replaces these pieces.
     _in_use: Arc<()>,
     _claim: Option<Arc<Claim>>,
@@ -99,12 +110,6 @@ impl Pieces {
         Ok(Pieces { range, left, at: None, applied, descriptor, contents })
     }
 
-    /// State of the sender's replica that is not part of a snapshot.
-    fn is_private(&self, space: Space, key: &[u8]) -> bool {
-        let private = [RangeState::Replication, RangeState::Overtaken, RangeState::Quarantined];
-        space == Space::Local && private.iter().any(|state| key == keys::range_state_key(self.range, *state))
-    }
-
     /// The next piece, as a write batch; `None` after the last.
     pub fn next(&mut self) -> Result<Option<WriteBatch>> {
         let mut piece = WriteBatch::with_capacity(PIECE_BYTES + (64 << 10));
@@ -119,13 +124,11 @@ impl Pieces {
                 continue;
             };
             let space = *space;
-            let (key, value) = (cursor.key().to_vec(), cursor.value().to_vec());
-            let more = cursor.next()?;
-            if !more {
-                self.at = None;
+            if !is_private(self.range, space, cursor.key()) {
+                piece.put(space, cursor.key(), cursor.value());
             }
-            if !self.is_private(space, &key) {
-                piece.put(space, &key, &value);
+            if !cursor.next()? {
+                self.at = None;
             }
             if piece.byte_len() >= PIECE_BYTES {
                 break;
@@ -133,6 +136,12 @@ impl Pieces {
         }
         Ok((!piece.is_empty()).then_some(piece))
     }
+}
+
+/// State of the sender's replica that is not part of a snapshot.
+fn is_private(range: RangeId, space: Space, key: &[u8]) -> bool {
+    let private = [RangeState::Replication, RangeState::Overtaken, RangeState::Quarantined];
+    space == Space::Local && private.iter().any(|state| key == keys::range_state_key(range, *state))
 }
 
 // -- the receiver -------------------------------------------------------------------------------------------
@@ -149,6 +158,8 @@ struct Progress {
     id: u64,
     /// The number of the next piece.
     next: u64,
+    /// Takes the versions and intents, if the replica is empty.
+    writer: Option<Box<dyn SortedWriter>>,
     in_use: Weak<()>,
 }
 
@@ -160,20 +171,28 @@ impl Staging {
     /// Stages a piece. `false` if it does not follow the last one: the sender has to start again.
     pub fn take(&self, id: u64, number: u64, writes: &[u8]) -> Result<bool> {
         let mut progress = self.progress.lock();
-        let mut batch = WriteBatch::with_capacity(writes.len() + 64);
+        let mut batch = WriteBatch::new();
         if number == 0 {
             if progress.in_use.strong_count() > 0 {
                 return Ok(false);
             }
             let (start, end) = keys::staged_span(self.range);
             batch.delete_range(Space::Local, &start, &end);
-        } else if (progress.id, progress.next) != (id, number) {
+            let descriptor =
+                self.data.get(Space::Local, &keys::range_state_key(self.range, RangeState::Descriptor))?;
+            progress.writer = descriptor.is_none().then(|| self.data.sorted_writer());
+        } else if (progress.id, progress.next) != (id, number) || number == CLOSED {
             // `true` if this is the last piece again, because the answer was lost.
-            return Ok(progress.id == id && progress.next == number + 1);
+            return Ok(progress.id == id && progress.next.checked_sub(1) == Some(number));
         }
-        batch.put(Space::Local, &keys::staged_key(self.range, number), writes);
+        // After an error the snapshot has to start again: the writer may have a part of the piece.
+        let mut writer = progress.writer.take();
+        progress.next = CLOSED;
+        let rest = writer.as_mut().map(|writer| divert(writes, &mut **writer)).transpose()?;
+        let staged = rest.as_ref().map_or(writes, WriteBatch::as_bytes);
+        batch.put(Space::Local, &keys::staged_key(self.range, number), staged);
         self.data.write(&batch)?;
-        (progress.id, progress.next) = (id, number + 1);
+        (progress.id, progress.next, progress.writer) = (id, number + 1, writer);
         Ok(true)
     }
 
@@ -184,17 +203,51 @@ impl Staging {
         pieces: u64,
         applied: Applied,
         descriptor: RangeDescriptor,
-    ) -> Option<Staged> {
+    ) -> Result<Option<Staged>> {
         let mut progress = self.progress.lock();
-        if (progress.id, progress.next) != (id, pieces) || progress.in_use.strong_count() > 0 {
-            return None;
+        if (progress.id, progress.next) != (id, pieces)
+            || pieces == CLOSED
+            || progress.in_use.strong_count() > 0
+        {
+            return Ok(None);
         }
+        progress.next = CLOSED;
+        let sorted = progress.writer.take().map(SortedWriter::finish).transpose()?;
+        let sorted = sorted.map(|sorted| Arc::new(Mutex::new(Some(sorted))));
         let in_use = Arc::new(());
         progress.in_use = Arc::downgrade(&in_use);
-        // Accept no further piece.
-        progress.next = u64::MAX;
-        Some(Staged { pieces, applied, descriptor, _in_use: in_use, _claim: None })
+        Ok(Some(Staged { pieces, applied, descriptor, sorted, _in_use: in_use, _claim: None }))
     }
+}
+
+/// Gives the versions and intents of a piece to `writer`. Returns the rest.
+fn divert(piece: &[u8], writer: &mut dyn SortedWriter) -> Result<WriteBatch> {
+    let mut rest = WriteBatch::new();
+    for op in WriteBatch::from_bytes(piece)?.iter() {
+        match op {
+            Op::Put { space: Space::Mvcc, key, value } => writer.put(key, value)?,
+            Op::Put { space, key, value } => rest.put(space, key, value),
+            _ => return Err(Error::Corrupt("a piece of a snapshot deletes keys".into())),
+        }
+    }
+    Ok(rest)
+}
+
+/// Ingests the versions and intents of a range that has no data here, unless that is done.
+fn ingest(data: &dyn Engine, range: &RangeDescriptor, sorted: &mut Option<Sorted>) -> Result<()> {
+    let Some(entries) = sorted else { return Ok(()) };
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Local, &keys::staged_key(range.id, INGESTING), &range.encode());
+    let (start, end) = keys::mvcc_span(&range.span);
+    // Only if it is needed: the engine would compact all new files with a range deletion.
+    let within = CursorOptions::within(start.clone(), end.clone());
+    if data.snapshot()?.cursor(Space::Mvcc, within)?.seek_to_first()? {
+        batch.delete_range(Space::Mvcc, &start, &end);
+    }
+    data.write_reserved(&batch, false)?;
+    data.ingest(entries)?;
+    *sorted = None;
+    Ok(())
 }
 
 /// Replaces all data of the range by the staged pieces. Durable when it returns, before the log is reset (T13). `old`
@@ -208,9 +261,18 @@ pub(crate) fn install(
 ) -> Result<bool> {
     let new = &staged.descriptor;
     let mut batch = WriteBatch::new();
+    if let Some(sorted) = &staged.sorted {
+        if old.is_some() {
+            return Err(Error::Corrupt(format!("the snapshot of {range} was staged for an empty replica")));
+        }
+        ingest(data, new, &mut sorted.lock())?;
+        batch.delete(Space::Local, &keys::staged_key(range, INGESTING));
+    }
     for span in old.map(|old| &old.span).into_iter().chain([&new.span]) {
         for (space, start, end) in range_spans(range, span) {
-            batch.delete_range(space, &start, &end);
+            if space != Space::Mvcc || staged.sorted.is_none() {
+                batch.delete_range(space, &start, &end);
+            }
         }
     }
     let overtaken = missing_spans::note(data, old, Some(new), &mut batch)?;
@@ -269,7 +331,19 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
     }
     let mut batch = WriteBatch::new();
     batch.delete_range(Space::Local, &start, &end);
-    data.write(&batch)
+    loop {
+        if cursor.key().ends_with(&INGESTING.to_be_bytes()) {
+            let ingested = RangeDescriptor::decode(cursor.value())?.span;
+            let here = crate::descriptors(data).map_err(|e| Error::Corrupt(e.to_string()))?;
+            if !here.iter().any(|range| range.span.overlaps(&ingested)) {
+                let (start, end) = keys::mvcc_span(&ingested);
+                batch.delete_range(Space::Mvcc, &start, &end);
+            }
+        }
+        if !cursor.next()? {
+            return data.write(&batch);
+        }
+    }
 }
 
 /// Transfers a snapshot without a network.
@@ -281,7 +355,7 @@ pub(crate) fn transfer(range: RangeId, from: Arc<dyn Snapshot>, to: Arc<dyn Engi
         assert!(staging.take(1, number, piece.as_bytes()).unwrap());
         number += 1;
     }
-    staging.finish(1, number, pieces.applied, pieces.descriptor).expect("all pieces have arrived")
+    staging.finish(1, number, pieces.applied, pieces.descriptor).unwrap().expect("all pieces have arrived")
 }
 
 #[cfg(test)]
@@ -331,7 +405,42 @@ mod tests {
             number += 1;
         }
         assert!(number > 1);
-        to.finish(id, number, pieces.applied, pieces.descriptor).expect("all pieces have arrived")
+        to.finish(id, number, pieces.applied, pieces.descriptor).unwrap().expect("all pieces have arrived")
+    }
+
+    /// Whichever write fails, an empty receiver has all of the sender's data after a start, or none. If only the disk
+    /// was full, the next attempt succeeds.
+    #[test]
+    fn an_empty_replica_keeps_no_part_of_a_snapshot() {
+        let from = engine("m", (0..2000).map(|i| format!("b{i}")));
+        let data = |engine: &MemEngine| {
+            let mut there = contents(engine);
+            there.retain(|(key, _)| *key != keys::range_state_key(RANGE, RangeState::Overtaken));
+            there
+        };
+        for (failing, repeats) in (0..).flat_map(|failing| [(failing, false), (failing, true)]) {
+            let disk = MemEngine::new();
+            let mut left_over = WriteBatch::new();
+            left_over.put(Space::Mvcc, &keys::intent_key(b"c"), b"of an earlier replica");
+            disk.write(&left_over).unwrap();
+            let before = data(&disk);
+            let staged = send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+            assert_eq!(disk.dump(Space::Mvcc).len(), 1, "staged versions are not visible");
+            let to = FaultEngine::new(Arc::new(disk.clone()));
+            to.fail_nth(Call::Write, failing, Error::DiskFull);
+            if install(&to, RANGE, None, &staged).is_ok() {
+                assert!(failing > 3 && data(&disk) == contents(&from));
+                return;
+            }
+            if repeats {
+                install(&disk, RANGE, None, &staged).unwrap();
+            }
+            // All writes so far survive, as those of files do.
+            recover_snapshots(&disk).unwrap();
+            let there = data(&disk);
+            let has_none = there.is_empty() || there == before;
+            assert!(there == contents(&from) || (has_none && !repeats), "write {failing} has failed");
+        }
     }
 
     /// The receiver ends with the sender's data, whichever write a crash interrupts.

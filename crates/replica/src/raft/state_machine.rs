@@ -340,6 +340,15 @@ impl StateMachine {
     }
 }
 
+impl Drop for StateMachine {
+    fn drop(&mut self) {
+        // A later entry of their batch has failed, so these ranges were never written. Their keys would stay taken.
+        for range in self.new_ranges.drain(..) {
+            self.pending_splits.opened(range.id);
+        }
+    }
+}
+
 /// The applied state of a new range without a log: its members, and a first entry that no replica has. The entry
 /// stands for the initial data. A replica without these data needs a snapshot.
 pub(crate) fn beginning(range: &RangeDescriptor) -> Applied {

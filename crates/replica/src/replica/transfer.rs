@@ -33,6 +33,8 @@ impl Replica {
     }
 
     async fn transfer(&self, target: NodeId) {
+        // A new instance would not know of the transfer.
+        let _awake = self.group.stay_awake().await;
         if self.is_leading() && self.quiescence.touch() {
             // The lease of a quiescent range has expired. Without it, no entry would tell the followers of the transfer.
             self.has_quorum().await;

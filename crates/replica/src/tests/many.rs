@@ -1,10 +1,11 @@
-//! The loss of a node that leads many ranges.
+//! Many ranges: while they are idle, and after the loss of a node that leads them.
 
 use std::time::Duration;
 
-use base::NodeId;
+use base::{NodeId, RangeId};
 
 use super::three::{IDLE, TestNetwork};
+use crate::election_timer::QUIESCENT_MAX;
 use crate::testing::{Disks, Setup};
 
 const RANGES: u64 = 400;
@@ -29,6 +30,29 @@ impl TestNetwork {
         }
         begun.elapsed()
     }
+}
+
+/// With so many ranges, not every beat looks at all of them.
+#[tokio::test(start_paused = true)]
+async fn thousands_of_idle_ranges_hibernate_and_keep_their_leaders() {
+    let (network, all) = (TestNetwork::default(), 1_100);
+    for node in 1..=3 {
+        network.open_as(Setup { ranges: all, ..network.setup(NodeId(node)) }, &Disks::default()).await;
+    }
+    assert_eq!(network.all()[0].1.idle_factor(), 2);
+    network.until("first elections", || network.led() == all as usize).await;
+    let replicas = || {
+        let stores = network.all().into_iter();
+        stores.flat_map(|(_, store)| (1..=all).map(move |range| store.replica(RangeId(range)).unwrap()))
+    };
+    network.until("hibernation", || replicas().all(|replica| replica.group().is_hibernating())).await;
+    let terms = || replicas().map(|replica| replica.incarnation().map(|led| led.term())).collect::<Vec<_>>();
+    let before = terms();
+    network.take_standing_max();
+    tokio::time::sleep(QUIESCENT_MAX + IDLE).await;
+    assert!(replicas().all(|replica| replica.is_led() && replica.group().is_hibernating()));
+    assert!(terms() == before && network.take_standing_max() == 0);
+    network.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]

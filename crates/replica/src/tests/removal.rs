@@ -299,6 +299,22 @@ async fn a_learner_that_is_not_needed_is_removed() {
     cluster.network.shutdown().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_leader_learns_whether_a_follower_has_applied_a_split() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["z"])).await;
+    let late = NODES.into_iter().find(|node| *node != leader).unwrap();
+    cluster.network.block_range(late, R1);
+    cluster.send(R1, split("m", R2)).await;
+    let (store, within) = (cluster.store(leader), Duration::from_millis(300));
+    let range = store.descriptor(R1).unwrap();
+    assert!(store.wait_until_applied_at(late, &range, within).await.is_err());
+    cluster.network.heal();
+    store.wait_until_applied_at(late, &range, within * 10).await.unwrap();
+    assert!(cluster.store(late).descriptor(R2).is_some());
+    cluster.network.shutdown().await;
+}
+
 /// Waits until the range is quiescent, and its followers know it. Returns the leader, a follower, and the other members.
 async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
     let (leader, _) = cluster.send(range, commit(&["z"])).await;
@@ -316,6 +332,10 @@ async fn a_replica_that_is_removed_from_a_quiescent_range_notices_it() {
     let (_, removed, rest) = quiescent(&cluster, R1).await;
     set_voters(&cluster, R1, &rest).await;
     until("the removed replica has no leader", || removed.leaderless() == [R1]).await;
+    // No request waits for one there.
+    let begun = tokio::time::Instant::now();
+    let answer = removed.send(R1, get("z")).await;
+    assert!(matches!(answer, Err(KvError::NotLeader { .. })) && begun.elapsed().is_zero(), "{answer:?}");
     cluster.network.shutdown().await;
 }
 

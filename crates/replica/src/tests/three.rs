@@ -31,6 +31,8 @@ struct Net {
     delay: Duration,
     /// Messages sent.
     sent: u64,
+    /// Their size.
+    sent_bytes: usize,
     /// Complete snapshots that have arrived.
     snapshots: u64,
     /// Whether all snapshots are lost.
@@ -77,7 +79,9 @@ impl Transport for From {
                 return Err(lost("blocked"));
             }
             let store = network.reach(from, to).ok_or_else(|| lost("unreachable"))?;
-            let message = Message::decode(&message.encode()).expect("a message can be decoded");
+            let encoded = message.encode();
+            network.0.lock().sent_bytes += encoded.len();
+            let message = Message::decode(&encoded).expect("a message can be decoded");
             let there_and_back = async {
                 tokio::time::sleep(delay).await;
                 let reply = store.receive(range, message).await;
@@ -211,7 +215,7 @@ impl TestNetwork {
     }
 
     /// Commits at the leader. Retries until there is one.
-    async fn increment(&self) -> (NodeId, u64) {
+    pub(super) async fn increment(&self) -> (NodeId, u64) {
         for _ in 0..1000 {
             for (node, store) in self.all() {
                 match increment(&store).await {
@@ -281,6 +285,40 @@ async fn three_voters_elect_a_leader_and_apply_the_same() {
         last = cluster.network.increment().await.1;
     }
     cluster.converge(last).await;
+    cluster.network.shutdown().await;
+}
+
+/// A commit with one large value.
+async fn commit_large(store: &Store) {
+    let proto::Request::Commit(mut large) = commit(&["large"]) else { unreachable!() };
+    large.writes[0].value = Some(vec![7; 100_000].into());
+    store.send(R1, proto::Request::Commit(large)).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_sends_only_the_entries_that_a_follower_lacks() {
+    let cluster = Cluster::start().await;
+    let (old, _) = cluster.network.increment().await;
+    let store = |node: NodeId| cluster.network.all().into_iter().find(|(id, _)| *id == node).unwrap().1;
+    let (new, late) = (NodeId(old.0 % 3 + 1), NodeId((old.0 + 1) % 3 + 1));
+    for _ in 0..100 {
+        commit_large(&store(old)).await;
+    }
+    cluster.converge(100).await;
+    let before = cluster.network.0.lock().sent_bytes;
+    store(old).hand_over(|_| Some(new)).await;
+    cluster.converge(101).await;
+    let sent = cluster.network.0.lock().sent_bytes - before;
+    assert!(sent < 100_000, "{sent} bytes");
+
+    // This one lacks more than one message can take.
+    cluster.network.block_range(late, R1);
+    for _ in 0..50 {
+        commit_large(&store(new)).await;
+    }
+    store(new).hand_over(|_| Some(old)).await;
+    cluster.network.heal();
+    cluster.converge(150).await;
     cluster.network.shutdown().await;
 }
 

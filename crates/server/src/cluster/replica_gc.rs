@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 pub async fn run(store: Store, peers: Peers, stop: CancellationToken) {
     let clearing = async {
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(LOOK_EVERY * store.idle_factor()).await;
             delete_quarantined(&store, &peers).await;
             let outdated = store.possibly_outdated();
             delete_merged(&store, &peers, &outdated).await;

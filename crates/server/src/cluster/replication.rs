@@ -60,10 +60,11 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
         let mut unfit = BTreeMap::new();
         // The nodes as they were when no range had to change.
         let mut settled = None;
-        for number in (0..IDLE_EVERY).cycle() {
+        for number in 0_u64.. {
             tokio::time::sleep(LOOK_EVERY).await;
             let nodes = Some(look(&network, &overview, &unfit));
-            let among = if number > 0 && settled == nodes { Among::Active } else { Among::All };
+            let also_idle = number.is_multiple_of((IDLE_EVERY * store.idle_factor()).into());
+            let among = if !also_idle && settled == nodes { Among::Active } else { Among::All };
             let passed = pass(&store, &network, &overview, among, &mut unfit).await;
             if let Err(error) = &passed {
                 tracing::debug!(%error, "cannot check the replicas of ranges now");

@@ -312,6 +312,7 @@ impl Start {
                 log_bytes_max,
                 log_bytes_flush: log_bytes_max.saturating_mul(8),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
+                hibernate_after: self.config.hibernate_after,
                 snapshot_bytes_per_second: self.config.rebalance_rate,
                 ..replica::Config::default()
             },

@@ -18,9 +18,13 @@ const IDLE_EVERY: u32 = 20;
 /// Runs until `stop`.
 pub async fn run(store: Store, coordinator: Arc<Coordinator>, overview: Overview, stop: CancellationToken) {
     let looking = async {
-        for pass in (0..IDLE_EVERY).cycle() {
+        for pass in 0_u64.. {
             tokio::time::sleep(LOOK_EVERY).await;
-            let among = if pass == 0 { Among::All } else { Among::Active };
+            let among = if pass.is_multiple_of((IDLE_EVERY * store.idle_factor()).into()) {
+                Among::All
+            } else {
+                Among::Active
+            };
             let ending = store.frozen_among(among).into_iter().map(async |merge| {
                 // A merge in progress has the claim.
                 let Some(_claim) = overview.claim(merge.right.id) else { return };

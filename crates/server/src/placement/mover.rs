@@ -8,7 +8,7 @@ use proto::{Merge, RangeDescriptor};
 use replica::Store;
 
 use super::overview::{Claim, Overview};
-use super::plan::{Change, Move};
+use super::plan::{Change, Move, Reason};
 use crate::cluster::calls::Call;
 use crate::cluster::peers::Peers;
 
@@ -58,6 +58,12 @@ impl Mover {
                 let mut voters: BTreeSet<NodeId> = range.voters().collect();
                 voters.insert(to);
                 if from != here {
+                    // A replica that is removed before it applies a split never creates the new range, which then has
+                    // one replica less. A node that leaves may not be able to apply anything.
+                    let applied = self.store.wait_until_applied_at(from, &range, CONFIRMED_WITHIN).await;
+                    if step.reason != Reason::Leaving {
+                        applied.map_err(|error| error.to_string())?;
+                    }
                     voters.remove(&from);
                 }
                 let changed = self.store.change_voters(step.range, &voters).await;

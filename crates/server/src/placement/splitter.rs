@@ -73,7 +73,7 @@ impl Splitter {
         // Before this version, the new ranges could never be merged again.
         let is_active = self.peers.network().version().is_active(Version::PLACEMENT);
         let Some(zones) = self.overview.zones().filter(|_| is_active) else { return Ok(()) };
-        if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY) {
+        if zones.zones().len() > 1 && number.is_multiple_of(ZONES_EVERY * self.store.idle_factor()) {
             self.split_between(&zones).await?;
             if self.checked.is_none() {
                 // The new ranges have no leaseholder yet.

@@ -92,6 +92,8 @@ pub async fn start(
         commit_deadline_max: Duration::from_secs(600),
         recover_after: Duration::from_secs(5),
         log_bytes_max: 16 << 20,
+        // Replicas hibernate between the steps of a test.
+        hibernate_after: Duration::from_millis(100),
         drain_wait: Duration::ZERO,
         process_bytes: None,
         scan_helpers: 1,

@@ -92,9 +92,9 @@ impl Replayer {
         }
         Ok(Replayed {
             applied_before,
-            applied: machine.applied,
-            descriptor: machine.descriptor.unwrap_or_else(|| range.clone()),
-            children: machine.new_ranges,
+            applied: machine.applied.clone(),
+            descriptor: machine.descriptor.as_ref().unwrap_or(range).clone(),
+            children: machine.new_ranges.clone(),
             term: log.vote().map_or(0, |vote| vote.term),
         })
     }

@@ -1,0 +1,513 @@
+//! [`Instance`]: the openraft instance of a replica. It runs only while the replica needs it.
+//!
+//! openraft allocates megabytes of queues for each instance. So a replica that has nothing to do *hibernates*: it stops
+//! its instance, and starts a new one on the same log and state machine for the next operation.
+//!
+//! ```text
+//!   running ──unused, settled──► stopping ──► hibernating ──an operation──► starting ──► running
+//!                                    └─────── the log or the vote has changed ──►┘
+//! ```
+//!
+//! Each replica decides this alone, and sends the same messages either way. Operations wait, in their order, while the
+//! instance stops or starts. The rules are in docs/ranges.md:
+//!   - H1: only a settled replica hibernates;                                       [`Shared::settled`]
+//!   - H2: it keeps its promise not to vote (T7a);                                  [`Instance::is_bound`]
+//!   - H3: only a leader that has hibernated continues in its term after a start.   [`Shared::start`]
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use base::NodeId;
+use base::metrics::Gauge;
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftServerMetrics;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::storage::RaftStateMachine;
+use openraft::type_config::alias::WatchReceiverOf;
+use parking_lot::Mutex;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::codec::{log_id_to, vote_to};
+use super::lent_machine::{Lender, LentMachine};
+use super::log_store::LogStore;
+use super::network::Peers;
+use super::runtime::scope;
+use super::state_machine::StateMachine;
+use super::types::{RaftLogId, RaftVote, Types};
+
+/// A running instance. It does not hibernate while anybody has this.
+pub(super) type Running = Arc<openraft::Raft<Types, LentMachine>>;
+/// The vote, the role and the members.
+pub(super) type Role = RaftServerMetrics<Types>;
+
+/// The parameters of an instance.
+pub(super) struct Parts {
+    pub(super) node: NodeId,
+    pub(super) config: openraft::Config,
+    pub(super) peers: Peers,
+    pub(super) log: LogStore,
+    /// L.
+    pub(super) lease: Duration,
+    /// See [`crate::Config::hibernate_after`].
+    pub(super) hibernate_after: Duration,
+    /// Counts the replicas that hibernate.
+    pub(super) hibernating: Gauge,
+}
+
+/// See the module.
+pub(super) struct Instance(Arc<Shared>);
+
+struct Shared {
+    parts: Parts,
+    slot: Mutex<Slot>,
+    view: watch::Sender<View>,
+}
+
+struct Slot {
+    state: State,
+    /// Operations that wait for a running instance.
+    waiting: Vec<Box<dyn FnOnce(&Running) + Send>>,
+    /// Whether there was an operation since the last look.
+    used: bool,
+    /// When the running instance last accepted a message of a leader.
+    heard: Option<Instant>,
+    /// H2: until then this replica votes for no candidate.
+    bound_until: Option<Instant>,
+    /// The task that starts, watches and stops the instance. None runs while the replica hibernates.
+    task: Option<JoinHandle<()>>,
+}
+
+enum State {
+    Running(Running),
+    /// The instance stops or starts.
+    Changing,
+    Hibernating(Settled, Lender),
+    Closed,
+}
+
+/// Where the [`Role`] comes from.
+enum View {
+    Live(WatchReceiverOf<Types, Role>),
+    /// No instance runs, so it does not change.
+    Saved(Box<Role>),
+    Closed(Box<Role>),
+}
+
+/// The state of a replica that has nothing to do.
+#[derive(Clone, Copy)]
+struct Settled {
+    /// The vote of the leader.
+    vote: RaftVote,
+    /// The last entry. It is durable and applied.
+    last: RaftLogId,
+    leads: bool,
+}
+
+impl Settled {
+    fn heartbeat(&self) -> AppendEntriesRequest<Types> {
+        let last = Some(self.last);
+        AppendEntriesRequest { vote: self.vote, prev_log_id: last, entries: Vec::new(), leader_commit: last }
+    }
+}
+
+/// Waits for changes of the [`Role`].
+pub(crate) struct LeadershipWatch {
+    view: watch::Receiver<View>,
+    live: Option<WatchReceiverOf<Types, Role>>,
+}
+
+impl LeadershipWatch {
+    /// Waits for a change. `false`: the instance is closed.
+    pub(crate) async fn changed(&mut self) -> bool {
+        let live = async {
+            match &mut self.live {
+                Some(live) => live.changed().await.is_ok(),
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            changed = self.view.changed() => changed.is_ok() && self.follow_view(),
+            // An instance that stops in order has changed the view before.
+            open = live => open || (matches!(self.view.has_changed(), Ok(true)) && self.follow_view()),
+        }
+    }
+
+    fn follow_view(&mut self) -> bool {
+        let view = self.view.borrow_and_update();
+        self.live = if let View::Live(live) = &*view { Some(live.clone()) } else { None };
+        !matches!(*view, View::Closed(_))
+    }
+}
+
+impl Instance {
+    /// Starts the first instance, which applies again the entries that it knows to be committed. `prepare` sees it
+    /// before it runs.
+    pub(super) async fn open(
+        parts: Parts,
+        machine: StateMachine,
+        prepare: impl FnOnce(&Running),
+    ) -> Result<Instance, String> {
+        let lender = Lender::new(machine);
+        let raft = parts.build(&lender, parts.config.clone()).await?;
+        prepare(&raft);
+        parts.scoped(async { raft.run() }).await;
+        let view = watch::Sender::new(View::Live(raft.server_metrics()));
+        let state = State::Running(raft.clone());
+        let slot =
+            Slot { state, waiting: Vec::new(), used: false, heard: None, bound_until: None, task: None };
+        let shared = Arc::new(Shared { parts, slot: Mutex::new(slot), view });
+        let mut slot = shared.slot.lock();
+        slot.task = Some(shared.parts.peers.env.spawn("raft-instance", shared.clone().run(raft, lender)));
+        drop(slot);
+        Ok(Instance(shared))
+    }
+
+    /// Calls `operation` with a running instance, at once or later, in the order of the calls. Drops it if the instance
+    /// is closed.
+    pub(super) fn with(&self, operation: impl FnOnce(&Running) + Send + 'static) {
+        self.0.with(operation);
+    }
+
+    /// The running instance. Ends the hibernation. `None` if it is closed.
+    pub(super) async fn running(&self) -> Option<Running> {
+        self.0.running().await
+    }
+
+    /// The instance, if it runs now. This is no use of it.
+    pub(super) fn if_running(&self) -> Option<Running> {
+        if let State::Running(raft) = &self.0.slot.lock().state { Some(raft.clone()) } else { None }
+    }
+
+    /// Reads the role.
+    pub(super) fn role<T>(&self, read: impl FnOnce(&Role) -> T) -> T {
+        self.0.role(read)
+    }
+
+    /// Waits for changes of the role.
+    pub(super) fn watch(&self) -> LeadershipWatch {
+        let mut watch = LeadershipWatch { view: self.0.view.subscribe(), live: None };
+        if !watch.follow_view() {
+            watch.view.mark_changed();
+        }
+        watch
+    }
+
+    /// Whether the replica hibernates.
+    pub(super) fn is_hibernating(&self) -> bool {
+        matches!(self.0.slot.lock().state, State::Hibernating(..))
+    }
+
+    /// If the replica hibernates: sends heartbeats if it leads, and returns `true`.
+    pub(super) fn heartbeat(&self) -> bool {
+        let Some(settled) = self.0.promise_if(|settled| settled.leads) else { return self.is_hibernating() };
+        let Parts { node, peers, .. } = &self.0.parts;
+        let members: Vec<u64> = self.role(|role| role.membership_config.nodes().map(|(id, _)| *id).collect());
+        for follower in members.into_iter().filter(|member| *member != node.0) {
+            let (shared, answer) =
+                (self.0.clone(), peers.peer(NodeId(follower)).heartbeat(settled.heartbeat()));
+            peers.env.spawn("heartbeat", async move {
+                if answer.await.is_ok_and(|answer| !answer.is_success()) {
+                    // The follower lacks entries, or knows another leader. The instance learns that the same way.
+                    let Some(raft) = shared.running().await else { return };
+                    drop(shared.parts.scoped(raft.trigger().heartbeat()).await);
+                }
+            });
+        }
+        true
+    }
+
+    /// Handles entries or a heartbeat of a leader. A heartbeat that changes nothing does not end a hibernation.
+    pub(super) async fn append(
+        &self,
+        message: AppendEntriesRequest<Types>,
+    ) -> Option<AppendEntriesResponse<Types>> {
+        let is_known =
+            |settled: &Settled| message.vote == settled.vote && message.prev_log_id == Some(settled.last);
+        if message.entries.is_empty() && self.0.promise_if(is_known).is_some() {
+            return Some(AppendEntriesResponse::Success);
+        }
+        let raft = self.running().await?;
+        let answer = self.0.parts.scoped(raft.append_entries(message)).await.ok()?;
+        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+            self.0.slot.lock().heard = Some(Instant::now());
+        }
+        Some(answer)
+    }
+
+    /// H2: whether a promise not to vote is in force that an instance may not know.
+    pub(super) fn is_bound(&self) -> bool {
+        self.0.slot.lock().bound_until.is_some_and(|until| Instant::now() <= until)
+    }
+
+    /// Closes the instance for good, and waits until it has stopped.
+    pub(super) async fn shutdown(&self) {
+        self.0.close();
+        let task = self.0.slot.lock().task.take();
+        if let Some(task) = task {
+            // An error means that it was cancelled with its runtime.
+            drop(task.await);
+        }
+    }
+}
+
+impl Drop for Instance {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+impl Parts {
+    async fn scoped<F: Future>(&self, work: F) -> F::Output {
+        scope(self.peers.env.rng().next_u64(), work).await
+    }
+
+    async fn build(&self, lender: &Lender, config: openraft::Config) -> Result<Running, String> {
+        let machine = lender.lend().await.map_err(|e| e.to_string())?;
+        let (peers, log) = (self.peers.clone(), self.log.clone());
+        let building = openraft::Raft::build(self.node.0, Arc::new(config), peers, log, machine);
+        Box::pin(self.scoped(building)).await.map(Arc::new).map_err(|e| e.to_string())
+    }
+}
+
+impl Shared {
+    fn with(self: &Arc<Self>, operation: impl FnOnce(&Running) + Send + 'static) {
+        let mut slot = self.slot.lock();
+        slot.used = true;
+        match &slot.state {
+            State::Running(raft) => {
+                let raft = raft.clone();
+                drop(slot);
+                operation(&raft);
+            }
+            State::Changing => slot.waiting.push(Box::new(operation)),
+            State::Hibernating(settled, lender) => {
+                let waking = self.clone().wake(Some(*settled), lender.clone());
+                self.parts.hibernating.add(-1);
+                slot.state = State::Changing;
+                slot.waiting.push(Box::new(operation));
+                slot.task = Some(self.parts.peers.env.spawn("raft-instance", waking));
+            }
+            State::Closed => {
+                // Its destructor may call back.
+                drop(slot);
+                drop(operation);
+            }
+        }
+    }
+
+    async fn running(self: &Arc<Self>) -> Option<Running> {
+        {
+            let slot = &mut *self.slot.lock();
+            if let State::Running(raft) = &slot.state {
+                slot.used = true;
+                return Some(raft.clone());
+            }
+        }
+        let (tx, rx) = oneshot::channel();
+        self.with(move |raft| drop(tx.send(raft.clone())));
+        rx.await.ok()
+    }
+
+    fn role<T>(&self, read: impl FnOnce(&Role) -> T) -> T {
+        match &*self.view.borrow() {
+            View::Live(live) => read(&live.borrow_watched()),
+            View::Saved(role) | View::Closed(role) => read(role),
+        }
+    }
+
+    /// If the replica hibernates in a state that `fits`: promises not to vote for L, as a heartbeat does.
+    fn promise_if(&self, fits: impl FnOnce(&Settled) -> bool) -> Option<Settled> {
+        let slot = &mut *self.slot.lock();
+        let State::Hibernating(settled, _) = &slot.state else { return None };
+        let settled = Some(*settled).filter(fits)?;
+        slot.bound_until = Some(Instant::now() + self.parts.lease);
+        Some(settled)
+    }
+
+    /// Ends all use of the instance. Its task stops it.
+    fn close(&self) {
+        let mut slot = self.slot.lock();
+        let (before, waiting) =
+            (std::mem::replace(&mut slot.state, State::Closed), std::mem::take(&mut slot.waiting));
+        let role = Role { state: ServerState::Shutdown, ..self.role(Role::clone) };
+        self.view.send_replace(View::Closed(Box::new(role)));
+        // Destructors may call back.
+        drop(slot);
+        drop(waiting);
+        if matches!(before, State::Hibernating(..)) {
+            self.parts.hibernating.add(-1);
+        }
+    }
+
+    /// Starts the next instance, and runs it.
+    async fn wake(self: Arc<Self>, settled: Option<Settled>, lender: Lender) {
+        if let Some(raft) = self.start(settled, &lender).await {
+            self.run(raft, lender).await;
+        }
+    }
+
+    /// Watches an instance until the replica hibernates or is closed.
+    async fn run(self: Arc<Self>, mut raft: Running, lender: Lender) {
+        loop {
+            let mut view = self.view.subscribe();
+            let settled = tokio::select! {
+                biased;
+                _ = view.wait_for(|view| matches!(view, View::Closed(_))) => None,
+                settled = self.retire(&raft) => Some(settled),
+            };
+            // An error means that the core had ended by itself, which its watchers know.
+            drop(self.parts.scoped(raft.shutdown()).await);
+            drop(raft);
+            let Some(settled) = settled else { return };
+            let settled = self.is_unchanged(&settled, &lender).await.then_some(settled);
+            {
+                let slot = &mut *self.slot.lock();
+                match (&slot.state, settled) {
+                    (State::Closed, _) => return,
+                    (_, Some(settled)) if slot.waiting.is_empty() => {
+                        base::sometimes!("a replica hibernated");
+                        self.parts.hibernating.add(1);
+                        slot.state = State::Hibernating(settled, lender);
+                        return;
+                    }
+                    (_, Some(_)) => {}
+                    (_, None) => slot.bound_until = Some(Instant::now() + self.parts.lease),
+                }
+            }
+            let Some(next) = self.start(settled, &lender).await else { return };
+            raft = next;
+        }
+    }
+
+    /// Waits until the instance is unused and settled, and takes it out of use.
+    async fn retire(&self, raft: &Running) -> Settled {
+        loop {
+            tokio::time::sleep(self.parts.hibernate_after).await;
+            let has_requests = self.parts.peers.hibernation.has_requests();
+            if std::mem::take(&mut self.slot.lock().used) || has_requests {
+                continue;
+            }
+            let Some(settled) = self.settled(raft).await else { continue };
+            let slot = &mut *self.slot.lock();
+            // A follower without a message of its leader may soon be needed for an election.
+            let Some(heard) = settled.leads.then(Instant::now).or(slot.heard) else { continue };
+            // The slot has one reference, and this task the other.
+            if !slot.used && matches!(slot.state, State::Running(_)) && Arc::strong_count(raft) == 2 {
+                slot.state = State::Changing;
+                self.parts.peers.hibernation.begins.store(true, Ordering::Release);
+                slot.heard = None;
+                slot.bound_until = slot.bound_until.max(Some(heard + self.parts.lease));
+                let role = self.role(Role::clone);
+                self.view.send_replace(View::Saved(Box::new(role)));
+                return settled;
+            }
+        }
+    }
+
+    /// H1: the state of the replica, if it has nothing to do.
+    async fn settled(&self, raft: &Running) -> Option<Settled> {
+        // The core answers after all earlier operations.
+        let vote = self.parts.scoped(raft.with_raft_state(|state| *state.vote_ref())).await.ok()?;
+        let (stored, last) = self.parts.log.settled()?;
+        // The vote of a leader that has restarted is committed only on its disk.
+        if !vote.committed || vote != vote_to(stored) || self.role(|role| role.vote) != vote {
+            return None;
+        }
+        let node = self.parts.node.0;
+        let settled = Settled { vote, last: log_id_to(last), leads: vote.leader_id.voted_for == node };
+        let is_voter = |role: &Role| role.membership_config.voter_ids().any(|id| id == node);
+        // Without an entry to compare, the next instance would send snapshots to all followers.
+        let has_entry = self.parts.log.purged() < Some(last);
+        let can_lead_again = || has_entry && self.role(is_voter) && is_replicated(raft, settled.last);
+        (!settled.leads || can_lead_again()).then_some(settled)
+    }
+
+    /// Whether the instance has done nothing while it stopped. If it has, waits until its writes to the log are durable.
+    async fn is_unchanged(&self, settled: &Settled, lender: &Lender) -> bool {
+        let Ok(mut machine) = lender.lend().await else { return false };
+        let applied = machine.applied_state().await.ok().and_then(|(last, _)| last);
+        let stored = self.parts.log.settled().map(|(vote, last)| (vote_to(vote), log_id_to(last)));
+        if stored == Some((settled.vote, settled.last)) && applied == Some(settled.last) {
+            return true;
+        }
+        self.parts.log.flush().await;
+        false
+    }
+
+    /// Starts an instance after an earlier one, and hands it the waiting operations. Without `settled` it starts as
+    /// after a restart of the node. `None` if it is closed.
+    async fn start(&self, settled: Option<Settled>, lender: &Lender) -> Option<Running> {
+        // H3: the log is the same as when this leader stopped, so it uses no index twice.
+        let led = settled.filter(|settled| settled.leads).map(|settled| settled.last);
+        let config =
+            openraft::Config { enable_leader_restore: Some(led.is_some()), ..self.parts.config.clone() };
+        let raft = match self.parts.build(lender, config).await {
+            Ok(raft) => raft,
+            Err(error) => {
+                tracing::error!(range = %self.parts.peers.range, %error, "cannot end the hibernation");
+                self.close();
+                return None;
+            }
+        };
+        let hibernation = &self.parts.peers.hibernation;
+        hibernation.ends.store(led.is_some(), Ordering::Release);
+        hibernation.begins.store(false, Ordering::Release);
+        self.parts.scoped(async { raft.run() }).await;
+        if has_started(&raft, led).await.is_none() {
+            self.close();
+        }
+        hibernation.ends.store(false, Ordering::Release);
+        if self.publish(&raft) {
+            base::sometimes!("a replica ended its hibernation");
+            return Some(raft);
+        }
+        drop(self.parts.scoped(raft.shutdown()).await);
+        None
+    }
+
+    /// Puts a new instance into use. `false` if it is closed.
+    fn publish(&self, raft: &Running) -> bool {
+        loop {
+            let mut slot = self.slot.lock();
+            if matches!(slot.state, State::Closed) {
+                return false;
+            }
+            self.view.send_replace(View::Live(raft.server_metrics()));
+            let waiting = std::mem::take(&mut slot.waiting);
+            if waiting.is_empty() {
+                slot.state = State::Running(raft.clone());
+                return true;
+            }
+            // Operations that arrive meanwhile wait behind these.
+            drop(slot);
+            waiting.into_iter().for_each(|operation| operation(raft));
+        }
+    }
+}
+
+/// Waits until a new instance has reported its role. One that has `led` up to an entry also learns again that all members
+/// have it ([`super::network::Hibernation`]). `None` if it has failed.
+async fn has_started(raft: &Running, led: Option<RaftLogId>) -> Option<()> {
+    let (mut role, mut metrics) = (raft.server_metrics(), raft.metrics());
+    while role.borrow_watched().membership_config.nodes().next().is_none() {
+        role.changed().await.ok()?;
+    }
+    while led.is_some_and(|last| !is_replicated(raft, last)) {
+        metrics.changed().await.ok()?;
+    }
+    Some(())
+}
+
+/// Whether the instance leads, and knows that all members have the log up to `last`.
+fn is_replicated(raft: &Running, last: RaftLogId) -> bool {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let has_all = |matched: &Option<RaftLogId>| *matched == Some(last);
+    metrics.state == ServerState::Leader
+        && metrics.replication.as_ref().is_some_and(|all| all.values().all(has_all))
+}
