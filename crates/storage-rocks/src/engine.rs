@@ -86,7 +86,8 @@ impl Shared {
     }
 }
 
-/// By default RocksDB counts each comparison and each step of this thread. Nothing reads these counters.
+/// By default RocksDB counts each comparison and each step of this thread. Nothing reads these counters. The library
+/// that `cargo xtask` compiles does not have them.
 pub(crate) fn stop_counting() {
     rocksdb::perf::set_perf_stats(rocksdb::perf::PerfStatsLevel::Disable);
 }

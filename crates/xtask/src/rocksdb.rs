@@ -22,6 +22,13 @@ const FILES_AT_ONCE: usize = 16;
 /// What every x86-64 since 2010 can do. RocksDB decides at compile time how it computes checksums.
 const X86_FEATURES: &str = "-Ctarget-feature=+sse4.2,+pclmulqdq";
 
+/// The library is linked only into programs, so its functions can be inlined and its thread-local variables have fixed
+/// places. Nothing reads the counters that RocksDB keeps for each comparison and each step of an iterator.
+const CXX_FLAGS: &str = "-fPIE -DNPERF_CONTEXT -DNIOSTATS_CONTEXT";
+
+/// Part of the name of the library's folder. Raise it when the flags change, so that machines compile the library again.
+const BUILD: u32 = 2;
+
 /// A command of cargo that finds the library.
 pub fn cargo_with_rocksdb() -> Result<Command> {
     library()?;
@@ -39,7 +46,7 @@ pub fn cargo_for(crates: &[String]) -> Result<Command> {
 /// Compiles `librocksdb.a` if it is not there yet, and tells cargo where it is. The folder of the library.
 pub fn library() -> Result<PathBuf> {
     let (_, version) = versions();
-    let dir = cache_dir()?.join(format!("rocksdb-{version}"));
+    let dir = cache_dir()?.join(format!("rocksdb-{version}-{BUILD}"));
     let file = root().join(".cargo").join(config_file());
     if !dir.join("librocksdb.a").is_file() {
         // It would lead cargo to a library that is gone.
@@ -72,7 +79,7 @@ fn compile(version: &str, dir: &Path) -> Result<()> {
     prepare(&work)?;
     let target = work.join("target");
     let mut build = cargo_in(&work);
-    build.args(["build", "--release"]).env("CARGO_TARGET_DIR", &target);
+    build.args(["build", "--release"]).env("CARGO_TARGET_DIR", &target).env("CXXFLAGS", CXX_FLAGS);
     if cfg!(target_arch = "x86_64") {
         build.env("RUSTFLAGS", X86_FEATURES);
     }
