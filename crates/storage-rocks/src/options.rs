@@ -142,6 +142,9 @@ impl Options {
                 options.set_write_buffer_size(self.data_memtable_bytes);
                 options.set_max_bytes_for_level_base(4 * self.data_memtable_bytes as u64);
                 options.set_target_file_size_base(self.data_memtable_bytes as u64);
+                // A small file with scattered updates overlaps all of the next level. With the default of 25 files, the
+                // deletion of one replica in such a file rewrites the data of many others.
+                options.set_max_compaction_bytes(4 * self.data_memtable_bytes as u64);
                 if self.bottommost_zstd {
                     options.set_bottommost_compression_type(DBCompressionType::Zstd);
                 }
