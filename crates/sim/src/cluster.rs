@@ -80,6 +80,8 @@ struct Machine {
     excused: Duration,
     /// The node has served at least once, so it belongs to the cluster.
     is_member: Rc<Cell<bool>>,
+    /// The node has served with the disk that it has now.
+    has_served: Rc<Cell<bool>>,
 }
 
 /// How a node has stopped.
@@ -117,6 +119,7 @@ impl Cluster {
             excuses: 0,
             excused: Duration::ZERO,
             is_member: Rc::default(),
+            has_served: Rc::default(),
         };
         let machines = (0..nodes).map(machine).collect();
         Cluster { network, machines, journal, temp_dir: temp_dir.to_owned(), settings }
@@ -166,12 +169,13 @@ impl Cluster {
             config.hold_version = Some(Version::OLDEST);
         }
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
-        let mut leaving = machine.leaving.subscribe();
+        let (has_served, mut leaving) = (machine.has_served.clone(), machine.leaving.subscribe());
         let process = Process::new();
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
                     is_member.set(true);
+                    has_served.set(true);
                     journal.note(NODES[node], "serves");
                     let transferring = async {
                         loop {
@@ -317,6 +321,11 @@ impl Cluster {
         self.machines[node].is_member.get()
     }
 
+    /// Whether the node has served with the disk that it has now.
+    pub fn has_served(&self, node: Host) -> bool {
+        self.machines[node].has_served.get()
+    }
+
     /// Whether a node has stopped because of its clock, and may do so. The limit is 0.4 of `--max-offset`, and a node
     /// measures with an error of up to 0.1.
     fn explains_clock_stop(&self, node: Host, why: &str) -> bool {
@@ -351,6 +360,7 @@ impl Cluster {
                 Some(End::Left) => {
                     machine.process = None;
                     machine.disk = Disk::new(machine.rng.child());
+                    machine.has_served.set(false);
                     machine.leaving = watch::Sender::new(false);
                     machine.start_at = Some(now + RESTART_AFTER);
                     self.note(node, "has left the cluster, and will join with an empty disk");

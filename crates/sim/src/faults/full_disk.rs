@@ -1,5 +1,5 @@
 //! A disk is full except for the reserve: writes fail with 53100, and reads continue. Later there is free space again.
-//! Only a node that has never served may stop because of it.
+//! Only a node that has never served with this disk may stop because of it.
 
 use super::{Dice, Fault, Part};
 use crate::cluster::Cluster;
@@ -21,7 +21,7 @@ impl Fault for FullDisk {
 
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.note(self.node, "has a full disk");
-        self.excused = !cluster.is_member(self.node);
+        self.excused = !cluster.has_served(self.node);
         if self.excused {
             cluster.excuse(self.node);
         }
