@@ -3,6 +3,7 @@
 //! ```text
 //!   a message of the leader ──► heard ──┬── silent for L ───────────────────────► stand for election, one by one
 //!                                       └── quiescent ──┬── its node is lost ───►
+//!                                                       ├── asked, and silent ──►
 //!                                                       └── silent for minutes ─►
 //! ```
 //! Correctness does not depend on this timer: openraft grants votes by the lease (T7a). The timer decides how long a
@@ -18,6 +19,8 @@ use tokio::time::Instant;
 /// The leaders of quiescent ranges send heartbeats in rotation ([`crate::quiescence::HeartbeatRotation`]). After this
 /// long without one, the leader has failed without a report.
 pub(crate) const QUIESCENT_MAX: Duration = Duration::from_secs(300);
+/// A quiescent leader that is asked for a heartbeat has so many leases to send it.
+const ANSWER_LEASES: u32 = 2;
 /// The delay between the candidacies of two followers: about the time of an election.
 const STAGGER: Duration = Duration::from_millis(100);
 
@@ -37,12 +40,14 @@ struct Heard {
     leader: Option<NodeId>,
     at: Instant,
     quiescent: bool,
+    /// When the quiescent leader was asked for its next heartbeat.
+    asked: Option<Instant>,
 }
 
 impl ElectionTimer {
     /// Starts now: the leader has L to send a message.
     pub(crate) fn new(lease: Duration) -> ElectionTimer {
-        let heard = Heard { leader: None, at: Instant::now(), quiescent: false };
+        let heard = Heard { leader: None, at: Instant::now(), quiescent: false, asked: None };
         ElectionTimer {
             lease,
             heard: Mutex::new(heard),
@@ -59,7 +64,7 @@ impl ElectionTimer {
 
     /// A message of the leader has arrived.
     pub(crate) fn heard(&self, leader: NodeId, quiescent: bool) {
-        let heard = Heard { leader: Some(leader), at: Instant::now(), quiescent };
+        let heard = Heard { leader: Some(leader), at: Instant::now(), quiescent, asked: None };
         let was = std::mem::replace(&mut *self.heard.lock(), heard);
         if was.quiescent && !quiescent {
             self.timeout_changed.notify_waiters();
@@ -74,6 +79,16 @@ impl ElectionTimer {
     /// The leader may send nothing more to this replica, so its silence is no longer taken for quiescence.
     pub(crate) fn doubt(&self) {
         self.end_quiescence_if(|_| true);
+    }
+
+    /// Expects a heartbeat of the quiescent leader soon. Returns the leader if the caller must ask it for one.
+    pub(crate) fn expect_heartbeat(&self) -> Option<NodeId> {
+        let mut heard = self.heard.lock();
+        let leader = heard.leader.filter(|_| heard.quiescent && heard.asked.is_none())?;
+        heard.asked = Some(Instant::now());
+        drop(heard);
+        self.timeout_changed.notify_waiters();
+        Some(leader)
     }
 
     fn end_quiescence_if(&self, is_gone: impl FnOnce(NodeId) -> bool) {
@@ -108,20 +123,20 @@ impl ElectionTimer {
             tokio::pin!(timeout_changed);
             // From here on no notification is missed.
             timeout_changed.as_mut().enable();
-            let (at, timeout) = {
+            let deadline = {
                 let mut heard = self.heard.lock();
-                let timeout = self.timeout(heard.quiescent);
-                if heard.at.elapsed() >= timeout {
+                let deadline = self.deadline(&heard);
+                if Instant::now() >= deadline {
                     // While this replica calls the range quiescent, it declines every candidate.
                     heard.quiescent = false;
                     return heard.at;
                 }
-                (heard.at, timeout)
+                deadline
             };
             tokio::select! {
                 biased;
                 () = timeout_changed => {}
-                () = tokio::time::sleep_until(at + timeout) => {}
+                () = tokio::time::sleep_until(deadline) => {}
             }
         }
     }
@@ -129,7 +144,7 @@ impl ElectionTimer {
     /// Whether the last message of the leader is recent enough.
     pub(crate) fn is_led(&self) -> bool {
         let heard = *self.heard.lock();
-        heard.leader.is_some() && heard.at.elapsed() < self.timeout(heard.quiescent)
+        heard.leader.is_some() && Instant::now() < self.deadline(&heard)
     }
 
     /// Whether the replica has heard no leader for longer than elections take.
@@ -137,8 +152,13 @@ impl ElectionTimer {
         !self.is_led() && self.heard.lock().at.elapsed() >= self.lease * 3
     }
 
-    fn timeout(&self, quiescent: bool) -> Duration {
-        if quiescent { QUIESCENT_MAX } else { self.lease }
+    /// When the next message of the leader is due.
+    fn deadline(&self, heard: &Heard) -> Instant {
+        match (heard.quiescent, heard.asked) {
+            (false, _) => heard.at + self.lease,
+            (true, None) => heard.at + QUIESCENT_MAX,
+            (true, Some(asked)) => asked + self.lease * ANSWER_LEASES,
+        }
     }
 
     /// Whether no leader has been heard since then.

@@ -116,10 +116,18 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
 const INSTALL_WAIT_MAX: Duration = Duration::from_secs(900);
 
 impl Message {
-    /// Tells that a node has a replica of the range now. The range's leader could not reach it before, and retries
-    /// seldom.
+    /// Tells that a node has a replica of the range, which does not lead and waits for a heartbeat. The leader may be
+    /// quiescent, or may not have reached the replica before and retry seldom.
     pub(crate) fn here(node: NodeId) -> Message {
         Message(Request::Here(node))
+    }
+
+    /// If it is [`Message::here`]: the node that sends it.
+    pub(crate) fn says_here(&self) -> Option<NodeId> {
+        match self.0 {
+            Request::Here(node) => Some(node),
+            _ => None,
+        }
     }
 
     /// Asks for the range's descriptor, for a node that has no data of the range.

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::{Replica, Status};
 use crate::raft::{Leadership, Message, Reply};
+use crate::store::Shared;
 
 /// The pause between two attempts to be elected, while other voters may still be bound by the lease of the last leader
 /// (T7a).
@@ -42,6 +43,10 @@ impl Replica {
         if let Some(node) = message.asks_which() {
             self.group.reset_follower(node);
             return self.known_descriptor().ok().flatten().map(Reply::range);
+        }
+        if let Some(node) = message.says_here() {
+            // A leader never sends this message. If that node led the range, its replica is in quarantine or new.
+            self.election_timer.lost(node);
         }
         if message.asks_for_vote()
             && self.group.has_vote_without_log()
@@ -83,13 +88,21 @@ impl Replica {
 
     /// Whether the range needs no other leader, so that a node that restarts does not replace the current one. If this
     /// replica leads, it sends the candidate a heartbeat, but stays quiescent: a node with thousands of replicas would
-    /// otherwise wake all leaders.
+    /// otherwise wake all leaders. A follower asks its quiescent leader for a heartbeat, because the candidate may know
+    /// better that the leader is gone.
     async fn declines_pre_vote(&self, candidate: NodeId) -> bool {
         if self.is_leading() {
             self.group.announce_leader(candidate).await;
             return true;
         }
-        self.election_timer.quiescent_leader().is_some_and(|leader| leader != candidate)
+        let declines = self.election_timer.quiescent_leader().is_some_and(|leader| leader != candidate);
+        if declines && let Some(leader) = self.election_timer.expect_heartbeat() {
+            let Shared { transport, env, node, config, .. } = &*self.shared;
+            let asking = transport.call(leader, self.range, Message::here(*node), config.lease);
+            // The answer is the heartbeat.
+            env.spawn("ask-leader", async move { drop(asking.await) });
+        }
+        declines
     }
 
     /// Whether this replica leads, or has a leader that sends heartbeats.

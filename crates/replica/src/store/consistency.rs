@@ -67,7 +67,7 @@ impl Store {
         let store = self.clone();
         // In a task of its own, because the caller may stop waiting.
         let quarantining = self.0.shared.env.spawn("quarantine", async move {
-            // The followers of a quiescent range would not notice for minutes that their leader is gone.
+            // A transfer is faster than an election.
             let transferring = replica.transfer_leadership(successor);
             let _timeout = tokio::time::timeout(store.0.shared.config.lease * 3, transferring).await;
             let quarantined = store.quarantine(range).await;

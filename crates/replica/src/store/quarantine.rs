@@ -87,7 +87,7 @@ impl Store {
     }
 
     /// Makes the leaders of quarantined replicas send a message soon, so that they learn of it. Leaders of quiescent
-    /// ranges would notice only after seconds.
+    /// ranges would notice only after seconds. If such a replica was the leader, its followers elect another.
     pub fn tell_leaders(&self) {
         let (here, lease) = (self.0.shared.node, self.0.shared.config.lease);
         let ranges: Vec<RangeDescriptor> = self.0.quarantined.read().values().cloned().collect();

@@ -1,11 +1,13 @@
 //! A follower that has lost acknowledged log entries: its disk was replaced by an older copy.
 
+use std::time::Duration;
+
 use base::NodeId;
 use proto::Response;
 use storage::Space;
 use storage::keys::{self, RangeState};
 
-use super::removal::{set_voters, until};
+use super::removal::{quiescent, set_voters, until};
 use super::split::{Cluster, NODES, split};
 use crate::planted::Bugs;
 use crate::testing::{Disks, R1, commit, get};
@@ -145,5 +147,33 @@ async fn a_follower_that_does_not_keep_up_is_reported() {
         full.set_capacity(None);
         until("the follower keeps up again", || leader.behind(R1).is_empty()).await;
     }
+    cluster.network.shutdown().await;
+}
+
+/// Waits until one of the nodes leads [`R1`], for much less time than a quiescent leader may be silent.
+async fn gets_a_leader(cluster: &Cluster) -> bool {
+    let elected = until("a node leads", || NODES.iter().any(|node| cluster.store(*node).is_leading(R1)));
+    tokio::time::timeout(Duration::from_secs(5), elected).await.is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiescent_leader_in_quarantine_is_replaced() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, ..) = quiescent(&cluster, R1).await;
+    assert_eq!(leader.quarantine_all().await, Ok(()));
+    assert!(gets_a_leader(&cluster).await);
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_follower_that_misses_a_quiescent_leader_gets_the_vote_of_the_other() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, follower, _) = quiescent(&cluster, R1).await;
+    // The followers do not learn of the quarantine.
+    cluster.network.block_range(leader.node(), R1);
+    assert_eq!(leader.quarantine_all().await, Ok(()));
+    assert!(!gets_a_leader(&cluster).await);
+    follower.doubt_leader(R1);
+    assert!(gets_a_leader(&cluster).await);
     cluster.network.shutdown().await;
 }

@@ -316,7 +316,7 @@ async fn a_leader_learns_whether_a_follower_has_applied_a_split() {
 }
 
 /// Waits until the range is quiescent, and its followers know it. Returns the leader, a follower, and the other members.
-async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
+pub(super) async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
     let (leader, _) = cluster.send(range, commit(&["z"])).await;
     let replica = cluster.store(leader).replica(range).unwrap();
     until("the range is quiescent", || replica.is_quiescent()).await;
