@@ -642,6 +642,10 @@ impl Replica {
             // M1: the descriptor of a frozen range does not change.
             return Err(self.unavailable("it is being merged with its neighbour"));
         }
+        if !voters.contains(&self.shared.node) {
+            // It would go on to lead, and nobody could change the voters any more.
+            return Err(self.unavailable("its leader cannot remove itself"));
+        }
         let before = self.descriptor()?;
         // Each step renews the lease: that of a quiescent range has expired, and then openraft refuses a change.
         self.has_quorum().await;

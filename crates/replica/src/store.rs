@@ -674,7 +674,7 @@ impl Store {
     /// any time and repeat it.
     ///
     /// # Errors
-    /// If the range is led by another node, or the change fails.
+    /// If the range is led by another node, this node is not among `voters`, or the change fails.
     pub async fn change_voters(&self, range: RangeId, voters: &BTreeSet<NodeId>) -> Result<(), KvError> {
         let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         replica.change_voters(voters).await

@@ -83,3 +83,14 @@ async fn a_leader_that_a_joint_configuration_has_elected_completes_the_change() 
     assert_eq!(store.change_voters(R1, &all).await, Ok(()));
     cluster.network.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_does_not_remove_itself() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let others: BTreeSet<NodeId> = NODES.into_iter().filter(|node| *node != leader).collect();
+    let store = cluster.store(leader);
+    assert!(store.change_voters(R1, &others).await.is_err());
+    assert_eq!(store.replica(R1).expect("a replica").group().voters(), [BTreeSet::from(NODES)]);
+    cluster.network.shutdown().await;
+}

@@ -38,6 +38,20 @@ pub fn plan(
     nodes: &[Seen],
     broken: &BTreeSet<NodeId>,
 ) -> Option<BTreeSet<NodeId>> {
+    let mut voters = next_voters(range, leader, zone, nodes, broken)?;
+    // A joint configuration can elect a node that the descriptor shows as a learner. A leader cannot remove itself.
+    voters.insert(leader);
+    Some(voters)
+}
+
+/// [`plan`] for the voters that the descriptor shows.
+fn next_voters(
+    range: &RangeDescriptor,
+    leader: NodeId,
+    zone: Option<&Zone>,
+    nodes: &[Seen],
+    broken: &BTreeSet<NodeId>,
+) -> Option<BTreeSet<NodeId>> {
     let voters: BTreeSet<NodeId> = range.voters().collect();
     if !broken.is_empty() {
         // Such a replica does not vote, and it can be rebuilt only when it is no voter. One at a time, as below.
@@ -167,6 +181,16 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_in_one_half_of_a_joint_configuration_keeps_its_vote() {
+        let mut joint = range(&[1, 2, 3, 4]);
+        joint.replicas[0].voter = false;
+        for (states, broken) in [("++++", vec![]), ("++++", vec![NodeId(3)]), ("++x++", vec![])] {
+            let planned = plan(&joint, &nodes(states), &broken.into_iter().collect());
+            assert!(planned.is_some_and(|voters| voters.contains(&NodeId(1))), "{states}");
+        }
+    }
+
+    #[test]
     fn the_zone_and_the_nodes_may_change_in_any_order() {
         let with =
             |count, voters: &[u64], states| planned_for(&[("num_replicas", count)], voters, &nodes(states));
@@ -237,7 +261,7 @@ mod tests {
         assert_eq!(planned(&[1, 2, 3], "+-++"), None);
         assert_eq!(planned(&[1, 2, 3], "+x++"), Some(vec![1, 3, 4]));
         assert_eq!(planned(&[1, 2, 3], "+x+-"), None);
-        assert_eq!(planned(&[1, 2, 3], "xx+++"), Some(vec![2, 3, 4]), "one at a time");
+        assert_eq!(planned(&[1, 2, 3], "+xx++"), Some(vec![1, 3, 4]), "one at a time");
     }
 
     #[test]
@@ -274,7 +298,7 @@ mod tests {
         let range =
             RangeDescriptor { id: base::RangeId(1), span: base::Span::all(), replicas, generation: 1 };
         let nodes = [1, 2, 3].map(|n| Seen { node: NodeId(n), live: true, ..Seen::default() });
-        let planned = plan(&range, &nodes, &[NodeId(1)].into());
+        let planned = super::plan(&range, NodeId(2), None, &nodes, &[NodeId(1)].into());
         assert_eq!(planned, Some([NodeId(2), NodeId(3)].into()));
     }
 }
