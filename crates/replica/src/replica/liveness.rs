@@ -1,6 +1,7 @@
 //! Elections: a range without a leader gets one, and idle ranges cost almost nothing.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
@@ -48,10 +49,7 @@ impl Replica {
             // A leader never sends this message. If that node led the range, its replica is in quarantine or new.
             self.election_timer.lost(node);
         }
-        if message.asks_for_vote()
-            && self.group.has_vote_without_log()
-            && matches!(self.known_descriptor(), Ok(None))
-        {
+        if message.asks_for_vote() && self.may_have_forgotten_entries() {
             return Some(self.group.decline());
         }
         let candidate = message.pre_vote_for();
@@ -77,6 +75,13 @@ impl Replica {
             self.group.defer_campaign(self.shared.config.lease / 2);
         }
         if self.keeps_up() { reply } else { reply.map(Reply::unapplied) }
+    }
+
+    /// Whether this replica is empty, although its node may have acknowledged entries of the range: in a replica that was
+    /// deleted, or on a disk that was replaced by an older copy. Its vote could elect a candidate that lacks them.
+    fn may_have_forgotten_entries(&self) -> bool {
+        let is_first = self.has_skipped_split.load(Ordering::Acquire) && !self.group.has_vote_without_log();
+        !is_first && matches!(self.known_descriptor(), Ok(None))
     }
 
     /// Whether `candidate` stands for election before this node.

@@ -9,6 +9,7 @@
 //! After a skipped split, a candidate can cause the same: the new range may need the vote of this node to get a leader.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use base::{NodeId, RangeId, Span};
 use proto::RangeDescriptor;
@@ -61,15 +62,10 @@ impl Store {
     }
 
     /// Creates an empty replica for a range whose split this node has skipped, so that it can vote.
-    ///
-    /// The record of a skipped split shows that this node has acknowledged nothing in the range; or it has, and the vote on
-    /// its disk makes the replica decline. Other missing keys do not show that, and neither do the records of replicas in
-    /// quarantine: the disk may be an older copy.
     async fn create_voter(&self, range: RangeId, candidate: NodeId) -> Option<Arc<Replica>> {
         let Shared { pending_splits, node, .. } = &*self.0.shared;
         let lost = pending_splits.skipped().filter(|_| !pending_splits.awaits(range))?;
-        let skipped = || self.missing_of(range, |parent| self.0.get(parent).is_some());
-        if skipped()?.is_empty() {
+        if self.skipped(range)?.is_empty() {
             // Unless a replica is closed for a moment, or a snapshot has claimed keys and may fail.
             let (data, here) = (&*self.0.shared.engines.data, self.descriptors().ok()?);
             if missing_spans::missing(data, &here, |parent| parent != RangeId(0)).ok()?.is_empty() {
@@ -79,7 +75,7 @@ impl Store {
         }
         let remote = self.descriptor_at(candidate, range).await?;
         let is_voter = remote.voters().any(|voter| voter == *node);
-        if !is_voter || !skipped()?.iter().any(|span| span.contains_span(&remote.span)) {
+        if !is_voter || !self.has_skipped_split(&remote) {
             return None;
         }
         self.create_if_missing(&remote).await
@@ -108,10 +104,13 @@ impl Store {
                 .for_each(|other| self.doubt_leader(other.id));
             return None;
         }
+        let has_skipped_split = self.has_skipped_split(remote);
         if let Err(error) = self.create_empty(range).await {
             tracing::warn!(%range, %error, "cannot create a missing replica");
         }
-        self.0.get(range)
+        self.0
+            .get(range)
+            .inspect(|replica| replica.has_skipped_split.store(has_skipped_split, Ordering::Release))
     }
 
     async fn create_empty(&self, range: RangeId) -> Result<(), super::OpenError> {
@@ -125,7 +124,21 @@ impl Store {
         self.missing_of(range, |_| true)
     }
 
-    /// The same, but only keys that were lost by the ranges which `counts` accepts.
+    /// The same, but only the keys of skipped splits.
+    ///
+    /// The record of a skipped split shows that this node has acknowledged nothing in the range; or it has, and the vote on
+    /// its disk makes the replica decline. Other missing keys do not show that, and neither do the records of replicas in
+    /// quarantine: the disk may be an older copy.
+    fn skipped(&self, range: RangeId) -> Option<Vec<Span>> {
+        self.missing_of(range, |parent| self.0.get(parent).is_some())
+    }
+
+    fn has_skipped_split(&self, range: &RangeDescriptor) -> bool {
+        self.skipped(range.id)
+            .is_some_and(|skipped| skipped.iter().any(|span| span.contains_span(&range.span)))
+    }
+
+    /// [`Store::missing`], but only keys that were lost by the ranges which `counts` accepts.
     fn missing_of(&self, range: RangeId, counts: impl Fn(RangeId) -> bool) -> Option<Vec<Span>> {
         let found = self.descriptors().and_then(|mut ranges| {
             ranges.extend(self.0.incoming_snapshots.others(range));

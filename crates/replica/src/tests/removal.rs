@@ -315,6 +315,24 @@ async fn a_leader_learns_whether_a_follower_has_applied_a_split() {
     cluster.network.shutdown().await;
 }
 
+/// The node may have had a replica before its disk was replaced by an older copy.
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_waits_for_its_first_snapshot_does_not_vote() {
+    let cluster = four().await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let new = cluster.store(NEW);
+    cluster.network.lose_snapshots(true);
+    let voters: Vec<NodeId> = NODES.into_iter().chain([NEW]).collect();
+    tokio::select! {
+        biased;
+        _ = set_voters(&cluster, R1, &voters) => panic!("it got no snapshot"),
+        () = until("it has an empty replica", || new.replica(R1).is_some()) => {}
+    }
+    let asked = crate::raft::testing::vote_in_transfer(leader, 100);
+    assert!(!crate::raft::testing::granted(new.receive(R1, asked).await.unwrap()));
+    cluster.network.shutdown().await;
+}
+
 /// Waits until the range is quiescent, and its followers know it. Returns the leader, a follower, and the other members.
 pub(super) async fn quiescent(cluster: &Cluster, range: RangeId) -> (Store, Store, Vec<NodeId>) {
     let (leader, _) = cluster.send(range, commit(&["z"])).await;
