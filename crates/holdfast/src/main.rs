@@ -14,6 +14,7 @@ mod node;
 mod options;
 mod otlp;
 mod repair;
+mod runtime;
 mod sql;
 mod start;
 mod telemetry;

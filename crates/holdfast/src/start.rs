@@ -40,15 +40,7 @@ pub fn run(options: StartOptions) -> Result<()> {
     // The standard library counts the CPU limit of the cgroup.
     let threads = chosen.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
     chosen.memory.apply(threads);
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(threads)
-        .thread_name("holdfast")
-        .on_thread_start(crate::allocator::keep)
-        .on_thread_stop(crate::allocator::release)
-        .enable_all()
-        // Operators and EXPLAIN recurse once for each level of a plan. Pages that are not used take no memory.
-        .thread_stack_size(64 << 20)
-        .build()?;
+    let runtime = crate::runtime::build(threads)?;
     let done = runtime.block_on(serve(chosen, telemetry));
     // Remaining tasks must not delay the exit. Everything that must be durable is.
     runtime.shutdown_timeout(Duration::from_secs(1));
