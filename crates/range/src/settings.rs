@@ -62,7 +62,7 @@ pub struct Settings {
     pub ts_cache_spans_max: usize,
     /// An answer is cut at about this many bytes, whatever limit the request has: it protects the memory of the node.
     pub answer_bytes_max: u64,
-    /// Keys that a scan looks at before other tasks may run.
+    /// Keys that a scan looks at before other tasks may run. A large value counts as several keys.
     pub scan_rows_per_turn: u64,
     /// Rows that a scan reads before it asks for helpers. They take some milliseconds, so the cost of dividing the rest
     /// is small beside them.

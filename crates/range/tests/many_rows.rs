@@ -246,3 +246,39 @@ async fn a_write_into_a_bulk_resolution_waits_for_it_and_stays() {
     let reader = Reader::new(w.kv.engine().snapshot().unwrap());
     assert_eq!(reader.intents_in(&Span::all(), None, 1).unwrap(), []);
 }
+
+/// How often `work` lets other tasks run.
+async fn yields<T: std::fmt::Debug>(work: impl Future<Output = Result<T, KvError>>) -> usize {
+    let (mut work, mut polls) = (std::pin::pin!(work), 0);
+    let counted = std::future::poll_fn(|cx| {
+        polls += 1;
+        work.as_mut().poll(cx)
+    });
+    counted.await.unwrap();
+    polls - 1
+}
+
+#[tokio::test]
+async fn other_tasks_run_during_a_pass_over_invisible_or_large_rows() {
+    let large = vec![b'x'; 100 << 10];
+    let cases = [
+        ("deleted", 2000, 10, None),
+        ("newer", 2000, 99, Some(&b"v"[..])),
+        ("large", 20, 10, Some(&large[..])),
+    ];
+    for (name, rows, at, value) in cases {
+        let w = world_with(&[], Settings { scan_rows_per_turn: 100, ..settings() });
+        let mut batch = WriteBatch::new();
+        for row in 0..rows {
+            write::put_version(&mut batch, format!("b{row:04}").as_bytes(), ts(at), TxnId(1), value);
+        }
+        w.kv.engine().write(&batch).unwrap();
+        for reverse in [false, true] {
+            let request = ScanRequest { reverse, ..scan("a..c", READ_TS) };
+            assert!(yields(w.send(Request::Scan(request))).await >= 19, "scan of {name} rows");
+        }
+        assert!(yields(w.validate(9, &["a..c"], 20, READ_TS)).await >= 19, "validation of {name} rows");
+        let request = proto::GcRequest { span: span("a..c"), threshold: ts(5) };
+        assert!(yields(w.send(Request::Gc(request))).await >= 19, "collection of {name} rows");
+    }
+}

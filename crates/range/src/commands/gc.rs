@@ -19,9 +19,6 @@ use crate::state::put_threshold;
 /// Bytes of deletions in one command. Small, so that the log is not held up.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// Keys that are looked at before other tasks may run.
-const KEYS_PER_STEP: usize = 1024;
-
 /// The deletions of one command. They are collected before, without latches. Below the threshold nothing changes,
 /// except that intents are resolved there, and the resulting versions are newer than what is removed.
 struct GcPiece {
@@ -37,14 +34,14 @@ pub(crate) async fn execute(core: &Arc<Core>, request: GcRequest) -> Result<Resp
     let threshold = core.raise_gc_threshold(threshold)?;
     // Writes that were checked against the old threshold may lie below the new one. Wait until they are applied.
     core.wait_settled(core.in_flight.on_span(&span, threshold)).await?;
-    let mut collected = 0;
+    let (mut collected, keys_max) = (0, core.settings.scan_rows_per_turn as usize);
     let mut rest = span;
     while !rest.is_empty() {
         let mut piece = GcPiece { span: rest.clone(), removals: WriteBatch::new() };
         while !rest.is_empty() && piece.removals.byte_len() < BATCH_BYTES {
             let snapshot = core.engine.snapshot().map_err(|e| e.into_kv(core.id))?;
             let removals = &mut piece.removals;
-            let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES, KEYS_PER_STEP);
+            let found = collect(removals, &snapshot, &rest, threshold, BATCH_BYTES, keys_max);
             let found = found.map_err(|e| e.into_kv(core.id))?;
             collected += found.versions;
             rest.start = found.resume.unwrap_or_else(|| rest.end.clone());

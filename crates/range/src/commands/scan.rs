@@ -126,8 +126,8 @@ impl Pass {
     fn turn(&mut self) -> Result<Progress, KvError> {
         let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, .. } = self;
         let with_keys = locked.is_some() || sink.needs_keys();
-        let (mut looked_at, mut is_full, mut failure) = (0, false, None);
-        let visited = scanner.visit(with_keys, |key, value| {
+        let (mut is_full, mut failure) = (false, None);
+        let visited = scanner.visit(with_keys, *rows_per_turn as usize, |key, value| {
             match sink.push(key, value) {
                 Ok(false) => {}
                 Ok(true) => {
@@ -142,8 +142,7 @@ impl Pass {
                     return false;
                 }
             }
-            looked_at += 1;
-            !is_full && looked_at < *rows_per_turn
+            !is_full
         });
         match (visited.map_err(|e| e.into_kv(self.range))?, failure) {
             (_, Some(error)) => Err(error.into()),
@@ -158,7 +157,7 @@ impl Pass {
         self.sink.bytes()
     }
 
-    /// The part of the span behind the last row.
+    /// The part of the span behind the last key that was handled.
     fn rest(&self) -> Result<Option<Span>, KvError> {
         let last = self.scanner.last_key().map_err(|e| e.into_kv(self.range))?;
         let rest = if self.reverse {

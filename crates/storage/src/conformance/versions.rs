@@ -373,18 +373,26 @@ fn scanned(reader: &Reader, span: &Span, reverse: bool, at: ReadAt) -> Scanned {
     };
     assert_eq!(scan.next(), Ok(None), "a finished scan returns no rows");
     // A visit gives the same, however often it is interrupted.
-    for (turn, with_keys) in [(1, true), (3, false), (usize::MAX, true)] {
+    const MAX: usize = usize::MAX;
+    for (turn, budget, with_keys) in
+        [(1, MAX, true), (3, MAX, false), (MAX, MAX, true), (MAX, 1, true), (2, 3, true)]
+    {
         let mut scan = reader.scan(span, reverse, at).expect("a scan");
         let mut seen = 0;
         let visited = loop {
-            let stopped = scan.visit(with_keys, |key, value| {
+            let stopped = scan.visit(with_keys, budget, |key, value| {
                 assert_eq!(value, rows[seen].1);
                 assert!(!with_keys || key == rows[seen].0.as_bytes());
                 seen += 1;
                 seen % turn != 0
             });
             match stopped {
-                Ok(true) => assert_eq!(scan.last_key().expect("a key"), rows[seen - 1].0),
+                Ok(true) if budget == MAX => assert_eq!(scan.last_key().expect("a key"), rows[seen - 1].0),
+                Ok(true) => {
+                    let last = scan.last_key().expect("a key");
+                    let is_handled = |key: &Key| if reverse { *key >= last } else { *key <= last };
+                    assert_eq!(seen, rows.iter().filter(|row| is_handled(&row.0)).count());
+                }
                 end => break end.map(drop),
             }
         };

@@ -33,7 +33,7 @@ pub struct Collected {
 }
 
 /// Adds the removal of garbage in `span` to `batch`, until the batch has about `bytes_max` bytes, or `keys_max` keys
-/// were checked.
+/// were checked. A large value counts as several keys.
 pub fn collect(
     batch: &mut WriteBatch,
     snapshot: &Arc<dyn Snapshot>,
@@ -57,9 +57,9 @@ pub fn collect(
             collected.resume = Some(walk.key()?);
             break;
         }
+        keys += walk.weight();
         let (versions, all) = collect_key(batch, &mut walk, threshold, bytes_max)?;
         collected.versions += versions;
-        keys += 1;
         if !all {
             collected.resume = Some(walk.key()?);
             break;

@@ -226,8 +226,8 @@ impl Reader {
         Ok(self.conflict_in_part(span, after, upto, own, intents_max, usize::MAX)?.0)
     }
 
-    /// The same for at most `keys_max` keys. Also returns the rest of the span, so that the caller can let other
-    /// tasks run in between.
+    /// The same for at most `keys_max` keys; a large value counts as several. Also returns the rest of the span, so
+    /// that the caller can let other tasks run in between.
     pub fn conflict_in_part(
         &mut self,
         span: &Span,
@@ -254,13 +254,13 @@ impl Reader {
             let mut more = walk.cursor().seek_to_first()?;
             while more {
                 walk.enter()?;
+                keys += walk.weight();
                 if let Some(met) = look.at_key(&mut walk, &mut intents)? {
                     return Ok((Some(met), None));
                 }
                 if intents.len() >= intents_max.max(1) {
                     break;
                 }
-                keys += 1;
                 if keys >= keys_max {
                     rest = Some(Span::new(walk.key()?.next(), span.end.clone()));
                     break;

@@ -71,6 +71,14 @@ enum Seen {
     Value,
 }
 
+/// Where a move of the scan has ended.
+enum Reached {
+    Row,
+    /// After a key without a visible row, because the budget is used up.
+    Pause,
+    End,
+}
+
 impl Scanner {
     pub(super) fn new(
         snapshot: &dyn Snapshot,
@@ -107,25 +115,11 @@ impl Scanner {
     /// contains that intent and some that follow it. After an error or the end, there are no more results.
     #[allow(clippy::should_implement_trait)] // Rows are references, so this cannot be an Iterator.
     pub fn next(&mut self) -> Result<Option<Row<'_>>, ReadError> {
-        match self.advance() {
-            Ok(true) => {
-                let value = if self.is_held {
-                    &self.held[..]
-                } else {
-                    decode_version(self.walk.value())?.1.unwrap_or_default()
-                };
-                Ok(Some(Row { key: &self.key, value, meta: self.meta }))
-            }
-            Ok(false) => {
-                self.place = Place::End;
-                match std::mem::take(&mut self.intents) {
-                    none if none.is_empty() => Ok(None),
-                    intents => Err(ReadError::Intents(intents)),
-                }
-            }
-            Err(e) => {
-                self.place = Place::End;
-                Err(e)
+        loop {
+            match self.step(&mut { usize::MAX })? {
+                Reached::Row => return self.row().map(Some),
+                Reached::Pause => {}
+                Reached::End => return Ok(None),
             }
         }
     }
@@ -133,17 +127,20 @@ impl Scanner {
     /// Calls `each` with the key and the value of the next rows, as long as it returns true. The rows and errors are
     /// those of [`Scanner::next`], at a lower cost. Without `with_keys`, the keys may be empty.
     ///
-    /// Returns false at the end of the scan, and true if `each` has stopped it.
+    /// It stops after about `budget` keys. Keys without a visible row count too, and a large value counts as several.
+    ///
+    /// Returns false at the end of the scan, and true if `each` or the budget has stopped it.
     #[inline]
     pub fn visit(
         &mut self,
         with_keys: bool,
+        mut budget: usize,
         mut each: impl FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<bool, ReadError> {
         loop {
             if self.place == Place::InKey && self.walk.in_key() {
                 let key = &mut self.key;
-                let visited = self.walk.visit_newest(self.at.read_ts, |prefix, value| {
+                let visited = self.walk.visit_newest(self.at.read_ts, &mut budget, |prefix, value| {
                     key.clear();
                     if with_keys {
                         decode_mvcc_prefix(prefix, key)?;
@@ -154,44 +151,73 @@ impl Scanner {
                     return Ok(true);
                 }
             }
-            let Some(row) = self.next()? else { return Ok(false) };
-            if !each(row.key, row.value) {
+            let row = match self.step(&mut budget)? {
+                Reached::Row => self.row()?,
+                Reached::Pause => return Ok(true),
+                Reached::End => return Ok(false),
+            };
+            if !each(row.key, row.value) || budget == 0 {
                 return Ok(true);
             }
         }
     }
 
-    /// The key of the last row.
+    /// The row that the scan has reached.
+    fn row(&self) -> Result<Row<'_>, ReadError> {
+        let value = if self.is_held {
+            &self.held[..]
+        } else {
+            decode_version(self.walk.value())?.1.unwrap_or_default()
+        };
+        Ok(Row { key: &self.key, value, meta: self.meta })
+    }
+
+    /// Like [`Scanner::advance`]. An error or the end is final, and the collected intents are the error at the end.
+    fn step(&mut self, budget: &mut usize) -> Result<Reached, ReadError> {
+        let reached = self.advance(budget).inspect_err(|_| self.place = Place::End)?;
+        if let Reached::End = reached {
+            self.place = Place::End;
+            if !self.intents.is_empty() {
+                return Err(ReadError::Intents(std::mem::take(&mut self.intents)));
+            }
+        }
+        Ok(reached)
+    }
+
+    /// The last key that the scan has handled: that of the last row, unless the budget has stopped a visit.
     pub fn last_key(&self) -> Result<Key> {
         self.walk.key()
     }
 
-    /// Moves to the next row. Returns whether there is one.
-    fn advance(&mut self) -> Result<bool, ReadError> {
+    /// Moves to the next row. The keys on the way use up `budget`.
+    fn advance(&mut self, budget: &mut usize) -> Result<Reached, ReadError> {
         loop {
             let more = match self.place {
-                Place::End => return Ok(false),
+                Place::End => return Ok(Reached::End),
                 Place::Start if self.reverse => self.walk.cursor().seek_to_last()?,
                 Place::Start => self.walk.cursor().seek_to_first()?,
                 Place::NextKey => self.walk.cursor().valid(),
                 Place::InKey => self.walk.skip_key()?,
             };
             if !more {
-                return Ok(false);
+                return Ok(Reached::End);
             }
             self.walk.enter()?;
+            *budget = budget.saturating_sub(self.walk.weight());
             self.is_held = self.reverse;
             let seen = if self.reverse { self.see_backward()? } else { self.see_forward()? };
             self.place = if self.reverse { Place::NextKey } else { Place::InKey };
             if !self.intents.is_empty() {
                 self.keys_after_intent += 1;
                 if self.intents.len() >= self.intents_max || self.keys_after_intent > KEYS_AFTER_INTENT {
-                    return Ok(false);
+                    return Ok(Reached::End);
                 }
             } else if seen == Seen::Value {
                 self.key.clear();
                 self.walk.decode_key(&mut self.key)?;
-                return Ok(true);
+                return Ok(Reached::Row);
+            } else if *budget == 0 {
+                return Ok(Reached::Pause);
             }
         }
     }

@@ -12,6 +12,11 @@ use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, split_m
 /// A seek costs about as much as this many steps.
 const STEPS_BEFORE_SEEK: usize = 6;
 
+/// How many keys a key with this stored value counts for, when work is limited: one more for each KiB.
+fn weight(stored: &[u8]) -> usize {
+    1 + stored.len() / 1024
+}
+
 /// A cursor in the Mvcc space, and its current user key.
 pub(super) struct Walk {
     cursor: Box<dyn Cursor>,
@@ -35,6 +40,11 @@ impl Walk {
     /// The stored value at the cursor.
     pub fn value(&self) -> &[u8] {
         self.cursor.value()
+    }
+
+    /// The [`weight`] of the entry at the cursor.
+    pub fn weight(&self) -> usize {
+        weight(self.value())
     }
 
     /// Moves to the first entry of this user key, if it has any.
@@ -124,12 +134,13 @@ impl Walk {
     /// From an entry of the current user key, moves over the following keys whose first entry is a version at or below
     /// `ts`. Calls `each` with the encoded user key and the value of those that are not deleted.
     ///
-    /// Returns false when `each` does. Returns true at the first entry that needs more care, and at the end. Then
-    /// [`Walk::skip_key`] moves to the next key that was not handled.
+    /// Returns false when `each` does, and when the keys have used up `budget`. Returns true at the first entry that
+    /// needs more care, and at the end. Then [`Walk::skip_key`] moves to the next key that was not handled.
     #[inline]
     pub fn visit_newest(
         &mut self,
         ts: Timestamp,
+        budget: &mut usize,
         mut each: impl FnMut(&[u8], &[u8]) -> Result<bool>,
     ) -> Result<bool> {
         let mut older = 0;
@@ -154,6 +165,10 @@ impl Walk {
             if let (_, Some(value)) = decode_version(stored)?
                 && !each(prefix, value)?
             {
+                return Ok(false);
+            }
+            *budget = budget.saturating_sub(weight(stored));
+            if *budget == 0 {
                 return Ok(false);
             }
         }
