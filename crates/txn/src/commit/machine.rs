@@ -14,6 +14,8 @@ use crate::push::PushError;
 
 /// How often a commit at an exact timestamp is moved before it writes intents instead.
 const EXACT_MOVES_MAX: u32 = 2;
+/// Validations before the first write may take the time to the deadline, divided by this.
+const VALIDATION_DIVISOR: u32 = 5;
 /// Why an outcome is unknown that could be found out if the disk had free space.
 const UNKNOWN_ON_FULL_DISK: &str = "the disk became full before it was known";
 
@@ -298,6 +300,13 @@ impl Machine {
     fn on_validated(&mut self, answer: Result<Response, KvError>) {
         match answer {
             Ok(_) => match (self.plan.form, self.state) {
+                // The rest may need more such validations, and would end after the deadline. A retry would too.
+                (Form::OneRange, _) | (Form::Staged, State::Validating)
+                    if self.now > self.birth.add(self.setup.deadline / VALIDATION_DIVISOR) =>
+                {
+                    base::sometimes!("a commit became an open one after a long validation");
+                    self.finish(Outcome::ReplanOpen);
+                }
                 (Form::OneRange, _) => self.send_commit(true),
                 (Form::Staged, State::Validating) => self.start_preparing(),
                 (Form::Staged, _) => self.restage(),

@@ -34,7 +34,8 @@ pub enum Form {
     OneRange,
     /// Intents, committed by the evidence in a STAGING record.
     Staged,
-    /// Intents of more prepares than the evidence can list. Only the coordinator can commit them.
+    /// Intents of more prepares than the evidence can list, or of a transaction with very many reads. Only the
+    /// coordinator can commit them.
     Open,
 }
 
@@ -175,4 +176,7 @@ pub enum Outcome {
         /// Intents or a record with this id may exist.
         fresh_id: bool,
     },
+    /// Nothing was written, because the reads take too long to validate. Plan again as [`Form::Open`], which validates
+    /// them once and has a later deadline.
+    ReplanOpen,
 }

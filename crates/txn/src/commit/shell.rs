@@ -38,6 +38,14 @@ const PLANS_MAX: u32 = 8;
 type Answer = oneshot::Sender<Result<Committed, Error>>;
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
 
+/// How a commit is planned again.
+enum Replan {
+    /// See [`Outcome::Replan`].
+    Ranges { fresh_id: bool },
+    /// See [`Outcome::ReplanOpen`].
+    Open,
+}
+
 /// Commits in a separate task, and waits for the answer.
 pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
     let id = txn.id();
@@ -68,8 +76,9 @@ async fn run(mut txn: Transaction, answer: Answer) {
     let coordinator = txn.coordinator.clone();
     coordinator.metrics.spills.add(txn.buffer.spills());
     let mut answer = Some(answer);
+    let mut openly = false;
     for attempt in 0..PLANS_MAX {
-        let (plan, lease) = match plan(&coordinator, &mut txn, attempt > 0).await {
+        let (plan, lease) = match plan(&coordinator, &mut txn, attempt > 0, openly).await {
             Ok(Some(planned)) => planned,
             Ok(None) => {
                 coordinator.metrics.read_only.inc();
@@ -79,7 +88,8 @@ async fn run(mut txn: Transaction, answer: Answer) {
             Err(error) => return tell(&mut answer, Err(error)),
         };
         match drive(&coordinator, &mut txn, plan, lease, &mut answer).await {
-            Some(fresh_id) => {
+            Some(Replan::Open) => openly = true,
+            Some(Replan::Ranges { fresh_id }) => {
                 if fresh_id {
                     // Locks are held under the old id. Validation protects the rows instead.
                     txn.release_locks();
@@ -101,14 +111,14 @@ fn tell(answer: &mut Option<Answer>, result: Result<Committed, Error>) {
     }
 }
 
-/// Runs one machine to its end. Returns `Some(fresh_id)` if the commit must be planned again.
+/// Runs one machine to its end. Returns a [`Replan`] if the commit must be planned again.
 async fn drive(
     coordinator: &Arc<Coordinator>,
     txn: &mut Transaction,
     plan: Plan,
     lease: Option<Arc<CommitLease>>,
     answer: &mut Option<Answer>,
-) -> Option<bool> {
+) -> Option<Replan> {
     let settings = &coordinator.settings;
     let form = plan.form;
     let piece = plan.parts.first().map(|part| part.piece);
@@ -191,7 +201,11 @@ async fn drive(
                 }
                 Action::Answer(Outcome::Replan { fresh_id }) => {
                     settle();
-                    replan = Some(fresh_id);
+                    replan = Some(Replan::Ranges { fresh_id });
+                }
+                Action::Answer(Outcome::ReplanOpen) => {
+                    settle();
+                    replan = Some(Replan::Open);
                 }
                 Action::Clean(cleanup) => IntentResolver::take(coordinator, cleanup),
                 Action::Done => {
@@ -357,6 +371,7 @@ async fn plan(
     coordinator: &Coordinator,
     txn: &mut Transaction,
     fresh: bool,
+    openly: bool,
 ) -> Result<Option<(Plan, Option<Arc<CommitLease>>)>, Error> {
     let mut planner =
         Planner { parts: Vec::new(), bytes_max: coordinator.settings.prepare_bytes_max, bytes: 0 };
@@ -386,7 +401,9 @@ async fn plan(
     let last = parts.last().map_or_else(|| first.last.clone(), |part| part.last.clone());
     let settings = &coordinator.settings;
     let together = parts.iter().all(|part| part.piece == first.piece);
-    let form = if together && bytes <= settings.commit_bytes_max {
+    let form = if openly {
+        Form::Open
+    } else if together && bytes <= settings.commit_bytes_max {
         parts = vec![Part { last, bytes, ..first }];
         Form::OneRange
     } else if parts.len() <= settings.evidence_count_max {

@@ -428,6 +428,7 @@ fn settings(scenario: &Scenario) -> Settings {
         unavailable_max: Duration::from_millis(20),
         // Long enough for a commit, and short enough that an uncertain one ends soon.
         commit_deadline: COMMIT_DEADLINE,
+        commit_deadline_open: COMMIT_DEADLINE,
         ..Settings::default()
     }
 }
