@@ -101,3 +101,16 @@ async fn tables_with_many_changes_are_analyzed_in_the_background() {
     client.rows("DELETE FROM jobs WHERE id <= 1100; ANALYZE jobs").await;
     assert_eq!(round(&mut client).await, 1900.0);
 }
+
+#[tokio::test]
+async fn analyze_does_not_conflict_with_writes_to_the_table() {
+    let world = World::new().await;
+    let (mut client, mut writer) = (world.client().await, world.client().await);
+    client
+        .rows("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(1, 50)")
+        .await;
+    client.rows("BEGIN; ANALYZE jobs").await;
+    writer.rows("DELETE FROM jobs WHERE id = 1").await;
+    client.rows("COMMIT").await;
+    assert_eq!(estimate(&mut client, "true").await, 50.0);
+}

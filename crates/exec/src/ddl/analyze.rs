@@ -35,7 +35,8 @@ impl Ddl<'_> {
             let mut sample = Sample::new(table.columns.len());
             let mut cx = self.cx();
             let mut memory = cx.state.memory.reservation();
-            let mut scan = super::rewrite::TableScan::new(&table, &mut cx)?;
+            // Statistics are estimates: they need not describe the rows at the commit.
+            let mut scan = super::rewrite::TableScan::untracked(&table, &mut cx)?;
             while let Some(batch) = scan.next(&mut cx).await? {
                 let grown = batch.rows().filter(|row| sample.add(row)).map(Sample::bytes_of).sum();
                 memory.grow(grown).map_err(out_of_memory)?;

@@ -24,9 +24,18 @@ pub(super) struct TableScan {
 
 impl TableScan {
     pub fn new(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
+        TableScan::begin(table, cx, false)
+    }
+
+    /// A scan that is not validated at the commit, so other transactions may change the rows meanwhile.
+    pub fn untracked(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>) -> Result<TableScan> {
+        TableScan::begin(table, cx, true)
+    }
+
+    fn begin(table: &Arc<TableDescriptor>, cx: &mut Cx<'_>, untracked: bool) -> Result<TableScan> {
         let layout = cx.layout(table)?;
         let span = keys::index_span(table.storage_id, table.indexes[0].id);
-        let options = ScanOptions { own_writes: OwnWrites::All, ..ScanOptions::default() };
+        let options = ScanOptions { own_writes: OwnWrites::All, untracked, ..ScanOptions::default() };
         let earlier = EarlierTypes::new(table, cx)?;
         Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier })
     }
