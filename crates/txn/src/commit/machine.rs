@@ -6,7 +6,7 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp, invariant};
 use proto::{Decision, Evidence, KvError, Response, StageRecord, Staged, TxnRecord, TxnRef};
 
-use super::{Action, Command, Event, Form, Outcome, Part, Plan, PushFailure, Sent};
+use super::{Action, Command, Event, Form, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::error::Error;
 use crate::intent_resolver::Cleanup;
 use crate::planted::{self, Bug};
@@ -305,7 +305,7 @@ impl Machine {
                     if self.now > self.birth.add(self.setup.deadline / VALIDATION_DIVISOR) =>
                 {
                     base::sometimes!("a commit became an open one after a long validation");
-                    self.finish(Outcome::ReplanOpen);
+                    self.finish(Outcome::Replan(Replan::Open));
                 }
                 (Form::OneRange, _) => self.send_commit(true),
                 (Form::Staged, State::Validating) => self.start_preparing(),
@@ -345,11 +345,11 @@ impl Machine {
             (Judgement::Unknown, error) => self.finish_unknown(why_unknown(&error)),
             (Judgement::Final, KvError::Intents(intents)) => self.push(Sent::Commit, intents),
             (Judgement::Final, KvError::RangeChanged { .. }) => {
-                self.finish(Outcome::Replan { fresh_id: false });
+                self.finish(Outcome::Replan(Replan::Ranges { fresh_id: false }));
             }
             // The commit took longer than the read lease that it depends on.
             (Judgement::Final, KvError::DeadlinePassed { .. }) if self.now <= self.deadline => {
-                self.finish(Outcome::Replan { fresh_id: false });
+                self.finish(Outcome::Replan(Replan::Ranges { fresh_id: false }));
             }
             // Only with a planted bug: an unknown answer is never final.
             (Judgement::Final, KvError::Unknown(_)) => self.fail(self.conflict(None, None)),
@@ -438,9 +438,9 @@ impl Machine {
                 self.again(Sent::Prepare(part));
             }
             KvError::Intents(intents) => self.push(Sent::Prepare(part), intents),
-            KvError::RangeChanged { .. } => self.abort(Outcome::Replan { fresh_id: true }),
+            KvError::RangeChanged { .. } => self.abort(Outcome::Replan(Replan::Ranges { fresh_id: true })),
             KvError::DeadlinePassed { .. } if self.now <= self.deadline => {
-                self.abort(Outcome::Replan { fresh_id: true });
+                self.abort(Outcome::Replan(Replan::Ranges { fresh_id: true }));
             }
             KvError::Unknown(why) => {
                 let waited = self.setup.deadline;

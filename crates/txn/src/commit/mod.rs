@@ -170,13 +170,18 @@ pub enum Outcome {
     Committed(Timestamp),
     /// Nothing was written, and nothing will be.
     Failed(Error),
-    /// Nothing was written, because the ranges of the keys have changed. Plan again, and commit under a new id if
-    /// `fresh_id`.
-    Replan {
-        /// Intents or a record with this id may exist.
+    /// Nothing was written. The commit must be planned again.
+    Replan(Replan),
+}
+
+/// Why and how a commit is planned again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replan {
+    /// The ranges of the keys have changed.
+    Ranges {
+        /// Intents or a record with the old id may exist, so the commit needs a new one.
         fresh_id: bool,
     },
-    /// Nothing was written, because the reads take too long to validate. Plan again as [`Form::Open`], which validates
-    /// them once and has a later deadline.
-    ReplanOpen,
+    /// The reads take too long to validate. [`Form::Open`] validates them once and has a later deadline.
+    Open,
 }

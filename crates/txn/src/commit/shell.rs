@@ -16,7 +16,7 @@ use proto::{
 use tokio::sync::oneshot;
 
 use super::machine::{Setup, number};
-use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Sent};
+use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::buffer::OwnWrites;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -37,14 +37,6 @@ const PLANS_MAX: u32 = 8;
 
 type Answer = oneshot::Sender<Result<Committed, Error>>;
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
-
-/// How a commit is planned again.
-enum Replan {
-    /// See [`Outcome::Replan`].
-    Ranges { fresh_id: bool },
-    /// See [`Outcome::ReplanOpen`].
-    Open,
-}
 
 /// Commits in a separate task, and waits for the answer.
 pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
@@ -199,13 +191,9 @@ async fn drive(
                     }
                     tell(answer, Err(error));
                 }
-                Action::Answer(Outcome::Replan { fresh_id }) => {
+                Action::Answer(Outcome::Replan(how)) => {
                     settle();
-                    replan = Some(Replan::Ranges { fresh_id });
-                }
-                Action::Answer(Outcome::ReplanOpen) => {
-                    settle();
-                    replan = Some(Replan::Open);
+                    replan = Some(how);
                 }
                 Action::Clean(cleanup) => IntentResolver::take(coordinator, cleanup),
                 Action::Done => {
