@@ -1,10 +1,11 @@
 """Measures how a cluster of real nodes grows, shrinks, spreads its load and survives the loss of a zone.
 
-    python -m growth BINARY grow [--megabytes N] [--rebalance-rate N] | hot [--rows N] [--pin] | zone | idle [--ranges N]
+    python -m growth BINARY grow [--megabytes N] [--rebalance-rate N] | hot [--rows N] [--cores N] | zone | idle [--ranges N]
 """
 
 import argparse
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import tempfile
@@ -13,8 +14,11 @@ from collections.abc import Callable
 
 import psycopg
 
+from . import cpu
 from .cluster import Cluster, Load, replicas
 
+# The default of the flag.
+RANGE_MAX_REQUESTS = 2_500
 ACCOUNTS = 10_000
 READ = f"\\set a random(1, {ACCOUNTS})\nSELECT n FROM account WHERE id = :a;\n"
 TRANSFER = f"""\\set a random(1, {ACCOUNTS // 2})
@@ -95,11 +99,15 @@ def hot(cluster: Cluster, options: argparse.Namespace) -> None:
         cluster.sql(f"CREATE TABLE t{table} (id int PRIMARY KEY, n int)")
         cluster.sql(f"INSERT INTO t{table} SELECT i, i FROM generate_series(1, {ACCOUNTS}) i")
         scripts[read.replace("account", f"t{table}")] = 81 if table == 4 else 1
-    load = Load(cluster, [0, 1, 2, 3], scripts)
-    for second in range(5, 65, 5):
-        rate = len(load.run(5)) / 5
-        ranges = cluster.sql("SHOW RANGES FROM TABLE t4")
-        print(f"{second} s: {rate:.0f} reads/s, leaders of the hot table {[one['leaseholder'] for one in ranges]}", flush=True)
+    load = Load(cluster, [0, 1, 2, 3], scripts, clients=16)
+    pids = [node.process.pid for node in cluster.nodes]
+    with cpu.limited(pids, options.cores) if options.cores else contextlib.nullcontext():
+        for second in range(5, 65, 5):
+            before = [cpu.seconds(pid) for pid in pids]
+            rate = len(load.run(5)) / 5
+            cores = [round((cpu.seconds(pid) - earlier) / 5, 2) for pid, earlier in zip(pids, before)]
+            leaders = [one["leaseholder"] for one in cluster.sql("SHOW RANGES FROM TABLE t4")]
+            print(f"{second} s: {rate:.0f} reads/s, cores of the nodes {cores}, leaders of the hot table {leaders}", flush=True)
 
 
 def zone(cluster: Cluster, _: argparse.Namespace) -> None:
@@ -131,17 +139,14 @@ def idle(cluster: Cluster, options: argparse.Namespace) -> None:
         leaders = [one["leaseholder"] for one in cluster.sql("SHOW RANGES")]
         return None not in leaders and max(map(leaders.count, set(leaders))) < 0.36 * len(leaders)
 
-    def usage(pid: int) -> tuple[float, float]:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().split()
-        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK"), int(fields[23]) * os.sysconf("SC_PAGE_SIZE")
-
     cluster.wait_until(is_even)
     time.sleep(15)
-    before = [usage(node.process.pid) for node in cluster.nodes]
+    before = [cpu.seconds(node.process.pid) for node in cluster.nodes]
     time.sleep(20)
-    for node, (earlier, _) in zip(cluster.nodes, before):
-        cpu, memory = usage(node.process.pid)
-        print(f"node {node.id}: {memory / 1e6:.0f} MB, {(cpu - earlier) / 20:.1%} of a core")
+    for node, earlier in zip(cluster.nodes, before):
+        used = cpu.seconds(node.process.pid) - earlier
+        pages = int(pathlib.Path(f"/proc/{node.process.pid}/statm").read_text().split()[1])
+        print(f"node {node.id}: {pages * os.sysconf('SC_PAGE_SIZE') / 1e6:.0f} MB, {used / 20:.1%} of a core")
 
 
 SCENARIOS = {
@@ -160,14 +165,17 @@ def main() -> None:
     parser.add_argument("--rebalance-rate", help="the flag of the nodes")
     parser.add_argument("--ranges", type=int, default=10_000)
     parser.add_argument("--rows", type=int, default=1, help="how many rows a read of the scenario hot adds up")
-    parser.add_argument("--pin", action="store_true", help="let each node use one core only")
+    parser.add_argument("--cores", type=float, help="how much of a core each node may use in the scenario hot, for example 0.3")
     parser.add_argument("--keep", type=pathlib.Path, help="an empty folder for the data and logs, which stay there")
     options = parser.parse_args()
     scenario, localities, flags = SCENARIOS[options.scenario]
     if options.rebalance_rate:
         flags = [*flags, "--rebalance-rate", options.rebalance_rate]
+    if options.cores:
+        # The default is meant for a node with a whole core at least.
+        flags = [*flags, "--range-max-requests", str(round(RANGE_MAX_REQUESTS * min(options.cores, 1)))]
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags, options.pin)
+        cluster = Cluster(options.binary, options.keep or pathlib.Path(folder), localities, flags)
         try:
             scenario(cluster, options)
         finally:

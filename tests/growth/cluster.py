@@ -1,6 +1,5 @@
 """Real nodes that can be added and removed, and pgbench as their load."""
 
-import os
 import pathlib
 import subprocess
 import time
@@ -13,10 +12,10 @@ from psycopg.rows import dict_row
 
 
 class Cluster:
-    """One node for each locality; "" is none. With `pin`, each node runs on one core only."""
+    """One node for each locality; "" is none."""
 
-    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str], pin: bool = False) -> None:
-        self.binary, self.folder, self.flags, self.pin = binary, folder, flags, pin
+    def __init__(self, binary: str, folder: pathlib.Path, localities: list[str], flags: list[str]) -> None:
+        self.binary, self.folder, self.flags = binary, folder, flags
         self.addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in localities]
         self.nodes: list[Node] = []
         for addr, locality in zip(self.addrs, localities):
@@ -29,12 +28,7 @@ class Cluster:
         command = ["--insecure", "--join", ",".join(self.addrs), *ports, *flags, *self.flags]
         node = Node(len(self.nodes), self.folder, self.binary, None, command)
         self.nodes.append(node)
-        cores = sorted(os.sched_getaffinity(0))
-        if self.pin:
-            # The node inherits it.
-            os.sched_setaffinity(0, [cores[len(self.nodes) % len(cores)]])
         node.start()
-        os.sched_setaffinity(0, cores)
         return node
 
     def add(self) -> Node:
@@ -91,9 +85,9 @@ def replicas(one: dict[str, Any]) -> list[int]:
 class Load:
     """pgbench at some nodes, with scripts and their weights. `rate` limits the transactions per second of each node."""
 
-    def __init__(self, cluster: Cluster, nodes: list[int], scripts: dict[str, int], rate: int | None = None) -> None:
+    def __init__(self, cluster: Cluster, nodes: list[int], scripts: dict[str, int], rate: int | None = None, clients: int = 4) -> None:
         self.cluster, self.nodes = cluster, nodes
-        self.command = ["pgbench", "-n", "-M", "prepared", "-c", "4", *(["-R", str(rate)] if rate else [])]
+        self.command = ["pgbench", "-n", "-M", "prepared", "-c", str(clients), *(["-R", str(rate)] if rate else [])]
         for number, (script, weight) in enumerate(scripts.items()):
             path = cluster.folder / f"script{number}.sql"
             path.write_text(script)
