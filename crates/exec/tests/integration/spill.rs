@@ -1,8 +1,6 @@
 //! Joins, aggregates, DISTINCT, set operations and window functions over more than work_mem.
 
-mod support;
-
-use support::{Client, World};
+use crate::support::{Client, World};
 
 /// Both tables have duplicate keys, keys that the other one lacks, and NULLs.
 const TABLES: &str = "

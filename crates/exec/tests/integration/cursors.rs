@@ -1,8 +1,6 @@
 //! Cursors that exceed work_mem, and the memory of closed cursors.
 
-mod support;
-
-use support::World;
+use crate::support::World;
 
 /// Rows are read back from temporary files, in any order.
 #[tokio::test]

@@ -1,10 +1,9 @@
 //! User-defined types that change while clients and other nodes use them.
 
-mod support;
-
 use bytes::Bytes;
 use exec::Format;
-use support::{Client, World};
+
+use crate::support::{Client, World};
 
 fn text(value: &str) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(value.as_bytes()))

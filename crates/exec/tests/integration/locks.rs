@@ -1,13 +1,12 @@
 //! Row locks and advisory locks under load, across gateways, and in retried statements.
 
-mod support;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::Key;
-use support::{Client, World};
+
+use crate::support::{Client, World};
 
 /// A job queue: each job is handed out once, and no worker gets a conflict.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

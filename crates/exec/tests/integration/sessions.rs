@@ -1,10 +1,9 @@
 //! Concurrent sessions, the extended protocol, cancellation, limits.
 
-mod support;
-
 use bytes::Bytes;
 use exec::{Completion, Format, Session, TxnStatus};
-use support::{Shown, World};
+
+use crate::support::{Shown, World};
 
 /// A gateway runs each session in a task of its own.
 #[test]

@@ -1,11 +1,10 @@
 //! Short statements that need more memory or stack than there is: each gets an error, and the node continues.
 
-mod support;
-
 use bytes::Bytes;
 use datum::{Batch, ColumnType, Datum, Error, FormatSettings};
 use exec::{ClientGone, Completion, Field, Format, Severity, Sink};
-use support::World;
+
+use crate::support::World;
 
 /// Values that grow by sharing, by doubling, or with every row.
 const ENDLESS: &[(&str, &str)] = &[

@@ -1,8 +1,6 @@
 //! Intents that a crash has left in the middle of a commit are cleaned up soon after the start, even if no client reads
 //! them.
 
-mod support;
-
 use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, Timestamp, TxnId};
@@ -10,7 +8,8 @@ use proto::{Intent, TxnRef};
 use storage::keys::{decode_beside, intent_key};
 use storage::mvcc::write::put_intent;
 use storage::{Engine, Space, WriteBatch};
-use support::TestNode;
+
+use crate::support::TestNode;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn intents_and_records_of_an_earlier_run_are_cleaned_up() {

@@ -1,14 +1,13 @@
 //! Checks of three nodes whose engines the tests change.
 
-mod support;
-
 use std::time::Duration;
 
 use base::{Key, Span};
 use server::repair::{RangeReport, RepairAnswer, RepairQuestion, Verdict};
 use storage::{Engine as _, MemEngine, Space, WriteBatch};
-use support::TestNode;
 use tokio_postgres::Client;
+
+use crate::support::TestNode;
 
 const SOON: Duration = Duration::from_secs(60);
 

@@ -1,15 +1,14 @@
 //! AS OF SYSTEM TIME, where golden files are not enough: the extended protocol, stored timestamps, and how far back
 //! reads can go.
 
-mod support;
-
 use std::time::Duration;
 
 use base::{Span, Timestamp};
 use bytes::Bytes;
 use exec::{Completion, Format};
 use proto::{GcRequest, KvSender as _, Request};
-use support::World;
+
+use crate::support::World;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -1,10 +1,9 @@
 //! The audit log: which statements have records, and what these contain.
 
-mod support;
-
 use serde_json::Value;
-use support::World;
 use tokio::sync::mpsc;
+
+use crate::support::World;
 
 struct Log(mpsc::Receiver<String>);
 

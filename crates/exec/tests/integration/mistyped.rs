@@ -1,15 +1,14 @@
 //! Rows whose values do not have their columns' types. Older versions wrote them when an `INSERT` that was prepared
 //! before `ALTER TABLE … TYPE` ran after it. `mistyped_columns` repairs them.
 
-mod support;
-
 use std::sync::Arc;
 
 use base::Key;
 use catalog::CatalogView;
 use datum::{Datum, Type};
-use support::World;
 use txn::TxnOptions;
+
+use crate::support::World;
 
 /// Writes a row with all its index entries, as if some columns still had these types.
 async fn write(world: &World, table: &str, earlier: &[(usize, Type)], row: Vec<Datum>) {

@@ -1,11 +1,9 @@
 //! Explores every order in which the requests of two or three short sessions reach their ranges, with at most one
-//! injected conflict or lost answer (rung 3). `crates/txn/tests/small_scope.rs` does the same below SQL, with more
+//! injected conflict or lost answer (rung 3). `crates/txn/tests/small_scope` does the same below SQL, with more
 //! faults. Here sessions and ranges are the real ones, so conflicts lead to retries.
 //!
 //! After each run, the committed transactions and the results that their clients have seen must match a serial order
 //! that is consistent with real time.
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +15,6 @@ use exec::planted::{Bug, plant};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
-use support::{Client, World};
 use tokio::sync::oneshot;
 
 /// An operation of a program in a transaction. The program remembers the last number that it has read.
@@ -35,6 +32,8 @@ enum Op {
     Bump(i32),
 }
 use Op::*;
+
+use crate::support::{Client, World};
 
 struct Scenario {
     name: &'static str,

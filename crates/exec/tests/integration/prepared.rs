@@ -1,16 +1,15 @@
 //! Prepared statements whose tables are changed by another session: they behave as in PostgreSQL, and never store a
 //! row that the new schema does not allow.
 
-mod support;
-
 use bytes::Bytes;
 use exec::{Completion, Format};
-use support::{Client, World};
+
+use crate::support::{Client, World};
 
 /// Groups of statements and changes. The file explains its format.
-const CHANGES: &str = include_str!("../testdata/prepared/changes.txt");
+const CHANGES: &str = include_str!("../../testdata/prepared/changes.txt");
 /// The answers of PostgreSQL 15.
-const ANSWERS: &str = include_str!("../testdata/prepared/changes.out");
+const ANSWERS: &str = include_str!("../../testdata/prepared/changes.out");
 
 #[derive(Clone, Default)]
 struct Group<'t> {

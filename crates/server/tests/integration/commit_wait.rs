@@ -1,11 +1,10 @@
 //! `commit_wait`: COMMIT returns when the clocks of all nodes have passed the commit timestamp.
 
-mod support;
-
 use std::time::Duration;
 
-use support::TestNode;
 use tokio::time::Instant;
+
+use crate::support::TestNode;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commit_returns_when_all_clocks_have_passed_its_timestamp() {

@@ -1,13 +1,12 @@
 //! pg_stat_statements and holdfast_jobs at one node. `tests/console` has the tests with several nodes.
 
-mod support;
-
 use std::time::Duration;
 
 use base::version::{ClusterVersion, Version};
 use bytes::Bytes;
 use exec::{Completion, Node, NodeParts};
-use support::{Client, World};
+
+use crate::support::{Client, World};
 
 /// `query calls rows` of the statements that match a pattern.
 async fn counted(client: &mut Client, like: &str) -> Vec<String> {

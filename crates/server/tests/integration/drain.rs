@@ -1,16 +1,15 @@
 //! Draining a node: transactions may finish, and no client can delay the stop for long.
 
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use storage::fault::{Call, FaultEngine};
 use storage::{Engines, MemEngine};
-use support::{TestNode, code};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
+
+use crate::support::{TestNode, code};
 
 const LONG: Duration = Duration::from_secs(60);
 /// Longer than a stop takes, and much shorter than `LONG`.

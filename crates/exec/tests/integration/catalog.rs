@@ -1,12 +1,10 @@
 //! pg_catalog and information_schema: reads every table, and runs the queries of psql's backslash commands, of
 //! drivers, ORMs and GUIs.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use support::{Client, World};
+use crate::support::{Client, World};
 
 fn file(name: &str) -> String {
     std::fs::read_to_string(Path::new("testdata/catalog").join(name)).unwrap()

@@ -1,8 +1,6 @@
 //! Hash-sharded keys (USING HASH) change where rows are stored, and no result.
 
-mod support;
-
-use support::World;
+use crate::support::World;
 
 /// `#` is where USING HASH goes.
 const SCHEMA: &[&str] = &[

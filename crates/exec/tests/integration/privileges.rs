@@ -1,10 +1,8 @@
 //! Privileges where PostgreSQL has no answer to compare with: several sessions, the past, ranges, insecure nodes.
 
-mod support;
-
 use std::time::Duration;
 
-use support::{Client, World};
+use crate::support::{Client, World};
 
 /// A secure node with the table `t`, its superuser, and a session of the role `ann`.
 async fn secure(setup: &str) -> (World, Client, Client) {

@@ -1,10 +1,8 @@
 //! The statistics of ANALYZE, and the estimates and plans that follow from them.
 
-mod support;
-
 use std::time::Duration;
 
-use support::{Client, World};
+use crate::support::{Client, World};
 
 /// 40,000 rows, of which the sample has three quarters. Nearly all are done, and every fifth has no owner.
 async fn analyzed() -> (World, Client) {

@@ -1,7 +1,5 @@
 //! Retried transactions: whichever request meets a conflict, the client gets the same output.
 
-mod support;
-
 use std::sync::Arc;
 
 use base::{Key, Timestamp};
@@ -11,7 +9,6 @@ use exec::{Completion, Sink as _, TxnStatus};
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, Request, Response};
 use range::LocalKv;
-use support::{Client, World, show_error};
 
 /// Forwards requests from a node to its ranges, and answers one of them with a conflict.
 struct Disturber {
@@ -88,6 +85,8 @@ enum Do {
     End,
 }
 use Do::*;
+
+use crate::support::{Client, World, show_error};
 
 impl Do {
     async fn by(&self, client: &mut Client) -> String {

@@ -1,8 +1,6 @@
 //! ALTER TABLE … SPLIT AT and UNSPLIT, and SHOW RANGES.
 
-mod support;
-
-use support::{Client, World};
+use crate::support::{Client, World};
 
 type Rows = Vec<Vec<Option<String>>>;
 

@@ -1,12 +1,11 @@
 //! Temporary objects belong to one session: other sessions do not see them, and they are removed with the session.
 
-mod support;
-
 use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, Span};
-use support::World;
 use txn::{ScanOptions, TxnOptions};
+
+use crate::support::World;
 
 /// The number of temporary schemas and tables in the catalog, of all sessions.
 async fn left(world: &World) -> String {

@@ -1,11 +1,10 @@
 //! The comparison of tables with their indexes. The tests damage indexes below the SQL layer.
 
-mod support;
-
 use base::{Key, Span};
 use bytes::Bytes;
-use support::World;
 use txn::{ScanOptions, TxnOptions};
+
+use crate::support::World;
 
 const SCHEMA: [&str; 8] = [
     "CREATE TYPE mood AS ENUM ('sad', 'glad')",

@@ -1,12 +1,11 @@
 //! When a transaction's snapshot moves, its catalog moves too: another transaction may have altered tables that it has
 //! not used yet.
 
-mod support;
-
 use std::time::Duration;
 
 use range::planted::Bug;
-use support::World;
+
+use crate::support::World;
 
 /// Applies `change` to a table after the transaction has begun and before it uses that table.
 async fn inserts_after(change: &str) -> World {

@@ -1,12 +1,11 @@
 //! A full disk: writes fail with 53100 at once, reads continue, and nothing is lost when there is free space again.
 
-mod support;
-
 use std::time::Duration;
 
-use support::{TestNode, code};
 use tokio::time::Instant;
 use tokio_postgres::Client;
+
+use crate::support::{TestNode, code};
 
 const AT_ONCE: Duration = Duration::from_secs(2);
 

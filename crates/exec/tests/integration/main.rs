@@ -1,0 +1,26 @@
+//! Tests of sessions. They are one program, because each test program is compiled and linked on its own.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod as_of;
+mod audit;
+mod buckets;
+mod catalog;
+mod catalog_moves;
+mod cursors;
+mod index_check;
+mod limits;
+mod locks;
+mod mistyped;
+mod prepared;
+mod privileges;
+mod ranges;
+mod replay;
+mod sessions;
+mod small_scope;
+mod spill;
+mod statements;
+mod statistics;
+mod temporary;
+mod types;

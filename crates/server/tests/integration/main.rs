@@ -1,0 +1,9 @@
+//! Tests of whole nodes. They are one program, because each test program is compiled and linked on its own.
+
+mod commit_wait;
+mod disk_full;
+mod drain;
+mod recovery;
+mod repair;
+mod start;
+mod support;
