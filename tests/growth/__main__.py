@@ -168,6 +168,8 @@ def main() -> None:
     parser.add_argument("--cores", type=float, help="how much of a core each node may use in the scenario hot, for example 0.3")
     parser.add_argument("--keep", type=pathlib.Path, help="an empty folder for the data and logs, which stay there")
     options = parser.parse_args()
+    if options.cores and options.scenario != "hot":
+        parser.error("--cores applies only to the scenario hot")
     scenario, localities, flags = SCENARIOS[options.scenario]
     if options.rebalance_rate:
         flags = [*flags, "--rebalance-rate", options.rebalance_rate]
