@@ -280,12 +280,12 @@ pub(crate) fn install(
     batch.put(Space::Local, &keys::range_state_key(range, RangeState::Replication), &mark);
     // This sync makes the staged pieces durable too.
     data.write_reserved(&batch, true)?;
-    write_pieces(data, range, staged.pieces)?;
+    write_pieces(data, range, staged.pieces, |piece| data.write(piece))?;
     Ok(overtaken)
 }
 
 /// Finishes installations that a crash interrupted, and deletes other staged pieces. Call this before any replica is
-/// opened.
+/// opened. It may use the reserve of the disk: a node must be able to start on a full disk, for reads.
 pub(crate) fn recover_snapshots(data: &dyn Engine) -> Result<()> {
     let (start, end) = keys::all_ranges_span();
     let mut cursor = data.snapshot()?.cursor(Space::Local, CursorOptions::within(start, end))?;
@@ -305,15 +305,21 @@ fn resume(data: &dyn Engine, range: RangeId, mark: &[u8]) -> Result<()> {
     let unknown =
         || Error::Corrupt(format!("the mark of the unfinished snapshot of {range} has an unknown format"));
     let [MARK_FORMAT, pieces @ ..] = mark else { return Err(unknown()) };
-    write_pieces(data, range, u64::from_be_bytes(pieces.try_into().map_err(|_| unknown())?))
+    let pieces = u64::from_be_bytes(pieces.try_into().map_err(|_| unknown())?);
+    write_pieces(data, range, pieces, |piece| data.write_reserved(piece, false))
 }
 
-fn write_pieces(data: &dyn Engine, range: RangeId, pieces: u64) -> Result<()> {
+fn write_pieces(
+    data: &dyn Engine,
+    range: RangeId,
+    pieces: u64,
+    write: impl Fn(&WriteBatch) -> Result<()>,
+) -> Result<()> {
     for number in 0..pieces {
         let piece = data.get(Space::Local, &keys::staged_key(range, number))?;
         let piece =
             piece.ok_or_else(|| Error::Corrupt(format!("a piece of the snapshot of {range} is missing")))?;
-        data.write(&WriteBatch::from_bytes(&piece)?)?;
+        write(&WriteBatch::from_bytes(&piece)?)?;
     }
     let mut last = WriteBatch::new();
     last.delete(Space::Local, &keys::range_state_key(range, RangeState::Replication));
@@ -341,7 +347,7 @@ fn delete_staged(data: &dyn Engine) -> Result<()> {
             }
         }
         if !cursor.next()? {
-            return data.write(&batch);
+            return data.write_reserved(&batch, false);
         }
     }
 }
@@ -441,6 +447,31 @@ mod tests {
             let has_none = there.is_empty() || there == before;
             assert!(there == contents(&from) || (has_none && !repeats), "write {failing} has failed");
         }
+    }
+
+    #[test]
+    fn a_start_with_a_full_disk_deletes_staged_pieces() {
+        let (from, disk) = (engine("m", (0..2000).map(|i| format!("b{i}"))), MemEngine::new());
+        send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+        assert!(!contents(&disk).is_empty());
+        disk.set_capacity(Some(0));
+        assert_eq!(recover_snapshots(&disk), Ok(()));
+        assert!(contents(&disk).is_empty());
+    }
+
+    #[test]
+    fn a_start_with_a_full_disk_finishes_an_installation() {
+        let from = engine("m", (0..2000).map(|i| format!("b{i}")));
+        let disk = engine("m", ["c".to_owned()].into_iter());
+        let staged = send(&from, &Staging::new(RANGE, Arc::new(disk.clone())), 5);
+        disk.set_capacity(Some(0));
+        assert_eq!(install(&disk, RANGE, Some(&descriptor("m")), &staged), Err(Error::DiskFull));
+        // If the reserve is too small, nothing is lost: a later start finishes it.
+        disk.set_reserve(Some(0));
+        assert_eq!(recover_snapshots(&disk), Err(Error::DiskFull));
+        disk.set_reserve(None);
+        assert_eq!(recover_snapshots(&disk), Ok(()));
+        assert!(contents(&disk) == contents(&from));
     }
 
     /// The receiver ends with the sender's data, whichever write a crash interrupts.
