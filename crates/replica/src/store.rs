@@ -172,6 +172,8 @@ struct Inner {
     opener: Mutex<Option<JoinHandle<()>>>,
     /// Replicas in quarantine.
     quarantined: RwLock<Quarantined>,
+    /// This disk has lost a part of its log once, so it may have forgotten votes.
+    has_lost_log: AtomicBool,
     locks: RangeLocks,
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
@@ -307,9 +309,9 @@ impl Store {
             removal::resume(&engines)?;
             let found = descriptors(&*engines.data)?;
             let quarantined = quarantine::load(&*engines.data, &found)?;
-            Ok::<_, OpenError>((found, quarantined))
+            Ok::<_, OpenError>((found, quarantined, quarantine::has_lost_log(&*engines.log)?))
         };
-        let (mut found, quarantined) = shared.env.run_blocking(finding).await?;
+        let (mut found, quarantined, has_lost_log) = shared.env.run_blocking(finding).await?;
         found.retain(|range| !quarantined.contains_key(&range.id));
         let disk_admission = DiskAdmission::new(
             shared.env.clock().clone(),
@@ -326,6 +328,7 @@ impl Store {
             tasks,
             opener,
             quarantined,
+            has_lost_log: AtomicBool::new(has_lost_log),
             locks,
             stopping,
             incoming_snapshots,

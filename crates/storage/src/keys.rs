@@ -371,6 +371,8 @@ pub enum NodeState {
     Recovery = 9,
     /// The IP addresses at which the other nodes were last seen.
     Routes = 10,
+    /// This disk has lost a part of its log once, so it may have forgotten votes.
+    LostLog = 11,
 }
 
 /// Raft state of a range besides its log entries, in [`Space::Log`](crate::Space::Log). The numbers are on disk and

@@ -505,9 +505,10 @@ impl Group {
         }
     }
 
-    /// A follower has an empty replica. If this replica leads, it replicates to the follower from the beginning.
+    /// A follower has no data. If this replica leads, it replicates to the follower from the beginning. A voter that has
+    /// lost log entries still has to be removed.
     pub(crate) fn reset_follower(&self, node: NodeId) {
-        self.log_retention.reset(node);
+        self.log_retention.reset(node, self.all_voters().contains(&node));
     }
 
     /// If this replica leads: sends a heartbeat to a replica that is new or was away. That replica may have the whole

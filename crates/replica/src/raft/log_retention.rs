@@ -100,10 +100,12 @@ impl LogRetention {
         self.0.lock().iter().filter(|(_, follower)| follower.has_lost_log).map(|(node, _)| *node).collect()
     }
 
-    /// A follower starts again with an empty replica: its earlier acknowledgements do not count any more.
-    pub(super) fn reset(&self, node: NodeId) {
+    /// A follower starts again with an empty replica: its earlier acknowledgements do not count any more. A lost log
+    /// is forgotten only if it has no vote.
+    pub(super) fn reset(&self, node: NodeId, is_voter: bool) {
         if let Some(follower) = self.0.lock().get_mut(&node) {
-            (follower.acknowledged, follower.has_lost_log) = ((0, 0), false);
+            follower.acknowledged = (0, 0);
+            follower.has_lost_log &= is_voter;
         }
     }
 
@@ -242,7 +244,9 @@ mod tests {
         );
         log_retention.has_lost_log(node);
         assert_eq!(log_retention.without_log(), [node].into());
-        log_retention.reset(node);
+        log_retention.reset(node, true);
+        assert_eq!(log_retention.without_log(), [node].into(), "it still has a vote");
+        log_retention.reset(node, false);
         assert!(log_retention.without_log().is_empty() && !log_retention.has_acknowledged(node, 4, 0));
     }
 }

@@ -43,7 +43,12 @@ impl Replica {
     pub(crate) async fn receive(&self, message: Message) -> Option<Reply> {
         if let Some(node) = message.asks_which() {
             self.group.reset_follower(node);
-            return self.known_descriptor().ok().flatten().map(Reply::range);
+            let mut range = self.known_descriptor().ok().flatten()?;
+            // The node counts in quorums before the change that gives it a vote is applied.
+            if let Some(asking) = range.replicas.iter_mut().find(|replica| replica.node == node) {
+                asking.voter |= self.group.all_voters().contains(&node);
+            }
+            return Some(Reply::range(range));
         }
         if let Some(node) = message.says_here() {
             // A leader never sends this message. If that node led the range, its replica is in quarantine or new.

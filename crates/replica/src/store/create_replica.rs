@@ -7,6 +7,10 @@
 //! ```
 //!
 //! After a skipped split, a candidate can cause the same: the new range may need the vote of this node to get a leader.
+//!
+//! A node whose disk has lost log may have had the replica before, and may have voted in a later term. Its
+//! acknowledgements would give a replaced leader a quorum. So it accepts a range only as a learner. To a leader that lists
+//! it as a voter, it answers like a replica in quarantine: that leader needs a quorum of the others to add it again.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,7 +32,16 @@ impl Store {
         let replica = match self.0.get(range) {
             Some(replica) => replica,
             None => match message.from_leader() {
-                Some((leader, _)) => self.create_replica(range, leader).await?,
+                Some((leader, _)) => {
+                    let remote = self.ask_for_keys(range, leader).await?;
+                    if self.may_have_forgotten_vote(&remote) {
+                        base::sometimes!(
+                            "a node that had lost log refused a range that listed it as a voter"
+                        );
+                        return Some(Reply::log_lost());
+                    }
+                    self.create_if_missing(&remote).await?
+                }
                 None => self.create_voter(range, message.pre_vote_for()?).await?,
             },
         };
@@ -48,17 +61,24 @@ impl Store {
         replica.receive(message).await
     }
 
-    /// Creates an empty replica for a range that this node should have: it is new here, or was lost to a split that
-    /// was never applied. `leader` says which keys the range has. If they are not missing, this node will still apply
-    /// the split.
-    async fn create_replica(&self, range: RangeId, leader: NodeId) -> Option<Arc<Replica>> {
+    /// Asks `leader` for the descriptor of a range that this node should have: it is new here, or was lost to a split that
+    /// was never applied. `None` if no keys are missing: then this node will still apply the split.
+    async fn ask_for_keys(&self, range: RangeId, leader: NodeId) -> Option<RangeDescriptor> {
         let pending_splits = &self.0.shared.pending_splits;
         let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(range))?;
         if self.missing(range)?.is_empty() {
             pending_splits.found(lost);
             return None;
         }
-        self.create_if_missing(&self.descriptor_at(leader, range).await?).await
+        self.descriptor_at(leader, range).await
+    }
+
+    /// Whether this node is a voter of a range that it lacks, and its disk may have lost that replica.
+    fn may_have_forgotten_vote(&self, remote: &RangeDescriptor) -> bool {
+        self.0.has_lost_log.load(Ordering::Acquire)
+            && remote.voters().any(|voter| voter == self.0.shared.node)
+            && self.is_missing(remote)
+            && !self.has_skipped_split(remote)
     }
 
     /// Creates an empty replica for a range whose split this node has skipped, so that it can vote.

@@ -12,12 +12,16 @@
 //!
 //! Who detects it: the leader, if the replica had acknowledged more to it in the same term (`raft::network`); or this
 //! node, if other nodes remember a run of its process that its disk does not contain ([`Store::quarantine_all`]).
+//!
+//! Such a disk may also have lost whole replicas, with their votes. The node cannot know which. So it records for good that
+//! it has lost log, and from then on creates no replica of a range that lists it as a voter ([`super::create_replica`]).
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use base::{NodeId, RangeId};
 use proto::RangeDescriptor;
-use storage::keys::{self, RangeState};
+use storage::keys::{self, NodeState, RangeState};
 use storage::{CursorOptions, Engine, Error, Space, WriteBatch};
 
 use super::removal::empty_descriptor;
@@ -42,7 +46,7 @@ impl Store {
     /// # Errors
     /// If the marks cannot be written. The replicas take no part anyway.
     pub async fn quarantine_all(&self) -> Result<(), OpenError> {
-        let mut marked = Ok(());
+        let mut marked = self.note_lost_log().await;
         loop {
             let replicas = self.0.all_that(|replica| !replica.is_sole_voter());
             let ranges: Vec<RangeId> = replicas.iter().map(|replica| replica.range()).collect();
@@ -62,6 +66,16 @@ impl Store {
         }
         self.tell_leaders();
         Ok(marked?)
+    }
+
+    /// Records that this disk has lost a part of its log. Durable when it returns.
+    async fn note_lost_log(&self) -> Result<(), Error> {
+        self.0.has_lost_log.store(true, Ordering::Release);
+        let mut batch = WriteBatch::new();
+        batch.put(Space::Log, &keys::node_state_key(NodeState::LostLog), MARK);
+        // Beside the votes: a damaged data engine is replaced.
+        let log = self.0.shared.engines.log.clone();
+        self.0.shared.env.run_blocking(move || log.write_reserved(&batch, true)).await
     }
 
     /// Stops a replica and marks it, so that it stays out after a restart.
@@ -118,7 +132,8 @@ impl Store {
             let store = self.clone();
             // The sender does not wait until the replica has stopped.
             self.0.shared.env.spawn("quarantine", async move {
-                if let Err(error) = store.quarantine(range).await {
+                let quarantined = store.quarantine(range).await;
+                if let Err(error) = quarantined.and(store.note_lost_log().await.map_err(OpenError::from)) {
                     tracing::error!(%range, %error, "cannot quarantine a replica that has lost log entries");
                 }
             });
@@ -155,6 +170,16 @@ impl Store {
 }
 
 const WHY: &str = "its replica on this node is damaged or has lost acknowledged log entries";
+
+/// Whether this disk has ever lost a part of its log.
+pub(super) fn has_lost_log(log: &dyn Engine) -> Result<bool, Error> {
+    match log.get(Space::Log, &keys::node_state_key(NodeState::LostLog))? {
+        Some(mark) if mark != MARK => {
+            Err(Error::Corrupt("the mark of a lost log has an unknown format".to_owned()))
+        }
+        mark => Ok(mark.is_some()),
+    }
+}
 
 /// Loads the replicas in quarantine. `all` are the descriptors on disk.
 pub(super) fn load(data: &dyn Engine, all: &[RangeDescriptor]) -> Result<Quarantined, Error> {

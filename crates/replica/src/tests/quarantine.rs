@@ -7,7 +7,7 @@ use proto::Response;
 use storage::Space;
 use storage::keys::{self, RangeState};
 
-use super::removal::{quiescent, set_voters, until};
+use super::removal::{NEW, four, quiescent, set_voters, until};
 use super::split::{Cluster, NODES, split};
 use crate::planted::Bugs;
 use crate::testing::{Disks, R1, commit, get};
@@ -111,6 +111,43 @@ async fn a_node_on_an_old_disk_quarantines_all_replicas_with_other_voters() {
     let store = reopen(&mut cluster, old, |disks| *disks = disks.crashed(false)).await;
     assert_eq!(store.quarantined(), both);
     until("the leader learns of the quarantine", || cluster.store(leader).lost_log(R1) == [old].into()).await;
+    cluster.network.shutdown().await;
+}
+
+/// The copy is older than the replica, so the node has forgotten that it has helped to elect another leader.
+#[tokio::test(start_paused = true)]
+async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
+    let mut cluster = four().await;
+    let copy = cluster.disks[3].crashed(false);
+    let (first, _) = cluster.send(R1, commit(&["a"])).await;
+    let other = NODES.into_iter().find(|node| *node != first).expect("another");
+    let replaced = set_voters(&cluster, R1, &[first, other, NEW]).await;
+    cluster.send(R1, commit(&["b"])).await;
+    cluster.network.cut(first);
+    cluster.send(R1, commit(&["w"])).await;
+    cluster.network.cut(other);
+    let restored = reopen(&mut cluster, NEW, |disks| *disks = copy).await;
+    assert_eq!(restored.quarantine_all().await, Ok(()));
+    // The node remembers it after a restart.
+    let restored = reopen(&mut cluster, NEW, |disks| *disks = disks.crashed(false)).await;
+    cluster.network.heal();
+    cluster.network.cut(other);
+    for _ in 0..20 {
+        let read = replaced.send(R1, get("w")).await;
+        assert!(read.is_err(), "a replaced leader has answered: {read:?}");
+        tokio::time::sleep(Config::default().lease / 2).await;
+    }
+    assert!(replaced.is_leading(R1) && restored.replica(R1).is_none());
+
+    cluster.network.heal();
+    let knows = |node: NodeId| cluster.store(node).lost_log(R1) == [NEW].into();
+    until("the replaced leader learns of the later term", || !replaced.is_leading(R1)).await;
+    until("the next leader learns of the lost log", || knows(first) || knows(other)).await;
+    set_voters(&cluster, R1, &[first, other]).await;
+    set_voters(&cluster, R1, &[first, other, NEW]).await;
+    cluster.network.cut(other);
+    let (_, found) = cluster.send(R1, get("w")).await;
+    assert!(matches!(found, Response::Get(values) if values[0].is_some()));
     cluster.network.shutdown().await;
 }
 

@@ -17,10 +17,10 @@ use crate::testing::{Disks, R1, commit, get};
 
 const R2: RangeId = RangeId(2);
 const R3: RangeId = RangeId(3);
-const NEW: NodeId = NodeId(4);
+pub(super) const NEW: NodeId = NodeId(4);
 
 /// A cluster of three nodes, and a fourth one without ranges.
-async fn four() -> Cluster {
+pub(super) async fn four() -> Cluster {
     with_new(Cluster::start(Bugs::default()).await).await
 }
 
