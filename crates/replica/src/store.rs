@@ -697,13 +697,14 @@ impl Store {
         replica.wait_until_applied_at(node, range.generation, within).await
     }
 
-    /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. Returns once
-    /// other replicas lead, or after a timeout.
+    /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. It is not
+    /// shown the voters that have lost their log. Returns once the ranges have leaders again.
     pub async fn hand_over(&self, to: impl Fn(&RangeDescriptor) -> Option<NodeId>) {
         let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
         let chosen = led.filter_map(|replica| {
-            let target = replica.descriptor().ok().and_then(|descriptor| to(&descriptor));
-            target.map(|target| (replica, target))
+            let (mut range, lost) = (replica.descriptor().ok()?, replica.lost_log());
+            range.replicas.retain(|member| !lost.contains(&member.node));
+            to(&range).map(|target| (replica, target))
         });
         let transfers = chosen.map(|(replica, target)| replica.transfer_leadership(target));
         futures::future::join_all(transfers).await;

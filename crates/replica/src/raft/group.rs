@@ -13,7 +13,7 @@ use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::ClientWriteError;
 use openraft::impls::EmptyNode;
-use openraft::raft::{Precondition, TransferLeaderError, VoteResponse};
+use openraft::raft::{Precondition, TransferLeaderError, VoteRequest, VoteResponse};
 use openraft::type_config::alias::{CommittedLeaderIdOf, SnapshotOf};
 use openraft::{ChangeMembers, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
@@ -441,6 +441,16 @@ impl Group {
     /// The caller no longer serves in this term (T7).
     pub(crate) async fn transfer(&self, to: NodeId) -> Result<(), GroupError> {
         self.scoped(self.raft().await?.trigger().transfer_leader(to.0)).await.map_err(|e| self.error(e))
+    }
+
+    /// Ends the leadership of `term` after a failed transfer to `target`, so that this replica can stand for election again.
+    /// openraft has no operation for that. So the replica votes for `target` in the next term, and tells nobody: that is
+    /// like a vote whose answer is lost.
+    pub(crate) async fn step_down(&self, term: u64, target: NodeId) -> Result<(), GroupError> {
+        let longer_log = log_id_to(LogId { term: term + 1, index: 0 });
+        let mut request = VoteRequest::new(RaftVote::new(term + 1, target.0), Some(longer_log));
+        request.leadership_transfer = true;
+        self.scoped(self.raft().await?.vote(request)).await.map(drop).map_err(|e| self.error(e))
     }
 
     /// The leader.

@@ -21,10 +21,12 @@ use crate::raft::Leadership;
 
 /// How long a leader waits for its commands in flight, and for its handoff state to be in the log.
 const DRAIN_MAX: Duration = Duration::from_millis(200);
+/// After a failed transfer, the followers have so many leases to elect a leader. Then the old leader stands too.
+const FOLLOWERS_FIRST: u32 = 2;
 
 impl Replica {
-    /// Transfers leadership to `target`, if this replica leads. Returns once another replica leads, or after a lease
-    /// without one: then this replica lets the followers elect a leader. The caller may stop waiting.
+    /// Transfers leadership to `target`, if this replica leads and the target has not lost its log. If the target does not
+    /// take over within a lease, there is an election. Returns once the range has a leader. The caller may stop waiting.
     pub(crate) async fn transfer_leadership(self: Arc<Self>, target: NodeId) {
         // In a task of its own. If it stopped in the middle, this replica would send heartbeats for a term in which it
         // serves nothing, and the range would never get another leaseholder.
@@ -40,6 +42,9 @@ impl Replica {
             self.has_quorum().await;
         }
         let Some(incarnation) = self.incarnation() else { return };
+        if self.group.lost_log().contains(&target) {
+            return;
+        }
         let term = incarnation.term;
         // If the target does not take over, the followers must notice that this leader is silent. They do not notice it
         // in a quiescent range.
@@ -78,6 +83,16 @@ impl Replica {
         tracing::info!(range = %self.range, to = %target, "the target of the leadership transfer has not taken over yet");
         if is_same_term() {
             self.group.allow_heartbeats(false);
+        }
+        // What this replica has heard as a follower must not delay its next candidacy.
+        self.election_timer.doubt();
+        let patience = self.shared.config.lease * FOLLOWERS_FIRST;
+        while tokio::time::timeout(patience, status.wait_for(led)).await.is_err() && is_same_term() {
+            // A follower that has missed the last messages takes the range for quiescent, and waits for minutes.
+            base::sometimes!("a leader stepped down after a failed transfer");
+            if let Err(error) = self.group.step_down(term, target).await {
+                tracing::debug!(range = %self.range, %error, "cannot step down");
+            }
         }
         drop(status.wait_for(led).await);
     }

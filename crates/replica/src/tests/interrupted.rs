@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::NodeId;
 
-use super::removal::{set_voters, until};
+use super::removal::{quiescent, set_voters, until};
 use super::split::{Cluster, NODES};
 use crate::Config;
 use crate::planted::Bugs;
@@ -55,6 +55,21 @@ async fn a_transfer_goes_on_when_its_caller_stops_waiting() {
     assert!(!store.is_leading(R1));
     let writing = tokio::time::timeout(Duration::from_secs(10), cluster.send(R1, commit(&["b"])));
     assert_eq!(writing.await.expect("the range has a leaseholder again").0, target);
+    cluster.network.shutdown().await;
+}
+
+/// The followers have missed the transfer. They wait for a quiescent leader that serves nothing.
+#[tokio::test(start_paused = true)]
+async fn a_leader_stands_again_if_no_follower_notices_its_transfer() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, target, _) = quiescent(&cluster, R1).await;
+    let lease = Config::default().lease;
+    cluster.network.block_range(leader.node(), R1);
+    let transfer = tokio::time::timeout(lease * 10, leader.transfer_leadership(R1, target.node()));
+    assert!(transfer.await.is_err() && !leader.is_leading(R1));
+    cluster.network.heal();
+    let writing = tokio::time::timeout(lease * 5, cluster.send(R1, commit(&["b"])));
+    assert!(writing.await.is_ok());
     cluster.network.shutdown().await;
 }
 

@@ -73,6 +73,24 @@ async fn a_replica_that_lost_acknowledged_log_is_rebuilt() {
     cluster.network.shutdown().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_lost_acknowledged_log_gets_no_leadership() {
+    let (cluster, [leader, old, third]) = with_restored_follower().await;
+    let leadership = || leader.replica(R1).expect("a replica").group().leadership();
+    let before = leadership();
+    leader.transfer_leadership(R1, old.node()).await;
+    assert!(leader.is_leading(R1) && leadership() == before);
+    let begun = tokio::time::Instant::now();
+    leader
+        .hand_over(|range| {
+            [old.node(), third.node()].into_iter().find(|node| range.voters().any(|voter| voter == *node))
+        })
+        .await;
+    until("the third node leads", || third.is_leading(R1)).await;
+    assert!(begun.elapsed() < Config::default().lease / 2, "{:?}", begun.elapsed());
+    cluster.network.shutdown().await;
+}
+
 /// The third node lacks the newest entry, which the leader and the restored follower had committed.
 #[tokio::test(start_paused = true)]
 async fn a_replica_that_lost_acknowledged_log_does_not_vote() {
