@@ -446,6 +446,11 @@ impl Network {
         self.0.shared.directory.forget(node, process);
     }
 
+    /// Takes back [`Network::forget`]: the node has returned, and may see no reason to connect again.
+    pub fn recall(&self, node: NodeId) {
+        self.0.shared.directory.recall(node);
+    }
+
     /// All known nodes, including this one.
     pub fn nodes(&self) -> Vec<NodeEntry> {
         self.0.shared.directory.all()

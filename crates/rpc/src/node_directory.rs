@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use base::{NodeId, ProcessId};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -26,6 +26,8 @@ pub(crate) struct NodeDirectory {
     entries: RwLock<BTreeMap<NodeId, NodeEntry>>,
     /// Nodes that are not listed any more, with the last run of their process. Other nodes may still list them.
     forgotten: RwLock<BTreeMap<NodeId, ProcessId>>,
+    /// The last entries of the nodes that were forgotten in this run.
+    unlisted: Mutex<BTreeMap<NodeId, NodeEntry>>,
     changed: watch::Sender<()>,
 }
 
@@ -34,6 +36,7 @@ impl NodeDirectory {
         let directory = NodeDirectory {
             entries: RwLock::default(),
             forgotten: RwLock::default(),
+            unlisted: Mutex::default(),
             changed: watch::Sender::new(()),
         };
         directory.learn(entries);
@@ -64,19 +67,30 @@ impl NodeDirectory {
         self.learn([entry]);
     }
 
-    /// Removes a node from the list, until a later run of its process is known or it connects.
+    /// Removes a node from the list, until a later run of its process is known, it connects, or it is recalled.
     pub fn forget(&self, node: NodeId, process: ProcessId) {
+        if self.is_removed(node) && self.get(node).is_none() {
+            return;
+        }
         let known = self.forgotten.write().insert(node, process) == Some(process);
         let removed = {
             let mut entries = self.entries.write();
             let old = entries.get(&node).is_some_and(|entry| entry.process <= process);
-            old && entries.remove(&node).is_some()
+            if old { entries.remove(&node) } else { None }
         };
-        if removed && !known {
+        let Some(entry) = removed else { return };
+        if !known {
             tracing::info!(%node, "this node is not listed any more");
         }
-        if removed {
-            self.changed.send_replace(());
+        self.unlisted.lock().insert(node, entry);
+        self.changed.send_replace(());
+    }
+
+    /// Lists a forgotten node again, unless it was removed for good.
+    pub fn recall(&self, node: NodeId) {
+        let entry = self.unlisted.lock().remove(&node);
+        if let Some(entry) = entry.filter(|_| !self.is_removed(node)) {
+            self.met(entry);
         }
     }
 
@@ -139,7 +153,12 @@ mod tests {
         directory.forget(NodeId(1), ProcessId(4));
         directory.met(entry(4));
         assert_eq!(directory.all(), [entry(4)]);
+        directory.forget(NodeId(1), ProcessId(4));
+        directory.recall(NodeId(1));
+        assert_eq!(directory.all(), [entry(4)]);
         directory.remove(NodeId(1));
+        directory.forget(NodeId(1), ProcessId(4));
+        directory.recall(NodeId(1));
         directory.learn([entry(5)]);
         assert_eq!(directory.all(), []);
         assert!(directory.is_removed(NodeId(1)));

@@ -174,7 +174,7 @@ impl Overview {
         self.set(summary);
     }
 
-    /// Stops listing the nodes that have left or were replaced.
+    /// Stops listing the nodes that have left or were replaced, and lists those again that have returned.
     pub fn apply(&self, network: &Network, summary: &Summary) {
         for node in &summary.left {
             if *node == network.me().node {
@@ -187,6 +187,12 @@ impl Overview {
         for (node, process) in &summary.replaced {
             if !network.is_live(*node) {
                 network.forget(*node, *process);
+            }
+        }
+        for NodeSummary { node, .. } in &summary.nodes {
+            // It may have connected just before an older summary arrived. Or it has forgotten this node too.
+            if summary.gone().all(|gone| gone != *node) {
+                network.recall(*node);
             }
         }
     }
