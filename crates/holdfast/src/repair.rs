@@ -9,6 +9,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Error, Result, anyhow};
 use base::env::Env;
 use server::Node;
+use server::cluster::old_copy;
 use server::repair::{damage, lost_quorum};
 use storage::Engine as _;
 use storage_rocks::{OpenError, Options, RocksEngines, replacement};
@@ -99,7 +100,8 @@ impl Supervision {
     pub fn failed(&self, error: Error) -> Error {
         // If this run has begun with the same damage, another one would fail in the same way.
         let is_new = self.note_damage() && !self.kept_damaged;
-        match is_new || lost_quorum::is_committed(&self.rocks.log) == Ok(true) {
+        let is_refused = old_copy::needs_restart(&error.to_string());
+        match is_new || is_refused || lost_quorum::is_committed(&self.rocks.log) == Ok(true) {
             true => error.context(Restart),
             false => error,
         }

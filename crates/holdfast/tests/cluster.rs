@@ -502,6 +502,36 @@ async fn a_node_with_an_old_copy_of_its_data_is_rebuilt() {
     assert_eq!(one(&cluster.connect(old).await, "SELECT count(DISTINCT n) FROM t").await, 22);
 }
 
+/// The id of a run is the time of its start, and the other nodes refuse an id below the last one that they know.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_from_before_a_run_with_a_fast_clock_is_accepted() {
+    use storage::Engine as _;
+    use storage::keys::{NodeState, node_state_key};
+
+    let mut cluster = Cluster::start(3);
+    let client = cluster.connect(0).await;
+    client.batch_execute("CREATE TABLE t (n int8); INSERT INTO t VALUES (0)").await.expect("a table");
+    cluster.drain(2);
+    let copy = cluster.copy(2);
+    // As after a start in the year 2200.
+    let (mut batch, last_run) = (storage::WriteBatch::new(), 7_258_118_400_000_u64);
+    batch.put(
+        storage::Space::Log,
+        &node_state_key(NodeState::Starts),
+        &[&[1][..], &last_run.to_be_bytes()].concat(),
+    );
+    let engines = storage_rocks::open(&cluster.dir(2).join("engine"), &Default::default()).expect("engines");
+    engines.log.write_synced(&batch).expect("a write");
+    drop(engines);
+    cluster.restart(2);
+    whole(&client).await;
+    cluster.kill(2);
+    cluster.restore(2, &copy);
+    cluster.restart(2);
+    persist(&cluster, "INSERT INTO t VALUES (1)", Duration::from_secs(30)).await;
+    assert_eq!(one(&cluster.connect(2).await, "SELECT count(DISTINCT n) FROM t").await, 2);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_of_one_grows_to_three() {
     let mut cluster = Cluster::start(1);

@@ -159,6 +159,8 @@ pub(crate) struct Shared {
     pub removed: watch::Sender<bool>,
     /// See [`Network::set_back`].
     pub set_back: watch::Sender<bool>,
+    /// See [`Network::greater_run`].
+    pub greater_run: watch::Sender<Option<ProcessId>>,
     /// See [`Network::quarantined`].
     pub quarantined: watch::Sender<bool>,
     /// Nodes that have reported what they remember of this node.
@@ -241,11 +243,21 @@ impl Shared {
     /// Learns the addresses that another node knows. Also notices if that node remembers a later run of this node than
     /// this node's disk does: then the disk is an older copy.
     pub fn learn(&self, entries: Vec<NodeEntry>) {
-        let mut runs = entries.iter().filter(|entry| entry.node == self.me.node).map(|entry| entry.process);
-        if runs.any(|run| run != self.me.process && !self.history.knows(run)) {
-            self.found_set_back();
+        for run in entries.iter().filter(|entry| entry.node == self.me.node).map(|entry| entry.process) {
+            if run != self.me.process && !self.history.knows(run) {
+                self.found_set_back();
+            }
+            if run > self.me.process && self.has_begun_earlier(run) {
+                self.greater_run.send_modify(|greatest| *greatest = Some(run).max(*greatest));
+            }
         }
         self.directory.learn(entries);
+    }
+
+    /// Whether a run with a greater id has begun before this one: no node has accepted this one, or that id is a time in
+    /// the future. Otherwise a second process may have taken the place of this one, and must keep it.
+    fn has_begun_earlier(&self, run: ProcessId) -> bool {
+        self.greeted.borrow().is_empty() || run.0 > self.clock.physical() / 1_000_000
     }
 
     /// Another node has answered this node's greeting. `remembered` is the greatest reading that it knows of this node's
@@ -329,6 +341,7 @@ impl Network {
             fault: watch::Sender::new(None),
             removed: watch::Sender::new(false),
             set_back: watch::Sender::new(false),
+            greater_run: watch::Sender::new(None),
             quarantined: watch::Sender::new(false),
             greeted: watch::Sender::default(),
             last_clocks: LastClocks::new(parts.last_clocks),
@@ -542,6 +555,12 @@ impl Network {
     /// does not communicate with other nodes until [`Network::quarantined`] is called.
     pub fn set_back(&self) -> watch::Receiver<bool> {
         self.0.shared.set_back.subscribe()
+    }
+
+    /// Becomes `Some` if other nodes remember an earlier run of this node with a greater id, so that they refuse this run.
+    /// That run had a fast clock, and the disk is a copy from before it.
+    pub fn greater_run(&self) -> watch::Receiver<Option<ProcessId>> {
+        self.0.shared.greater_run.subscribe()
     }
 
     /// To be called when the replicas of a data directory that is an older copy are in quarantine.

@@ -335,6 +335,24 @@ async fn a_node_with_an_old_copy_of_its_disk_notices_it() {
     first.stop().await;
 }
 
+#[tokio::test]
+async fn a_run_learns_of_a_greater_one_unless_that_has_replaced_it() {
+    // The clocks show 1,000,000 ms.
+    for (greater, is_accepted, is_told) in [(20, false, true), (20, true, false), (2_000_000, true, true)] {
+        let wall = at(1000);
+        let first = Node::start(1, 7, &wall, Vec::new()).await;
+        let known = if is_accepted { vec![first.network.me().clone()] } else { Vec::new() };
+        let second = Node::restart(2, (0, 10), 7, &wall, known).await;
+        if is_accepted {
+            second.call(1, b"x").await;
+        }
+        second.network.learn(vec![NodeEntry { process: ProcessId(greater), ..second.network.me().clone() }]);
+        assert_eq!(*second.network.greater_run().borrow(), is_told.then_some(ProcessId(greater)));
+        second.stop().await;
+        first.stop().await;
+    }
+}
+
 /// The disk of a running node is copied: the copy knows the run that is under way.
 #[tokio::test]
 async fn the_clock_reveals_a_copy_of_a_running_node() {

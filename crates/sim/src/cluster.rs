@@ -368,7 +368,10 @@ impl Cluster {
                 }
                 Some(End::Inconsistent(what)) => return Err(format!("a check by {name} has found: {what}")),
                 Some(End::Failed(why))
-                    if by_clock || machine.excuses > 0 || machine.excused > machine.started =>
+                    if by_clock
+                        || server::cluster::old_copy::needs_restart(&why)
+                        || machine.excuses > 0
+                        || machine.excused > machine.started =>
                 {
                     machine.process = None;
                     machine.start_at = Some(now + RESTART_AFTER);

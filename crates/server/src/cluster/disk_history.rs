@@ -121,6 +121,22 @@ impl DiskHistory {
         Ok((self.0.earlier, ProcessId(run)))
     }
 
+    /// Makes the id of the next run greater than `run`, which only other nodes remember.
+    ///
+    /// # Errors
+    /// If it cannot be stored.
+    pub async fn skip(&self, run: ProcessId) -> Result<(), Error> {
+        let _writing = self.0.writing.lock().await;
+        let stored = {
+            let mut present = self.0.present.lock();
+            present.last = present.last.max(run.0);
+            present.clone()
+        };
+        let mut batch = WriteBatch::new();
+        identity::put_last_process(&mut batch, ProcessId(stored.last));
+        self.write(batch, stored).await
+    }
+
     /// Adds this state to the batch and writes it, synced.
     async fn write(&self, mut batch: WriteBatch, present: Stored) -> Result<(), Error> {
         identity::put(&mut batch, NodeState::DiskHistory, &present)?;

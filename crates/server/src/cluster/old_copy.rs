@@ -20,6 +20,14 @@ use crate::clock;
 /// Interval between two writes of the readings of the other nodes' clocks.
 const STORE_CLOCKS_EVERY: Duration = Duration::from_secs(2);
 
+/// Why a node stops if other nodes refuse the id of its run. Its next start has a greater id.
+const RUN_REFUSED: &str = "the other nodes remember a run of this node whose clock was ahead";
+
+/// Whether a node that has failed for this reason must be started again, and will work then.
+pub fn needs_restart(why: &str) -> bool {
+    why.contains(RUN_REFUSED)
+}
+
 /// Quarantines the replicas if another node reports that the data directory is an older copy.
 pub async fn watch(store: Store, network: Network, history: DiskHistory, stop: CancellationToken) {
     let (mut old, mut links) = (network.set_back(), network.watch_links());
@@ -29,9 +37,23 @@ pub async fn watch(store: Store, network: Network, history: DiskHistory, stop: C
     if !network.is_quarantined() {
         quarantine(&store, &network, &history).await;
     }
-    // The leaders can be told when there are connections to them.
-    while !store.quarantined().is_empty() && stop.run_until_cancelled(links.changed()).await.is_some() {
-        store.tell_leaders();
+    let telling = async {
+        // The leaders can be told when there are connections to them.
+        while !store.quarantined().is_empty() && links.changed().await.is_ok() {
+            store.tell_leaders();
+        }
+    };
+    stop.run_until_cancelled(futures::future::join(telling, end_refused_run(&store, &network, &history)))
+        .await;
+}
+
+/// Ends this run if the other nodes refuse its id. The id of a run is a time, and a lost run may have had a fast clock.
+async fn end_refused_run(store: &Store, network: &Network, history: &DiskHistory) {
+    let greater = network.greater_run().wait_for(Option::is_some).await.ok().and_then(|run| *run);
+    let Some(run) = greater else { return };
+    match history.skip(run).await {
+        Ok(()) => store.fail(RUN_REFUSED),
+        Err(error) => store.fail(&format!("cannot store the id of the next run: {error}")),
     }
 }
 
