@@ -1,5 +1,4 @@
 //! A whole node in this process, on in-memory engines, and its clients.
-#![allow(dead_code)] // Each test binary uses a part.
 
 use std::sync::Arc;
 use std::time::Duration;
