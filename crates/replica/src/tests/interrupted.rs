@@ -58,15 +58,17 @@ async fn a_transfer_goes_on_when_its_caller_stops_waiting() {
     cluster.network.shutdown().await;
 }
 
-/// The followers have missed the transfer. They wait for a quiescent leader that serves nothing.
+/// No follower takes over. As long as the old leader leads in Raft, it cannot stand for election itself.
 #[tokio::test(start_paused = true)]
-async fn a_leader_stands_again_if_no_follower_notices_its_transfer() {
+async fn a_leader_steps_down_if_no_follower_notices_its_transfer() {
     let cluster = Cluster::start(Bugs::default()).await;
     let (leader, target, _) = quiescent(&cluster, R1).await;
     let lease = Config::default().lease;
     cluster.network.block_range(leader.node(), R1);
     let transfer = tokio::time::timeout(lease * 10, leader.transfer_leadership(R1, target.node()));
     assert!(transfer.await.is_err() && !leader.is_leading(R1));
+    let leadership = leader.replica(R1).expect("a replica").group().leadership();
+    assert_eq!(leadership, Leadership::Elsewhere(None));
     cluster.network.heal();
     let writing = tokio::time::timeout(lease * 5, cluster.send(R1, commit(&["b"])));
     assert!(writing.await.is_ok());
