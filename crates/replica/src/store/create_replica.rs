@@ -23,6 +23,9 @@ use crate::missing_spans;
 use crate::raft::{Message, Reply};
 use crate::replica::Replica;
 
+/// This node is a voter of a range that it lacks, and its disk may have lost that replica.
+struct ForgottenVote;
+
 impl Store {
     /// Handles a message of another node's replica of `range`. `None` if there is no replica here, or it is closed.
     pub async fn receive(&self, range: RangeId, mut message: Message) -> Option<Reply> {
@@ -34,13 +37,10 @@ impl Store {
             None => match message.from_leader() {
                 Some((leader, _)) => {
                     let remote = self.ask_for_keys(range, leader).await?;
-                    if self.may_have_forgotten_vote(&remote) {
-                        base::sometimes!(
-                            "a node that had lost log refused a range that listed it as a voter"
-                        );
-                        return Some(Reply::log_lost());
+                    match self.create_if_missing(&remote).await {
+                        Ok(replica) => replica?,
+                        Err(ForgottenVote) => return Some(Reply::log_lost()),
                     }
-                    self.create_if_missing(&remote).await?
                 }
                 None => self.create_voter(range, message.pre_vote_for()?).await?,
             },
@@ -73,14 +73,6 @@ impl Store {
         self.descriptor_at(leader, range).await
     }
 
-    /// Whether this node is a voter of a range that it lacks, and its disk may have lost that replica.
-    fn may_have_forgotten_vote(&self, remote: &RangeDescriptor) -> bool {
-        self.0.has_lost_log.load(Ordering::Acquire)
-            && remote.voters().any(|voter| voter == self.0.shared.node)
-            && self.is_missing(remote)
-            && !self.has_skipped_split(remote)
-    }
-
     /// Creates an empty replica for a range whose split this node has skipped, so that it can vote.
     async fn create_voter(&self, range: RangeId, candidate: NodeId) -> Option<Arc<Replica>> {
         let Shared { pending_splits, node, .. } = &*self.0.shared;
@@ -98,7 +90,7 @@ impl Store {
         if !is_voter || !self.has_skipped_split(&remote) {
             return None;
         }
-        self.create_if_missing(&remote).await
+        self.create_if_missing(&remote).await.ok()?
     }
 
     /// Asks another node for its descriptor of a range.
@@ -108,29 +100,37 @@ impl Store {
         reply.ok().and_then(Reply::into_range).filter(|remote| remote.id == range)
     }
 
-    async fn create_if_missing(&self, remote: &RangeDescriptor) -> Option<Arc<Replica>> {
+    /// `Ok(None)` if the replica cannot be created now, for example because another one has its keys.
+    async fn create_if_missing(
+        &self,
+        remote: &RangeDescriptor,
+    ) -> Result<Option<Arc<Replica>>, ForgottenVote> {
         let range = remote.id;
         let _lock = self.0.locks.lock(range).await;
         if let Some(replica) = self.0.get(range) {
-            return Some(replica);
+            return Ok(Some(replica));
         }
         if self.0.quarantined.read().contains_key(&range) {
-            return None;
+            return Ok(None);
         }
         if !self.is_missing(remote) {
             // The replicas that have these keys may have been removed from their ranges without noticing it.
             let here = self.descriptors().unwrap_or_default().into_iter();
             here.filter(|other| other.span.overlaps(&remote.span))
                 .for_each(|other| self.doubt_leader(other.id));
-            return None;
+            return Ok(None);
         }
         let has_skipped_split = self.has_skipped_split(remote);
+        let is_voter = remote.voters().any(|voter| voter == self.0.shared.node);
+        if is_voter && !has_skipped_split && self.0.has_lost_log.load(Ordering::Acquire) {
+            base::sometimes!("a node that had lost log refused a range that listed it as a voter");
+            return Err(ForgottenVote);
+        }
         if let Err(error) = self.create_empty(range).await {
             tracing::warn!(%range, %error, "cannot create a missing replica");
         }
-        self.0
-            .get(range)
-            .inspect(|replica| replica.has_skipped_split.store(has_skipped_split, Ordering::Release))
+        let created = self.0.get(range);
+        Ok(created.inspect(|replica| replica.has_skipped_split.store(has_skipped_split, Ordering::Release)))
     }
 
     async fn create_empty(&self, range: RangeId) -> Result<(), super::OpenError> {
@@ -180,6 +180,14 @@ impl Store {
     fn is_missing(&self, range: &RangeDescriptor) -> bool {
         let missing = self.missing(range.id);
         missing.is_some_and(|missing| missing.iter().any(|missing| missing.contains_span(&range.span)))
+    }
+}
+
+#[cfg(test)]
+impl Store {
+    /// Until the result is dropped, the keys of `other` are not missing, and the creation of `range` waits.
+    pub(crate) async fn delay_creation(&self, range: RangeId, other: &RangeDescriptor) -> impl Sized {
+        (self.0.incoming_snapshots.claim(other).unwrap(), self.0.locks.lock(range).await)
     }
 }
 

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use base::NodeId;
-use proto::Response;
+use base::{Key, NodeId, Span};
+use proto::{RangeDescriptor, Response};
 use storage::Space;
 use storage::keys::{self, RangeState};
 
 use super::removal::{NEW, four, quiescent, set_voters, until};
 use super::split::{Cluster, NODES, split};
 use crate::planted::Bugs;
+use crate::raft::{Message, Reply};
 use crate::testing::{Disks, R1, commit, get};
 use crate::{Config, Store};
 
@@ -148,8 +149,14 @@ async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
     assert_eq!(restored.quarantine_all().await, Ok(()));
     // The node remembers it after a restart.
     let restored = reopen(&mut cluster, NEW, |disks| *disks = disks.crashed(false)).await;
+    // The keys of the range become missing while the first message of the leader is handled.
+    let span = Span::new(Key::from(&b"m"[..]), Key::from(&b"n"[..]));
+    let neighbour = RangeDescriptor { id: base::RangeId(9), span, replicas: Vec::new(), generation: 1 };
+    let delay = restored.delay_creation(R1, &neighbour).await;
     cluster.network.heal();
     cluster.network.cut(other);
+    tokio::time::sleep(Config::default().lease * 2).await;
+    drop(delay);
     for _ in 0..20 {
         let read = replaced.send(R1, get("w")).await;
         assert!(read.is_err(), "a replaced leader has answered: {read:?}");
@@ -166,6 +173,25 @@ async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
     cluster.network.cut(other);
     let (_, found) = cluster.send(R1, get("w")).await;
     assert!(matches!(found, Response::Get(values) if values[0].is_some()));
+    cluster.network.shutdown().await;
+}
+
+/// A node on an old disk refuses a range only if this answer lists it as a voter.
+#[tokio::test(start_paused = true)]
+async fn a_leader_lists_a_new_voter_before_the_change_is_applied() {
+    let cluster = four().await;
+    let leader = cluster.store(cluster.send(R1, commit(&["a"])).await.0);
+    let replica = leader.replica(R1).expect("a replica");
+    let has_vote = |range: RangeDescriptor| range.voters().any(|voter| voter == NEW);
+    cluster.network.delay(Duration::from_millis(50));
+    let asking = async {
+        until("the new node counts in quorums", || replica.group().all_voters().contains(&NEW)).await;
+        assert!(!has_vote(replica.descriptor().unwrap()), "the change is not applied yet");
+        leader.receive(R1, Message::which(NEW)).await.and_then(Reply::into_range).expect("an answer")
+    };
+    let voters = [NODES[0], NODES[1], NODES[2], NEW];
+    let (_, answer) = tokio::join!(set_voters(&cluster, R1, &voters), asking);
+    assert!(has_vote(answer));
     cluster.network.shutdown().await;
 }
 
