@@ -88,7 +88,7 @@ impl Replica {
         self.election_timer.doubt();
         let patience = self.shared.config.lease * FOLLOWERS_FIRST;
         while tokio::time::timeout(patience, status.wait_for(led)).await.is_err() && is_same_term() {
-            // A follower that has missed the last messages takes the range for quiescent, and waits for minutes.
+            // No follower stands. For example, one that takes the range for quiescent waits for minutes.
             base::sometimes!("a leader stepped down after a failed transfer");
             if let Err(error) = self.group.step_down(term, target).await {
                 tracing::debug!(range = %self.range, %error, "cannot step down");
