@@ -115,9 +115,7 @@ impl DiskHistory {
             }
             present.clone()
         };
-        let mut batch = WriteBatch::new();
-        identity::put_last_process(&mut batch, ProcessId(run));
-        self.write(batch, stored).await?;
+        self.write_with_last_run(stored).await?;
         Ok((self.0.earlier, ProcessId(run)))
     }
 
@@ -132,9 +130,14 @@ impl DiskHistory {
             present.last = present.last.max(run.0);
             present.clone()
         };
+        self.write_with_last_run(stored).await
+    }
+
+    /// Writes this state, and its last run as that of the node.
+    async fn write_with_last_run(&self, present: Stored) -> Result<(), Error> {
         let mut batch = WriteBatch::new();
-        identity::put_last_process(&mut batch, ProcessId(stored.last));
-        self.write(batch, stored).await
+        identity::put_last_process(&mut batch, ProcessId(present.last));
+        self.write(batch, present).await
     }
 
     /// Adds this state to the batch and writes it, synced.
