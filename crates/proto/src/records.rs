@@ -31,6 +31,11 @@ impl RangeDescriptor {
         self.replicas.iter().filter(|replica| replica.voter).map(|replica| replica.node)
     }
 
+    /// Whether this node has a replica that votes.
+    pub fn has_voter(&self, node: NodeId) -> bool {
+        self.voters().any(|voter| voter == node)
+    }
+
     /// Whether this descriptor proves that the range of `other` was merged away (M5). A range keeps its first key as long
     /// as it exists, and each later range with that key has a higher generation.
     pub fn supersedes(&self, other: &RangeDescriptor) -> bool {

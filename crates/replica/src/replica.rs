@@ -654,7 +654,7 @@ impl Replica {
         self.has_quorum().await;
         self.group.add_learners(term, voters).await.map_err(failed)?;
         // This leader has applied the log. It can be new itself: a joint configuration may have elected it.
-        let is_new = |node: NodeId| node != self.shared.node && !before.voters().any(|voter| voter == node);
+        let is_new = |node: NodeId| node != self.shared.node && !before.has_voter(node);
         for node in voters.iter().filter(|node| is_new(**node)) {
             // M2: an earlier replica on its node may continue with the log, and fail at a merge from the time when it was
             // away. As a voter it could cost the quorum.

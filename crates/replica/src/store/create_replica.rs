@@ -86,7 +86,7 @@ impl Store {
             return None;
         }
         let remote = self.descriptor_at(candidate, range).await?;
-        let is_voter = remote.voters().any(|voter| voter == *node);
+        let is_voter = remote.has_voter(*node);
         if !is_voter || !self.has_skipped_split(&remote) {
             return None;
         }
@@ -121,7 +121,7 @@ impl Store {
             return Ok(None);
         }
         let has_skipped_split = self.has_skipped_split(remote);
-        let is_voter = remote.voters().any(|voter| voter == self.0.shared.node);
+        let is_voter = remote.has_voter(self.0.shared.node);
         if is_voter && !has_skipped_split && self.0.has_lost_log.load(Ordering::Acquire) {
             base::sometimes!("a node that had lost log refused a range that listed it as a voter");
             return Err(ForgottenVote);

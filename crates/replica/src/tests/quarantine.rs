@@ -83,9 +83,7 @@ async fn a_replica_that_lost_acknowledged_log_gets_no_leadership() {
     assert!(leader.is_leading(R1) && leadership() == before);
     let begun = tokio::time::Instant::now();
     leader
-        .hand_over(|range| {
-            [old.node(), third.node()].into_iter().find(|node| range.voters().any(|voter| voter == *node))
-        })
+        .hand_over(|range| [old.node(), third.node()].into_iter().find(|node| range.has_voter(*node)))
         .await;
     until("the third node leads", || third.is_leading(R1)).await;
     assert!(begun.elapsed() < Config::default().lease / 2, "{:?}", begun.elapsed());
@@ -182,7 +180,7 @@ async fn a_leader_lists_a_new_voter_before_the_change_is_applied() {
     let cluster = four().await;
     let leader = cluster.store(cluster.send(R1, commit(&["a"])).await.0);
     let replica = leader.replica(R1).expect("a replica");
-    let has_vote = |range: RangeDescriptor| range.voters().any(|voter| voter == NEW);
+    let has_vote = |range: RangeDescriptor| range.has_voter(NEW);
     cluster.network.delay(Duration::from_millis(50));
     let asking = async {
         until("the new node counts in quorums", || replica.group().all_voters().contains(&NEW)).await;
