@@ -282,3 +282,21 @@ async fn other_tasks_run_during_a_pass_over_invisible_or_large_rows() {
         assert!(yields(w.send(Request::Gc(request))).await >= 19, "collection of {name} rows");
     }
 }
+
+/// A record is accepted on a full disk, so it must not write a large transaction again.
+#[tokio::test(start_paused = true)]
+async fn a_record_resolves_only_few_and_small_intents() {
+    for (rows, value_bytes, left) in [(16, 100, 0), (17, 100, 17), (3, 5_000, 2), (1, 100_000, 1)] {
+        let (w, value) = (world(), "v".repeat(value_bytes));
+        let names: Vec<String> = (0..rows).map(|row| format!("k{row:02}")).collect();
+        let writes: Vec<(&str, &str)> = names.iter().map(|name| (&**name, &*value)).collect();
+        let mut request = prepare(1, 1, &writes, 500);
+        request.stage = stage(1, &[]);
+        w.prepare(request).await.unwrap();
+        let record =
+            proto::TxnRecord::Committed { commit_ts: ts(500), spans: vec![span("k..l")], birth: ts(500) };
+        w.record(1, "k00", Some(staging(1, 500)), Some(record)).await.unwrap();
+        let resolved = w.resolve(1, &["k..l"], Decision::Committed(ts(500))).await;
+        assert_eq!(resolved.unwrap(), left, "{rows} rows of {value_bytes} bytes");
+    }
+}

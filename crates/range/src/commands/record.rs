@@ -1,22 +1,37 @@
 //! Record: compare-and-set of a transaction record (T5), and its removal (T5a).
+//!
+//! The command that writes COMMITTED also resolves the intents of a small transaction in the anchor's range. That saves
+//! a log entry. A command is applied as a whole, so no intent is gone while the record is undecided (T3).
 
 use std::sync::Arc;
 
-use base::Timestamp;
+use base::{Key, Span, Timestamp};
 use proto::{Decision, KvError, RecordRequest, Response, Staged, TxnRecord};
 use storage::keys::RangeState;
 use storage::mvcc::write;
 
-use super::{Evaluation, Write};
+use super::{Evaluation, Write, resolve};
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
 use crate::state::put_threshold;
 
+/// The most intents that are resolved with a record, and their size. A record must stay a small write: it is accepted
+/// on a full disk.
+const INTENTS_MAX: usize = 16;
+const INTENT_BYTES_MAX: usize = 8 << 10;
+
 /// Once a record is decided, all ranges of the node can read the transaction's intents without waiting.
 pub(crate) async fn execute(core: &Arc<Core>, request: RecordRequest) -> Result<Response, KvError> {
-    let response = core.write(&request).await?;
+    let mut change = Change { request: &request, keys: keys_to_resolve(core, &request)? };
+    let response = loop {
+        match core.write(&change).await {
+            // A split may have taken only some of the intents.
+            Err(KvError::RangeChanged { .. }) if !change.keys.is_empty() => change.keys.clear(),
+            answer => break answer?,
+        }
+    };
     let decision = match &request.new {
         Some(TxnRecord::Committed { commit_ts, .. }) => Some(Decision::Committed(*commit_ts)),
         Some(TxnRecord::Aborted { .. }) => Some(Decision::Aborted),
@@ -31,51 +46,111 @@ pub(crate) async fn execute(core: &Arc<Core>, request: RecordRequest) -> Result<
     Ok(response)
 }
 
-impl Write for RecordRequest {
+/// The change of a record, and the keys whose intents are resolved with it.
+struct Change<'a> {
+    request: &'a RecordRequest,
+    keys: Vec<Key>,
+}
+
+/// The commit timestamp and the spans of the intents, if the request only records what the evidence has committed (T4).
+fn proven_commit(request: &RecordRequest) -> Option<(Timestamp, &[Span])> {
+    match (&request.expect, &request.new) {
+        (
+            Some(TxnRecord::Staging { staged: Staged::Evidence(_), .. }),
+            Some(TxnRecord::Committed { commit_ts, spans, .. }),
+        ) => Some((*commit_ts, spans)),
+        _ => None,
+    }
+}
+
+/// The keys of the anchor's prepare, if they are few and still lie in this range.
+fn keys_to_resolve(core: &Core, request: &RecordRequest) -> Result<Vec<Key>, KvError> {
+    let spans = proven_commit(request).map_or(&[][..], |(_, spans)| spans);
+    let span = spans.iter().find(|span| span.contains(request.anchor.as_bytes()));
+    let keys = match span {
+        Some(span) if span.is_point() => vec![request.anchor.clone()],
+        Some(span) if core.check_span([], [span]).is_ok() => {
+            resolve::find(core, span, request.txn, INTENTS_MAX + 1)?
+        }
+        _ => Vec::new(),
+    };
+    Ok(if keys.len() <= INTENTS_MAX { keys } else { Vec::new() })
+}
+
+impl Write for Change<'_> {
     fn latches(&self, set: &mut LatchSet) {
-        set.key(&self.anchor, Mode::Exclusive);
+        let anchor = &self.request.anchor;
+        set.key(anchor, Mode::Exclusive);
+        self.keys.iter().filter(|key| *key != anchor).for_each(|key| set.key(key, Mode::Exclusive));
     }
 
     fn footprint(&self) -> Footprint {
-        Footprint { record: Some(self.anchor.clone()), ..Footprint::default() }
+        Footprint {
+            keys: self.keys.iter().cloned().collect(),
+            record: Some(self.request.anchor.clone()),
+            // Reads need not wait for it: until it is applied, they meet the intents.
+            bound: Timestamp::MAX,
+            ..Footprint::default()
+        }
+    }
+
+    fn is_upkeep(&self) -> bool {
+        true
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {
-        let found = eval.reader.record(self.anchor.as_bytes(), self.txn).map_err(|e| eval.error(e))?;
-        if planted::on(Bug::RecordWithoutCompare) {
-            match &self.new {
-                Some(new) => write::put_record(&mut eval.batch, self.anchor.as_bytes(), self.txn, new),
-                None => write::remove_record(&mut eval.batch, self.anchor.as_bytes(), self.txn),
+        let response = compare_and_set(self.request, eval)?;
+        let Some((commit_ts, _)) = proven_commit(self.request).filter(|_| !eval.batch.is_empty()) else {
+            return Ok(response);
+        };
+        // The evidence has committed the transaction already, and its client knows. A request that has to wait for
+        // the record sends it again, without patience.
+        eval.patient = true;
+        let mut bytes = 0;
+        for key in &self.keys {
+            let intent = eval.reader.intent(key.as_bytes()).map_err(|e| eval.error(e))?;
+            let Some(intent) = intent.filter(|intent| intent.txn.id == self.request.txn) else { continue };
+            bytes += key.as_bytes().len() + intent.value.as_ref().map_or(0, |value| value.len());
+            if bytes > INTENT_BYTES_MAX {
+                break;
             }
-            return Ok(Response::Done);
+            eval.resolve(key, &intent, Decision::Committed(commit_ts));
         }
-        if found == self.new {
-            // An earlier send of this request, or another node with the same decision, was first.
-            return Ok(Response::Done);
-        }
-        if found != self.expect {
-            return Err(KvError::RecordMismatch(found));
-        }
-        match &self.new {
-            Some(new) => {
-                if !may_become(found.as_ref(), new) {
-                    return Err(KvError::RecordMismatch(found));
-                }
-                let threshold = eval.core.thresholds.lock().record;
-                if found.is_none() && birth(new) <= threshold {
-                    return Err(KvError::RecordThreshold(threshold));
-                }
-                write::put_record(&mut eval.batch, self.anchor.as_bytes(), self.txn, new);
-                eval.lays = true;
-                // The evidence has committed the transaction already, and its client knows. A request that has to
-                // wait for the record sends it again, without patience.
-                let proven = matches!(&found, Some(TxnRecord::Staging { staged: Staged::Evidence(_), .. }));
-                eval.patient = proven && matches!(new, TxnRecord::Committed { .. });
-            }
-            None => remove(self, eval, found)?,
-        }
-        Ok(Response::Done)
+        Ok(response)
     }
+}
+
+fn compare_and_set(request: &RecordRequest, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {
+    let found = eval.reader.record(request.anchor.as_bytes(), request.txn).map_err(|e| eval.error(e))?;
+    if planted::on(Bug::RecordWithoutCompare) {
+        match &request.new {
+            Some(new) => write::put_record(&mut eval.batch, request.anchor.as_bytes(), request.txn, new),
+            None => write::remove_record(&mut eval.batch, request.anchor.as_bytes(), request.txn),
+        }
+        return Ok(Response::Done);
+    }
+    if found == request.new {
+        // An earlier send of this request, or another node with the same decision, was first.
+        return Ok(Response::Done);
+    }
+    if found != request.expect {
+        return Err(KvError::RecordMismatch(found));
+    }
+    match &request.new {
+        Some(new) => {
+            if !may_become(found.as_ref(), new) {
+                return Err(KvError::RecordMismatch(found));
+            }
+            let threshold = eval.core.thresholds.lock().record;
+            if found.is_none() && birth(new) <= threshold {
+                return Err(KvError::RecordThreshold(threshold));
+            }
+            write::put_record(&mut eval.batch, request.anchor.as_bytes(), request.txn, new);
+            eval.lays = true;
+        }
+        None => remove(request, eval, found)?,
+    }
+    Ok(Response::Done)
 }
 
 fn remove(

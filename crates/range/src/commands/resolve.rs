@@ -66,7 +66,7 @@ pub(crate) async fn execute(
             core.wait_settled(core.in_flight.on_span(span, Timestamp::MAX)).await?;
             let mut rest = span.clone();
             while !rest.is_empty() {
-                let keys = find(core, &rest, txn)?;
+                let keys = find(core, &rest, txn, INTENTS_PER_COMMAND)?;
                 rest.start = match keys.last() {
                     Some(last) if keys.len() == INTENTS_PER_COMMAND => last.next(),
                     _ => rest.end.clone(),
@@ -103,14 +103,15 @@ async fn resolve(core: &Arc<Core>, found: Resolutions) -> Result<u64, KvError> {
     }
 }
 
-fn find(core: &Core, span: &Span, txn: TxnId) -> Result<Vec<Key>, KvError> {
+/// The first `max` keys of a span that have applied intents of this transaction.
+pub(super) fn find(core: &Core, span: &Span, txn: TxnId, max: usize) -> Result<Vec<Key>, KvError> {
     let read = || {
         let reader = Reader::new(core.engine.snapshot()?);
         if span.is_point() {
             let intent = reader.intent(span.start.as_bytes())?.filter(|intent| intent.txn.id == txn);
             return Ok(intent.map(|_| span.start.clone()).into_iter().collect());
         }
-        reader.keys_with_intents_of(txn, span, INTENTS_PER_COMMAND)
+        reader.keys_with_intents_of(txn, span, max)
     };
     read().map_err(|e: storage::Error| e.into_kv(core.id))
 }
