@@ -7,7 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use rocksdb::{
-    ColumnFamily, DB, FlushOptions, IngestExternalFileOptions, Range, ReadOptions, ReadTier, WriteOptions,
+    ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, Range, ReadOptions, ReadTier,
+    WriteOptions,
 };
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};
@@ -132,7 +133,8 @@ impl RocksEngine {
         Ok(())
     }
 
-    fn write_unchecked(&self, batch: &WriteBatch) -> Result<()> {
+    /// Returns whether the batch is written. It always is, if the call `may_wait` for the end of a write stall.
+    fn write_unchecked(&self, batch: &WriteBatch, may_wait: bool) -> Result<bool> {
         let shared = &*self.shared;
         stop_counting();
         // RocksDB's encoding of an operation is at most a few bytes longer than that of [`WriteBatch`].
@@ -156,13 +158,17 @@ impl RocksEngine {
             Durability::Flush => options.disable_wal(true),
             Durability::Log => options.set_sync(true),
         }
-        shared.db.write_opt(out, &options).map_err(|e| shared.failed(&e))?;
+        options.set_no_slowdown(!may_wait);
+        match shared.db.write_opt(out, &options) {
+            Err(e) if !may_wait && e.kind() == ErrorKind::Incomplete => return Ok(false),
+            written => written.map_err(|e| shared.failed(&e))?,
+        }
         self.newest.release();
         shared.writes.fetch_add(1, Ordering::Relaxed);
         if shared.durability == Durability::Log {
             shared.syncs.fetch_add(1, Ordering::Relaxed);
         }
-        Ok(())
+        Ok(true)
     }
 
     fn int_property(&self, name: &str) -> u64 {
@@ -206,7 +212,7 @@ impl Engine for RocksEngine {
     fn write(&self, batch: &WriteBatch) -> Result<()> {
         self.shared.check()?;
         self.shared.disk_space.check(batch.byte_len())?;
-        self.write_unchecked(batch)
+        self.write_unchecked(batch, true).map(drop)
     }
 
     fn sync(&self) -> Result<()> {
@@ -240,11 +246,16 @@ impl Engine for RocksEngine {
 
     fn write_reserved(&self, batch: &WriteBatch, sync: bool) -> Result<()> {
         self.shared.check()?;
-        self.write_unchecked(batch)?;
+        self.write_unchecked(batch, true)?;
         match self.shared.durability {
             Durability::Flush if sync => self.sync(),
             _ => Ok(()),
         }
+    }
+
+    fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
+        self.shared.check()?;
+        self.write_unchecked(batch, false)
     }
 
     fn sorted_writer(&self) -> Box<dyn SortedWriter> {
@@ -319,5 +330,38 @@ impl Engine for RocksEngine {
             writes: self.shared.writes.load(Ordering::Relaxed),
             syncs: self.shared.syncs.load(Ordering::Relaxed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_that_must_not_wait_is_refused_during_a_stall() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let engine = crate::open(directory.path(), &crate::Options::default()).unwrap().data;
+        let put = |value: &[u8]| {
+            let mut batch = WriteBatch::new();
+            batch.put(Space::Local, b"k", value);
+            engine.write_unless_stalled(&batch).unwrap()
+        };
+        let get = || engine.get(Space::Local, b"k").unwrap().unwrap();
+        let stop_at = |files| {
+            let family = engine.shared.column_family(Space::Local).unwrap();
+            engine.shared.db.set_options_cf(family, &[("level0_stop_writes_trigger", files)]).unwrap();
+        };
+        assert!(put(b"first"));
+        engine.sync().unwrap();
+
+        // One file starts no compaction, so this stall lasts.
+        stop_at("1");
+        assert!(engine.stats().is_stalled);
+        assert!(!put(b"second"));
+        assert_eq!((get(), engine.health()), ("first".into(), Health::Ok));
+
+        stop_at("36");
+        assert!(put(b"third"));
+        assert_eq!(get(), "third");
     }
 }

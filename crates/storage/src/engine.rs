@@ -94,6 +94,12 @@ pub trait Engine: Send + Sync + 'static {
         if sync { self.write_synced(batch) } else { self.write(batch) }
     }
 
+    /// [`Engine::write_reserved`] without a sync, for a thread that must not wait. Writes nothing and returns `false`
+    /// during a write stall: the engine delays writes until flushes or compactions have caught up.
+    fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
+        self.write_reserved(batch, false).map(|()| true)
+    }
+
     /// A writer of entries for [`Engine::ingest`].
     fn sorted_writer(&self) -> Box<dyn SortedWriter> {
         Box::new(WriteBatch::new())

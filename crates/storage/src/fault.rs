@@ -162,6 +162,14 @@ impl Engine for FaultEngine {
         if sync { self.sync() } else { Ok(()) }
     }
 
+    fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
+        if self.plan.state.lock().stalled == Some(Call::Write) {
+            return Ok(false);
+        }
+        self.enter(Call::Write)?;
+        self.inner.write_unless_stalled(batch)
+    }
+
     fn sync(&self) -> Result<()> {
         self.enter(Call::Sync)?;
         self.inner.sync()

@@ -253,6 +253,12 @@ impl Engine for HeadCache {
         self.around(batch, || self.inner.write_reserved(batch, sync))
     }
 
+    fn write_unless_stalled(&self, batch: &WriteBatch) -> Result<bool> {
+        let mut writing = Writing::begin(&self.table, batch);
+        writing.applied = self.inner.write_unless_stalled(batch)?;
+        Ok(writing.applied)
+    }
+
     fn sorted_writer(&self) -> Box<dyn SortedWriter> {
         self.inner.sorted_writer()
     }

@@ -8,6 +8,7 @@ use base::Timestamp;
 use base::env::Rng;
 use bytes::Bytes;
 use storage::conformance::{self, Harness};
+use storage::fault::{Call, FaultEngine};
 use storage::keys::{intent_key, mvcc_prefix, version_key};
 use storage::{
     CursorOptions, Engine, EngineStats, HeadCache, Health, MemEngine, Result, Snapshot, Space, WriteBatch,
@@ -190,4 +191,21 @@ fn old_snapshots_stay_as_they_are() {
         }
         snapshots.iter().for_each(|snapshot| look(snapshot, &rng));
     }
+}
+
+#[test]
+fn a_write_that_a_stall_has_refused_is_not_cached() {
+    let inner = FaultEngine::new(Arc::new(MemEngine::new()));
+    let (cached, key) = (HeadCache::new(Arc::new(inner.clone()), HEADS), intent_key(b"k"));
+    let exists = || {
+        let mut cursor = cached.snapshot().unwrap().cursor(Space::Mvcc, CursorOptions::point()).unwrap();
+        cursor.seek(&key).unwrap()
+    };
+    let mut batch = WriteBatch::new();
+    batch.put(Space::Mvcc, &key, b"v");
+    assert!(!exists());
+    let stall = inner.stall(Call::Write);
+    assert!(!cached.write_unless_stalled(&batch).unwrap() && !exists());
+    drop(stall);
+    assert!(cached.write_unless_stalled(&batch).unwrap() && exists());
 }

@@ -320,10 +320,13 @@ impl StateMachine {
 
     async fn try_to_write(&self, batch: &mut WriteBatch) -> Result<(), Error> {
         if batch.byte_len() <= INLINE_BYTES_MAX {
-            // A write without a sync takes microseconds, less than a change of thread.
-            let written = self.data.write_reserved(batch, false);
+            // A write without a sync takes microseconds, less than a change of thread. But a write stall can take
+            // seconds. A few ranges that waited for it here would block all threads of the node, and so its heartbeats.
+            let written = self.data.write_unless_stalled(batch);
             self.env.catch_up().await;
-            return written;
+            if written? {
+                return Ok(());
+            }
         }
         let (data, moved) = (self.data.clone(), std::mem::take(batch));
         let work = move || (data.write_reserved(&moved, false), moved);

@@ -12,8 +12,9 @@ use proto::{
     ClearSpanRequest, Decision, GcRequest, KvError, QueryRecordRequest, RecordRequest, Request,
     ResolveRequest, Response, TxnRecord,
 };
+use storage::fault::{Call, FaultEngine};
 use storage::keys::{self, RaftState};
-use storage::{Engine, Space, WriteBatch};
+use storage::{Engine, Engines, Space, WriteBatch};
 
 use crate::config::Config;
 use crate::evaluator::{Begin, Evaluator, Evaluators};
@@ -446,4 +447,31 @@ async fn the_count_equals_the_number_of_commits() {
     store.shutdown().await;
     assert_eq!(count(&disks.data), 10);
     assert_eq!(steps(&disks.data), (1..=10).collect::<Vec<_>>());
+}
+
+/// The runtime of this test has one thread, so a write that waits there stops everything.
+#[tokio::test]
+async fn a_write_stall_does_not_block_reads() {
+    let disks = Disks::default();
+    let data = FaultEngine::new(Arc::new(disks.data.clone()));
+    let engines = Some(Engines { data: Arc::new(data.clone()), log: Arc::new(disks.log.clone()) });
+    let store = Setup { blocking: Blocking::Pool, engines, ..Setup::default() }.open(&disks).await;
+    assert_eq!(increment(&store).await, Ok(1));
+
+    let stall = data.stall(Call::Write);
+    let (stalled, is_stalled) = tokio::sync::oneshot::channel();
+    let (read, has_read) = std::sync::mpsc::channel();
+    let disk = std::thread::spawn(move || {
+        stall.wait_for(1);
+        stalled.send(()).unwrap();
+        has_read.recv_timeout(Duration::from_secs(30))
+    });
+    let reading = async {
+        is_stalled.await.unwrap();
+        store.send(R1, get("other")).await.unwrap();
+        read.send(()).expect("the read ends before the stall");
+    };
+    assert_eq!(tokio::join!(increment(&store), reading).0, Ok(2));
+    assert_eq!(disk.join().unwrap(), Ok(()));
+    store.shutdown().await;
 }
