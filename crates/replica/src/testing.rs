@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use base::env::{Blocking, Env, PhysicalClock};
+use base::env::{Blocking, Env, Lag, PhysicalClock};
 use base::metrics::Registry;
 use base::{Key, NodeId, RangeId, Span, Timestamp};
 use bytes::Bytes;
@@ -92,6 +92,25 @@ fn env_of(node: NodeId, blocking: Blocking) -> Env {
 pub(crate) struct Disks {
     pub(crate) data: MemEngine,
     pub(crate) log: MemEngine,
+    /// How long a sync of the log takes, with [`Blocking::Inline`].
+    pub(crate) sync_time: Arc<Mutex<Duration>>,
+}
+
+/// The duration of the syncs of a log.
+struct Syncs {
+    disks: Disks,
+    seen: Mutex<u64>,
+}
+
+impl Lag for Syncs {
+    fn take(&self) -> Duration {
+        let each = *self.disks.sync_time.lock();
+        if each.is_zero() {
+            return each;
+        }
+        let syncs = self.disks.log.stats().syncs;
+        if std::mem::replace(&mut *self.seen.lock(), syncs) < syncs { each } else { Duration::ZERO }
+    }
 }
 
 impl Disks {
@@ -99,7 +118,7 @@ impl Disks {
     /// `data_survives`.
     pub(crate) fn crashed(&self, data_survives: bool) -> Disks {
         let data = if data_survives { whole(&self.data) } else { self.data.fork_crashed() };
-        Disks { data, log: self.log.fork_crashed() }
+        Disks { data, log: self.log.fork_crashed(), ..self.clone() }
     }
 
     fn engines(&self) -> Engines {
@@ -172,7 +191,8 @@ impl Setup {
 
     /// See [`Setup::open`]. For disks that may be damaged.
     pub(crate) async fn try_open(&self, disks: &Disks) -> Result<Store, crate::OpenError> {
-        let env = env_of(self.node, self.blocking);
+        let syncs = Syncs { disks: disks.clone(), seen: Mutex::default() };
+        let env = env_of(self.node, self.blocking).with_lag(Arc::new(syncs));
         let physical = env.clock().clone();
         let clock = Clock::in_memory(Arc::new(move || physical.wall()), MAX_OFFSET);
         let engines = self.engines.clone().unwrap_or_else(|| disks.engines());

@@ -11,5 +11,6 @@ mod many;
 mod merge;
 mod quarantine;
 mod removal;
+mod slow_syncs;
 mod split;
 mod three;

@@ -9,10 +9,14 @@
 //! ```
 //! And two candidates that ask at the same time each vote for themselves. So the pauses grow, and are random; and a
 //! candidate defers to one that stands earlier than itself.
+//!
+//! A vote needs a sync, and a pre-vote does not. So on a slow disk, the pre-votes for the next term would overtake the
+//! votes of this one. A replica that stores a vote therefore neither stands nor grants a pre-vote ([`Voting`]).
 
 use std::time::Duration;
 
 use base::env::Rng;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The longest pause after the first attempt. It doubles with each attempt …
@@ -30,19 +34,42 @@ pub(super) struct Campaign {
     /// The longest possible pause. Zero for the first attempt: most elections are quick, and the very first one of a
     /// range fails, because every replica votes for itself.
     longest: Duration,
+    /// The number of [`Voting`]s.
+    voting: usize,
+}
+
+/// The replica handles a request for its vote, until this is dropped.
+pub(super) struct Voting<'a>(&'a Mutex<Campaign>);
+
+impl Voting<'_> {
+    pub fn begin(campaign: &Mutex<Campaign>) -> Voting<'_> {
+        campaign.lock().voting += 1;
+        Voting(campaign)
+    }
+}
+
+impl Drop for Voting<'_> {
+    fn drop(&mut self) {
+        self.0.lock().voting -= 1;
+    }
 }
 
 impl Default for Campaign {
     fn default() -> Campaign {
         let now = Instant::now();
-        Campaign { term: 0, until: now, deferred_until: now, longest: Duration::ZERO }
+        Campaign { term: 0, until: now, deferred_until: now, longest: Duration::ZERO, voting: 0 }
     }
 }
 
 impl Campaign {
-    /// Defers to another candidate until then.
+    /// Defers to another candidate at least until then.
     pub fn defer(&mut self, until: Instant) {
-        self.deferred_until = until;
+        self.deferred_until = self.deferred_until.max(until);
+    }
+
+    /// See [`Voting`].
+    pub fn is_voting(&self) -> bool {
+        self.voting > 0
     }
 
     /// A voter is reachable again: do not wait as long as after a refusal.
@@ -58,7 +85,7 @@ impl Campaign {
             if led {
                 self.longest = Duration::ZERO;
             }
-            return now < self.deferred_until;
+            return now < self.deferred_until || self.is_voting();
         };
         if self.term != term {
             let micros = self.longest.as_micros() as u64;
@@ -66,7 +93,7 @@ impl Campaign {
             (self.term, self.until) = (term, now + wait);
             self.longest = (self.longest * 2).clamp(WAIT_FIRST, WAIT_MAX);
         }
-        now < self.until.max(self.deferred_until)
+        now < self.until.max(self.deferred_until) || self.is_voting()
     }
 }
 

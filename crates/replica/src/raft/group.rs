@@ -19,7 +19,7 @@ use openraft::{ChangeMembers, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use proto::wire::replication::{LogId, Proposal};
 
-use super::campaign::Campaign;
+use super::campaign::{Campaign, Voting};
 use super::codec::{log_id_from, log_id_to, stored_membership_to, vote_to};
 use super::entry_trace::EntryTrace;
 use super::instance::{self, Instance, LeadershipWatch, Running};
@@ -87,6 +87,8 @@ pub(crate) struct Group {
     voting_suspended: Mutex<Option<Running>>,
     /// When to ask for votes, while there is no leader.
     campaign: Mutex<Campaign>,
+    /// L.
+    lease: Duration,
     /// See [`Group::tick`].
     ticks: AtomicBool,
     /// See [`Group::allow_heartbeats`].
@@ -221,6 +223,7 @@ impl Group {
             vote_without_log,
             voting_suspended,
             campaign,
+            lease: with.config.lease,
             ticks,
             heartbeats_allowed,
             bugs: with.bugs,
@@ -440,6 +443,8 @@ impl Group {
     /// Asks a follower to stand for election now, in spite of the leases that it and the other followers have granted.
     /// The caller no longer serves in this term (T7).
     pub(crate) async fn transfer(&self, to: NodeId) -> Result<(), GroupError> {
+        // The election timer of a leader has long expired.
+        self.defer_campaign();
         self.scoped(self.raft().await?.trigger().transfer_leader(to.0)).await.map_err(|e| self.error(e))
     }
 
@@ -479,9 +484,9 @@ impl Group {
         self.scoped(raft.trigger().elect(true)).await.map_err(|e| self.error(e))
     }
 
-    /// Another candidate stands earlier: does not stand for election for this long.
-    pub(crate) fn defer_campaign(&self, pause: Duration) {
-        self.campaign.lock().defer(tokio::time::Instant::now() + pause);
+    /// Another candidate is about to win: does not stand for election for half a lease.
+    pub(crate) fn defer_campaign(&self) {
+        self.campaign.lock().defer(tokio::time::Instant::now() + self.lease / 2);
     }
 
     /// A voter is reachable again.
@@ -624,17 +629,19 @@ impl Group {
             }
             Request::Append(r, _) => Response::Append(self.instance.append(r).await?),
             Request::Vote(r) => {
+                let _voting = Voting::begin(&self.campaign);
                 let raft = raft().await?;
                 let declines = self.is_bound() && !r.leadership_transfer;
-                Response::Vote(if declines {
-                    self.no_vote()
-                } else {
-                    self.scoped(raft.vote(r)).await.ok()?
-                })
+                let answer = if declines { self.no_vote() } else { self.scoped(raft.vote(r)).await.ok()? };
+                if answer.vote_granted {
+                    self.defer_campaign();
+                }
+                Response::Vote(answer)
             }
             Request::PreVote(r) => {
                 let raft = raft().await?;
-                Response::Vote(if self.is_bound() {
+                let declines = self.is_bound() || self.campaign.lock().is_voting();
+                Response::Vote(if declines {
                     self.no_vote()
                 } else {
                     self.scoped(raft.pre_vote(r)).await.ok()?

@@ -77,7 +77,7 @@ impl Replica {
             && reply.as_ref().is_some_and(Reply::grants)
             && self.stands_earlier(candidate)
         {
-            self.group.defer_campaign(self.shared.config.lease / 2);
+            self.group.defer_campaign();
         }
         if self.keeps_up() { reply } else { reply.map(Reply::unapplied) }
     }
