@@ -156,7 +156,14 @@ impl Options {
                 options.set_memtable_prefix_bloom_ratio(0.02);
             }
             // The log is read at a start and for replicas that lag, and is deleted in order. It needs no filters.
-            Space::Log => options.set_write_buffer_size(self.log_memtable_bytes),
+            Space::Log => {
+                options.set_write_buffer_size(self.log_memtable_bytes);
+                // Each new file has entries of many ranges, so its compaction rewrites the logs that all others keep.
+                // That happens less often than by default, and most new entries are purged by then.
+                options.set_level_zero_file_num_compaction_trigger(12);
+                options.set_level_zero_slowdown_writes_trigger(28);
+                options.set_level_zero_stop_writes_trigger(44);
+            }
         }
         options.set_block_based_table_factory(&table);
         Ok(options)
