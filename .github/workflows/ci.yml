@@ -25,6 +25,6 @@ jobs:
             ~/.cargo/registry/cache
             ~/.cargo/registry/index
             ~/.cache/holdfast/rocksdb-*
-          key: ${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
+          key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'crates/xtask/src/rocksdb.rs') }}
           restore-keys: ${{ runner.os }}-
       - run: .ci/run

@@ -26,8 +26,31 @@ const X86_FEATURES: &str = "-Ctarget-feature=+sse4.2,+pclmulqdq";
 /// places. Nothing reads the counters that RocksDB keeps for each comparison and each step of an iterator.
 const CXX_FLAGS: &str = "-fPIE -DNPERF_CONTEXT -DNIOSTATS_CONTEXT";
 
+/// The files that each step of an iterator passes through. They are compiled as one, with [`INLINE_FLAGS`].
+const ITERATOR_FILES: [&str; 10] = [
+    "db/arena_wrapped_db_iter.cc",
+    "db/db_iter.cc",
+    "db/dbformat.cc",
+    "db/memtable.cc",
+    "db/wide/read_path_blob_resolver.cc",
+    "memtable/skiplistrep.cc",
+    "table/block_based/block.cc",
+    "table/block_based/block_based_table_iterator.cc",
+    "table/merging_iterator.cc",
+    "util/comparator.cc",
+];
+
+/// GCC stops inlining when a file has grown by 40 %. A scan then calls a dozen small functions for each entry. For the
+/// other files these limits would only cost compile time.
+const INLINE_FLAGS: [&str; 4] = [
+    "--param=inline-unit-growth=300",
+    "--param=large-function-growth=400",
+    "--param=large-stack-frame-growth=3000",
+    "--param=max-inline-insns-auto=80",
+];
+
 /// Part of the name of the library's folder. Raise it when the flags change, so that machines compile the library again.
-const BUILD: u32 = 2;
+const BUILD: u32 = 3;
 
 /// A command of cargo that finds the library.
 pub fn cargo_with_rocksdb() -> Result<Command> {
@@ -141,14 +164,37 @@ fn prepare(work: &Path) -> Result<()> {
         writeln!(names, "{name}")?;
     }
     std::fs::write(&list, names)?;
+
+    std::fs::write(copy.join("rocksdb/iterators.cc"), ITERATOR_FILES.map(include).concat())?;
+    let script = copy.join("build.rs");
+    std::fs::write(&script, with_iterators(&std::fs::read_to_string(&script)?)?)?;
     Ok(())
 }
 
-/// Few files that include the many of this list, each with its name.
+/// The build script of the crate, with a step that compiles `iterators.cc` with its own flags.
+fn with_iterators(script: &str) -> Result<String> {
+    let at =
+        script.find("for file in lib_sources {").context("the build script of librocksdb-sys has changed")?;
+    let step = format!(
+        r#"let mut iterators = config.clone();
+        iterators.cpp(true).flag("-include").flag("cstdint").file("rocksdb/iterators.cc");
+        for flag in {INLINE_FLAGS:?} {{ iterators.flag_if_supported(flag); }}
+        config.objects(iterators.compile_intermediates());
+        "#
+    );
+    Ok([&script[..at], &step, &script[at..]].concat())
+}
+
+fn include(source: &str) -> String {
+    format!("#include \"{source}\"\n")
+}
+
+/// Few files that include the many of this list, each with its name. [`ITERATOR_FILES`] are left out.
 fn together(sources: &str) -> Vec<(String, String)> {
     // The crate has its own of this one.
     let sources = sources.split_whitespace().filter(|source| *source != "util/build_version.cc");
-    let includes: Vec<String> = sources.map(|source| format!("#include \"{source}\"\n")).collect();
+    let includes: Vec<String> =
+        sources.filter(|source| !ITERATOR_FILES.contains(source)).map(include).collect();
     includes
         .chunks(FILES_AT_ONCE)
         .enumerate()
@@ -177,7 +223,7 @@ mod tests {
     #[test]
     fn each_file_is_compiled_once() {
         let sources: Vec<String> = (0..FILES_AT_ONCE + 1).map(|n| format!("db/{n}.cc")).collect();
-        let files = together(&format!("{}\nutil/build_version.cc\n", sources.join("\r\n")));
+        let files = together(&format!("{}\nutil/build_version.cc\ndb/db_iter.cc\n", sources.join("\r\n")));
         let names: Vec<&str> = files.iter().map(|(name, _)| &**name).collect();
         assert_eq!(names, ["unity_0.cc", "unity_1.cc"]);
         let text: String = files.iter().map(|(_, text)| &**text).collect();
