@@ -337,6 +337,30 @@ impl Accumulator {
         }
     }
 
+    /// [`Accumulator::update`] for `count`, `sum` and `avg` of plain columns, where it cannot fail and needs no memory.
+    /// In all other cases it does nothing, and returns false.
+    #[inline(always)]
+    pub(crate) fn update_plain(&mut self, call: &AggregateCall, row: &[Datum]) -> bool {
+        if call.filter.is_some() || self.kept.is_some() {
+            return false;
+        }
+        match (&mut self.state, call.args.as_slice()) {
+            (State::Count(n), []) => *n += 1,
+            (state, [Expr::Column(column, _)]) => match (state, row.get(*column as usize)) {
+                (State::Int { n, sum }, Some(Datum::Int4(int))) => {
+                    (*n, *sum) = (*n + 1, *sum + i128::from(*int))
+                }
+                (State::Int { n, sum }, Some(Datum::Int8(int))) => {
+                    (*n, *sum) = (*n + 1, *sum + i128::from(*int))
+                }
+                (State::Count(n), Some(value)) if !value.is_null() => *n += 1,
+                _ => return false,
+            },
+            _ => return false,
+        }
+        true
+    }
+
     /// Adds argument values, without regard to DISTINCT and ORDER BY.
     #[inline]
     pub fn add(&mut self, args: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {

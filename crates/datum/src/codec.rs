@@ -49,21 +49,25 @@ pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
 }
 
 /// The inverse of [`put_varint`].
-#[inline]
+#[inline(always)]
 pub fn take_varint(input: &mut &[u8]) -> Decoded<u64> {
-    // Most varints have one byte.
-    if let [first, rest @ ..] = *input
-        && *first < 0x80
-    {
-        *input = rest;
-        return Ok(u64::from(*first));
-    }
+    // Most varints are short.
+    let value;
+    (value, *input) = match *input {
+        [first @ ..0x80, rest @ ..] => (u64::from(*first), rest),
+        [first, second @ ..0x80, rest @ ..] => (u64::from(first & 0x7f) | u64::from(*second) << 7, rest),
+        long => split_varint(long)?,
+    };
+    Ok(value)
+}
+
+/// A varint of any length, and the bytes after it.
+fn split_varint(input: &[u8]) -> Decoded<(u64, &[u8])> {
     let mut value = 0u64;
     for (i, byte) in input.iter().enumerate().take(10) {
         value |= u64::from(byte & 0x7f) << (7 * i);
         if byte & 0x80 == 0 {
-            *input = &input[i + 1..];
-            return Ok(value);
+            return Ok((value, &input[i + 1..]));
         }
     }
     Err(DecodeError("varint is too long"))
@@ -208,7 +212,7 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-#[inline]
+#[inline(always)]
 fn take_slice<'a>(input: &mut &'a [u8]) -> Decoded<&'a [u8]> {
     let len = usize::try_from(take_varint(input)?).map_err(|_| DecodeError("too long"))?;
     take(input, len)
@@ -219,7 +223,7 @@ fn take_array<const N: usize>(input: &mut &[u8]) -> Decoded<[u8; N]> {
 }
 
 /// Skips the body of an entry.
-#[inline]
+#[inline(always)]
 pub(crate) fn skip_body(input: &mut &[u8], kind: u64) -> Decoded<()> {
     match kind {
         NULL => {}
@@ -304,7 +308,12 @@ pub(crate) fn take_body_over(input: &mut &[u8], kind: u64, ty: Type, value: &mut
             *number = i32::try_from(wide).map_err(|_| DecodeError("integer out of range"))?;
         }
         (VARINT, Datum::Int8(number)) if matches!(ty, Type::Int8) => *number = unzigzag(take_varint(input)?),
-        (_, value) => *value = take_body(input, kind, ty, 0)?,
+        (_, value) => {
+            // The call gets a copy, so that the caller can keep `input` in registers.
+            let mut rest = *input;
+            *value = take_body(&mut rest, kind, ty, 0)?;
+            *input = rest;
+        }
     }
     Ok(())
 }

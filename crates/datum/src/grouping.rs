@@ -131,8 +131,10 @@ impl Grouping {
         let group = self.group(key);
         let count = self.calls.len();
         let states = &mut self.states[group * count..(group + 1) * count];
-        for (i, state) in states.iter_mut().enumerate() {
-            let call = &self.calls[i];
+        for (i, (state, call)) in states.iter_mut().zip(&self.calls).enumerate() {
+            if state.update_plain(call, row) {
+                continue;
+            }
             if self.growing[i] {
                 let before = state.memory_size();
                 state.update(call, row, ctx)?;

@@ -335,7 +335,7 @@ impl Decoder {
     }
 
     /// Overwrites the needed columns in a row of [`Decoder::width`] columns. The others stay as they are.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn decode_over(&self, key: &[u8], value: &[u8], row: &mut [Datum]) -> Result<()> {
         if self.needs_key() {
             self.decode_key(key, row).map_err(with_repair_hint)?;
@@ -373,10 +373,13 @@ impl Decoder {
         Ok(())
     }
 
-    fn decode_value(&self, value: &[u8], row: &mut [Datum]) -> std::result::Result<(), DecodeError> {
-        if self.value.is_empty() && self.last_key == 0 {
-            return Ok(());
-        }
+    /// Decodes the start of a value: its format, and the key columns that it has. Returns the other columns.
+    #[inline(never)]
+    fn decode_key_columns<'v>(
+        &self,
+        value: &'v [u8],
+        row: &mut [Datum],
+    ) -> std::result::Result<&'v [u8], DecodeError> {
         let mut input = value;
         match base::encoding::take_u8(&mut input)? {
             FORMAT_VERSION => {}
@@ -394,6 +397,18 @@ impl Decoder {
                 codec::skip_body(&mut input, header & 7)?;
             }
         }
+        Ok(input)
+    }
+
+    #[inline(always)]
+    fn decode_value(&self, value: &[u8], row: &mut [Datum]) -> std::result::Result<(), DecodeError> {
+        if self.value.is_empty() && self.last_key == 0 {
+            return Ok(());
+        }
+        let mut input = match value {
+            [FORMAT_VERSION, 0, columns @ ..] => columns,
+            _ => self.decode_key_columns(value, row)?,
+        };
         let mut id = 0u64;
         let mut wanted = self.value.iter();
         let mut next = wanted.next();

@@ -146,7 +146,8 @@ impl Walk {
         let mut older = 0;
         while let Some((entry, stored)) = self.cursor.next_entry()? {
             let (prefix, suffix) = split_mvcc(entry)?;
-            if prefix == self.prefix {
+            // Neighbours mostly differ at their ends, and that comparison needs no call.
+            if prefix.last_chunk::<4>() == self.prefix.last_chunk() && prefix == self.prefix {
                 older += 1;
                 if older < STEPS_BEFORE_SEEK {
                     continue;
