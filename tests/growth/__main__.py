@@ -65,7 +65,8 @@ def grow(cluster: Cluster, options: argparse.Namespace) -> None:
     def remove() -> None:
         cluster.command("decommission", *(str(node.id) for node in cluster.nodes[3:]))
 
-    def during(name: str, work: Callable[[], None]) -> None:
+    def during(name: str, work: Callable[[], None]) -> float:
+        """Returns the p99."""
         begun, durations = time.monotonic(), []
         with concurrent.futures.ThreadPoolExecutor() as pool:
             working = pool.submit(work)
@@ -73,18 +74,22 @@ def grow(cluster: Cluster, options: argparse.Namespace) -> None:
                 durations += load.run(5)
             working.result()
         durations.sort()
+        p99 = durations[len(durations) * 99 // 100]
         stored = sorted(round(size / 1e6) for size in cluster.stored().values())
         print(
             f"{name}: {time.monotonic() - begun:.0f} s, {len(durations)} transactions, none failed, "
-            f"p99 {durations[len(durations) * 99 // 100] * 1e3:.1f} ms, longest {durations[-1] * 1e3:.0f} ms; "
+            f"p99 {p99 * 1e3:.1f} ms, longest {durations[-1] * 1e3:.0f} ms; "
             f"{len(cluster.sql('SHOW RANGES'))} ranges, MB of the nodes {stored}",
             flush=True,
         )
+        return p99
 
     during("load", fill)
-    during("rest", lambda: time.sleep(20))
-    during("add two nodes", add)
-    during("remove two nodes", remove)
+    # Otherwise the baseline would include the compactions that the load has left.
+    cluster.wait_until(cluster.is_idle)
+    baseline = during("rest", lambda: time.sleep(30))
+    adding, removing = during("add two nodes", add), during("remove two nodes", remove)
+    print(f"p99 to that at rest: {adding / baseline:.1f} while adding, {removing / baseline:.1f} while removing")
     check_bank(cluster)
     assert cluster.sql("SELECT count(*) FROM large")[0]["count"] == rows
 

@@ -10,6 +10,8 @@ import psycopg
 from chaos.cluster import RPC_PORTS, Node, own_host
 from psycopg.rows import dict_row
 
+from . import cpu
+
 
 class Cluster:
     """One node for each locality; "" is none."""
@@ -71,6 +73,12 @@ class Cluster:
         moves = [event["time"].timestamp() for event in self.sql("SHOW RANGE LOG") if "replica" in event["change"]]
         whole = all(one["mode"] == "target" for one in self.sql("SHOW RANGES"))
         return whole and time.time() - max(moves, default=0) > 12
+
+    def is_idle(self) -> bool:
+        """Whether no node uses more than a tenth of a core in the next 2 s. A compaction needs more."""
+        before = {node.process.pid: cpu.seconds(node.process.pid) for node in self.nodes}
+        time.sleep(2)
+        return all(cpu.seconds(pid) - earlier < 0.2 for pid, earlier in before.items())
 
     def stop(self) -> None:
         for node in self.nodes:
