@@ -461,7 +461,7 @@ async fn a_write_stall_does_not_block_reads() {
     let stall = data.stall(Call::Write);
     let (stalled, is_stalled) = tokio::sync::oneshot::channel();
     let (read, has_read) = std::sync::mpsc::channel();
-    let disk = std::thread::spawn(move || {
+    let disk = tokio::task::spawn_blocking(move || {
         stall.wait_for(1);
         stalled.send(()).unwrap();
         has_read.recv_timeout(Duration::from_secs(30))
@@ -472,6 +472,6 @@ async fn a_write_stall_does_not_block_reads() {
         read.send(()).expect("the read ends before the stall");
     };
     assert_eq!(tokio::join!(increment(&store), reading).0, Ok(2));
-    assert_eq!(disk.join().unwrap(), Ok(()));
+    assert_eq!(disk.await.unwrap(), Ok(()));
     store.shutdown().await;
 }
