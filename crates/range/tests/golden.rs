@@ -29,7 +29,7 @@ t1: scan A..B ts=N [limit=N] [rows=N] [reverse=true] [lock=…] [wait=…]
 t1: validate SPAN... from=N to=N
 t1: commit KEY=VALUE... min=N (KEY= deletes) [start=N] [reads=SPAN,... from=N] [exact=true] [max=N] [deadline=N]
 t1: prepare KEY=VALUE... at=N [number=N] [anchor=KEY] [stage=N] [reads=SPAN,... from=N] [birth=N] [deadline=N]
-t1: record ANCHOR expect=R to=R [intents=SPAN]     R: none, staging.STAGE.TS, committed.TS, aborted.TS
+t1: record ANCHOR expect=R to=R [intents=SPAN,...]     R: none, staging.STAGE.TS, committed.TS, aborted.TS
 t1: query ANCHOR
 t1: recover KEY number=N at=N
 t1: resolve SPAN... commit=N | abort=true
@@ -339,7 +339,9 @@ fn request(name: &str, args: &mut Args<'_>) -> Result<Option<Request>> {
             let expect = record(args.args.take_key("expect").ok_or("expect= is missing")?)?;
             let mut new = record(args.args.take_key("to").ok_or("to= is missing")?)?;
             if let Some(TxnRecord::Committed { spans, .. }) = &mut new {
-                spans.extend(args.args.take_key("intents").map(span));
+                spans.extend(
+                    args.args.take_key("intents").into_iter().flat_map(|all| all.split(',')).map(span),
+                );
             }
             Request::Record(RecordRequest {
                 txn: txn(args.txn()?).id,

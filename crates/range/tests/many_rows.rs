@@ -293,10 +293,28 @@ async fn a_record_resolves_only_few_and_small_intents() {
         let mut request = prepare(1, 1, &writes, 500);
         request.stage = stage(1, &[]);
         w.prepare(request).await.unwrap();
-        let record =
-            proto::TxnRecord::Committed { commit_ts: ts(500), spans: vec![span("k..l")], birth: ts(500) };
+        let spans = names.iter().map(|name| span(name)).collect();
+        let record = proto::TxnRecord::Committed { commit_ts: ts(500), spans, birth: ts(500) };
         w.record(1, "k00", Some(staging(1, 500)), Some(record)).await.unwrap();
         let resolved = w.resolve(1, &["k..l"], Decision::Committed(ts(500))).await;
         assert_eq!(resolved.unwrap(), left, "{rows} rows of {value_bytes} bytes");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_keys_with_large_values_are_resolved_by_several_commands() {
+    let (w, value, names) = (world(), "v".repeat(600_000), ["a", "b", "c"]);
+    w.prepare(prepare(1, 1, &names.map(|name| (name, &*value)), 500)).await.unwrap();
+    let first = key("a");
+    w.kv.hold(&first);
+    let after_one_command = async {
+        w.kv.until_queued(&first, 1).await;
+        w.kv.apply_next(&first);
+        let left = Reader::new(w.kv.engine().snapshot().unwrap()).intents_in(&Span::all(), None, 3);
+        w.kv.release(&first);
+        left.unwrap().len()
+    };
+    let (resolved, left) =
+        tokio::join!(w.resolve(1, &names, Decision::Committed(ts(500))), after_one_command);
+    assert_eq!((resolved.unwrap(), left), (3, 1));
 }

@@ -37,8 +37,8 @@ pub struct Cleanup {
     pub txn: TxnId,
     /// The decision. It was durably recorded before (T3).
     pub decision: Decision,
-    /// The spans with intents. As far as known, each lies within its piece.
-    pub spans: Vec<(Piece, Span)>,
+    /// The spans with the intents of each prepare. As far as known, they lie within its piece.
+    pub spans: Vec<(Piece, Vec<Span>)>,
     /// The approximate number of bytes written there.
     pub bytes: u64,
 }
@@ -122,8 +122,8 @@ impl IntentResolver {
             let intent_resolver = &owned.intent_resolver;
             let done = if let Some(job) = large {
                 let _slot = intent_resolver.slots.acquire().await;
-                for (_, span) in job.spans {
-                    owned.resolve_or_leave(job.txn, span, job.decision).await;
+                for (_, spans) in job.spans {
+                    owned.resolve_or_leave(job.txn, &spans, job.decision).await;
                 }
                 1
             } else {
@@ -144,8 +144,8 @@ impl Coordinator {
     async fn resolve_together(&self, jobs: Vec<Cleanup>) {
         let mut pieces: BTreeMap<Piece, Vec<ResolveRequest>> = BTreeMap::new();
         for Cleanup { txn, decision, spans, .. } in jobs {
-            for (piece, span) in spans {
-                let request = ResolveRequest { txn, spans: vec![span], decision, number: None };
+            for (piece, spans) in spans {
+                let request = ResolveRequest { txn, spans, decision, number: None };
                 pieces.entry(piece).or_default().push(request);
             }
         }
@@ -159,9 +159,7 @@ impl Coordinator {
                 // The spans lie in several ranges by now.
                 Err(KvError::RangeChanged { .. }) => {
                     for ResolveRequest { txn, spans, decision, .. } in all {
-                        for span in spans {
-                            self.resolve_or_leave(txn, span, decision).await;
-                        }
+                        self.resolve_or_leave(txn, &spans, decision).await;
                     }
                 }
                 Err(error) => tracing::debug!(%error, "intents are left to the transactions that meet them"),
@@ -170,10 +168,34 @@ impl Coordinator {
         resolving.await;
     }
 
-    async fn resolve_or_leave(&self, txn: TxnId, span: Span, decision: Decision) {
-        let request = ResolveRequest { txn, spans: vec![span], decision, number: None };
-        if let Err(error) = self.send_idempotent(Request::Resolve(request)).await {
+    async fn resolve_or_leave(&self, txn: TxnId, spans: &[Span], decision: Decision) {
+        if let Err(error) = self.resolve_spans(txn, spans, decision).await {
             tracing::debug!(%txn, %error, "intents are left to the transactions that meet them");
         }
+    }
+
+    /// Single keys share a request. A wider span can have many intents, so it gets its own.
+    pub(crate) async fn resolve_spans(
+        &self,
+        txn: TxnId,
+        spans: &[Span],
+        decision: Decision,
+    ) -> Result<(), KvError> {
+        let send = |spans| {
+            self.send_idempotent(Request::Resolve(ResolveRequest { txn, spans, decision, number: None }))
+        };
+        for together in spans.chunk_by(|a, b| a.is_point() && b.is_point()) {
+            match send(together.to_vec()).await {
+                Ok(_) => {}
+                // Not every sender divides a request among ranges.
+                Err(KvError::RangeChanged { .. }) if together.len() > 1 => {
+                    for span in together {
+                        send(vec![span.clone()]).await?;
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use base::{Key, Span, Timestamp, TxnId};
-use proto::{ClearSpanRequest, Decision, Intent, KvError, RecordRequest, Request, ResolveRequest, TxnRecord};
+use proto::{ClearSpanRequest, Decision, Intent, KvError, RecordRequest, Request, TxnRecord};
 
 use crate::coordinator::Coordinator;
 use crate::error::Error;
@@ -72,15 +72,6 @@ impl Coordinator {
             Err(KvError::RecordMismatch(_)) => Ok(false),
             removed => removed.map_err(|e| PushError::Kv(e).into_error(Timestamp::ZERO)),
         }
-    }
-
-    async fn resolve_spans(&self, txn: TxnId, spans: &[Span], decision: Decision) -> Result<(), KvError> {
-        for span in spans {
-            let spans = vec![span.clone()];
-            let request = ResolveRequest { txn, spans, decision, number: None };
-            self.send_idempotent(Request::Resolve(request)).await?;
-        }
-        Ok(())
     }
 
     /// Removes everything in a span that no transaction reading at or above `read_below` uses. Reads below that are

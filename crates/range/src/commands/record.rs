@@ -10,7 +10,7 @@ use proto::{Decision, KvError, RecordRequest, Response, Staged, TxnRecord};
 use storage::keys::RangeState;
 use storage::mvcc::write;
 
-use super::{Evaluation, Write, resolve};
+use super::{Evaluation, Write};
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
@@ -24,7 +24,7 @@ const INTENT_BYTES_MAX: usize = 8 << 10;
 
 /// Once a record is decided, all ranges of the node can read the transaction's intents without waiting.
 pub(crate) async fn execute(core: &Arc<Core>, request: RecordRequest) -> Result<Response, KvError> {
-    let mut change = Change { request: &request, keys: keys_to_resolve(core, &request)? };
+    let mut change = Change { request: &request, keys: keys_to_resolve(core, &request) };
     let response = loop {
         match core.write(&change).await {
             // A split may have taken only some of the intents.
@@ -63,18 +63,14 @@ fn proven_commit(request: &RecordRequest) -> Option<(Timestamp, &[Span])> {
     }
 }
 
-/// The keys of the anchor's prepare, if they are few and still lie in this range.
-fn keys_to_resolve(core: &Core, request: &RecordRequest) -> Result<Vec<Key>, KvError> {
+/// The single keys of the record that lie in this range, if they are few. Wider spans are left to the coordinator's
+/// resolution, so that they are searched only once.
+fn keys_to_resolve(core: &Core, request: &RecordRequest) -> Vec<Key> {
     let spans = proven_commit(request).map_or(&[][..], |(_, spans)| spans);
-    let span = spans.iter().find(|span| span.contains(request.anchor.as_bytes()));
-    let keys = match span {
-        Some(span) if span.is_point() => vec![request.anchor.clone()],
-        Some(span) if core.check_span([], [span]).is_ok() => {
-            resolve::find(core, span, request.txn, INTENTS_MAX + 1)?
-        }
-        _ => Vec::new(),
-    };
-    Ok(if keys.len() <= INTENTS_MAX { keys } else { Vec::new() })
+    let range = core.served_span.read().descriptor.clone();
+    let points = spans.iter().filter(|span| span.is_point() && range.span.contains_span(span));
+    let keys: Vec<Key> = points.map(|span| span.start.clone()).take(INTENTS_MAX + 1).collect();
+    if keys.len() <= INTENTS_MAX { keys } else { Vec::new() }
 }
 
 impl Write for Change<'_> {

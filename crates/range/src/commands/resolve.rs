@@ -17,6 +17,8 @@ use crate::read::Extent;
 
 /// Intents of one command.
 const INTENTS_PER_COMMAND: usize = 4_096;
+/// A command takes no more single keys once their values have this size.
+const BYTES_PER_COMMAND: usize = 1 << 20;
 
 /// Keys with intents of one transaction.
 struct Resolution {
@@ -43,6 +45,7 @@ impl Resolution {
 struct Resolutions {
     of: Vec<Resolution>,
     keys: usize,
+    bytes: usize,
     patient: bool,
 }
 
@@ -66,14 +69,15 @@ pub(crate) async fn execute(
             core.wait_settled(core.in_flight.on_span(span, Timestamp::MAX)).await?;
             let mut rest = span.clone();
             while !rest.is_empty() {
-                let keys = find(core, &rest, txn, INTENTS_PER_COMMAND)?;
+                let (keys, bytes) = find(core, &rest, txn)?;
                 rest.start = match keys.last() {
                     Some(last) if keys.len() == INTENTS_PER_COMMAND => last.next(),
                     _ => rest.end.clone(),
                 };
                 found.keys += keys.len();
+                found.bytes += bytes;
                 found.of.push(Resolution { txn, keys, number, decision });
-                if found.keys >= INTENTS_PER_COMMAND {
+                if found.keys >= INTENTS_PER_COMMAND || found.bytes >= BYTES_PER_COMMAND {
                     let full =
                         std::mem::replace(&mut found, Resolutions { patient, ..Resolutions::default() });
                     resolved += resolve(core, full).await?;
@@ -103,15 +107,16 @@ async fn resolve(core: &Arc<Core>, found: Resolutions) -> Result<u64, KvError> {
     }
 }
 
-/// The first `max` keys of a span that have applied intents of this transaction.
-pub(super) fn find(core: &Core, span: &Span, txn: TxnId, max: usize) -> Result<Vec<Key>, KvError> {
+/// The first keys of a span that have applied intents of this transaction. For a single key, also the size of its value.
+fn find(core: &Core, span: &Span, txn: TxnId) -> Result<(Vec<Key>, usize), KvError> {
     let read = || {
         let reader = Reader::new(core.engine.snapshot()?);
         if span.is_point() {
             let intent = reader.intent(span.start.as_bytes())?.filter(|intent| intent.txn.id == txn);
-            return Ok(intent.map(|_| span.start.clone()).into_iter().collect());
+            let bytes = intent.map(|intent| intent.value.map_or(0, |value| value.len()));
+            return Ok(bytes.map(|bytes| (vec![span.start.clone()], bytes)).unwrap_or_default());
         }
-        reader.keys_with_intents_of(txn, span, max)
+        Ok((reader.keys_with_intents_of(txn, span, INTENTS_PER_COMMAND)?, 0))
     };
     read().map_err(|e: storage::Error| e.into_kv(core.id))
 }

@@ -1,5 +1,5 @@
 //! Finds transaction records, and intents by their marks. The cost depends on their number, and not on the amount of
-//! data between them.
+//! data between them. Removed ones count too, until the engine has compacted them away.
 
 use base::{Key, Span, Timestamp, TxnId};
 use proto::wire::Durable as _;

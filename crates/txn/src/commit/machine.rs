@@ -699,8 +699,7 @@ impl Machine {
 
     fn clean_up(&mut self, decision: Decision) {
         let sent = &self.plan.parts[..self.next_part];
-        let span = |part: &Part| (part.piece, Span::new(part.first.clone(), part.last.next()));
-        let spans = sent.iter().map(span).collect();
+        let spans = sent.iter().map(|part| (part.piece, part.spans())).collect();
         let bytes = sent.iter().map(|part| part.bytes).sum();
         self.clean = Some(Cleanup { txn: self.setup.txn.id, decision, spans, bytes });
     }
@@ -758,11 +757,14 @@ impl Machine {
         )
     }
 
-    /// The spans with intents. If there are very many, neighbours are joined.
+    /// The spans with intents. If there are very many parts, neighbours are joined.
     fn spans(&self) -> Vec<Span> {
         const SPANS_MAX: usize = 256;
         let parts = &self.plan.parts;
-        let together = parts.len().div_ceil(SPANS_MAX).max(1);
+        if parts.len() <= SPANS_MAX {
+            return parts.iter().flat_map(Part::spans).collect();
+        }
+        let together = parts.len().div_ceil(SPANS_MAX);
         let hull = |parts: &[super::Part]| {
             let (first, last) = (parts.first()?, parts.last()?);
             Some(Span::new(first.first.clone(), last.last.next()))

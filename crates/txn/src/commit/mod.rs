@@ -61,10 +61,23 @@ pub struct Part {
     pub first: Key,
     /// Last write key.
     pub last: Key,
+    /// All write keys before `last`, or none if the part is too large to list them.
+    pub listed: Vec<Key>,
     /// The approximate size of keys and values.
     pub bytes: u64,
     /// Read spans that it validates.
     pub reads: Vec<Span>,
+}
+
+impl Part {
+    /// The spans with its intents: single keys, if they are listed. To search a wider span, a range steps over the
+    /// deleted marks of all intents that were there recently.
+    fn spans(&self) -> Vec<Span> {
+        if self.listed.is_empty() {
+            return vec![Span::new(self.first.clone(), self.last.next())];
+        }
+        self.listed.iter().chain([&self.last]).cloned().map(Span::point).collect()
+    }
 }
 
 /// Names a request that was sent.

@@ -32,6 +32,10 @@ use crate::transaction::{Committed, Transaction};
 const PLAN_KEYS: usize = 4096;
 /// The cost of a write in a command, beside its bytes.
 const WRITE_BYTES: u64 = 24;
+/// The size of all listed keys of a commit, with [`WRITE_BYTES`] for each. They become part of its record.
+const LISTED_BYTES_MAX: u64 = 8 << 10;
+/// A larger part lists no keys: single keys are resolved on a full disk too, so their values must be small.
+const LISTED_PART_BYTES_MAX: u64 = 64 << 10;
 /// How often one commit is planned before it fails because the ranges of its keys keep changing.
 const PLANS_MAX: u32 = 8;
 
@@ -361,8 +365,7 @@ async fn plan(
     fresh: bool,
     openly: bool,
 ) -> Result<Option<(Plan, Option<Arc<CommitLease>>)>, Error> {
-    let mut planner =
-        Planner { parts: Vec::new(), bytes_max: coordinator.settings.prepare_bytes_max, bytes: 0 };
+    let mut planner = Planner { bytes_max: coordinator.settings.prepare_bytes_max, ..Planner::default() };
     let mut cursor = txn.buffer.cursor(&Span::all(), false, txn.buffer.read_sequence(OwnWrites::All));
     let mut keys = Vec::new();
     let mut sizes = Vec::new();
@@ -385,14 +388,14 @@ async fn plan(
     }
     drop(cursor);
     let Planner { mut parts, bytes, .. } = planner;
-    let Some(first) = parts.first().cloned() else { return Ok(None) };
+    let Some(first) = parts.first() else { return Ok(None) };
     let last = parts.last().map_or_else(|| first.last.clone(), |part| part.last.clone());
     let settings = &coordinator.settings;
     let together = parts.iter().all(|part| part.piece == first.piece);
     let form = if openly {
         Form::Open
     } else if together && bytes <= settings.commit_bytes_max {
-        parts = vec![Part { last, bytes, ..first }];
+        parts = vec![Part { last, bytes, listed: Vec::new(), ..parts.swap_remove(0) }];
         Form::OneRange
     } else if parts.len() <= settings.evidence_count_max {
         Form::Staged
@@ -414,10 +417,12 @@ async fn plan(
     Ok(Some((Plan { form, parts, elsewhere, reads: !txn.reads.is_empty() }, lease)))
 }
 
+#[derive(Default)]
 struct Planner {
     parts: Vec<Part>,
     bytes_max: u64,
     bytes: u64,
+    listed_bytes: u64,
 }
 
 impl Planner {
@@ -426,10 +431,21 @@ impl Planner {
         match self.parts.last_mut() {
             Some(part) if part.piece == piece && part.bytes + bytes <= self.bytes_max => {
                 part.bytes += bytes;
-                part.last = key;
+                let previous = std::mem::replace(&mut part.last, key);
+                // A list that was given up must not begin again: it would lack keys.
+                if part.listed.is_empty() && previous != part.first {
+                    return;
+                }
+                let size = |key: &Key| key.as_bytes().len() as u64 + WRITE_BYTES;
+                self.listed_bytes += size(&previous);
+                part.listed.push(previous);
+                if self.listed_bytes > LISTED_BYTES_MAX || part.bytes > LISTED_PART_BYTES_MAX {
+                    self.listed_bytes -= std::mem::take(&mut part.listed).iter().map(size).sum::<u64>();
+                }
             }
             _ => {
-                self.parts.push(Part { piece, first: key.clone(), last: key, bytes, reads: Vec::new() });
+                let (listed, reads) = Default::default();
+                self.parts.push(Part { piece, first: key.clone(), last: key, listed, bytes, reads });
             }
         }
     }

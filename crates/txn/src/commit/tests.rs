@@ -24,7 +24,8 @@ fn machine(form: Form, parts: usize, window_bytes_max: u64) -> Machine {
     };
     let part = |i: usize| {
         let key = Key::from(vec![i as u8]);
-        Part { piece: Piece(i as u64), first: key.clone(), last: key, bytes: 10, reads: Vec::new() }
+        let (listed, reads) = Default::default();
+        Part { piece: Piece(i as u64), first: key.clone(), last: key, listed, bytes: 10, reads }
     };
     let parts = (0..parts).map(part).collect();
     Machine::new(setup, Plan { form, parts, elsewhere: Vec::new(), reads: false })
