@@ -29,7 +29,7 @@ pub use admin::{Admin, AskError, ask};
 pub use last_clocks::LastClock;
 pub use listener::serve;
 pub use network::{CallError, DiskHistory, Network, Parts, Service, Timing};
-pub use node_directory::NodeEntry;
+pub use node_directory::{EarlierRuns, NodeEntry};
 pub use routes::Route;
 pub use traffic::Traffic;
 pub use versions::Versions;

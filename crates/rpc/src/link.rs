@@ -214,7 +214,7 @@ impl Link {
                 return Err(io::Error::other("the node has a new IP address"));
             }
         };
-        // Not cancelled by a new route: only the first answer of a node says what it remembers of the earlier runs.
+        // Not cancelled by a new route: a node with an older binary reports the earlier runs only in its first answer.
         let opened = self.greet(shared, addr, stream, deadline).await;
         let Some(route) = route.filter(|_| opened.is_err()) else { return opened };
         // Another node may have got the old address.

@@ -31,7 +31,7 @@ use crate::clock_offset::ClockOffset;
 use crate::greeting::{Greeting, Hello};
 use crate::last_clocks::{LastClock, LastClocks};
 use crate::link::{Conn, Link};
-use crate::node_directory::{NodeDirectory, NodeEntry};
+use crate::node_directory::{EarlierRuns, NodeDirectory, NodeEntry};
 use crate::packet::{self, Frame, Kind};
 use crate::routes::{Route, Routes};
 use crate::traffic::Traffic;
@@ -88,6 +88,8 @@ pub struct Parts {
     pub history: Arc<dyn DiskHistory>,
     /// The nodes that were known when this node stopped, or that it was told of when it joined.
     pub known: Vec<NodeEntry>,
+    /// The [`Network::earlier_runs`] of the previous run.
+    pub earlier_runs: EarlierRuns,
     /// The [`Network::last_clocks`] of the previous run.
     pub last_clocks: Vec<LastClock>,
     /// Handles the messages of other nodes.
@@ -324,7 +326,7 @@ impl Network {
     pub fn start(parts: Parts) -> Network {
         let known = parts.known.into_iter().chain([parts.me.clone()]);
         let shared = Arc::new(Shared {
-            directory: NodeDirectory::new(known),
+            directory: NodeDirectory::new(known, parts.earlier_runs),
             routes: Routes::default(),
             clock_offset: ClockOffset::new(parts.clock.max_offset()),
             env: parts.env,
@@ -578,6 +580,14 @@ impl Network {
         self.0.shared.last_clocks.all()
     }
 
+    /// What the other nodes must still be told, for the next run of this node. Call it after [`Network::nodes`]: then each
+    /// run that those entries have replaced is included.
+    pub fn earlier_runs(&self) -> EarlierRuns {
+        let mut runs = self.0.shared.directory.earlier_runs();
+        runs.remove(&self.me().node);
+        runs
+    }
+
     /// Serves an incoming connection whose preface has been read.
     pub(crate) async fn accept(&self, stream: Stream, peer: &str) {
         if let Err(error) = self.serve_conn(stream, peer).await {
@@ -590,8 +600,6 @@ impl Network {
         let greeting = tokio::time::timeout(shared.timing.silent_max, packet::read(&mut stream));
         let (_, frames) = greeting.await??;
         let greeting = Greeting::from_frames(&frames)?;
-        // Read before the greeting updates it: a restarted node learns from it whether its disk is an old copy.
-        let directory = shared.directory.all();
         let (from, version) = match shared.check_greeting(greeting) {
             Ok(checked) => checked,
             Err(why) => {
@@ -606,7 +614,8 @@ impl Network {
         // Before the greeting, so that no later change is missed.
         let versions = shared.versions.subscribe();
         let mut answer = shared.greeting();
-        answer.hello.directory = directory;
+        // A restarted node learns from its earlier runs whether its disk is an old copy.
+        answer.hello.directory = shared.directory.report(&from);
         stream.write_all(&answer.to_packet(remembered)).await?;
         stream.flush().await?;
         // Calls are answered only after the other node has reported what it remembers of this node. That comes with its
@@ -618,7 +627,7 @@ impl Network {
         let may_change = answer.versions.active < answer.versions.newest;
         let versions = (may_change && version > Version::INITIAL).then_some(versions);
         let _incoming = shared.routes.accept(from.node);
-        let serving = crate::server_conn::run(shared.clone(), from.node, versions, latest, stream);
+        let serving = crate::server_conn::run(shared.clone(), &from, versions, latest, stream);
         shared.while_supported(version, serving).await
     }
 

@@ -2,13 +2,22 @@
 //!
 //! Nodes send each other their directory whenever it changes. Of two entries for one node, the one from its later run
 //! counts. So a node that restarts with another address needs to reach only one node for all to learn the address.
+//!
+//! The run of a replaced entry is kept until that node has compared it with its disk. It may be the only proof that the
+//! disk is an older copy, and an answer that reports it can be lost.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base::{NodeId, ProcessId};
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+
+/// The most earlier runs that are kept of one node. The oldest stay: a restored node may restart many times.
+const EARLIER_RUNS_MAX: usize = 64;
+
+/// For each node, the earlier runs that it has not compared with its disk yet.
+pub type EarlierRuns = BTreeMap<NodeId, BTreeSet<ProcessId>>;
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,15 +37,17 @@ pub(crate) struct NodeDirectory {
     forgotten: RwLock<BTreeMap<NodeId, ProcessId>>,
     /// The last entries of the nodes that were forgotten in this run.
     unlisted: Mutex<BTreeMap<NodeId, NodeEntry>>,
+    earlier: Mutex<EarlierRuns>,
     changed: watch::Sender<()>,
 }
 
 impl NodeDirectory {
-    pub fn new(entries: impl IntoIterator<Item = NodeEntry>) -> NodeDirectory {
+    pub fn new(entries: impl IntoIterator<Item = NodeEntry>, earlier: EarlierRuns) -> NodeDirectory {
         let directory = NodeDirectory {
             entries: RwLock::default(),
             forgotten: RwLock::default(),
             unlisted: Mutex::default(),
+            earlier: Mutex::new(earlier),
             changed: watch::Sender::new(()),
         };
         directory.learn(entries);
@@ -51,7 +62,13 @@ impl NodeDirectory {
         let listed = |entry: &NodeEntry| forgotten.get(&entry.node).is_none_or(|last| entry.process > *last);
         for entry in entries.into_iter().filter(listed) {
             if known.get(&entry.node).is_none_or(|before| before.process < entry.process) {
-                known.insert(entry.node, entry);
+                if let Some(replaced) = known.insert(entry.node, entry) {
+                    let mut earlier = self.earlier.lock();
+                    let runs = earlier.entry(replaced.node).or_default();
+                    if runs.len() < EARLIER_RUNS_MAX {
+                        runs.insert(replaced.process);
+                    }
+                }
                 changed = true;
             }
         }
@@ -113,6 +130,29 @@ impl NodeDirectory {
         self.entries.read().values().cloned().collect()
     }
 
+    /// All known nodes, and an entry for each earlier run of the node `to`.
+    pub fn report(&self, to: &NodeEntry) -> Vec<NodeEntry> {
+        let mut entries = self.all();
+        if let Some(runs) = self.earlier.lock().get(&to.node) {
+            entries.extend(runs.iter().map(|&process| NodeEntry { process, ..to.clone() }));
+        }
+        entries
+    }
+
+    /// This run of a node has received a report, and has stored what follows from it.
+    pub fn confirm(&self, by: &NodeEntry) {
+        if let Some(runs) = self.earlier.lock().get_mut(&by.node) {
+            runs.retain(|run| *run >= by.process);
+        }
+    }
+
+    /// The earlier runs of the listed nodes.
+    pub fn earlier_runs(&self) -> EarlierRuns {
+        let mut earlier = self.earlier.lock().clone();
+        earlier.retain(|node, runs| !runs.is_empty() && self.get(*node).is_some());
+        earlier
+    }
+
     /// Notifies of changes.
     pub fn watch(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
@@ -124,13 +164,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn earlier_runs_are_reported_until_a_later_one_confirms() {
+        let entry = |process| NodeEntry { node: NodeId(1), addr: String::new(), process: ProcessId(process) };
+        let before_restart = NodeDirectory::new([1, 2, 3].map(entry), EarlierRuns::new());
+        let directory = NodeDirectory::new(before_restart.all(), before_restart.earlier_runs());
+        assert_eq!(directory.report(&entry(3)), [3, 1, 2].map(entry));
+        directory.confirm(&entry(2));
+        assert_eq!(directory.report(&entry(3)), [3, 2].map(entry));
+        directory.confirm(&entry(3));
+        assert!(directory.earlier_runs().is_empty());
+        directory.learn((4..1000).map(entry));
+        let report = directory.report(&entry(999));
+        assert_eq!((report.len(), &report[1]), (1 + EARLIER_RUNS_MAX, &entry(3)));
+    }
+
+    #[test]
     fn the_entry_of_the_later_run_counts() {
         let entry = |addr: &str, process| NodeEntry {
             node: NodeId(1),
             addr: addr.to_owned(),
             process: ProcessId(process),
         };
-        let directory = NodeDirectory::new([entry("a:1", 3)]);
+        let directory = NodeDirectory::new([entry("a:1", 3)], EarlierRuns::new());
         let mut changes = directory.watch();
         directory.learn([entry("b:1", 2), entry("c:1", 3)]);
         assert!(!changes.has_changed().expect("open"));
@@ -144,7 +199,7 @@ mod tests {
     fn a_forgotten_node_is_listed_again_when_it_returns() {
         let entry =
             |process| NodeEntry { node: NodeId(1), addr: "a:1".to_owned(), process: ProcessId(process) };
-        let directory = NodeDirectory::new([entry(3)]);
+        let directory = NodeDirectory::new([entry(3)], EarlierRuns::new());
         directory.forget(NodeId(1), ProcessId(3));
         directory.learn([entry(3)]);
         assert_eq!(directory.all(), []);

@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use base::NodeId;
 use base::env::Stream;
 use base::map::HashMap;
 use parking_lot::Mutex;
@@ -15,6 +14,7 @@ use tokio::task::AbortHandle;
 
 use crate::link::send;
 use crate::network::Shared;
+use crate::node_directory::NodeEntry;
 use crate::packet::{ASK_FOR_CALLERS, Kind, Outbox, malformed};
 use crate::versions::Versions;
 
@@ -44,7 +44,7 @@ impl Drop for PanicGuard {
 /// Answers calls until the connection breaks. `versions` are those of this node, if the other one is to be told.
 pub(crate) async fn run(
     shared: Arc<Shared>,
-    from: NodeId,
+    from: &NodeEntry,
     versions: Option<watch::Receiver<Versions>>,
     latest: Arc<AtomicU64>,
     stream: Stream,
@@ -93,7 +93,7 @@ async fn tell_callers(shared: &Shared, asked: &Notify, outbox: &Outbox) {
 
 async fn receive(
     shared: &Arc<Shared>,
-    from: NodeId,
+    from: &NodeEntry,
     latest: &AtomicU64,
     input: ReadHalf<Stream>,
     outbox: &Arc<Outbox>,
@@ -105,15 +105,20 @@ async fn receive(
     let panicked = Arc::new(Notify::new());
     // The caller pings continually, so a silence as long as this means that it is gone.
     let silent_max = shared.timing.silent_max * 4;
+    let mut is_first = true;
     loop {
         let (_, frames) = tokio::select! {
             received = tokio::time::timeout(silent_max, shared.receive(&mut input, latest)) => received??,
             () = panicked.notified() => return Err(io::Error::other("a call has panicked")),
         };
+        // The caller sends nothing before it has checked its disk (`Shared::greeted_by`).
+        if std::mem::take(&mut is_first) {
+            shared.directory.confirm(from);
+        }
         for frame in frames {
             match frame.kind {
                 Kind::Call => {
-                    let (answering, outbox) = (shared.service.call(from, frame.body), outbox.clone());
+                    let (answering, outbox) = (shared.service.call(from.node, frame.body), outbox.clone());
                     let (done, id) = (Arc::downgrade(&calls), frame.id);
                     // Locked until the task is inserted, so that the task cannot remove itself before.
                     let mut running = calls.lock();

@@ -166,6 +166,7 @@ impl Node {
             versions,
             history: Arc::new(Disk(ProcessId(runs.0))),
             known,
+            earlier_runs: crate::EarlierRuns::new(),
             last_clocks: Vec::new(),
             service: echo.clone(),
             timing: Timing { silent_max: Duration::from_secs(5), ..Timing::default() },
@@ -333,6 +334,22 @@ async fn a_node_with_an_old_copy_of_its_disk_notices_it() {
         second.stop().await;
     }
     first.stop().await;
+}
+
+/// The answer to a greeting was lost, or a third node has passed the new run on.
+#[tokio::test]
+async fn an_old_copy_is_noticed_if_its_new_run_is_known_already() {
+    for (last_on_disk, is_old) in [(10, true), (20, false)] {
+        let wall = at(1000);
+        let lost = NodeEntry { node: NodeId(2), addr: String::new(), process: ProcessId(20) };
+        let first = Node::start(1, 7, &wall, vec![lost]).await;
+        let second = Node::restart(2, (last_on_disk, 30), 7, &wall, Vec::new()).await;
+        first.network.learn(vec![second.network.me().clone()]);
+        talk_unless_old(&first, &second, is_old).await;
+        assert!(first.network.earlier_runs().is_empty());
+        second.stop().await;
+        first.stop().await;
+    }
 }
 
 #[tokio::test]

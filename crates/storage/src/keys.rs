@@ -373,6 +373,8 @@ pub enum NodeState {
     Routes = 10,
     /// This disk has lost a part of its log once, so it may have forgotten votes.
     LostLog = 11,
+    /// Earlier runs of other nodes, which those nodes have not compared with their disks yet.
+    EarlierRuns = 12,
 }
 
 /// Raft state of a range besides its log entries, in [`Space::Log`](crate::Space::Log). The numbers are on disk and

@@ -214,7 +214,8 @@ mod tests {
         let me = Identity { cluster: 7, node: NodeId(2), founders: 3 };
         identity::store(env, &log, &me, rpc::Versions::at(base::version::Version::NEWEST)).await.unwrap();
         let node = |node| NodeEntry { node, addr: String::new(), process: ProcessId(run) };
-        identity::store_nodes(env, &log, &[node(OTHER), node(NodeId(2)), node(NodeId(3))]).await.unwrap();
+        let nodes = [node(OTHER), node(NodeId(2)), node(NodeId(3))];
+        identity::store_nodes(env, &log, &nodes, &rpc::EarlierRuns::new()).await.unwrap();
         set_bound(&log, bound);
         write(&log, |batch| identity::put_last_process(batch, ProcessId(run)));
         log

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use base::env::Env;
 use base::version::Version;
 use base::{NodeId, ProcessId};
-use rpc::{LastClock, Network, NodeEntry, Route, Versions};
+use rpc::{EarlierRuns, LastClock, Network, NodeEntry, Route, Versions};
 use serde::{Deserialize, Serialize};
 use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Error, Space, WriteBatch};
@@ -151,24 +151,47 @@ pub fn load_nodes(log: &dyn Engine) -> Result<Vec<NodeEntry>, Error> {
     Ok(stored.into_iter().map(entry).collect())
 }
 
-/// Stores the nodes that are known.
+/// Reads the earlier runs that [`store_nodes`] has stored.
+///
+/// # Errors
+/// If they cannot be read.
+pub fn load_earlier_runs(log: &dyn Engine) -> Result<EarlierRuns, Error> {
+    let stored: Vec<(u64, Vec<u64>)> = read(log, NodeState::EarlierRuns)?.unwrap_or_default();
+    Ok(stored
+        .into_iter()
+        .map(|(node, runs)| (NodeId(node), runs.into_iter().map(ProcessId).collect()))
+        .collect())
+}
+
+/// Stores the nodes that are known, and in the same write the runs that their entries have replaced.
 ///
 /// # Errors
 /// If they cannot be written.
-pub async fn store_nodes(env: &Env, log: &Arc<dyn Engine>, nodes: &[NodeEntry]) -> Result<(), Error> {
+pub async fn store_nodes(
+    env: &Env,
+    log: &Arc<dyn Engine>,
+    nodes: &[NodeEntry],
+    earlier: &EarlierRuns,
+) -> Result<(), Error> {
     let stored = |entry: &NodeEntry| StoredNode {
         node: entry.node.0,
         addr: entry.addr.clone(),
         process: entry.process.0,
     };
-    write(env, log, NodeState::Nodes, &nodes.iter().map(stored).collect::<Vec<_>>(), true).await
+    let earlier: Vec<(u64, Vec<u64>)> =
+        earlier.iter().map(|(node, runs)| (node.0, runs.iter().map(|run| run.0).collect())).collect();
+    let mut batch = WriteBatch::new();
+    put(&mut batch, NodeState::Nodes, &nodes.iter().map(stored).collect::<Vec<_>>())?;
+    put(&mut batch, NodeState::EarlierRuns, &earlier)?;
+    let log = log.clone();
+    env.run_blocking(move || log.write_reserved(&batch, true)).await
 }
 
 /// Stores the known nodes whenever they change, until `stop`.
 pub async fn keep_nodes(env: Env, log: Arc<dyn Engine>, network: Network, stop: CancellationToken) {
     let mut changes = network.watch_nodes();
     loop {
-        if let Err(error) = store_nodes(&env, &log, &network.nodes()).await {
+        if let Err(error) = store_nodes(&env, &log, &network.nodes(), &network.earlier_runs()).await {
             tracing::warn!(%error, "cannot store the addresses of the other nodes");
         }
         tokio::select! {
@@ -326,7 +349,10 @@ mod tests {
         };
         let nodes = vec![node(1, 0, "a:1"), node(200, 129, "")];
         store(&env, &log, &identity, Versions::at(Version::INITIAL)).await.unwrap();
-        store_nodes(&env, &log, &nodes).await.unwrap();
+        assert!(load_earlier_runs(&*log).unwrap().is_empty());
+        let earlier = EarlierRuns::from([(NodeId(2), [ProcessId(5), ProcessId(129)].into())]);
+        store_nodes(&env, &log, &nodes, &earlier).await.unwrap();
+        assert_eq!(load_earlier_runs(&*log).unwrap(), earlier);
         assert_eq!(load(&*log).unwrap(), Some(identity));
         assert_eq!(load_nodes(&*log).unwrap(), nodes);
 
@@ -338,6 +364,7 @@ mod tests {
         let stored = |state| log.get(Space::Log, &node_state_key(state)).unwrap().unwrap();
         assert_eq!(stored(NodeState::Identity), [1, 0xb4, 0x24, 0xac, 2, 3][..]);
         assert_eq!(stored(NodeState::Nodes), [1, 2, 1, 3, b'a', b':', b'1', 0, 0xc8, 1, 0, 0x81, 1][..]);
+        assert_eq!(stored(NodeState::EarlierRuns), [1, 1, 2, 2, 5, 0x81, 1][..]);
         assert_eq!(stored(NodeState::LastClocks), [1, 1, 2, 0x81, 1, 7, 5][..]);
     }
 

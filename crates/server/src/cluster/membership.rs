@@ -49,7 +49,7 @@ pub async fn load_or_join(
     } else {
         replica::join(env, engines).await?;
     }
-    identity::store_nodes(env, &engines.log, &nodes).await?;
+    identity::store_nodes(env, &engines.log, &nodes, &rpc::EarlierRuns::new()).await?;
     identity::store(env, &engines.log, &found, Versions::at(version)).await?;
     env.run_blocking(move || identify(found)).await.map_err(StartError::Identity)?;
     tracing::info!(cluster = format!("{:032x}", found.cluster), node = %found.node, "joined a cluster");

@@ -263,6 +263,7 @@ impl Start {
             versions: identity::load_versions(&*log)?,
             history: Arc::new(history.clone()),
             known,
+            earlier_runs: identity::load_earlier_runs(&*log)?,
             last_clocks,
             service: self.running.calls.clone(),
             timing: rpc::Timing::default(),
