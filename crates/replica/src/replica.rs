@@ -69,7 +69,7 @@ pub(crate) struct Replica {
     /// Up to which timestamp earlier incarnations here have served reads or granted read leases. This replica may lead
     /// again sooner than another replica could (T7).
     read_here: Mutex<Timestamp>,
-    /// The term in which this replica started a leadership transfer. It serves nothing more in that term (T7).
+    /// The last term in which this replica started a leadership transfer. It serves nothing more in that term (T7).
     transferred_term: AtomicU64,
     /// The log is not truncated again before it is longer than this.
     truncate_at: Mutex<u64>,
@@ -113,6 +113,12 @@ pub(crate) enum Status {
     Leading(Arc<Incarnation>),
     /// It is closed.
     Closed(String),
+}
+
+impl Status {
+    fn is_open(&self) -> bool {
+        !matches!(self, Status::Closed(_))
+    }
 }
 
 /// One unbroken period as leader of a range.
@@ -301,7 +307,7 @@ impl Replica {
         match leadership {
             // T7: not in a term in which it transferred the leadership, and not before the first entry of the term is
             // applied.
-            Leadership::Here(term) if term == self.transferred_term.load(Ordering::Acquire) => false,
+            Leadership::Here(term) if term <= self.transferred_term.load(Ordering::Acquire) => false,
             Leadership::Here(term) => {
                 let last = changes.applied.borrow().filter(|last| last.term == term);
                 if let Some(last) = last {
@@ -311,11 +317,9 @@ impl Replica {
                 last.is_none()
             }
             Leadership::Elsewhere(hint) => {
-                let news = self.status.send_if_modified(|status| match status {
-                    Status::Following(known) => std::mem::replace(known, hint) != hint,
-                    _ => false,
-                });
-                if news {
+                let is_outdated =
+                    |status: &Status| matches!(status, Status::Following(known) if *known != hint);
+                if self.change_status(is_outdated, Status::Following(hint)).is_some() {
                     // It may have transferred the leadership.
                     self.group.tick(false);
                 }
@@ -388,10 +392,12 @@ impl Replica {
         };
         let writable = watch::Sender::new(at_once);
         let incarnation = Arc::new(Incarnation { term, evaluator, proposer, low_water_mark, writable });
+        // Another thread may have closed the replica meanwhile.
+        if self.change_status(Status::is_open, Status::Leading(incarnation.clone())).is_none() {
+            return incarnation.end();
+        }
         shared.metrics.incarnations.inc();
-        shared.metrics.leaders.add(1);
         tracing::info!(range = %self.range, term, %low_water_mark, "leading");
-        self.status.send_replace(Status::Leading(incarnation.clone()));
         // This leader resolves the intents that earlier leaders have left.
         shared.laid.send_replace(());
         if at_once {
@@ -432,24 +438,38 @@ impl Replica {
         let read = incarnation.evaluator.highest_read();
         let before = &mut *self.read_here.lock();
         *before = read.max(*before);
-        self.shared.metrics.leaders.add(-1);
-        self.status.send_replace(Status::Following(None));
+        self.stop_serving(incarnation.term);
         self.quiescence.begin();
         self.group.tick(false);
     }
 
+    /// Gives no more requests to the incarnation of `term`. `false` if it is not the current one any more.
+    fn stop_serving(&self, term: u64) -> bool {
+        let is_current = |status: &Status| matches!(status, Status::Leading(i) if i.term == term);
+        self.change_status(is_current, Status::Following(None)).is_some()
+    }
+
     /// Stops serving. Requests fail with `why`.
     pub(crate) fn close(&self, why: &str) {
-        let current = match &*self.status.borrow() {
-            Status::Leading(incarnation) => Some(incarnation.clone()),
-            Status::Following(_) => None,
-            Status::Closed(_) => return,
-        };
-        if let Some(incarnation) = current {
+        let before = self.change_status(Status::is_open, Status::Closed(why.to_owned()));
+        if let Some(Status::Leading(incarnation)) = before {
             incarnation.end();
-            self.shared.metrics.leaders.add(-1);
         }
-        self.status.send_replace(Status::Closed(why.to_owned()));
+    }
+
+    /// Replaces the status if it is as `expected`, and then returns the previous one. Several tasks change the status,
+    /// so the check and the change are one step.
+    fn change_status(&self, expected: impl FnOnce(&Status) -> bool, next: Status) -> Option<Status> {
+        let leaders = |status: &Status| i64::from(matches!(status, Status::Leading(_)));
+        let mut before = None;
+        self.status.send_if_modified(|status| {
+            if expected(status) {
+                self.shared.metrics.leaders.add(leaders(&next) - leaders(status));
+                before = Some(std::mem::replace(status, next));
+            }
+            before.is_some()
+        });
+        before
     }
 
     /// The applied descriptor of the range.

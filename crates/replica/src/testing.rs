@@ -26,6 +26,8 @@ use crate::{Bugs, Config, Parts, Store, Transport, bootstrap};
 
 /// The greatest clock offset.
 pub(crate) const MAX_OFFSET: Duration = Duration::from_millis(250);
+/// The length of a read lease. No holder gives one back.
+const READ_LEASE: Duration = Duration::from_millis(500);
 /// The range of most tests.
 pub(crate) const R1: RangeId = RangeId(1);
 /// The time at which tests start, in nanoseconds since the Unix epoch.
@@ -204,8 +206,9 @@ impl Setup {
             let ranges = (0..self.ranges).map(|i| part(&self.voters, i, self.ranges)).collect();
             bootstrap(&env, &engines, ranges, WriteBatch::new()).await.unwrap();
         }
+        let settings = range::Settings { read_lease: READ_LEASE, ..range::Settings::default() };
         let evaluators: Arc<dyn Evaluators> = match self.real {
-            true => Arc::new(Ranges::new(clock.clone(), range::Settings::default())),
+            true => Arc::new(Ranges::new(clock.clone(), settings)),
             false => Arc::new(Counters),
         };
         let parts = Parts {

@@ -26,6 +26,10 @@ impl Replica {
             // The followers must know it before their election timers expire.
             self.tell_followers().await;
             self.group.tick(false);
+            if !self.is_quiescent() && self.is_leading() {
+                // A request or a new term has ended the quiescence meanwhile.
+                self.group.tick(true);
+            }
         }
         let now = self.shared.clock.wait_now().await.ok()?;
         let ts = now.sub(self.shared.config.close_behind);

@@ -51,21 +51,24 @@ impl Replica {
         self.quiescence.touch();
         // While this leader still serves: the mark must be a time that has passed.
         incarnation.evaluator.revoke_read_leases().await;
+        let mut status = self.status.subscribe();
+        let led = |status: &Status| !matches!(status, Status::Following(None));
         let mut locks = Vec::new();
         // T7: from here on this replica serves nothing in this term, even if the transfer fails. New requests wait for
         // the next leader.
         if !self.shared.bugs.has(Bug::ServeAfterHandOver) {
-            self.transferred_term.store(term, Ordering::Release);
-            self.shared.metrics.leaders.add(-1);
-            self.status.send_replace(Status::Following(None));
+            self.transferred_term.fetch_max(term, Ordering::AcqRel);
+            if !self.stop_serving(term) {
+                // During the wait, the term has ended, the replica was closed, or another transfer has begun.
+                drop(status.wait_for(led).await);
+                return;
+            }
             // Requests in flight may still be answered: no other replica can lead yet.
             drop(tokio::time::timeout(DRAIN_MAX, range::Proposer::quiet(&*incarnation.proposer)).await);
             locks = incarnation.evaluator.held_locks();
             incarnation.end();
         }
         self.log_handoff_state(&incarnation, locks).await;
-        let mut status = self.status.subscribe();
-        let led = |status: &Status| !matches!(status, Status::Following(None));
         // openraft would apply the transfer to any term. This replica may be elected again before its status shows it.
         let is_same_term = || self.group.leadership() == Leadership::Here(term);
         for _ in 0..2 {

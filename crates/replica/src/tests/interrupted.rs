@@ -1,16 +1,20 @@
-//! Leadership transfers and changes of voters during which another term begins.
+//! Leadership transfers and other steps of a leader during which its state changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use base::NodeId;
+use base::{Key, NodeId, ProcessId};
+use proto::{ReadLeaseRequest, Request, Response};
+use tokio::task::JoinHandle;
 
 use super::removal::{quiescent, set_voters, until};
 use super::split::{Cluster, NODES};
-use crate::Config;
 use crate::planted::Bugs;
+use crate::quiescence::Beat;
 use crate::raft::Leadership;
+use crate::replica::Status;
 use crate::testing::{R1, commit};
+use crate::{Config, Store};
 
 /// The target begins a new term and fails. The old leader is elected again at about the time at which it repeats the
 /// transfer.
@@ -40,6 +44,62 @@ async fn a_transfer_that_is_repeated_does_not_stop_a_later_term() {
         assert!(writing.await.is_ok(), "{early} ms");
         cluster.network.shutdown().await;
     }
+}
+
+/// The leader, the target, and a transfer that waits for the end of a read lease.
+async fn waiting_transfer(cluster: &Cluster) -> (Store, NodeId, JoinHandle<()>) {
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let target = NODES.into_iter().find(|node| *node != leader).expect("a follower");
+    let store = cluster.store(leader);
+    let request = ReadLeaseRequest { key: Key::from(&b"a"[..]), holder: target, process: ProcessId(1) };
+    let granted = store.send(R1, Request::ReadLease(request)).await;
+    assert!(matches!(granted, Ok(Response::ReadLease(Some(_)))), "{granted:?}");
+    let mut transfer = tokio::spawn(store.replica(R1).expect("a replica").transfer_leadership(target));
+    assert!(tokio::time::timeout(Duration::from_millis(1), &mut transfer).await.is_err());
+    (store, target, transfer)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_that_has_waited_does_not_end_a_later_incarnation() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (store, target, transfer) = waiting_transfer(&cluster).await;
+    let replica = store.replica(R1).expect("a replica");
+    let term = || replica.incarnation().map(|incarnation| incarnation.term());
+    let first = term().expect("it leads");
+    for node in NODES.into_iter().filter(|node| *node != target) {
+        let voter = cluster.store(node).replica(R1).expect("a replica");
+        voter.group().step_down(first, target).await.expect("it runs");
+    }
+    until("it leads again", || term() > Some(first)).await;
+    let second = term();
+    assert!(!transfer.is_finished());
+    let ended = tokio::time::timeout(Duration::from_secs(10), transfer).await;
+    assert_eq!((ended.is_ok(), term()), (true, second));
+    assert_eq!(cluster.send(R1, commit(&["b"])).await.0, store.node());
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_that_has_waited_does_not_open_a_closed_replica() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (store, _, transfer) = waiting_transfer(&cluster).await;
+    let replica = store.replica(R1).expect("a replica");
+    replica.stop("it is in quarantine").await;
+    assert!(tokio::time::timeout(Duration::from_secs(10), transfer).await.is_ok());
+    assert!(matches!(*replica.status().borrow(), Status::Closed(_)));
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_keeps_the_heartbeats_of_a_range_that_becomes_quiescent() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let replica = cluster.store(leader).replica(R1).expect("a replica");
+    assert!((0..100).any(|_| replica.due() == Some(Beat::BecomesQuiescent)));
+    cluster.send(R1, commit(&["b"])).await;
+    replica.beat(Beat::BecomesQuiescent).await;
+    assert_eq!((replica.is_quiescent(), replica.is_ticking()), (false, true));
+    cluster.network.shutdown().await;
 }
 
 /// A drain gave up on its transfers after a timeout, and the old leader went on with heartbeats but served nothing.
