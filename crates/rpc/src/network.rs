@@ -88,7 +88,7 @@ pub struct Parts {
     pub history: Arc<dyn DiskHistory>,
     /// The nodes that were known when this node stopped, or that it was told of when it joined.
     pub known: Vec<NodeEntry>,
-    /// The [`Network::earlier_runs`] of the previous run.
+    /// From [`Network::nodes_and_earlier_runs`] of the previous run.
     pub earlier_runs: EarlierRuns,
     /// The [`Network::last_clocks`] of the previous run.
     pub last_clocks: Vec<LastClock>,
@@ -580,12 +580,13 @@ impl Network {
         self.0.shared.last_clocks.all()
     }
 
-    /// What the other nodes must still be told, for the next run of this node. Call it after [`Network::nodes`]: then each
-    /// run that those entries have replaced is included.
-    pub fn earlier_runs(&self) -> EarlierRuns {
+    /// For the next run of this node: the [`Network::nodes`], and what they must still be told.
+    pub fn nodes_and_earlier_runs(&self) -> (Vec<NodeEntry>, EarlierRuns) {
+        // In this order, each run that the entries have replaced is included.
+        let nodes = self.nodes();
         let mut runs = self.0.shared.directory.earlier_runs();
         runs.remove(&self.me().node);
-        runs
+        (nodes, runs)
     }
 
     /// Serves an incoming connection whose preface has been read.

@@ -13,7 +13,8 @@ use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-/// The most earlier runs that are kept of one node. The oldest stay: a restored node may restart many times.
+/// The most earlier runs that are kept of one node. The oldest stay, because a restored node may restart many
+/// times, and so does the newest.
 const EARLIER_RUNS_MAX: usize = 64;
 
 /// For each node, the earlier runs that it has not compared with its disk yet.
@@ -65,9 +66,10 @@ impl NodeDirectory {
                 if let Some(replaced) = known.insert(entry.node, entry) {
                     let mut earlier = self.earlier.lock();
                     let runs = earlier.entry(replaced.node).or_default();
-                    if runs.len() < EARLIER_RUNS_MAX {
-                        runs.insert(replaced.process);
+                    if runs.len() >= EARLIER_RUNS_MAX {
+                        runs.pop_last();
                     }
+                    runs.insert(replaced.process);
                 }
                 changed = true;
             }
@@ -176,6 +178,7 @@ mod tests {
         directory.learn((4..1000).map(entry));
         let report = directory.report(&entry(999));
         assert_eq!((report.len(), &report[1]), (1 + EARLIER_RUNS_MAX, &entry(3)));
+        assert_eq!(report.last(), Some(&entry(998)));
     }
 
     #[test]

@@ -346,7 +346,7 @@ async fn an_old_copy_is_noticed_if_its_new_run_is_known_already() {
         let second = Node::restart(2, (last_on_disk, 30), 7, &wall, Vec::new()).await;
         first.network.learn(vec![second.network.me().clone()]);
         talk_unless_old(&first, &second, is_old).await;
-        assert!(first.network.earlier_runs().is_empty());
+        assert!(first.network.nodes_and_earlier_runs().1.is_empty());
         second.stop().await;
         first.stop().await;
     }

@@ -143,9 +143,7 @@ impl DiskHistory {
     /// Adds this state to the batch and writes it, synced.
     async fn write(&self, mut batch: WriteBatch, present: Stored) -> Result<(), Error> {
         identity::put(&mut batch, NodeState::DiskHistory, &present)?;
-        let log = self.0.log.clone();
-        // May use the reserve: a node must be able to start on a full disk, for reads.
-        self.0.env.run_blocking(move || log.write_reserved(&batch, true)).await
+        identity::write_batch(&self.0.env, &self.0.log, batch, true).await
     }
 
     /// The disk is known to be an older copy, and its replicas are in quarantine. So what any other node remembers of

@@ -133,8 +133,7 @@ pub async fn store(
         &node_state_key(NodeState::Identity),
         &value.map_err(|e| Error::Corrupt(e.to_string()))?,
     );
-    let log = log.clone();
-    env.run_blocking(move || log.write_reserved(&batch, true)).await
+    write_batch(env, log, batch, true).await
 }
 
 /// Reads the nodes that were known when [`store_nodes`] was last called.
@@ -183,15 +182,15 @@ pub async fn store_nodes(
     let mut batch = WriteBatch::new();
     put(&mut batch, NodeState::Nodes, &nodes.iter().map(stored).collect::<Vec<_>>())?;
     put(&mut batch, NodeState::EarlierRuns, &earlier)?;
-    let log = log.clone();
-    env.run_blocking(move || log.write_reserved(&batch, true)).await
+    write_batch(env, log, batch, true).await
 }
 
 /// Stores the known nodes whenever they change, until `stop`.
 pub async fn keep_nodes(env: Env, log: Arc<dyn Engine>, network: Network, stop: CancellationToken) {
     let mut changes = network.watch_nodes();
     loop {
-        if let Err(error) = store_nodes(&env, &log, &network.nodes(), &network.earlier_runs()).await {
+        let (nodes, earlier_runs) = network.nodes_and_earlier_runs();
+        if let Err(error) = store_nodes(&env, &log, &nodes, &earlier_runs).await {
             tracing::warn!(%error, "cannot store the addresses of the other nodes");
         }
         tokio::select! {
@@ -323,6 +322,16 @@ pub(crate) async fn write<T: Serialize>(
 ) -> Result<(), Error> {
     let mut batch = WriteBatch::new();
     put(&mut batch, state, value)?;
+    write_batch(env, log, batch, sync).await
+}
+
+/// Writes records. They may use the reserve: a node must be able to start on a full disk, for reads.
+pub(crate) async fn write_batch(
+    env: &Env,
+    log: &Arc<dyn Engine>,
+    batch: WriteBatch,
+    sync: bool,
+) -> Result<(), Error> {
     let log = log.clone();
     env.run_blocking(move || log.write_reserved(&batch, sync)).await
 }
