@@ -10,13 +10,17 @@
 //! Cycles through the leaseholders of several nodes are not found here. A node that has collected the waits of all
 //! nodes finds them with [`victims`], and tells each node which of its waiters must fail.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod edges;
+
+use std::collections::BTreeSet;
 
 use base::TxnId;
 use base::map::{HashMap, HashSet};
 use hybrid_clock::Timestamp;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
+
+use self::edges::Edges;
 
 /// The waits of transactions on one node. Shared by all of its ranges.
 #[derive(Default)]
@@ -28,6 +32,8 @@ pub struct WaitGraph {
 struct Inner {
     next: u64,
     waits: HashMap<TxnId, Waiter>,
+    /// The targets of all `waits`. They have no cycle.
+    edges: Edges,
     /// Waiters that must fail.
     condemned: HashSet<TxnId>,
 }
@@ -38,49 +44,28 @@ struct Waiter {
     places: SmallVec<[(WaitId, Targets); 1]>,
 }
 
-impl Waiter {
-    fn targets(&self) -> impl Iterator<Item = TxnId> {
-        self.places.iter().flat_map(|(_, targets)| targets.iter().copied())
-    }
-}
-
 /// Each waiting transaction, the start of its first attempt, and the transactions that it waits for.
 pub type Waits = Vec<(TxnId, Timestamp, Vec<TxnId>)>;
 
 /// Chooses the youngest transaction of each cycle, so that all nodes choose the same. A retry keeps the age of the
 /// first attempt, and the oldest transaction is never chosen. So every transaction succeeds in the end.
 pub fn victims(waits: &Waits) -> BTreeSet<TxnId> {
-    let mut graph: BTreeMap<TxnId, BTreeSet<TxnId>> = BTreeMap::new();
-    let mut ages = BTreeMap::new();
-    for (waiter, age, targets) in waits {
-        graph.entry(*waiter).or_default().extend(targets);
-        ages.insert(*waiter, *age);
-    }
-    // A transaction that reaches itself is in a cycle. Remove the youngest of them, and look again.
+    let mut edges = Edges::default();
+    waits.iter().for_each(|(waiter, _, targets)| edges.add(*waiter, targets));
+    // Otherwise each waiter of a long queue would search that queue.
+    edges.trim(
+        waits.iter().flat_map(|(waiter, _, targets)| targets.iter().chain([waiter])).copied().collect(),
+    );
+    let by_age: BTreeSet<_> = waits.iter().map(|(waiter, age, _)| (*age, *waiter)).collect();
     let mut victims = BTreeSet::new();
-    loop {
-        let reaches_itself = |txn: &&TxnId| {
-            let (mut seen, mut todo) = (BTreeSet::new(), vec![**txn]);
-            while let Some(next) = todo.pop() {
-                for target in graph.get(&next).into_iter().flatten() {
-                    if *target == **txn {
-                        return true;
-                    }
-                    if seen.insert(*target) {
-                        todo.push(*target);
-                    }
-                }
-            }
-            false
-        };
-        let Some(victim) =
-            graph.keys().filter(reaches_itself).max_by_key(|txn| (ages.get(*txn), **txn)).copied()
-        else {
-            return victims;
-        };
-        graph.remove(&victim);
-        victims.insert(victim);
+    for (_, txn) in by_age.into_iter().rev() {
+        if edges.is_in_cycle(txn) {
+            victims.insert(txn);
+            let neighbours = edges.remove_txn(txn);
+            edges.trim(neighbours);
+        }
     }
+    victims
 }
 
 /// The transactions that a transaction waits for.
@@ -108,14 +93,17 @@ impl WaitGraph {
 
     /// The transactions that `waiter` waits for.
     pub fn blockers(&self, waiter: TxnId) -> Vec<TxnId> {
-        let inner = self.inner.lock();
-        inner.waits.get(&waiter).into_iter().flat_map(Waiter::targets).collect()
+        self.inner.lock().edges.targets(waiter).to_vec()
     }
 
     /// All waits on this node.
     pub fn all(&self) -> Waits {
         let inner = self.inner.lock();
-        inner.waits.iter().map(|(txn, waiter)| (*txn, waiter.age, waiter.targets().collect())).collect()
+        inner
+            .waits
+            .iter()
+            .map(|(txn, waiter)| (*txn, waiter.age, inner.edges.targets(*txn).to_vec()))
+            .collect()
     }
 
     /// Makes these transactions fail, if they wait here.
@@ -143,7 +131,9 @@ impl WaitGraph {
     pub(crate) fn set(&self, id: WaitId, waiter: TxnId, age: Timestamp, targets: Targets) -> bool {
         let mut inner = self.inner.lock();
         inner.remove(id, waiter);
-        if inner.reaches(&targets, waiter) {
+        inner.edges.add(waiter, &targets);
+        if inner.edges.is_in_cycle(waiter) {
+            inner.edges.remove(waiter, &targets);
             return false;
         }
         if !targets.is_empty() {
@@ -161,32 +151,22 @@ impl WaitGraph {
 
 impl Inner {
     fn remove(&mut self, id: WaitId, waiter: TxnId) {
-        if let Some(waiting) = self.waits.get_mut(&waiter) {
-            waiting.places.retain(|(other, _)| *other != id);
+        if let Some(waiting) = self.waits.get_mut(&waiter)
+            && let Some(at) = waiting.places.iter().position(|(other, _)| *other == id)
+        {
+            self.edges.remove(waiter, &waiting.places.remove(at).1);
             if waiting.places.is_empty() {
                 self.waits.remove(&waiter);
                 self.condemned.remove(&waiter);
             }
         }
     }
-
-    fn reaches(&self, from: &[TxnId], goal: TxnId) -> bool {
-        let mut seen: HashSet<TxnId> = HashSet::default();
-        let mut todo: Vec<TxnId> = from.to_vec();
-        while let Some(txn) = todo.pop() {
-            if txn == goal {
-                return true;
-            }
-            if seen.insert(txn) {
-                todo.extend(self.waits.get(&txn).into_iter().flat_map(Waiter::targets));
-            }
-        }
-        false
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
@@ -211,6 +191,43 @@ mod tests {
         graph.remove(a, TxnId(1));
         assert!(graph.set(b, TxnId(1), Timestamp::default(), SmallVec::from_slice(&[TxnId(2)])));
         assert!(!graph.is_condemned(TxnId(1)), "its wait has ended");
+    }
+
+    /// Whether a path of at most `steps` edges exists.
+    fn reaches(edges: &BTreeSet<(u128, u128)>, from: u128, to: u128, steps: u32) -> bool {
+        steps > 0 && edges.iter().any(|(a, b)| *a == from && (*b == to || reaches(edges, *b, to, steps - 1)))
+    }
+
+    proptest! {
+        #[test]
+        fn the_youngest_of_each_remaining_cycle_is_a_victim(
+            mut edges in proptest::collection::btree_set((0u128..7, 0u128..7), 0..14)
+        ) {
+            let waits = edges.iter().map(|(a, b)| (TxnId(*a), Timestamp::ZERO, vec![TxnId(*b)])).collect();
+            let mut expected = BTreeSet::new();
+            while let Some(victim) = (0..7).rfind(|txn| reaches(&edges, *txn, *txn, 7)) {
+                edges.retain(|(waiter, _)| *waiter != victim);
+                expected.insert(TxnId(victim));
+            }
+            prop_assert_eq!(victims(&waits), expected);
+        }
+    }
+
+    /// A search from each waiter would take a billion steps.
+    #[test]
+    fn a_cycle_is_found_beside_a_very_long_queue() {
+        let graph = WaitGraph::new();
+        for txn in 1..50_000 {
+            assert!(graph.set(
+                graph.wait_id(),
+                TxnId(txn),
+                Timestamp::ZERO,
+                Targets::from_slice(&[TxnId(txn - 1)])
+            ));
+        }
+        let mut waits = graph.all();
+        waits.push((TxnId(0), Timestamp::ZERO, vec![TxnId(20_000)]));
+        assert_eq!(victims(&waits), [TxnId(20_000)].into());
     }
 
     #[test]

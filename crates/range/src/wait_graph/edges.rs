@@ -1,0 +1,92 @@
+//! [`Edges`]: a directed graph of transactions, and the search for its cycles.
+
+use base::TxnId;
+use base::map::{HashMap, HashSet};
+use smallvec::SmallVec;
+
+/// Edges from waiters to their targets. The same edge may exist several times.
+#[derive(Default)]
+pub(super) struct Edges {
+    targets: Neighbours,
+    waiters: Neighbours,
+}
+
+impl Edges {
+    pub fn add(&mut self, waiter: TxnId, targets: &[TxnId]) {
+        for target in targets {
+            self.targets.add(waiter, *target);
+            self.waiters.add(*target, waiter);
+        }
+    }
+
+    pub fn remove(&mut self, waiter: TxnId, targets: &[TxnId]) {
+        // Backwards, so that each is the last one of its list.
+        for target in targets.iter().rev() {
+            self.targets.remove(waiter, *target);
+            self.waiters.remove(*target, waiter);
+        }
+    }
+
+    pub fn targets(&self, waiter: TxnId) -> &[TxnId] {
+        self.targets.of(waiter)
+    }
+
+    /// Searches in both directions in turn, until one search ends. So it is quick at both ends of a long queue.
+    pub fn is_in_cycle(&self, txn: TxnId) -> bool {
+        let mut both = self.waiters.reachable(txn).zip(self.targets.reachable(txn));
+        both.any(|(waiter, target)| waiter == txn || target == txn)
+    }
+
+    /// Removes a transaction. Returns its neighbours.
+    pub fn remove_txn(&mut self, txn: TxnId) -> Vec<TxnId> {
+        let (targets, waiters) = (self.targets.of(txn).to_vec(), self.waiters.of(txn).to_vec());
+        self.remove(txn, &targets);
+        waiters.iter().rev().for_each(|waiter| self.remove(*waiter, &[txn]));
+        [targets, waiters].concat()
+    }
+
+    /// Removes those of `todo` that have no targets or no waiters, and goes on with their neighbours. All cycles stay.
+    pub fn trim(&mut self, mut todo: Vec<TxnId>) {
+        while let Some(txn) = todo.pop() {
+            if self.targets.of(txn).is_empty() || self.waiters.of(txn).is_empty() {
+                todo.extend(self.remove_txn(txn));
+            }
+        }
+    }
+}
+
+/// The edges in one direction.
+#[derive(Default)]
+struct Neighbours(HashMap<TxnId, SmallVec<[TxnId; 1]>>);
+
+impl Neighbours {
+    fn of(&self, txn: TxnId) -> &[TxnId] {
+        self.0.get(&txn).map_or(&[], |list| list)
+    }
+
+    fn add(&mut self, from: TxnId, to: TxnId) {
+        self.0.entry(from).or_default().push(to);
+    }
+
+    fn remove(&mut self, from: TxnId, to: TxnId) {
+        let Some(list) = self.0.get_mut(&from) else { return };
+        if let Some(at) = list.iter().rposition(|other| *other == to) {
+            list.swap_remove(at);
+        }
+        if list.is_empty() {
+            self.0.remove(&from);
+        }
+    }
+
+    /// The end of each edge that can be reached from `start`.
+    fn reachable(&self, start: TxnId) -> impl Iterator<Item = TxnId> {
+        let (mut seen, mut todo) = (HashSet::default(), self.of(start).to_vec());
+        std::iter::from_fn(move || {
+            let txn = todo.pop()?;
+            if seen.insert(txn) {
+                todo.extend(self.of(txn));
+            }
+            Some(txn)
+        })
+    }
+}
