@@ -14,7 +14,7 @@
 //! their latches until they are applied ([`crate::commands::Write::exclusive_until_applied`]).
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use base::map::HashMap;
@@ -77,19 +77,36 @@ pub(crate) struct Latches {
 #[derive(Default)]
 struct Inner {
     next: u64,
-    points: BTreeMap<Key, SmallVec<[(u64, Mode); 2]>>,
+    points: BTreeMap<Key, Point>,
+    /// In the order of the acquisitions.
     spans: Vec<(u64, Span, Mode)>,
-    waits: HashMap<u64, Wait>,
+    /// The tasks that wait for the release of an acquisition. They wake when their sender is dropped.
+    waits: HashMap<u64, SmallVec<[oneshot::Sender<()>; 1]>>,
 }
 
-/// Kept only for acquisitions that wait or are waited for.
+/// The acquisitions of one key, in their order.
 #[derive(Default)]
-struct Wait {
-    /// The number of overlaps with earlier acquisitions that still block this one.
-    pending: usize,
-    /// Later acquisitions that count this one in their `pending`.
-    blocks: Vec<u64>,
-    granted: Option<oneshot::Sender<()>>,
+struct Point {
+    shared: SmallVec<[u64; 2]>,
+    exclusive: SmallVec<[u64; 2]>,
+}
+
+impl Point {
+    fn of(&mut self, mode: Mode) -> &mut SmallVec<[u64; 2]> {
+        match mode {
+            Mode::Shared => &mut self.shared,
+            Mode::Exclusive => &mut self.exclusive,
+        }
+    }
+
+    /// The last acquisition before `id` that conflicts with `mode`.
+    fn blocker(&self, id: u64, mode: Mode) -> Option<u64> {
+        let last = |ids: &[u64]| ids[..ids.partition_point(|other| *other < id)].last().copied();
+        match mode {
+            Mode::Shared => last(&self.exclusive),
+            Mode::Exclusive => last(&self.exclusive).max(last(&self.shared)),
+        }
+    }
 }
 
 /// Held latches; released on drop.
@@ -102,43 +119,21 @@ pub(crate) struct LatchGuard {
 impl Latches {
     /// Waits for all latches of `set`. Dropping the future gives up the place in the queue.
     pub(crate) async fn acquire(self: &Arc<Self>, set: LatchSet) -> LatchGuard {
-        let (guard, granted) = self.enqueue(set);
-        if let Some(granted) = granted {
-            let _span = trace::span(Kind::LockWait);
-            // The sender lives as long as this acquisition is queued.
-            let _ = granted.await;
+        let mut granted = 0;
+        let (guard, mut blocked) = {
+            let mut inner = self.inner.lock();
+            let id = inner.next;
+            inner.next += 1;
+            let blocked = inner.next_wait(id, &set, &mut granted);
+            inner.insert(id, &set);
+            (LatchGuard { latches: self.clone(), id, set }, blocked)
+        };
+        let _span = blocked.is_some().then(|| trace::span(Kind::LockWait));
+        while let Some(released) = blocked {
+            let _ = released.await;
+            blocked = self.inner.lock().next_wait(guard.id, &guard.set, &mut granted);
         }
         guard
-    }
-
-    fn enqueue(self: &Arc<Self>, set: LatchSet) -> (LatchGuard, Option<oneshot::Receiver<()>>) {
-        let mut inner = self.inner.lock();
-        let id = inner.next;
-        inner.next += 1;
-        let earlier = inner.overlapping(&set);
-        for (key, mode) in &set.points {
-            match inner.points.get_mut(key) {
-                Some(at) => at.push((id, *mode)),
-                None => {
-                    inner.points.insert(key.clone(), SmallVec::from_slice(&[(id, *mode)]));
-                }
-            }
-        }
-        for (span, mode) in &set.spans {
-            inner.spans.push((id, span.clone(), *mode));
-        }
-        let mut granted = None;
-        if !earlier.is_empty() {
-            let (tx, rx) = oneshot::channel();
-            inner.waits.entry(id).or_default().pending = earlier.len();
-            inner.waits.entry(id).or_default().granted = Some(tx);
-            for other in earlier {
-                inner.waits.entry(other).or_default().blocks.push(id);
-            }
-            granted = Some(rx);
-        }
-        drop(inner);
-        (LatchGuard { latches: self.clone(), id, set }, granted)
     }
 
     #[cfg(test)]
@@ -149,67 +144,71 @@ impl Latches {
 }
 
 impl Inner {
-    /// Earlier acquisitions that conflict with this set, once for each overlap.
-    fn overlapping(&self, set: &LatchSet) -> SmallVec<[u64; 8]> {
-        let mut found = SmallVec::new();
+    fn insert(&mut self, id: u64, set: &LatchSet) {
         for (key, mode) in &set.points {
-            if let Some(at) = self.points.get(key) {
-                found.extend(at.iter().filter(|(_, other)| mode.conflicts(*other)).map(|(id, _)| *id));
-            }
-            for (id, span, other) in &self.spans {
-                if mode.conflicts(*other) && span.contains(key.as_bytes()) {
-                    found.push(*id);
-                }
-            }
+            self.points.entry(key.clone()).or_default().of(*mode).push(id);
         }
-        for (span, mode) in &set.spans {
-            let within = (Bound::Included(&span.start), Bound::Excluded(&span.end));
-            for (_, at) in self.points.range::<Key, _>(within) {
-                found.extend(at.iter().filter(|(_, other)| mode.conflicts(*other)).map(|(id, _)| *id));
+        self.spans.extend(set.spans.iter().map(|(span, mode)| (id, span.clone(), *mode)));
+    }
+
+    /// The release that acquisition `id` must wait for next. `granted` counts its latches that nothing blocks any more,
+    /// first the points and then the spans.
+    ///
+    /// It waits for the last blocker first. The others are then mostly gone, so a release wakes few tasks.
+    fn next_wait(&mut self, id: u64, set: &LatchSet, granted: &mut usize) -> Option<oneshot::Receiver<()>> {
+        loop {
+            let blocker = if let Some((key, mode)) = set.points.get(*granted) {
+                let point = self.points.get(key).and_then(|point| point.blocker(id, *mode));
+                point.max(self.blocking_span(id, *mode, |span| span.contains(key.as_bytes())))
+            } else {
+                let (span, mode) = set.spans.get(*granted - set.points.len())?;
+                let points = self.points.range::<Key, _>(&span.start..&span.end);
+                let point = points.filter_map(|(_, point)| point.blocker(id, *mode)).max();
+                point.max(self.blocking_span(id, *mode, |other| other.overlaps(span)))
+            };
+            if let Some(blocker) = blocker {
+                let (release, released) = oneshot::channel();
+                self.waits.entry(blocker).or_default().push(release);
+                return Some(released);
             }
-            for (id, held, other) in &self.spans {
-                if mode.conflicts(*other) && held.overlaps(span) {
-                    found.push(*id);
-                }
-            }
+            *granted += 1;
         }
-        found
+    }
+
+    /// The last acquisition before `id` with a span that overlaps and conflicts.
+    fn blocking_span(&self, id: u64, mode: Mode, overlaps: impl Fn(&Span) -> bool) -> Option<u64> {
+        let earlier = &self.spans[..self.spans.partition_point(|(other, ..)| *other < id)];
+        earlier.iter().rfind(|(_, span, other)| mode.conflicts(*other) && overlaps(span)).map(|(id, ..)| *id)
     }
 }
 
 impl Drop for LatchGuard {
     fn drop(&mut self) {
         let mut inner = self.latches.inner.lock();
-        let inner = &mut *inner;
-        for (key, _) in &self.set.points {
-            if let Some(at) = inner.points.get_mut(key) {
-                at.retain(|(id, _)| *id != self.id);
-                if at.is_empty() {
-                    inner.points.remove(key);
-                }
+        for (key, mode) in self.set.points.drain(..) {
+            let Entry::Occupied(mut point) = inner.points.entry(key) else { continue };
+            let ids = point.get_mut().of(mode);
+            if let Ok(at) = ids.binary_search(&self.id) {
+                ids.remove(at);
+            }
+            if point.get().shared.is_empty() && point.get().exclusive.is_empty() {
+                point.remove();
             }
         }
         if !self.set.spans.is_empty() {
             inner.spans.retain(|(id, ..)| *id != self.id);
         }
-        let Some(wait) = inner.waits.remove(&self.id) else { return };
-        for later in wait.blocks {
-            let Some(blocked) = inner.waits.get_mut(&later) else { continue };
-            blocked.pending -= 1;
-            if blocked.pending == 0 {
-                if let Some(granted) = blocked.granted.take() {
-                    let _ = granted.send(());
-                }
-                if blocked.blocks.is_empty() {
-                    inner.waits.remove(&later);
-                }
-            }
-        }
+        let waiting = inner.waits.remove(&self.id);
+        // The tasks that wake need the mutex.
+        drop(inner);
+        drop(waiting);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+    use futures::future::maybe_done;
     use proptest::prelude::*;
 
     use super::*;
@@ -247,25 +246,33 @@ mod tests {
             )
         ) {
             let latches = Arc::new(Latches::default());
-            let mut live: Vec<(Vec<(u8, u8, bool)>, LatchGuard, Option<oneshot::Receiver<()>>)> = Vec::new();
+            let mut live = Vec::new();
             for (parts, index, release) in steps {
-                let (guard, granted) = latches.enqueue(set(&parts));
-                live.push((parts, guard, granted));
+                let acquiring = Box::pin(maybe_done(latches.acquire(set(&parts))));
+                live.push((parts, acquiring));
                 if release {
                     // Any acquisition may be dropped, a waiting one too.
                     live.remove(index.index(live.len()));
                 }
                 for i in 0..live.len() {
                     let blocked = live[..i].iter().any(|(earlier, ..)| overlap(earlier, &live[i].0));
-                    let (_, _, granted) = &mut live[i];
-                    if granted.as_mut().is_some_and(|rx| rx.try_recv().is_ok()) {
-                        *granted = None;
-                    }
-                    prop_assert_eq!(granted.is_some(), blocked);
+                    prop_assert_eq!(live[i].1.as_mut().now_or_never().is_none(), blocked);
                 }
             }
             live.clear();
             prop_assert!(latches.is_empty());
+        }
+    }
+
+    #[test]
+    fn each_writer_of_a_hot_key_waits_for_one_other() {
+        let latches = Arc::new(Latches::default());
+        let writer = || Box::pin(maybe_done(latches.acquire(set(&[(0, 0, false), (1, 0, true)]))));
+        let mut writers: Vec<_> = (0..50).map(|_| writer()).collect();
+        while !writers.is_empty() {
+            assert_eq!(writers.iter_mut().filter_map(|writer| writer.now_or_never()).count(), 1);
+            assert!(latches.inner.lock().waits.values().all(|waiting| waiting.len() == 1));
+            drop(writers.remove(0));
         }
     }
 
