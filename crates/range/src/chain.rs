@@ -53,7 +53,8 @@ struct State {
 pub(crate) struct View {
     /// The engine with the overlay.
     pub snapshot: Arc<dyn Snapshot>,
-    epoch: u64,
+    /// For [`Chain::enqueue`].
+    pub epoch: u64,
 }
 
 /// Which locks are released.
@@ -244,11 +245,5 @@ impl Chain {
             let _ = waiter.send(Fate::Unknown);
         }
         self.changed.notify_waiters();
-    }
-}
-
-impl View {
-    pub(crate) fn epoch(&self) -> u64 {
-        self.epoch
     }
 }

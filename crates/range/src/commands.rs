@@ -32,7 +32,7 @@ use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::chain::{After, Release};
+use crate::chain::{After, Release, View};
 use crate::in_flight::{Commands, Footprint};
 use crate::latch::{LatchGuard, LatchSet};
 use crate::leaseholder::Core;
@@ -93,7 +93,7 @@ pub(crate) const BULK_WRITES: usize = 256;
 /// The locks that a command would take if it locked what it writes.
 pub(crate) struct WantedLocks<'a> {
     pub txn: &'a TxnRef,
-    /// HLC at the transaction's start (T9).
+    /// The HLC at the start of the commit (T9).
     pub start_ts: Timestamp,
     /// The first is the first write key.
     pub keys: SmallVec<[(&'a Key, LockStrength); 1]>,
@@ -238,8 +238,9 @@ impl Core {
         if !command.is_upkeep() && self.read_leases.cover(registered.command().footprint()) {
             return Ok(Step::UnderReadLease);
         }
-        let Some(view) = self.chain.view()? else { return Ok(Step::Broken) };
-        let mut eval = Evaluation::new(self, view.snapshot.clone(), registered.command());
+        let Some(View { snapshot, epoch }) = self.chain.view()? else { return Ok(Step::Broken) };
+        // The snapshot ends with the evaluation. While it shares the overlay, `enqueue` would copy each node it changes.
+        let mut eval = Evaluation::new(self, snapshot, registered.command());
         let answer = command.evaluate(&mut eval);
         let effect = eval.into_effect();
         match answer {
@@ -261,7 +262,7 @@ impl Core {
                 let patient = effect.patient.then(|| registered.command().clone());
                 patient.iter().for_each(|command| command.set_patient());
                 let span = trace::span(Kind::Propose);
-                match span.enter(|| self.chain.enqueue(view.epoch(), effect, registered, after)) {
+                match span.enter(|| self.chain.enqueue(epoch, effect, registered, after)) {
                     Ok(fate) => {
                         if patient.is_some_and(|command| command.is_wanted()) {
                             self.proposer.hurry();
@@ -313,7 +314,7 @@ impl Core {
             let older = (holder.age, holder.id) < (wanted.txn.age, wanted.txn.id);
             match wanted.policy {
                 WaitPolicy::YoungerOnly if older => {
-                    if !self.locks.release_ended(&key).await {
+                    if !self.locks.release_ended(&key, strength).await {
                         return Err(KvError::LockNotAvailable { key, holder: holder.id });
                     }
                 }

@@ -12,6 +12,8 @@
 //! [`WaitGraph`] knows all waits, and refuses one that would close a cycle. A lock is void if the process of its
 //! transaction's coordinator is gone.
 
+mod queue;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -26,6 +28,7 @@ use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use self::queue::{Holder, Queue, Waiter};
 use crate::lease_handoff::{HandoffStates, Locks};
 use crate::rmw_queue::RmwQueue;
 use crate::settings::{Coordinators, Owner, Settings};
@@ -35,6 +38,8 @@ use crate::wait_graph::{Targets, WaitGraph, WaitId};
 const GONE_INTERVAL: Duration = Duration::from_millis(500);
 /// Longer waits are logged, as with PostgreSQL's `log_lock_waits`.
 const SLOW: Duration = Duration::from_secs(2);
+/// A row can have a holder for each session, and as many waiters that log them.
+const LOGGED_HOLDERS_MAX: usize = 4;
 
 /// PostgreSQL's conflicts between row locks.
 pub(crate) fn conflicts(a: LockStrength, b: LockStrength) -> bool {
@@ -74,34 +79,7 @@ struct Inner {
     /// lost already. The entry may then stay until this incarnation ends.)
     elsewhere: HashMap<TxnId, SmallVec<[RangeId; 1]>>,
     held: usize,
-    next: u64,
     closed: bool,
-}
-
-#[derive(Default)]
-struct Queue {
-    holders: Vec<Holder>,
-    /// In order of age, ties by id.
-    waiters: Vec<Waiter>,
-}
-
-struct Holder {
-    txn: TxnRef,
-    strength: LockStrength,
-    /// When the lock was taken, or when its gateway was last asked whether the transaction still exists.
-    asked: Instant,
-}
-
-struct Waiter {
-    id: u64,
-    wait: WaitId,
-    txn: TxnRef,
-    strength: LockStrength,
-    /// Whether it takes the lock, or only waits until the lock is free.
-    takes: bool,
-    /// The transactions that it waits for, as last reported to the wait graph.
-    targets: Targets,
-    answer: oneshot::Sender<Result<(), KvError>>,
 }
 
 /// The result of a request for a lock.
@@ -122,59 +100,6 @@ impl Inner {
         if !ranges.contains(&range) {
             ranges.push(range);
         }
-    }
-}
-
-impl Queue {
-    fn conflicting_holders(&self, txn: TxnId, strength: LockStrength) -> impl Iterator<Item = &Holder> {
-        self.holders.iter().filter(move |held| held.txn.id != txn && conflicts(held.strength, strength))
-    }
-
-    fn holds(&self, txn: TxnId) -> bool {
-        self.holders.iter().any(|held| held.txn.id == txn)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.holders.is_empty() && self.waiters.is_empty()
-    }
-
-    /// Whether one of the first `before` waiters wants a conflicting lock. A transaction that already holds a lock on
-    /// the key does not queue behind waiters, which may be waiting for it.
-    fn behind(&self, before: usize, txn: TxnId, strength: LockStrength) -> bool {
-        !self.holds(txn)
-            && self.waiters[..before]
-                .iter()
-                .any(|waiter| waiter.txn.id != txn && conflicts(waiter.strength, strength))
-    }
-
-    /// The transactions that waiter number `i` waits for. Through them it also waits for their blockers.
-    fn targets(&self, i: usize) -> Targets {
-        let Waiter { txn, strength, .. } = &self.waiters[i];
-        let queues = !self.holds(txn.id);
-        // If the waiter just before it wants the same lock, waiting for that one covers all others. So a long queue
-        // is a chain, and a release changes only its head.
-        if queues
-            && let Some(before) = i.checked_sub(1).map(|before| &self.waiters[before])
-            && before.strength == *strength
-            && conflicts(*strength, *strength)
-            && before.txn.id != txn.id
-            && !self.holds(before.txn.id)
-        {
-            return Targets::from_slice(&[before.txn.id]);
-        }
-        let mut targets: Targets =
-            self.conflicting_holders(txn.id, *strength).map(|held| held.txn.id).collect();
-        if queues {
-            let before = self.waiters[..i].iter();
-            let before =
-                before.filter(|other| other.txn.id != txn.id && conflicts(other.strength, *strength));
-            targets.extend(before.map(|other| other.txn.id));
-        }
-        targets
-    }
-
-    fn place(&self, txn: &TxnRef) -> usize {
-        self.waiters.partition_point(|waiter| (waiter.txn.age, waiter.txn.id) <= (txn.age, txn.id))
     }
 }
 
@@ -223,15 +148,17 @@ impl LockTable {
                         why: "it holds too many row locks".into(),
                     });
                 }
-                self.release_gone(&mut inner, key);
+                self.release_gone(&mut inner, key, strength);
                 let queue = inner.queues.entry(key.clone()).or_default();
                 let holder = queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id);
-                if holder.is_none() && !queue.behind(queue.place(txn), txn.id, strength) {
-                    self.grant(&mut inner, key, txn, strength);
+                if holder.is_none() && !queue.is_behind(txn, strength) {
+                    if let Some(from) = self.grant(&mut inner, key, txn, strength) {
+                        self.pump(&mut inner, key, from);
+                    }
                     self.count(&inner);
                     return Ok(Locked::Held { waited: false });
                 }
-                let blocker = holder.or_else(|| queue.waiters.first().map(|waiter| waiter.txn.id));
+                let blocker = holder.or_else(|| queue.waiters.front().map(|waiter| waiter.txn.id));
                 match wait {
                     LockWait::SkipLocked => Ok(Locked::Skip),
                     LockWait::NoWait => {
@@ -243,7 +170,7 @@ impl LockTable {
                     }
                 }
             };
-            if !self.release_ended(key).await {
+            if !self.release_ended(key, strength).await {
                 return refused;
             }
         };
@@ -262,9 +189,7 @@ impl LockTable {
         }
         let mut inner = self.inner.lock();
         for (key, strength) in wanted {
-            if inner.queues.contains_key(key) {
-                self.release_gone(&mut inner, key);
-            }
+            self.release_gone(&mut inner, key, strength);
             let Some(queue) = inner.queues.get(key) else { continue };
             if let Some(held) = queue.conflicting_holders(txn, strength).next() {
                 return Some((key.clone(), strength, held.txn.clone()));
@@ -428,14 +353,16 @@ impl LockTable {
         self.inner.lock().held
     }
 
-    /// Releases the locks on a key whose transactions are over although this range was never told. It asks their
-    /// gateways, unless it has done so a moment ago. Returns whether there were any.
-    pub(crate) async fn release_ended(&self, key: &Key) -> bool {
+    /// Releases the locks that conflict with `strength`, if their transactions are over although this range was never
+    /// told. It asks their gateways, unless it has done so a moment ago. Returns whether there were any.
+    pub(crate) async fn release_ended(&self, key: &Key, strength: LockStrength) -> bool {
         let holders: Vec<TxnRef> = {
             let mut inner = self.inner.lock();
             let holders = inner.queues.get_mut(key).into_iter().flat_map(|queue| &mut queue.holders);
-            let unheard = holders.filter(|held| held.asked.elapsed() >= GONE_INTERVAL);
-            unheard.map(|held| (held.asked = Instant::now(), held.txn.clone()).1).collect()
+            let holders = holders.take_while(|held| conflicts(held.strength, strength));
+            let now = Instant::now();
+            let unheard = holders.filter(|held| now >= held.asked + GONE_INTERVAL);
+            unheard.map(|held| (held.asked = now, held.txn.clone()).1).collect()
         };
         let mut any = false;
         for holder in holders {
@@ -463,47 +390,44 @@ impl LockTable {
         strength: LockStrength,
         takes: bool,
     ) -> Queued {
-        let id = inner.next;
-        inner.next += 1;
-        let (tx, rx) = oneshot::channel();
+        let (answer, received) = oneshot::channel();
         let wait = self.waits.wait_id();
         let queue = inner.queues.entry(key.clone()).or_default();
-        let at = queue.place(txn);
-        queue.waiters.insert(
-            at,
-            Waiter { id, wait, txn: txn.clone(), strength, takes, targets: Targets::new(), answer: tx },
-        );
-        self.pump(inner, key);
+        let (at, holds, targets) = (queue.waits_of(txn).end, queue.held_by(txn.id), Targets::new());
+        queue.waiters.insert(at, Waiter { wait, txn: txn.clone(), strength, holds, takes, targets, answer });
+        self.pump(inner, key, at);
         self.count(inner);
-        Queued { table: self.clone(), key: key.clone(), id, txn: txn.id, answer: rx }
+        Queued { table: self.clone(), key: key.clone(), wait, txn: txn.clone(), strength, answer: received }
     }
 
-    fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, strength: LockStrength) {
-        let Some(queue) = inner.queues.get_mut(key) else { return };
-        match queue.holders.iter_mut().find(|held| held.txn.id == txn.id) {
-            Some(held) => held.strength = held.strength.max(strength),
-            None => {
-                queue.holders.push(Holder { txn: txn.clone(), strength, asked: Instant::now() });
-                inner.by_txn.entry(txn.id).or_default().push(key.clone());
-                inner.held += 1;
-            }
+    /// Returns the position of the first waiter that the lock can concern. Only an upgrade overtakes older waiters with
+    /// which it conflicts.
+    fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, strength: LockStrength) -> Option<usize> {
+        let queue = inner.queues.get_mut(key)?;
+        let mut first = 0;
+        if queue.grant(txn, strength) {
+            inner.by_txn.entry(txn.id).or_default().push(key.clone());
+            inner.held += 1;
+            first = queue.waits_of(txn).start;
         }
+        (first < queue.waiters.len()).then_some(first)
     }
 
     fn release_one(&self, inner: &mut Inner, key: &Key, txn: TxnId) {
         let Some(queue) = inner.queues.get_mut(key) else { return };
-        let before = queue.holders.len();
-        queue.holders.retain(|held| held.txn.id != txn);
-        inner.held -= before - queue.holders.len();
-        self.pump(inner, key);
+        inner.held -= usize::from(queue.release(txn).is_some());
+        self.pump(inner, key, 0);
     }
 
-    /// Releases the locks on a key whose transactions belonged to a process that is gone.
-    fn release_gone(&self, inner: &mut Inner, key: &Key) {
+    /// Releases the locks on a key whose transactions belonged to a process that is gone. It checks those that conflict
+    /// with `strength` and only one more, because each session may hold a shared lock.
+    fn release_gone(&self, inner: &mut Inner, key: &Key, strength: LockStrength) {
         let Some(queue) = inner.queues.get(key) else { return };
+        let conflicting = queue.holders.partition_point(|held| conflicts(held.strength, strength));
         let gone: Vec<TxnId> = queue
             .holders
             .iter()
+            .take(conflicting + 1)
             .filter(|held| self.coordinators.is_gone(held.txn.coordinator, held.txn.process))
             .map(|held| held.txn.id)
             .collect();
@@ -515,37 +439,29 @@ impl LockTable {
     }
 
     /// Grants the locks on a key that can be granted, and reports to the wait graph what the other waiters wait for.
-    fn pump(&self, inner: &mut Inner, key: &Key) {
-        let mut i = 0;
-        loop {
-            let Some(queue) = inner.queues.get(key) else { return };
-            let Some(waiter) = queue.waiters.get(i) else { break };
-            let targets = queue.targets(i);
-            let free = targets.is_empty();
-            if !free && targets == waiter.targets {
-                i += 1;
+    /// Nothing has changed for the waiters before position `from`.
+    fn pump(&self, inner: &mut Inner, key: &Key, mut from: usize) {
+        while let Some(queue) = inner.queues.get_mut(key) {
+            let Some((at, targets)) = queue.next_change(from) else {
+                if queue.is_empty() {
+                    inner.queues.remove(key);
+                }
+                return;
+            };
+            let (waiter, free) = (&mut queue.waiters[at], targets.is_empty());
+            if !free && self.waits.set(waiter.wait, waiter.txn.id, waiter.txn.age, targets.clone()) {
+                waiter.targets = targets;
+                from = at + 1;
                 continue;
             }
-            let (txn, strength, wait) = (waiter.txn.clone(), waiter.strength, waiter.wait);
-            let closes_cycle = !free && !self.waits.set(wait, txn.id, txn.age, targets.clone());
-            let Some(queue) = inner.queues.get_mut(key) else { return };
-            if !free && !closes_cycle {
-                queue.waiters[i].targets = targets;
-                i += 1;
-                continue;
-            }
-            let waiter = queue.waiters.remove(i);
-            self.waits.remove(wait, txn.id);
-            if closes_cycle {
+            let Some(waiter) = queue.waiters.remove(at) else { return };
+            from = at;
+            self.waits.remove(waiter.wait, waiter.txn.id);
+            if !free {
                 let _ = waiter.answer.send(Err(KvError::Deadlock { key: key.clone() }));
-                // The waiters behind it may be free now.
-                i = 0;
             } else if waiter.answer.send(Ok(())).is_ok() && waiter.takes {
-                self.grant(inner, key, &txn, strength);
+                from = self.grant(inner, key, &waiter.txn, waiter.strength).unwrap_or(at);
             }
-        }
-        if inner.queues.get(key).is_some_and(Queue::is_empty) {
-            inner.queues.remove(key);
         }
     }
 
@@ -563,17 +479,17 @@ impl LockTable {
                 }
                 () = tokio::time::sleep_until(tick) => {}
             }
-            if self.waits.is_condemned(queued.txn) {
+            if self.waits.is_condemned(queued.txn.id) {
                 return Err(KvError::Deadlock { key: queued.key.clone() });
             }
-            self.release_ended(&queued.key).await;
+            self.release_ended(&queued.key, queued.strength).await;
             let mut inner = self.inner.lock();
-            self.release_gone(&mut inner, &queued.key);
+            self.release_gone(&mut inner, &queued.key, queued.strength);
             if !logged && begun.elapsed() >= SLOW {
                 logged = true;
                 let holders = inner.queues.get(&queued.key).into_iter().flat_map(|queue| &queue.holders);
-                let holders: Vec<&TxnRef> = holders.map(|held| &held.txn).collect();
-                let (range, txn) = (self.range, queued.txn);
+                let holders: Vec<&TxnRef> = holders.take(LOGGED_HOLDERS_MAX).map(|held| &held.txn).collect();
+                let (range, txn) = (self.range, queued.txn.id);
                 tracing::info!(%range, %txn, ?holders, "still waiting for a row lock");
             }
             if tick < deadline {
@@ -593,8 +509,9 @@ impl LockTable {
 struct Queued {
     table: Arc<LockTable>,
     key: Key,
-    id: u64,
-    txn: TxnId,
+    wait: WaitId,
+    txn: TxnRef,
+    strength: LockStrength,
     answer: oneshot::Receiver<Result<(), KvError>>,
 }
 
@@ -602,13 +519,17 @@ impl Drop for Queued {
     fn drop(&mut self) {
         let mut inner = self.table.inner.lock();
         let Some(queue) = inner.queues.get_mut(&self.key) else { return };
-        let Some(at) = queue.waiters.iter().position(|waiter| waiter.id == self.id) else { return };
-        let waiter = queue.waiters.remove(at);
-        self.table.waits.remove(waiter.wait, self.txn);
-        self.table.pump(&mut inner, &self.key);
+        let Some(at) = queue.waits_of(&self.txn).find(|at| queue.waiters[*at].wait == self.wait) else {
+            return;
+        };
+        queue.waiters.remove(at);
+        self.table.waits.remove(self.wait, self.txn.id);
+        self.table.pump(&mut inner, &self.key, at);
         self.table.count(&inner);
     }
 }
 
+#[cfg(test)]
+mod queue_tests;
 #[cfg(test)]
 mod tests;

@@ -142,8 +142,8 @@ impl Core {
         let mut reader = self.reader(snapshot);
         let mut intents = Vec::new();
         for (key, kept) in keys.iter().zip(&mut kept).filter(|(_, kept)| **kept) {
-            let head = reader.settled_head(key.as_bytes()).map_err(|e| e.into_kv(self.id))?;
-            if let Some(intent) = head.intent.filter(|intent| intent.txn.id != txn.id) {
+            let head = reader.settled_head(key.as_bytes(), txn.id).map_err(|e| e.into_kv(self.id))?;
+            if let Some(intent) = head.intent {
                 if lock.wait == LockWait::SkipLocked {
                     *kept = false;
                     self.locks.release_keys(txn.id, std::slice::from_ref(key));

@@ -69,8 +69,11 @@ impl Pending {
         for op in batch.iter() {
             if let Op::Put { space, key, .. } | Op::Delete { space, key } = op {
                 let map = &mut self.maps[space as usize];
-                if map.get(key).is_some_and(|(writer, _)| *writer == number) {
-                    map.remove(key);
+                // One search in the usual case.
+                if let Some((key, slot)) = map.remove_with_key(key)
+                    && slot.0 != number
+                {
+                    map.insert(key, slot);
                 }
             }
         }

@@ -5,9 +5,9 @@ use proto::BoxFuture;
 use super::*;
 
 const HELD: Result<Locked, KvError> = Ok(Locked::Held { waited: false });
-const BOUND: LockWait = LockWait::Wait(Duration::from_secs(3600));
+pub(super) const BOUND: LockWait = LockWait::Wait(Duration::from_secs(3600));
 
-fn txn(id: u128, age: u64) -> TxnRef {
+pub(super) fn txn(id: u128, age: u64) -> TxnRef {
     TxnRef {
         id: TxnId(id),
         age: Timestamp::new(age, 0),
@@ -20,11 +20,11 @@ fn table_with(settings: Settings) -> Arc<LockTable> {
     Arc::new(LockTable::new(RangeId(1), Arc::default(), Arc::new(HandoffStates::new()), &settings))
 }
 
-fn table() -> Arc<LockTable> {
+pub(super) fn table() -> Arc<LockTable> {
     table_with(Settings { locks_max: 100, ..Settings::default() })
 }
 
-fn key(name: &str) -> Key {
+pub(super) fn key(name: &str) -> Key {
     Key::from(name.as_bytes())
 }
 
@@ -174,6 +174,12 @@ async fn locks_of_a_process_that_is_gone_are_void() {
     gone.0.store(7, Ordering::SeqCst);
     // The waiter checks by itself.
     assert_eq!(waiting.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(table.held(), 1);
+    // A lock that blocks nobody does not stay either.
+    table.release_txn(live.id);
+    for txn in [&ended, &live] {
+        assert_eq!(table.acquire(&k, txn, LockStrength::KeyShare, BOUND).await, HELD);
+    }
     assert_eq!(table.held(), 1);
 }
 

@@ -143,18 +143,22 @@ impl Reader {
         Ok(head)
     }
 
-    /// The same, with a decided intent read as the version that it becomes.
-    pub fn settled_head(&mut self, key: &[u8]) -> Result<Head> {
-        let mut head = self.head(key)?;
-        if let (Some(decided), Some(intent)) = (&self.decided, &head.intent)
-            && let Some(version) = decided.version_of(intent)
-        {
-            if let Some(ts) = version {
-                head.newest = Some(VersionMeta { ts, txn: intent.txn.id });
+    /// An undecided intent of another transaction than `own`, or else the newest version. A decided intent is
+    /// read as the version that it becomes.
+    pub fn settled_head(&mut self, key: &[u8], own: TxnId) -> Result<Head> {
+        let walk = walk(&mut self.point, &self.snapshot)?;
+        let mut in_key = walk.seek_key(key)?;
+        if in_key && walk.suffix()? == Suffix::Intent {
+            let intent = walk.intent()?;
+            match self.decided.as_ref().and_then(|decided| decided.version_of(&intent)) {
+                Some(Some(ts)) => {
+                    return Ok(Head { intent: None, newest: Some(VersionMeta { ts, txn: intent.txn.id }) });
+                }
+                None if intent.txn.id != own => return Ok(Head { intent: Some(intent), newest: None }),
+                _ => in_key = walk.next_in_key()?,
             }
-            head.intent = None;
         }
-        Ok(head)
+        Ok(Head { intent: None, newest: in_key.then(|| version_meta(walk)).transpose()? })
     }
 
     /// The newest version of a key, at any timestamp, with its value.

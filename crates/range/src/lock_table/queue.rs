@@ -1,0 +1,148 @@
+//! [`Queue`]: the holders and waiters of one key, and which of them wait for which.
+//!
+//! A lock conflicts with everything that a weaker lock conflicts with. So a waiter need not list the transactions that
+//! a stronger waiter before it waits for. A long queue is then a chain, and a release changes only its head:
+//!
+//! ```text
+//!   holder ◄── Update ◄── NoKeyUpdate ◄─┬─ Share ◄─┬─ NoKeyUpdate ◄── NoKeyUpdate
+//!                                       └─ Share ◄─┘
+//! ```
+
+use std::collections::VecDeque;
+
+use base::TxnId;
+use proto::{KvError, LockStrength, TxnRef};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::conflicts;
+use crate::wait_graph::{Targets, WaitId};
+
+#[derive(Default)]
+pub(super) struct Queue {
+    /// The strongest first, so that a search for conflicts ends early. Equal ones in the order of their grants.
+    pub holders: Vec<Holder>,
+    /// In order of age, ties by id.
+    pub waiters: VecDeque<Waiter>,
+}
+
+pub(super) struct Holder {
+    pub txn: TxnRef,
+    pub strength: LockStrength,
+    /// When the lock was taken, or when its gateway was last asked whether the transaction still exists.
+    pub asked: Instant,
+}
+
+pub(super) struct Waiter {
+    pub wait: WaitId,
+    pub txn: TxnRef,
+    pub strength: LockStrength,
+    /// The lock that its transaction already holds on the key. Then the request is an upgrade.
+    pub holds: Option<LockStrength>,
+    /// Whether it takes the lock, or only waits until the lock is free.
+    pub takes: bool,
+    /// The transactions that it waits for, as last reported to the wait graph.
+    pub targets: Targets,
+    pub answer: oneshot::Sender<Result<(), KvError>>,
+}
+
+impl Queue {
+    pub fn is_empty(&self) -> bool {
+        self.holders.is_empty() && self.waiters.is_empty()
+    }
+
+    pub fn conflicting_holders(&self, txn: TxnId, strength: LockStrength) -> impl Iterator<Item = &Holder> {
+        let conflicting = self.holders.iter().take_while(move |held| conflicts(held.strength, strength));
+        conflicting.filter(move |held| held.txn.id != txn)
+    }
+
+    /// The lock that the transaction holds.
+    pub fn held_by(&self, txn: TxnId) -> Option<LockStrength> {
+        self.holders.iter().find(|held| held.txn.id == txn).map(|held| held.strength)
+    }
+
+    /// Gives the transaction at least this lock. Returns whether it had none.
+    pub fn grant(&mut self, txn: &TxnRef, strength: LockStrength) -> bool {
+        let before = self.release(txn.id);
+        let strength = before.map_or(strength, |before| before.max(strength));
+        let at = self.holders.partition_point(|held| held.strength >= strength);
+        self.holders.insert(at, Holder { txn: txn.clone(), strength, asked: Instant::now() });
+        self.note_holds(txn, Some(strength));
+        before.is_none()
+    }
+
+    /// Removes the transaction's lock, and returns it.
+    pub fn release(&mut self, txn: TxnId) -> Option<LockStrength> {
+        let at = self.holders.iter().position(|held| held.txn.id == txn)?;
+        let held = self.holders.remove(at);
+        self.note_holds(&held.txn, None);
+        Some(held.strength)
+    }
+
+    fn note_holds(&mut self, txn: &TxnRef, holds: Option<LockStrength>) {
+        for at in self.waits_of(txn) {
+            self.waiters[at].holds = holds;
+        }
+    }
+
+    /// The positions of the transaction's waiters. A new one belongs at their end.
+    pub fn waits_of(&self, txn: &TxnRef) -> std::ops::Range<usize> {
+        let order = |waiter: &Waiter| (waiter.txn.age, waiter.txn.id).cmp(&(txn.age, txn.id));
+        let start = self.waiters.partition_point(|waiter| order(waiter).is_lt());
+        start..self.waiters.partition_point(|waiter| order(waiter).is_le())
+    }
+
+    /// Whether an older waiter wants a conflicting lock. An upgrade does not queue behind waiters, which may be waiting
+    /// for its transaction.
+    pub fn is_behind(&self, txn: &TxnRef, strength: LockStrength) -> bool {
+        self.waiters.range(..self.waits_of(txn).start).any(|waiter| conflicts(waiter.strength, strength))
+            && self.held_by(txn.id).is_none()
+    }
+
+    /// The first waiter from position `from` on that is free or has new targets, and these targets.
+    pub fn next_change(&self, from: usize) -> Option<(usize, Targets)> {
+        let mut targets = Targets::new();
+        for (at, waiter) in (from..).zip(self.waiters.range(from..)) {
+            targets.clear();
+            self.collect_targets(at, &mut targets);
+            if targets.is_empty() || targets != waiter.targets {
+                return Some((at, targets));
+            }
+        }
+        None
+    }
+
+    /// The transactions that a waiter waits for. Through them it also waits for their targets.
+    fn collect_targets(&self, at: usize, targets: &mut Targets) {
+        let Waiter { ref txn, strength, holds, .. } = self.waiters[at];
+        let mut earlier = (0..at).rev().map(|at| &self.waiters[at]).filter(|other| other.txn.id != txn.id);
+        match holds {
+            None => {
+                while let Some(other) = earlier.next() {
+                    let queues = other.holds.is_none();
+                    if conflicts(other.strength, strength) {
+                        targets.push(other.txn.id);
+                        if queues && other.strength >= strength {
+                            return;
+                        }
+                    } else if queues && other.strength == strength
+                    // Its targets would not name an earlier request of its own transaction.
+                    && earlier.clone().next().is_none_or(|next| next.txn.id != other.txn.id)
+                    {
+                        return targets.extend_from_slice(&other.targets);
+                    }
+                }
+            }
+            // Transactions that update a parent row after the check of a foreign key. An earlier upgrade to the same
+            // lock waits for the same holders, and then gets the lock first.
+            Some(held) if conflicts(strength, strength) && !conflicts(held, strength) => {
+                if let Some(other) = earlier.find(|other| other.holds.is_some() && other.strength == strength)
+                {
+                    return targets.push(other.txn.id);
+                }
+            }
+            Some(_) => {}
+        }
+        targets.extend(self.conflicting_holders(txn.id, strength).map(|held| held.txn.id));
+    }
+}

@@ -1,0 +1,119 @@
+//! Queues with locks of several strengths: the wait graph stays small, and still has every wait.
+
+use std::collections::BTreeSet;
+
+use LockStrength::{KeyShare, NoKeyUpdate, Share, Update};
+use base::env::Rng;
+use futures::FutureExt as _;
+use proto::BoxFuture;
+
+use super::tests::{BOUND, key, table, txn};
+use super::*;
+
+type Request = BoxFuture<'static, Result<Locked, KvError>>;
+
+/// Asks for a lock. Returns the request if it has to wait.
+fn ask(table: &Arc<LockTable>, name: &str, id: u64, strength: LockStrength) -> Option<Request> {
+    let (table, key) = (table.clone(), key(name));
+    let request = async move { table.acquire(&key, &txn(id.into(), id), strength, BOUND).await };
+    let mut request = tokio::task::unconstrained(request).boxed();
+    request.as_mut().now_or_never().is_none().then_some(request)
+}
+
+fn edges(table: &LockTable) -> BTreeSet<(TxnId, TxnId)> {
+    let all = table.waits.all().into_iter();
+    all.flat_map(|(waiter, _, targets)| targets.into_iter().map(move |target| (waiter, target))).collect()
+}
+
+/// Lets 60 transactions ask for these locks in turn, and end in their order.
+fn assert_releases_change_few_edges(table: &Arc<LockTable>, strengths: &[LockStrength]) {
+    let asking = (0..60).zip(strengths.iter().cycle());
+    let waiting: Vec<_> = asking.filter_map(|(id, strength)| ask(table, "k", id, *strength)).collect();
+    assert_eq!(waiting.len(), 59);
+    for id in 0..60 {
+        let before = edges(table);
+        table.release_txn(TxnId(id));
+        let changed = before.symmetric_difference(&edges(table)).count();
+        assert!(changed <= 4, "{changed} edges changed with {strengths:?}");
+    }
+    for request in waiting {
+        assert_eq!(request.now_or_never(), Some(Ok(Locked::Held { waited: true })));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_changes_only_the_head_of_a_mixed_queue() {
+    assert_releases_change_few_edges(&table(), &[Update, NoKeyUpdate]);
+    assert_releases_change_few_edges(&table(), &[NoKeyUpdate, Share, Share]);
+    assert_releases_change_few_edges(&table(), &[Update, KeyShare, Share, NoKeyUpdate]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_changes_only_the_head_of_a_queue_of_upgrades() {
+    let table = table();
+    assert!((0..60).all(|id| ask(&table, "k", id, KeyShare).is_none()));
+    assert_releases_change_few_edges(&table, &[NoKeyUpdate]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_that_overtakes_a_waiter_counts_for_deadlocks() {
+    let table = table();
+    assert!(ask(&table, "x", 2, Share).is_none() && ask(&table, "y", 3, Update).is_none());
+    let _waiting = ask(&table, "x", 3, Update).expect("it waits");
+    assert!(ask(&table, "x", 1, Share).is_none());
+    let closing = table.acquire(&key("y"), &txn(1, 1), Share, BOUND).await;
+    assert_eq!(closing, Err(KvError::Deadlock { key: key("y") }));
+}
+
+/// Compares the table and the wait graph with the plain rule: a waiter waits for each conflicting holder and, unless
+/// it upgrades, for each conflicting waiter before it.
+fn assert_follows_the_rule(table: &LockTable, seed: u64) {
+    for queue in table.inner.lock().queues.values() {
+        let held: Vec<_> = queue.holders.iter().map(|held| (held.txn.id, held.strength)).collect();
+        let wanted: Vec<_> = queue.waiters.iter().map(|waiter| (waiter.txn.id, waiter.strength)).collect();
+        let clash = |a: &(TxnId, LockStrength), b: &(TxnId, LockStrength)| a.0 != b.0 && conflicts(a.1, b.1);
+        assert!(!held.iter().any(|a| held.iter().any(|b| clash(a, b))), "seed {seed}: {held:?}");
+        for (at, waiter) in wanted.iter().enumerate() {
+            let upgrades = held.iter().any(|(txn, _)| *txn == waiter.0);
+            let before = held.iter().chain(if upgrades { &[] } else { &wanted[..at] });
+            let blockers: BTreeSet<_> =
+                before.filter(|other| clash(other, waiter)).map(|(txn, _)| *txn).collect();
+            let (mut reached, mut todo) = (BTreeSet::new(), table.waits.blockers(waiter.0));
+            while let Some(txn) = todo.pop() {
+                if reached.insert(txn) {
+                    todo.extend(table.waits.blockers(txn));
+                }
+            }
+            let is_real = |txn: &TxnId| {
+                held.iter().chain(&wanted[..at]).any(|other| other.0 == *txn && clash(other, waiter))
+            };
+            let state =
+                || format!("seed {seed}: waiter {at} of {wanted:?} behind {held:?} reaches {reached:?}");
+            assert!(!blockers.is_empty() && blockers.is_subset(&reached), "{}", state());
+            assert!(!reached.contains(&waiter.0), "{}", state());
+            assert!(queue.waiters[at].targets.iter().all(is_real), "{}", state());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn random_requests_wait_exactly_for_their_blockers() {
+    for seed in 0..500 {
+        let (rng, table, mut waiting) = (Rng::new(seed), table(), Vec::new());
+        for _ in 0..80 {
+            let id = rng.below(8);
+            match rng.below(6) {
+                0 => table.release_txn(TxnId(id.into())),
+                1 => waiting.retain(|(other, _)| *other != id),
+                _ => {
+                    let strength = [KeyShare, KeyShare, Share, NoKeyUpdate, Update][rng.below(5) as usize];
+                    waiting.push((id, ask(&table, ["x", "x", "y"][rng.below(3) as usize], id, strength)));
+                }
+            }
+            assert_follows_the_rule(&table, seed);
+        }
+        drop(waiting);
+        (0..8).for_each(|id| table.release_txn(TxnId(id)));
+        assert!(table.waits.is_empty() && table.held() == 0 && table.inner.lock().queues.is_empty());
+    }
+}
