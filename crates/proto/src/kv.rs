@@ -212,7 +212,7 @@ pub struct Validation {
 pub struct CommitRequest {
     /// The transaction.
     pub txn: TxnRef,
-    /// The HLC at the transaction's start. T9 looks at newer versions only.
+    /// The HLC at the start of the commit. T9 looks at newer versions only.
     pub start_ts: Timestamp,
     /// The reads to validate in this range.
     pub reads: Validation,
@@ -233,7 +233,7 @@ pub struct CommitRequest {
 pub struct UpdateRequest {
     /// The transaction.
     pub txn: TxnRef,
-    /// The HLC at the transaction's start (T9).
+    /// The HLC at the start of the commit (T9).
     pub start_ts: Timestamp,
     /// The row's key.
     pub key: Key,
@@ -266,7 +266,7 @@ pub struct StageRecord {
 pub struct PrepareRequest {
     /// The transaction.
     pub txn: TxnRef,
-    /// The HLC at the transaction's start (T9).
+    /// The HLC at the start of the commit (T9).
     pub start_ts: Timestamp,
     /// The number of the prepare within the transaction.
     pub number: u32,

@@ -72,3 +72,46 @@ async fn idempotent_requests_are_repeated() {
     assert_eq!(txn.get(std::slice::from_ref(&key), None).await.expect("a read"), [None]);
     assert!(sender.known.lock().len() >= 5, "lock, get, query, record, resolve");
 }
+
+/// Notes where each commit command begins to look for its earlier sends (T9).
+struct Noting(Losing, Mutex<Vec<base::Timestamp>>);
+
+impl KvSender for Noting {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        match &request {
+            Request::Commit(commit) => self.1.lock().push(commit.start_ts),
+            Request::Prepare(prepare) => self.1.lock().push(prepare.start_ts),
+            _ => {}
+        }
+        self.0.send(request)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_commit_finds_itself_and_skips_the_versions_before_it() {
+    let keys = [Key::from(b"a".as_slice()), Key::from(b"b".as_slice())];
+    for splits in [&[], &keys[1..]] {
+        let clock = ManualClock::at(1_000_000_000).hybrid(Duration::ZERO);
+        let kv = Arc::new(LocalKv::new(clock.clone(), splits, range::Settings::default()));
+        let sender =
+            Arc::new(Noting(Losing { kv: (*kv).clone(), known: Mutex::default() }, Mutex::default()));
+        let losing = coordinator(1, sender.clone(), kv.clone(), clock.clone(), Settings::default(), None);
+        let direct = coordinator(2, kv.clone(), kv.clone(), clock, Settings::default(), None);
+        let [slow, quick] = [&losing, &direct].map(|gateway| {
+            let mut txn = gateway.begin(TxnOptions::default()).expect("a clock");
+            txn.begin_statement().expect("a snapshot");
+            keys.iter().for_each(|key| txn.put(key.clone(), "v".into()).expect("a write"));
+            txn
+        });
+        let first = quick.commit().await.expect("a commit").commit_ts.expect("it wrote");
+        direct.settled().await;
+        let second = slow.commit().await.expect("a commit").commit_ts.expect("it wrote");
+        losing.settled().await;
+        let starts = sender.1.lock().clone();
+        assert!(starts.len() > splits.len() + 1, "one command is repeated");
+        assert!(starts.iter().all(|start| (first..second).contains(start)), "{starts:?}, {first}, {second}");
+        let mut reader = storage::Reader::new(kv.engine().snapshot().expect("a snapshot"));
+        let versions = reader.history(b"a", base::Timestamp::ZERO).expect("a read").versions;
+        assert_eq!(versions.iter().map(|version| version.ts).collect::<Vec<_>>(), [second, first]);
+    }
+}

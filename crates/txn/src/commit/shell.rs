@@ -73,6 +73,9 @@ async fn run(mut txn: Transaction, answer: Answer) {
     coordinator.metrics.spills.add(txn.buffer.spills());
     let mut answer = Some(answer);
     let mut openly = false;
+    // T9: every send of every plan writes above this. From the start of the transaction, the leaseholder would read
+    // the versions of all transactions that were before it in the queue of a lock.
+    let start_ts = coordinator.clock.last();
     for attempt in 0..PLANS_MAX {
         let (plan, lease) = match plan(&coordinator, &mut txn, attempt > 0, openly).await {
             Ok(Some(planned)) => planned,
@@ -83,7 +86,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
             }
             Err(error) => return tell(&mut answer, Err(error)),
         };
-        match drive(&coordinator, &mut txn, plan, lease, &mut answer).await {
+        match drive(&coordinator, &mut txn, start_ts, plan, lease, &mut answer).await {
             Some(Replan::Open) => openly = true,
             Some(Replan::Ranges { fresh_id }) => {
                 if fresh_id {
@@ -111,6 +114,7 @@ fn tell(answer: &mut Option<Answer>, result: Result<Committed, Error>) {
 async fn drive(
     coordinator: &Arc<Coordinator>,
     txn: &mut Transaction,
+    start_ts: Timestamp,
     plan: Plan,
     lease: Option<Arc<CommitLease>>,
     answer: &mut Option<Answer>,
@@ -149,18 +153,29 @@ async fn drive(
         };
         for action in machine.step(now, event) {
             match action {
-                Action::Send { sent, command, tries } => match request(txn, &machine, &lease, command) {
-                    Ok(request) => {
-                        let wanted =
-                            live.as_ref().filter(|_| writes_committed(&request)).map(Registration::wanted);
-                        pending.push(send(coordinator.clone(), sent, request, tries, lease.clone(), wanted));
+                Action::Send { sent, command, tries } => {
+                    match request(txn, start_ts, &machine, &lease, command) {
+                        Ok(request) => {
+                            let wanted = live
+                                .as_ref()
+                                .filter(|_| writes_committed(&request))
+                                .map(Registration::wanted);
+                            pending.push(send(
+                                coordinator.clone(),
+                                sent,
+                                request,
+                                tries,
+                                lease.clone(),
+                                wanted,
+                            ));
+                        }
+                        // A temporary file cannot be read. Treat it as if the command was never evaluated.
+                        Err(error) => {
+                            let error = KvError::TooLarge { bytes: 0, bytes_max: 0 }.pick(error);
+                            pending.push(Box::pin(async move { Event::Answer(sent, Err(error)) }));
+                        }
                     }
-                    // A temporary file cannot be read. Treat it as if the command was never evaluated.
-                    Err(error) => {
-                        let error = KvError::TooLarge { bytes: 0, bytes_max: 0 }.pick(error);
-                        pending.push(Box::pin(async move { Event::Answer(sent, Err(error)) }));
-                    }
-                },
+                }
                 Action::Push { sent, intents, holds } => {
                     let coordinator = coordinator.clone();
                     let older_max = if holds { Duration::ZERO } else { coordinator.settings.wait_max };
@@ -292,12 +307,13 @@ async fn write_committed(
 /// The request for a command.
 fn request(
     txn: &Transaction,
+    start_ts: Timestamp,
     machine: &Machine,
     lease: &Option<Arc<CommitLease>>,
     command: Command,
 ) -> Result<Request, Error> {
     let txn_ref = txn.txn.clone();
-    let (start_ts, read_ts) = (txn.start_ts, txn.read_ts().unwrap_or(txn.start_ts));
+    let read_ts = txn.read_ts().unwrap_or(txn.start_ts);
     let max_ts = lease.as_ref().map_or(Timestamp::MAX, |lease| lease.max_ts());
     let part = |i: usize| -> Result<(Validation, Vec<Write>), Error> {
         let part = &machine.plan().parts[i];
