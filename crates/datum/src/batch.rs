@@ -86,6 +86,13 @@ impl Batch {
         }
     }
 
+    /// Removes the first `len` rows, or all if there are fewer, and returns them. No value is cloned.
+    pub fn take_first(&mut self, len: usize) -> Batch {
+        let len = len.min(self.len);
+        self.len -= len;
+        Batch { width: self.width, len, data: self.data.drain(..len * self.width).collect() }
+    }
+
     /// Consumes the batch, row by row.
     pub fn into_rows(self) -> impl Iterator<Item = Vec<Datum>> {
         let (width, len) = (self.width, self.len);

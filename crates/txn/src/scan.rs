@@ -84,6 +84,11 @@ impl ScanStream {
         self.options.lock
     }
 
+    /// Changes [`ScanOptions::byte_limit`] for the next pages.
+    pub fn set_byte_limit(&mut self, bytes: u64) {
+        self.options.byte_limit = bytes;
+    }
+
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()

@@ -190,14 +190,9 @@ pub(crate) async fn eval_count(
 }
 
 /// Splits a batch after `max` rows. The second part is `None` if there are no more.
-pub(crate) fn split(batch: Batch, max: usize) -> (Batch, Option<Batch>) {
+pub(crate) fn split(mut batch: Batch, max: usize) -> (Batch, Option<Batch>) {
     if batch.len() <= max {
         return (batch, None);
     }
-    let mut now = Batch::with_capacity(batch.width(), max);
-    let mut later = Batch::with_capacity(batch.width(), batch.len() - max);
-    for (i, row) in batch.rows().enumerate() {
-        if i < max { now.push_row(row) } else { later.push_row(row) }
-    }
-    (now, Some(later))
+    (batch.take_first(max), Some(batch))
 }

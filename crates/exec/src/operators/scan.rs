@@ -29,8 +29,11 @@ use crate::pushdown;
 
 /// The wait for a lock without lock_timeout: practically unlimited, but within the range of clocks.
 pub(crate) const LOCK_WAIT_MAX: Duration = Duration::from_secs(10 * 365 * 86_400);
-/// The size of the first page in bytes; later ones grow to the transaction's page size.
-const FIRST_PAGE_BYTES: u64 = 64 << 10;
+/// The size of a page in bytes.
+const PAGE_BYTES: u64 = 64 << 10;
+/// The first page under SKIP LOCKED; each next one is twice as large. A worker of a job queue needs few rows, but its
+/// LIMIT cannot stop the scan.
+const SKIP_LOCKED_PAGE_BYTES: u64 = 1 << 10;
 
 /// The lock options of the KV layer for an SQL lock clause.
 pub(crate) fn lock_options(lock: RowLock, wait: LockWaitPolicy, cx: &Cx<'_>) -> LockOptions {
@@ -186,6 +189,7 @@ impl Open {
             spans.reverse();
         }
         let source = Source::Spans { left: spans.into_iter(), stream: None };
+        let page_bytes = if plan.skips_locked { SKIP_LOCKED_PAGE_BYTES } else { PAGE_BYTES };
         let covered = |column: u32| match layout.index(index_id) {
             None => true,
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
@@ -224,7 +228,7 @@ impl Open {
                 fetcher: Some(fetcher),
                 untracked: plan.skips_locked,
                 limit,
-                page_bytes: FIRST_PAGE_BYTES,
+                page_bytes,
                 layout,
             });
         }
@@ -257,7 +261,7 @@ impl Open {
             projection,
             untracked: plan.skips_locked,
             limit,
-            page_bytes: FIRST_PAGE_BYTES,
+            page_bytes,
             layout,
         })
     }
@@ -330,6 +334,8 @@ impl Open {
                     *stream = None;
                     continue;
                 };
+                self.page_bytes = PAGE_BYTES.min(2 * self.page_bytes);
+                current.set_byte_limit(self.page_bytes);
                 let ScanRows::Program(batch) = page else {
                     return Err(crate::error::corrupt("a scan with a program returned raw rows"));
                 };

@@ -8,6 +8,32 @@ use base::Key;
 
 use crate::support::{Client, World};
 
+#[tokio::test]
+async fn a_worker_reads_few_jobs_and_finds_one_behind_many_locked_ones() {
+    let world = World::new().await;
+    let (mut worker, mut other) = (world.client().await, world.client().await);
+    worker
+        .run("CREATE TABLE jobs (id int PRIMARY KEY, due int, body text); CREATE INDEX ON jobs (due)")
+        .await;
+    worker.rows("INSERT INTO jobs SELECT g, g, 'job' FROM generate_series(1, 2000) g").await;
+    for (order, free) in [("id", "901"), ("due", "901"), ("id DESC", "1100")] {
+        let first = |rows| {
+            format!(
+                "SELECT id FROM jobs WHERE body > '' ORDER BY {order} LIMIT {rows} FOR UPDATE SKIP LOCKED"
+            )
+        };
+        let plan = worker.rows(&format!("EXPLAIN (ANALYZE, TIMING OFF, COSTS OFF) {}", first(1))).await;
+        let scan = plan.iter().flatten().flatten().find(|line| line.contains("Scan")).expect("a scan");
+        let read = scan.split("rows=").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
+        assert!(matches!(read, Some(1..200)), "{scan}");
+        other.rows("BEGIN").await;
+        // Waits for the locks of the worker's last transaction.
+        other.rows(&first(900).replace("SKIP LOCKED", "")).await;
+        assert_eq!(worker.one(&first(1)).await, free);
+        other.rows("ROLLBACK").await;
+    }
+}
+
 /// A job queue: each job is handed out once, and no worker gets a conflict.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn sixteen_workers_get_each_job_once() {
