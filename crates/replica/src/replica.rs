@@ -282,8 +282,7 @@ impl Replica {
 
     /// The Raft instance has ended. Unless the replica was closed, this is a failure of the store.
     fn stopped(&self) {
-        let was_closed = matches!(&*self.status.borrow(), Status::Closed(_));
-        if !was_closed {
+        if self.status.borrow().is_open() {
             self.close("replication has stopped");
             self.shared.fail(&format!("replication of {} has stopped", self.range));
         }

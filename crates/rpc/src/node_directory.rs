@@ -13,8 +13,8 @@ use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-/// The most earlier runs that are kept of one node. The oldest stay, because a restored node may restart many
-/// times, and so does the newest.
+/// The most earlier runs that are kept of one node. A full list keeps its oldest runs, because a restored node may
+/// restart many times. Its last entry is the newest run.
 const EARLIER_RUNS_MAX: usize = 64;
 
 /// For each node, the earlier runs that it has not compared with its disk yet.

@@ -199,7 +199,7 @@ impl Replica {
             if status.wait_for(|status| !matches!(status, Status::Leading(_))).await.is_err() {
                 return;
             }
-            if matches!(&*status.borrow(), Status::Closed(_)) {
+            if !status.borrow().is_open() {
                 return;
             }
             let ended = |status: &Status| !matches!(status, Status::Following(_));

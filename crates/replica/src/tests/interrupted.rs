@@ -91,6 +91,20 @@ async fn a_transfer_that_has_waited_does_not_open_a_closed_replica() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn of_two_transfers_at_once_one_takes_effect() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let (store, target, first) = waiting_transfer(&cluster).await;
+    let term = |store: &Store| store.replica(R1)?.incarnation().map(|incarnation| incarnation.term());
+    let before = term(&store).expect("it leads");
+    let third = NODES.into_iter().find(|node| ![store.node(), target].contains(node)).expect("a follower");
+    store.replica(R1).expect("a replica").transfer_leadership(third).await;
+    first.await.expect("it ends");
+    let (leader, _) = cluster.send(R1, commit(&["b"])).await;
+    assert_eq!((term(&store), term(&cluster.store(leader))), (None, Some(before + 1)));
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_keeps_the_heartbeats_of_a_range_that_becomes_quiescent() {
     let cluster = Cluster::start(Bugs::default()).await;
     let (leader, _) = cluster.send(R1, commit(&["a"])).await;
