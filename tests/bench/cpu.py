@@ -36,12 +36,19 @@ def seconds(roots: list[int]) -> float:
             return sum(now.values()) * TICK
 
 
-def when_quiet(roots: list[int], patience: float) -> float:
-    """Waits for the end of background work, `patience` seconds at most. Returns the CPU time so far."""
+def becomes_quiet(roots: list[int], patience: float) -> bool:
+    """Waits for the end of background work, `patience` seconds at most."""
     deadline = time.monotonic() + patience
     now = seconds(roots)
-    while True:
+    while time.monotonic() <= deadline:
         time.sleep(QUIET_FOR)
         before, now = now, seconds(roots)
-        if now - before <= QUIET_SHARE * QUIET_FOR * len(roots) or time.monotonic() > deadline:
-            return now
+        if now - before <= QUIET_SHARE * QUIET_FOR * len(roots):
+            return True
+    return False
+
+
+def when_quiet(roots: list[int], patience: float) -> float:
+    """The CPU time after `becomes_quiet`."""
+    becomes_quiet(roots, patience)
+    return seconds(roots)

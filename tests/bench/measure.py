@@ -8,7 +8,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from . import cpu, pgbench, tables
-from .servers import Server
+from .servers import Failed, Server
 from .workloads import Copy, Workload
 
 # Seconds to wait for background work: after a load, and after a run.
@@ -38,6 +38,8 @@ class Run:
     # Seconds for one unit, of all processes of the server.
     cpu: float
     retried: int = 0
+    # The cost of opening the connections is unknown, so `cpu` includes it.
+    with_connecting: bool = False
 
 
 def prepare(server: Server, workloads: list[Workload]) -> str:
@@ -57,20 +59,26 @@ class Scripted:
         acknowledged[side.server] += pgbench.run(side.conninfo(), side.workload.script, min(side.clients, 16), "--time=1").transactions
         # A session costs PostgreSQL a process. In short runs that would count as the cost of its statements.
         conninfo = side.conninfo()
-        before, begun = cpu.when_quiet(side.server.pids, AFTER_RUN), time.monotonic()
+        was_quiet = cpu.becomes_quiet(side.server.pids, AFTER_RUN)
+        before, begun = cpu.seconds(side.server.pids), time.monotonic()
         pgbench.run(conninfo, f"SELECT id FROM {side.workload.table.name} WHERE id = 1;", side.clients, "--transactions=1")
         self.connect_seconds = time.monotonic() - begun
-        self.connect_cpu = cpu.when_quiet(side.server.pids, AFTER_RUN) - before
+        # Background work must not count as this cost, because each run subtracts it.
+        is_known = was_quiet and cpu.becomes_quiet(side.server.pids, AFTER_RUN)
+        self.connect_cpu = cpu.seconds(side.server.pids) - before if is_known else None
 
     def run(self, seconds: int) -> Run:
         side, conninfo = self.side, self.side.conninfo()
         before = cpu.seconds(side.server.pids)
         # pgbench's limit includes the time to connect.
         result = pgbench.run(conninfo, side.workload.script, side.clients, f"--time={seconds + round(self.connect_seconds)}")
-        used = cpu.when_quiet(side.server.pids, AFTER_RUN) - before - self.connect_cpu
+        used = cpu.when_quiet(side.server.pids, AFTER_RUN) - before - (self.connect_cpu or 0)
+        if used < 0:
+            raise Failed(f"{side.name}: a run took less CPU time than opening its connections")
         self.acknowledged[side.server] += result.transactions
         units = side.workload.table.rows if side.workload.bulk else 1
-        return Run(result.per_second * units, max(used, cpu.TICK) / (result.transactions * units), result.retried)
+        return Run(result.per_second * units, max(used, cpu.TICK) / (result.transactions * units), result.retried,
+                   self.connect_cpu is None)
 
 
 class Copying:

@@ -58,6 +58,9 @@ class Report:
         for side, of_side in runs.items():
             if retried := sum(run.retried for run in of_side):
                 self.notes.append(f"{workload}, clients: {side.clients}, {side.name}: {retried} transactions were retried after a conflict.")
+            if any(run.with_connecting for run in of_side):
+                self.notes.append(f"{workload}, clients: {side.clients}, {side.name}: the server was not quiet before the runs, "
+                                  "so its CPU time includes opening the connections.")
 
     def end(self) -> None:
         print(f"\nMedians of {self.pairs} pairs of runs of {self.seconds} s, with the lowest and the highest ratio. "

@@ -4,10 +4,12 @@ import os
 import pathlib
 import subprocess
 import sys
+import time
+from collections import Counter
 
 import pytest
 
-from . import pgbench, report
+from . import cpu, measure, pgbench, report
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -45,7 +47,7 @@ class Database(Server):
     client = admin
 
 
-@pytest.mark.parametrize("name", ["upsert", "tpcb", "transfer", "hot", "hot-block", "aggregate"])
+@pytest.mark.parametrize("name", ["upsert", "tpcb", "transfer", "hot", "hot-block", "hot-locks", "hot-parent", "aggregate"])
 def test_a_check_counts_the_transactions_and_finds_a_wrong_sum(database, name):
     server, workload = Database(database), WORKLOADS[name](100, None)
     for table in workload.tables:
@@ -63,6 +65,15 @@ def test_a_lost_write_fails_the_measurement(database):
     workload.script = f"BEGIN;\n{workload.script}ROLLBACK;\n"
     with pytest.raises(Failed, match="SELECT balance FROM hot"):
         alternate([Side("forgetful", server, workload, 1)], 1, 1)
+
+
+def test_background_work_is_not_subtracted_as_the_cost_of_connections(monkeypatch):
+    # A server that always uses one core.
+    monkeypatch.setattr(cpu, "seconds", lambda _: time.monotonic())
+    monkeypatch.setattr(measure, "AFTER_RUN", 0.5)
+    monkeypatch.setattr(pgbench, "run", lambda *_: pgbench.Result(transactions=1, per_second=1, retried=0))
+    run = measure.Scripted(Side("busy", Database(""), WORKLOADS["hot"](1, None), 1), Counter()).run(1)
+    assert run.cpu >= 0.5 and run.with_connecting
 
 
 def test_a_failed_transaction_is_no_result():

@@ -99,10 +99,11 @@ COMMIT;
 class Hot(Workload):
     """all clients increment one row"""
 
-    def __init__(self, table: Table, block: bool = False) -> None:
+    def __init__(self, table: Table, before: str | None = None) -> None:
+        """With `before`, the update follows these lines in a transaction block."""
         super().__init__(table)
         update = f"UPDATE {table.name} SET balance = balance + 1 WHERE id = 1;\n"
-        self.script = f"BEGIN;\n{update}COMMIT;\n" if block else update
+        self.script = update if before is None else f"BEGIN;\n{before}{update}COMMIT;\n"
         self.totals = {f"SELECT balance FROM {table.name} WHERE id = 1": 1}
 
 
@@ -150,7 +151,9 @@ WORKLOADS: dict[str, Callable[[int, Table | None], Workload]] = {
     "transfer": lambda rows, table: Transfer(table or narrow("wallets", rows, ranges=10)),
     "transfer-one-range": lambda rows, _: Transfer(narrow("purses", rows)),
     "hot": lambda rows, _: Hot(ONE_ROW),
-    "hot-block": lambda rows, _: Hot(ONE_ROW, block=True),
+    "hot-block": lambda rows, _: Hot(ONE_ROW, ""),
+    "hot-locks": lambda rows, _: Hot(ONE_ROW, "\\if random(0, 1)\nSELECT balance FROM hot WHERE id = 1 FOR UPDATE;\n\\endif\n"),
+    "hot-parent": lambda rows, _: Hot(ONE_ROW, "SELECT id FROM hot WHERE id = 1 FOR KEY SHARE;\n"),
     "aggregate": lambda rows, table: Aggregate(table or accounts(rows)),
     "copy": lambda rows, _: Copy(accounts(rows, "copied")),
 }
