@@ -8,9 +8,9 @@
 //! Locks only prevent conflicts; validation guarantees correctness. So it does no harm that they are lost with the
 //! incarnation.
 //!
-//! A waiter waits for holders of conflicting locks, and for earlier waiters that want a conflicting lock. The node's
-//! [`WaitGraph`] knows all waits, and refuses one that would close a cycle. A lock is void if the process of its
-//! transaction's coordinator is gone.
+//! A waiter waits for holders of conflicting locks, and for earlier waiters that want a conflicting lock. An upgrade
+//! overtakes them, except for an equal upgrade. The node's [`WaitGraph`] knows all waits, and refuses one that would
+//! close a cycle. A lock is void if the process of its transaction's coordinator is gone.
 
 mod queue;
 
@@ -353,13 +353,13 @@ impl LockTable {
         self.inner.lock().held
     }
 
-    /// Releases the locks that conflict with `strength`, if their transactions are over although this range was never
-    /// told. It asks their gateways, unless it has done so a moment ago. Returns whether there were any.
+    /// Releases the locks on a key whose transactions are over although this range was never told. It asks their
+    /// gateways, unless it has done so a moment ago. Returns whether there were any.
     pub(crate) async fn release_ended(&self, key: &Key, strength: LockStrength) -> bool {
         let holders: Vec<TxnRef> = {
             let mut inner = self.inner.lock();
-            let holders = inner.queues.get_mut(key).into_iter().flat_map(|queue| &mut queue.holders);
-            let holders = holders.take_while(|held| conflicts(held.strength, strength));
+            let holders =
+                inner.queues.get_mut(key).into_iter().flat_map(|queue| queue.holders_to_check(strength));
             let now = Instant::now();
             let unheard = holders.filter(|held| now >= held.asked + GONE_INTERVAL);
             unheard.map(|held| (held.asked = now, held.txn.clone()).1).collect()
@@ -404,30 +404,33 @@ impl LockTable {
     /// which it conflicts.
     fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, strength: LockStrength) -> Option<usize> {
         let queue = inner.queues.get_mut(key)?;
-        let mut first = 0;
-        if queue.grant(txn, strength) {
-            inner.by_txn.entry(txn.id).or_default().push(key.clone());
-            inner.held += 1;
-            first = queue.waits_of(txn).start;
-        }
+        let first = match queue.held_by(txn.id) {
+            Some(held) if held >= strength => return None,
+            Some(_) => {
+                queue.release(txn.id);
+                0
+            }
+            None => {
+                inner.by_txn.entry(txn.id).or_default().push(key.clone());
+                inner.held += 1;
+                queue.waits_of(txn).start
+            }
+        };
+        queue.grant(txn, strength);
         (first < queue.waiters.len()).then_some(first)
     }
 
     fn release_one(&self, inner: &mut Inner, key: &Key, txn: TxnId) {
         let Some(queue) = inner.queues.get_mut(key) else { return };
-        inner.held -= usize::from(queue.release(txn).is_some());
+        inner.held -= usize::from(queue.release(txn));
         self.pump(inner, key, 0);
     }
 
-    /// Releases the locks on a key whose transactions belonged to a process that is gone. It checks those that conflict
-    /// with `strength` and only one more, because each session may hold a shared lock.
+    /// Releases the locks on a key whose transactions belonged to a process that is gone.
     fn release_gone(&self, inner: &mut Inner, key: &Key, strength: LockStrength) {
-        let Some(queue) = inner.queues.get(key) else { return };
-        let conflicting = queue.holders.partition_point(|held| conflicts(held.strength, strength));
+        let Some(queue) = inner.queues.get_mut(key) else { return };
         let gone: Vec<TxnId> = queue
-            .holders
-            .iter()
-            .take(conflicting + 1)
+            .holders_to_check(strength)
             .filter(|held| self.coordinators.is_gone(held.txn.coordinator, held.txn.process))
             .map(|held| held.txn.id)
             .collect();
@@ -448,9 +451,8 @@ impl LockTable {
                 }
                 return;
             };
-            let (waiter, free) = (&mut queue.waiters[at], targets.is_empty());
-            if !free && self.waits.set(waiter.wait, waiter.txn.id, waiter.txn.age, targets.clone()) {
-                waiter.targets = targets;
+            let free = targets.is_empty();
+            if !free && self.retarget(queue, at, targets) {
                 from = at + 1;
                 continue;
             }
@@ -463,6 +465,24 @@ impl LockTable {
                 from = self.grant(inner, key, &waiter.txn, waiter.strength).unwrap_or(at);
             }
         }
+    }
+
+    /// Gives a waiter new targets. Returns `false` if they close a cycle.
+    fn retarget(&self, queue: &mut Queue, at: usize, targets: Targets) -> bool {
+        let report = |waiter: &Waiter| {
+            self.waits.set(waiter.wait, waiter.txn.id, waiter.txn.age, waiter.targets.clone())
+        };
+        let is_new = std::mem::replace(&mut queue.waiters[at].targets, targets).is_empty();
+        let accepted = report(&queue.waiters[at]);
+        if accepted || is_new {
+            return accepted;
+        }
+        // The cycle may lead through outdated targets of later waiters. They get their new ones afterwards.
+        for later in queue.waiters.range_mut(at + 1..) {
+            later.targets.clear();
+            report(later);
+        }
+        report(&queue.waiters[at])
     }
 
     async fn wait(&self, mut queued: Queued, bound: Duration) -> Result<(), KvError> {

@@ -126,7 +126,7 @@ impl WaitGraph {
     }
 
     /// Sets the transactions that this wait of `waiter` is for. Returns `false` if that would close a cycle; the wait
-    /// is then removed.
+    /// then has no targets. A condemned waiter stays condemned.
     #[must_use]
     pub(crate) fn set(&self, id: WaitId, waiter: TxnId, age: Timestamp, targets: Targets) -> bool {
         let mut inner = self.inner.lock();
@@ -145,7 +145,11 @@ impl WaitGraph {
 
     /// This wait is over.
     pub(crate) fn remove(&self, id: WaitId, waiter: TxnId) {
-        self.inner.lock().remove(id, waiter);
+        let mut inner = self.inner.lock();
+        inner.remove(id, waiter);
+        if !inner.waits.contains_key(&waiter) {
+            inner.condemned.remove(&waiter);
+        }
     }
 }
 
@@ -157,7 +161,6 @@ impl Inner {
             self.edges.remove(waiter, &waiting.places.remove(at).1);
             if waiting.places.is_empty() {
                 self.waits.remove(&waiter);
-                self.condemned.remove(&waiter);
             }
         }
     }

@@ -61,22 +61,26 @@ impl Queue {
         self.holders.iter().find(|held| held.txn.id == txn).map(|held| held.strength)
     }
 
-    /// Gives the transaction at least this lock. Returns whether it had none.
-    pub fn grant(&mut self, txn: &TxnRef, strength: LockStrength) -> bool {
-        let before = self.release(txn.id);
-        let strength = before.map_or(strength, |before| before.max(strength));
+    /// The holders of which a request checks that they still exist: those that conflict with it, and one more. Each
+    /// session may hold a shared lock, and an abandoned one soon is the oldest.
+    pub fn holders_to_check(&mut self, strength: LockStrength) -> impl Iterator<Item = &mut Holder> {
+        let conflicting = self.holders.partition_point(|held| conflicts(held.strength, strength));
+        self.holders.iter_mut().take(conflicting + 1)
+    }
+
+    /// Gives this lock to a transaction that has none.
+    pub fn grant(&mut self, txn: &TxnRef, strength: LockStrength) {
         let at = self.holders.partition_point(|held| held.strength >= strength);
         self.holders.insert(at, Holder { txn: txn.clone(), strength, asked: Instant::now() });
         self.note_holds(txn, Some(strength));
-        before.is_none()
     }
 
-    /// Removes the transaction's lock, and returns it.
-    pub fn release(&mut self, txn: TxnId) -> Option<LockStrength> {
-        let at = self.holders.iter().position(|held| held.txn.id == txn)?;
+    /// Removes the transaction's lock. Returns whether it had one.
+    pub fn release(&mut self, txn: TxnId) -> bool {
+        let Some(at) = self.holders.iter().position(|held| held.txn.id == txn) else { return false };
         let held = self.holders.remove(at);
         self.note_holds(&held.txn, None);
-        Some(held.strength)
+        true
     }
 
     fn note_holds(&mut self, txn: &TxnRef, holds: Option<LockStrength>) {

@@ -65,6 +65,32 @@ async fn a_lock_that_overtakes_a_waiter_counts_for_deadlocks() {
     assert_eq!(closing, Err(KvError::Deadlock { key: key("y") }));
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_outdated_wait_between_upgrades_is_no_deadlock() {
+    let table = table();
+    assert!(
+        [(1, KeyShare), (2, KeyShare), (3, Share)]
+            .iter()
+            .all(|(id, lock)| ask(&table, "k", *id, *lock).is_none())
+    );
+    let [older, younger] = [1, 2].map(|id| ask(&table, "k", id, NoKeyUpdate).expect("it waits"));
+    assert!(ask(&table, "k", 2, Share).is_none());
+    for (holder, next) in [(3, younger), (2, older)] {
+        table.release_txn(TxnId(holder));
+        assert_eq!(next.await, Ok(Locked::Held { waited: true }));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_victim_fails_although_other_holders_change() {
+    let table = table();
+    assert!((1..3).all(|id| ask(&table, "k", id, KeyShare).is_none()));
+    let victim = ask(&table, "k", 3, Update).expect("it waits");
+    table.waits.condemn(&[TxnId(3)].into());
+    table.release_txn(TxnId(2));
+    assert_eq!(victim.await, Err(KvError::Deadlock { key: key("k") }));
+}
+
 /// Compares the table and the wait graph with the plain rule: a waiter waits for each conflicting holder and, unless
 /// it upgrades, for each conflicting waiter before it.
 fn assert_follows_the_rule(table: &LockTable, seed: u64) {
