@@ -46,7 +46,7 @@ def prepare(server: Server, workloads: list[Workload]) -> str:
     """Loads what the workloads need. Returns a description of the server."""
     tables.load(server, [table for workload in workloads for table in workload.tables])
     description = server.finish_load()
-    cpu.when_quiet(server.pids, AFTER_LOAD)
+    cpu.becomes_quiet(server.pids, AFTER_LOAD)
     return description
 
 
@@ -99,7 +99,7 @@ class Copying:
         table.check_loaded(server)
         # Otherwise autovacuum would read it during the run of another side.
         server.sql(f"DROP TABLE {table.name}")
-        cpu.when_quiet(server.pids, AFTER_LOAD)
+        cpu.becomes_quiet(server.pids, AFTER_LOAD)
         return Run(table.rows / took, max(used, cpu.TICK) / table.rows)
 
 

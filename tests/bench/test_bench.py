@@ -4,7 +4,6 @@ import os
 import pathlib
 import subprocess
 import sys
-import time
 from collections import Counter
 
 import pytest
@@ -67,13 +66,36 @@ def test_a_lost_write_fails_the_measurement(database):
         alternate([Side("forgetful", server, workload, 1)], 1, 1)
 
 
+class Clock:
+    """Stands in for the module `time`."""
+
+    now = 0.0
+
+    def monotonic(self):
+        return self.now
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+
+def run_with_cpu_time(monkeypatch, cpu_time):
+    """One run on a server whose CPU time is a function of the time, and of the runs of pgbench so far."""
+    clock, runs = Clock(), []
+    monkeypatch.setattr(cpu, "time", clock)
+    monkeypatch.setattr(cpu, "seconds", lambda _: cpu_time(clock.now, len(runs)))
+    monkeypatch.setattr(pgbench, "run", lambda *run: runs.append(run) or pgbench.Result(transactions=1, per_second=1, retried=0))
+    return measure.Scripted(Side("fake", Database(""), WORKLOADS["hot"](1, None), 1), Counter()).run(1)
+
+
 def test_background_work_is_not_subtracted_as_the_cost_of_connections(monkeypatch):
-    # A server that always uses one core.
-    monkeypatch.setattr(cpu, "seconds", lambda _: time.monotonic())
-    monkeypatch.setattr(measure, "AFTER_RUN", 0.5)
-    monkeypatch.setattr(pgbench, "run", lambda *_: pgbench.Result(transactions=1, per_second=1, retried=0))
-    run = measure.Scripted(Side("busy", Database(""), WORKLOADS["hot"](1, None), 1), Counter()).run(1)
-    assert run.cpu >= 0.5 and run.with_connecting
+    run = run_with_cpu_time(monkeypatch, lambda now, _: now)
+    assert run.cpu >= measure.AFTER_RUN and run.with_connecting
+
+
+def test_a_negative_cpu_time_is_no_result(monkeypatch):
+    # The second run of pgbench only connects.
+    with pytest.raises(Failed, match="less CPU time than opening its connections"):
+        run_with_cpu_time(monkeypatch, lambda _, runs: [0, 1, 6, 7][runs])
 
 
 def test_a_failed_transaction_is_no_result():
