@@ -30,16 +30,22 @@ pub(crate) fn note(
         batch.delete(Space::Local, &key);
         return Ok(false);
     };
-    // A split removes keys at the right end, so keys that were lost earlier lie to the right.
-    let before = data.get(Space::Local, &key)?.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?;
-    let end = before.map_or_else(|| old.span.end.clone(), |lost| lost.span.end);
-    let lost = Span::new(new.span.end.clone(), end);
+    let lost = Span::new(new.span.end.clone(), with_skipped(data, old)?.end);
     if lost.is_empty() {
         batch.delete(Space::Local, &key);
         return Ok(false);
     }
     batch.put(Space::Local, &key, &RangeDescriptor { span: lost, ..new.clone() }.encode());
     Ok(true)
+}
+
+/// The keys of a replica, and those of the splits that it has skipped.
+pub(crate) fn with_skipped(data: &dyn Engine, range: &RangeDescriptor) -> Result<Span, Error> {
+    let skipped = data.get(Space::Local, &keys::range_state_key(range.id, RangeState::Overtaken))?;
+    let skipped = skipped.map(|bytes| RangeDescriptor::decode(&bytes)).transpose()?;
+    // A split removes keys at the right end. Merges may have brought back more than that.
+    let end = skipped.map_or(Key::MIN, |skipped| skipped.span.end).max(range.span.end.clone());
+    Ok(Span::new(range.span.start.clone(), end))
 }
 
 /// Records that all keys are missing, so that the node accepts any range: it is new, or was replaced in a range.
@@ -120,5 +126,8 @@ mod tests {
             Ok(vec![range(0, "f", "h").span, range(0, "p", "z").span])
         );
         assert_eq!(missing(&data, &[least, range(4, "f", "z")], |_| true), Ok(vec![]));
+        // Merges make the range larger than its record, and then it skips another split.
+        assert!(lose(&range(1, "a", "zz"), &whole));
+        assert_eq!(missing(&data, &[whole], |_| true), Ok(vec![range(0, "z", "zz").span]));
     }
 }

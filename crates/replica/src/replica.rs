@@ -85,8 +85,8 @@ pub(crate) struct Replica {
     progress: Progress,
     /// Notified when a request arrives while the range has no leader.
     requested: Notify,
-    /// The replica was created empty, because this node has skipped the split of its range.
-    pub(crate) has_skipped_split: AtomicBool,
+    /// The replica was created empty, because this node has missed the split of its range.
+    pub(crate) has_missed_split: AtomicBool,
     /// Up to which timestamp this replica may serve reads, whether it leads or not.
     closed_ts: ClosedTs,
     /// The requests to this leaseholder.
@@ -205,7 +205,7 @@ impl Replica {
             quorum: CheckQuorum::default(),
             progress: Progress::default(),
             requested: Notify::new(),
-            has_skipped_split: AtomicBool::new(false),
+            has_missed_split: AtomicBool::new(false),
             closed_ts: ClosedTs::default(),
             load: LoadRecorder::default(),
             size: Mutex::default(),

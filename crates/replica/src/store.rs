@@ -174,6 +174,9 @@ struct Inner {
     quarantined: RwLock<Quarantined>,
     /// This disk has lost a part of its log once, so it may have forgotten votes.
     has_lost_log: AtomicBool,
+    /// The keys of the replicas that were deleted since the start, which may have missed splits. Not stored: an older copy
+    /// of the disk must not bring them back.
+    deleted: Mutex<BTreeMap<RangeId, Span>>,
     locks: RangeLocks,
     /// Set before the replicas are closed for good.
     stopping: AtomicBool,
@@ -329,6 +332,7 @@ impl Store {
             opener,
             quarantined,
             has_lost_log: AtomicBool::new(has_lost_log),
+            deleted: Mutex::default(),
             locks,
             stopping,
             incoming_snapshots,

@@ -9,6 +9,7 @@ mod life;
 mod lost_quorum;
 mod many;
 mod merge;
+mod missed_split;
 mod quarantine;
 mod removal;
 mod slow_syncs;

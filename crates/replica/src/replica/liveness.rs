@@ -85,7 +85,7 @@ impl Replica {
     /// Whether this replica is empty, although its node may have acknowledged entries of the range: in a replica that was
     /// deleted, or on a disk that was replaced by an older copy. Its vote could elect a candidate that lacks them.
     fn may_have_forgotten_entries(&self) -> bool {
-        let is_first = self.has_skipped_split.load(Ordering::Acquire) && !self.group.has_vote_without_log();
+        let is_first = self.has_missed_split.load(Ordering::Acquire) && !self.group.has_vote_without_log();
         !is_first && matches!(self.known_descriptor(), Ok(None))
     }
 

@@ -6,7 +6,8 @@
 //!                                                              └─ they are not: this node will still apply the split
 //! ```
 //!
-//! After a skipped split, a candidate can cause the same: the new range may need the vote of this node to get a leader.
+//! A candidate can cause the same, if this node has never taken part in the range: a snapshot has skipped the split, or the
+//! parent was deleted here before it applied the split. The new range may need the vote of this node to get a leader.
 //!
 //! A node whose disk has lost log may have had the replica before, and may have voted in a later term. Its
 //! acknowledgements would give a replaced leader a quorum. So it accepts a range only as a learner. To a leader that lists
@@ -17,6 +18,8 @@ use std::sync::atomic::Ordering;
 
 use base::{NodeId, RangeId, Span};
 use proto::RangeDescriptor;
+use storage::Space;
+use storage::keys::{self, RaftState};
 
 use super::{Shared, Store, removal};
 use crate::missing_spans;
@@ -67,30 +70,39 @@ impl Store {
         let pending_splits = &self.0.shared.pending_splits;
         let lost = pending_splits.missing().filter(|_| !pending_splits.awaits(range))?;
         if self.missing(range)?.is_empty() {
-            pending_splits.found(lost);
+            if self.has_all_keys(|_| true) {
+                pending_splits.found(lost);
+            }
             return None;
         }
         self.descriptor_at(leader, range).await
     }
 
-    /// Creates an empty replica for a range whose split this node has skipped, so that it can vote.
+    /// Creates an empty replica for a range whose split this node has missed, so that it can vote.
     async fn create_voter(&self, range: RangeId, candidate: NodeId) -> Option<Arc<Replica>> {
-        let Shared { pending_splits, node, .. } = &*self.0.shared;
-        let lost = pending_splits.skipped().filter(|_| !pending_splits.awaits(range))?;
-        if self.skipped(range)?.is_empty() {
-            // Unless a replica is closed for a moment, or a snapshot has claimed keys and may fail.
-            let (data, here) = (&*self.0.shared.engines.data, self.descriptors().ok()?);
-            if missing_spans::missing(data, &here, |parent| parent != RangeId(0)).ok()?.is_empty() {
-                pending_splits.found_skipped(lost);
-            }
+        let Shared { engines, node, pending_splits, .. } = &*self.0.shared;
+        // A deleted replica leaves its vote behind. The next one would decline.
+        if engines.log.get(Space::Log, &keys::raft_state_key(range, RaftState::Vote)).ok()?.is_some() {
+            return None;
+        }
+        if let Some(lost) = pending_splits.skipped()
+            && self.has_all_keys(|parent| parent != RangeId(0))
+        {
+            pending_splits.found_skipped(lost);
+        }
+        let has_skipped_any = pending_splits.skipped().is_some();
+        if pending_splits.awaits(range) || (!has_skipped_any && self.0.deleted.lock().is_empty()) {
             return None;
         }
         let remote = self.descriptor_at(candidate, range).await?;
-        let is_voter = remote.has_voter(*node);
-        if !is_voter || !self.has_skipped_split(&remote) {
+        let has_missed =
+            if has_skipped_any { self.has_missed_split(&remote) } else { self.has_deleted_parent(&remote) };
+        if !has_missed || !remote.has_voter(*node) {
             return None;
         }
-        self.create_if_missing(&remote).await.ok()?
+        let created = self.create_if_missing(&remote).await.ok()??;
+        base::sometimes!("a candidate made a node create the replica of a split that it had missed");
+        Some(created)
     }
 
     /// Asks another node for its descriptor of a range.
@@ -120,9 +132,8 @@ impl Store {
                 .for_each(|other| self.doubt_leader(other.id));
             return Ok(None);
         }
-        let has_skipped_split = self.has_skipped_split(remote);
         let is_voter = remote.has_voter(self.0.shared.node);
-        if is_voter && !has_skipped_split && self.0.has_lost_log.load(Ordering::Acquire) {
+        if is_voter && self.0.has_lost_log.load(Ordering::Acquire) && !self.has_missed_split(remote) {
             base::sometimes!("a node that had lost log refused a range that listed it as a voter");
             return Err(ForgottenVote);
         }
@@ -130,7 +141,9 @@ impl Store {
             tracing::warn!(%range, %error, "cannot create a missing replica");
         }
         let created = self.0.get(range);
-        Ok(created.inspect(|replica| replica.has_skipped_split.store(has_skipped_split, Ordering::Release)))
+        // Only now: a quarantine that has begun meanwhile may have missed this replica.
+        let has_missed_split = is_voter && self.has_missed_split(remote);
+        Ok(created.inspect(|replica| replica.has_missed_split.store(has_missed_split, Ordering::Release)))
     }
 
     async fn create_empty(&self, range: RangeId) -> Result<(), super::OpenError> {
@@ -144,18 +157,28 @@ impl Store {
         self.missing_of(range, |_| true)
     }
 
-    /// The same, but only the keys of skipped splits.
+    /// Whether a replica here had the keys of a missing range, and has lost them without applying a split.
     ///
-    /// The record of a skipped split shows that this node has acknowledged nothing in the range; or it has, and the vote on
-    /// its disk makes the replica decline. Other missing keys do not show that, and neither do the records of replicas in
-    /// quarantine: the disk may be an older copy.
-    fn skipped(&self, range: RangeId) -> Option<Vec<Span>> {
-        self.missing_of(range, |parent| self.0.get(parent).is_some())
+    /// Then this node has acknowledged nothing in the range; or it has, and the vote on its disk makes the replica decline.
+    /// Other missing keys do not show that, and neither do the records of replicas in quarantine: the disk may be an older
+    /// copy.
+    fn has_missed_split(&self, range: &RangeDescriptor) -> bool {
+        let skipped = || self.missing_of(range.id, |parent| self.0.get(parent).is_some()).unwrap_or_default();
+        self.has_deleted_parent(range) || skipped().iter().any(|span| span.contains_span(&range.span))
     }
 
-    fn has_skipped_split(&self, range: &RangeDescriptor) -> bool {
-        self.skipped(range.id)
-            .is_some_and(|skipped| skipped.iter().any(|span| span.contains_span(&range.span)))
+    /// The part of [`Store::has_missed_split`] that does not read the state of all ranges.
+    fn has_deleted_parent(&self, range: &RangeDescriptor) -> bool {
+        !self.0.has_lost_log.load(Ordering::Acquire)
+            && self.0.deleted.lock().values().any(|span| span.contains_span(&range.span))
+    }
+
+    /// Whether replicas here have all keys that were lost by the ranges which `counts` accepts. The claim of a snapshot is
+    /// not enough: it may fail.
+    fn has_all_keys(&self, counts: impl Fn(RangeId) -> bool) -> bool {
+        let Ok(here) = self.descriptors() else { return false };
+        missing_spans::missing(&*self.0.shared.engines.data, &here, counts)
+            .is_ok_and(|missing| missing.is_empty())
     }
 
     /// [`Store::missing`], but only keys that were lost by the ranges which `counts` accepts.
@@ -201,6 +224,17 @@ mod tests {
     fn range(id: u64, start: &'static str, end: &'static str) -> RangeDescriptor {
         let span = Span::new(Key::from(start.as_bytes()), Key::from(end.as_bytes()));
         RangeDescriptor { id: RangeId(id), span, replicas: Vec::new(), generation: 1 }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_keys_of_a_failed_snapshot_are_missing_again() {
+        let store = Setup { voters: vec![], ..Setup::default() }.open(&Disks::default()).await;
+        let all = RangeDescriptor { span: Span::all(), ..range(2, "a", "z") };
+        let claim = store.0.incoming_snapshots.claim(&all).unwrap();
+        assert_eq!(store.ask_for_keys(RangeId(3), NodeId(2)).await, None);
+        drop(claim);
+        assert!(store.0.shared.pending_splits.missing().is_some());
+        store.shutdown().await;
     }
 
     /// Without the claim, a range that was split off from the incoming one would look missing.

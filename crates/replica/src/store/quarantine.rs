@@ -86,6 +86,17 @@ impl Store {
         }
     }
 
+    /// [`Store::quarantine`] for a replica whose leader has noticed a lost log.
+    async fn quarantine_for_lost_log(&self, range: RangeId) -> Result<(), OpenError> {
+        let stopped = self.stop_replica(range).await;
+        // Before the mark: with that, no leader would notice the loss again after a crash.
+        let noted = self.note_lost_log().await;
+        if stopped? {
+            self.mark(&[range]).await?;
+        }
+        Ok(noted?)
+    }
+
     /// Stops a replica and adds it to those in quarantine. Returns whether there was one.
     async fn stop_replica(&self, range: RangeId) -> Result<bool, OpenError> {
         // Meanwhile no new replica of the range may be created.
@@ -132,8 +143,7 @@ impl Store {
             let store = self.clone();
             // The sender does not wait until the replica has stopped.
             self.0.shared.env.spawn("quarantine", async move {
-                let quarantined = store.quarantine(range).await;
-                if let Err(error) = quarantined.and(store.note_lost_log().await.map_err(OpenError::from)) {
+                if let Err(error) = store.quarantine_for_lost_log(range).await {
                     tracing::error!(%range, %error, "cannot quarantine a replica that has lost log entries");
                 }
             });

@@ -120,6 +120,7 @@ impl Store {
             error
         };
         let (data, deleted) = (shared.engines.data.clone(), range.clone());
+        let had = missing_spans::with_skipped(&*data, range).unwrap_or_else(|_| range.span.clone());
         let deleting = move || match delete_data(&*data, &deleted) {
             Err(Error::DiskFull) if !is_marked(&*data, id)? => Ok(false),
             result => result.map(|()| true),
@@ -128,6 +129,9 @@ impl Store {
             return Ok(false);
         }
         self.finish_removal(id).await.map_err(|error| failed(error.into()))?;
+        if !had.is_empty() {
+            self.0.deleted.lock().insert(id, had);
+        }
         shared.pending_splits.lost();
         base::sometimes!("a replica that was replaced was deleted");
         Ok(true)

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use base::{Key, NodeId, Span};
 use proto::{RangeDescriptor, Response};
-use storage::Space;
-use storage::keys::{self, RangeState};
+use storage::keys::{self, NodeState, RangeState};
+use storage::{Engine as _, Space};
 
 use super::removal::{NEW, four, quiescent, set_voters, until};
 use super::split::{Cluster, NODES, split};
@@ -171,6 +171,43 @@ async fn a_node_on_an_old_disk_gives_a_replaced_leader_no_quorum() {
     cluster.network.cut(other);
     let (_, found) = cluster.send(R1, get("w")).await;
     assert!(matches!(found, Response::Get(values) if values[0].is_some()));
+    cluster.network.shutdown().await;
+}
+
+/// The copy is older than the replica, and nothing reveals it.
+#[tokio::test(start_paused = true)]
+async fn an_unnoticed_old_disk_does_not_vote_in_a_range_that_it_got_later() {
+    let mut cluster = four().await;
+    let copy = cluster.disks[3].crashed(false);
+    let (leader, _) = cluster.send(R1, commit(&["a"])).await;
+    let late = cluster.store(NODES.into_iter().find(|node| *node != leader).expect("another"));
+    set_voters(&cluster, R1, &[leader, late.node(), NEW]).await;
+    until("the change is applied", || late.descriptor(R1).is_some_and(|range| range.has_voter(NEW))).await;
+    cluster.network.block_range(late.node(), R1);
+    cluster.send(R1, commit(&["w"])).await;
+    cluster.network.cut(leader);
+    reopen(&mut cluster, NEW, |disks| *disks = copy).await;
+    cluster.network.unblock_range();
+    tokio::time::sleep(Config::default().lease * 10).await;
+    assert!(!late.is_leading(R1), "it lacks an acknowledged write");
+    cluster.network.shutdown().await;
+}
+
+/// After a crash between the two marks, no leader would tell a replica in quarantine of its lost log again.
+#[tokio::test(start_paused = true)]
+async fn a_lost_log_is_recorded_before_the_quarantine() {
+    let (mut cluster, [_, old, _], copy) = with_copied_disk().await;
+    cluster.send(R1, commit(&["w"])).await;
+    cluster.converge().await;
+    *copy.sync_time.lock() = Duration::from_millis(100);
+    reopen(&mut cluster, old, |disks| *disks = copy).await;
+    let Disks { data, log, .. } = &cluster.disks[old.0 as usize - 1];
+    let has_lost_log = || log.get(Space::Log, &keys::node_state_key(NodeState::LostLog)) != Ok(None);
+    let is_marked =
+        || data.get(Space::Local, &keys::range_state_key(R1, RangeState::Quarantined)) != Ok(None);
+    until("the lost log is recorded", has_lost_log).await;
+    assert!(!is_marked(), "that record is not synced yet");
+    until("the quarantine is recorded", is_marked).await;
     cluster.network.shutdown().await;
 }
 

@@ -399,6 +399,15 @@ async fn a_node_that_skipped_a_split_helps_to_elect_a_leader_of_the_child() {
     cluster.network.shutdown().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_that_skipped_a_split_still_votes_after_the_parent_has_moved() {
+    let (cluster, skipped, _) = with_skipped_child().await;
+    assert_eq!(skipped.remove(R1, async { true }).await, Ok(true));
+    cluster.network.unblock_range();
+    assert!(is_there(Ok(cluster.send(R2, get("y")).await.1)));
+    cluster.network.shutdown().await;
+}
+
 /// After the copy was made, the node may have acknowledged entries of the child.
 #[tokio::test(start_paused = true)]
 async fn an_old_disk_that_skipped_a_split_does_not_vote_in_the_child() {
