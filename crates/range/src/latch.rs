@@ -207,8 +207,9 @@ impl Drop for LatchGuard {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
     use futures::future::maybe_done;
+    use futures::stream::FuturesUnordered;
+    use futures::{FutureExt as _, StreamExt as _};
     use proptest::prelude::*;
 
     use super::*;
@@ -248,8 +249,9 @@ mod tests {
             let latches = Arc::new(Latches::default());
             let mut live = Vec::new();
             for (parts, index, release) in steps {
-                let acquiring = Box::pin(maybe_done(latches.acquire(set(&parts))));
-                live.push((parts, acquiring));
+                // `FuturesUnordered` polls it again only after a wake-up.
+                let woken = FuturesUnordered::from_iter([latches.acquire(set(&parts))]);
+                live.push((parts, Box::pin(maybe_done(woken.collect::<Vec<_>>()))));
                 if release {
                     // Any acquisition may be dropped, a waiting one too.
                     live.remove(index.index(live.len()));

@@ -13,11 +13,20 @@ use super::*;
 type Request = BoxFuture<'static, Result<Locked, KvError>>;
 
 /// Asks for a lock. Returns the request if it has to wait.
-fn ask(table: &Arc<LockTable>, name: &str, id: u64, strength: LockStrength) -> Option<Request> {
+fn try_ask(
+    table: &Arc<LockTable>,
+    name: &str,
+    id: u64,
+    strength: LockStrength,
+) -> Result<Option<Request>, KvError> {
     let (table, key) = (table.clone(), key(name));
     let request = async move { table.acquire(&key, &txn(id.into(), id), strength, BOUND).await };
     let mut request = tokio::task::unconstrained(request).boxed();
-    request.as_mut().now_or_never().is_none().then_some(request)
+    Ok(request.as_mut().now_or_never().transpose()?.is_none().then_some(request))
+}
+
+fn ask(table: &Arc<LockTable>, name: &str, id: u64, strength: LockStrength) -> Option<Request> {
+    try_ask(table, name, id, strength).expect("there is no deadlock")
 }
 
 fn edges(table: &LockTable) -> BTreeSet<(TxnId, TxnId)> {
@@ -104,12 +113,7 @@ fn assert_follows_the_rule(table: &LockTable, seed: u64) {
             let before = held.iter().chain(if upgrades { &[] } else { &wanted[..at] });
             let blockers: BTreeSet<_> =
                 before.filter(|other| clash(other, waiter)).map(|(txn, _)| *txn).collect();
-            let (mut reached, mut todo) = (BTreeSet::new(), table.waits.blockers(waiter.0));
-            while let Some(txn) = todo.pop() {
-                if reached.insert(txn) {
-                    todo.extend(table.waits.blockers(txn));
-                }
-            }
+            let reached = reachable(waiter.0, |txn| table.waits.blockers(txn));
             let is_real = |txn: &TxnId| {
                 held.iter().chain(&wanted[..at]).any(|other| other.0 == *txn && clash(other, waiter))
             };
@@ -122,8 +126,41 @@ fn assert_follows_the_rule(table: &LockTable, seed: u64) {
     }
 }
 
+/// Whether a new request would be on a cycle by the plain rule. Of two upgrades to one lock, the earlier gets it first.
+fn closes_a_cycle(table: &LockTable, name: &str, id: TxnId, strength: LockStrength) -> bool {
+    let mut edges = Vec::new();
+    for (locked, queue) in &table.inner.lock().queues {
+        let mut wanted: Vec<_> =
+            queue.waiters.iter().map(|waiter| (waiter.txn.id, waiter.strength)).collect();
+        wanted.extend((*locked == key(name)).then_some((id, strength)));
+        // The ids are also the ages.
+        wanted.sort_by_key(|(txn, _)| *txn);
+        let upgrades = |txn| queue.held_by(txn).is_some();
+        for (at, &(waiter, wants)) in wanted.iter().enumerate() {
+            let earlier = wanted[..at].iter().copied();
+            let earlier =
+                earlier.filter(|(other, lock)| !upgrades(waiter) || (upgrades(*other) && *lock == wants));
+            let others = queue.holders.iter().map(|held| (held.txn.id, held.strength)).chain(earlier);
+            let blockers = others.filter(|(other, lock)| *other != waiter && conflicts(*lock, wants));
+            edges.extend(blockers.map(|(other, _)| (waiter, other)));
+        }
+    }
+    reachable(id, |txn| edges.iter().filter(|edge| edge.0 == txn).map(|edge| edge.1).collect()).contains(&id)
+}
+
+fn reachable(from: TxnId, blockers: impl Fn(TxnId) -> Vec<TxnId>) -> BTreeSet<TxnId> {
+    let (mut reached, mut todo) = (BTreeSet::new(), blockers(from));
+    while let Some(txn) = todo.pop() {
+        if reached.insert(txn) {
+            todo.extend(blockers(txn));
+        }
+    }
+    reached
+}
+
 #[tokio::test(start_paused = true)]
 async fn random_requests_wait_exactly_for_their_blockers() {
+    let mut deadlocks = 0;
     for seed in 0..500 {
         let (rng, table, mut waiting) = (Rng::new(seed), table(), Vec::new());
         for _ in 0..80 {
@@ -133,7 +170,13 @@ async fn random_requests_wait_exactly_for_their_blockers() {
                 1 => waiting.retain(|(other, _)| *other != id),
                 _ => {
                     let strength = [KeyShare, KeyShare, Share, NoKeyUpdate, Update][rng.below(5) as usize];
-                    waiting.push((id, ask(&table, ["x", "x", "y"][rng.below(3) as usize], id, strength)));
+                    let name = ["x", "x", "y"][rng.below(3) as usize];
+                    let is_deadlock = closes_a_cycle(&table, name, TxnId(id.into()), strength);
+                    match try_ask(&table, name, id, strength) {
+                        Ok(request) => waiting.push((id, request)),
+                        Err(KvError::Deadlock { .. }) if is_deadlock => deadlocks += 1,
+                        Err(error) => panic!("seed {seed}: {error}"),
+                    }
                 }
             }
             assert_follows_the_rule(&table, seed);
@@ -142,4 +185,5 @@ async fn random_requests_wait_exactly_for_their_blockers() {
         (0..8).for_each(|id| table.release_txn(TxnId(id)));
         assert!(table.waits.is_empty() && table.held() == 0 && table.inner.lock().queues.is_empty());
     }
+    assert!(deadlocks > 100, "{deadlocks}");
 }
