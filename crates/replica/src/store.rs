@@ -642,6 +642,18 @@ impl Store {
         self.0.get(range).map(|replica| replica.behind()).unwrap_or_default()
     }
 
+    /// [`Store::behind`], and the voters of which a new leader does not know it yet. No planned change should rely on them.
+    pub fn unconfirmed(&self, range: RangeId) -> BTreeSet<NodeId> {
+        self.0.get(range).map(|replica| replica.unconfirmed()).unwrap_or_default()
+    }
+
+    /// Waits until a voter is not [`Store::unconfirmed`].
+    pub async fn wait_until_confirmed(&self, range: RangeId, node: NodeId) {
+        if let Some(replica) = self.0.get(range) {
+            replica.wait_until_confirmed(node).await;
+        }
+    }
+
     /// The voters of a range led here that have lost log entries which they had acknowledged. They take no part until
     /// they have no vote any more. After that they can be added as new replicas.
     pub fn lost_log(&self, range: RangeId) -> BTreeSet<NodeId> {
@@ -701,14 +713,19 @@ impl Store {
         replica.wait_until_applied_at(node, range.generation, within).await
     }
 
-    /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. It is not
-    /// shown the voters that have lost their log. Returns once the ranges have leaders again.
+    /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. It is first
+    /// shown the voters that keep up, and then all that have not lost their log. Returns once the ranges have leaders again.
     pub async fn hand_over(&self, to: impl Fn(&RangeDescriptor) -> Option<NodeId>) {
         let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
         let chosen = led.filter_map(|replica| {
-            let (mut range, lost) = (replica.descriptor().ok()?, replica.lost_log());
-            range.replicas.retain(|member| !lost.contains(&member.node));
-            to(&range).map(|target| (replica, target))
+            let range = replica.descriptor().ok()?;
+            let without = |excluded: BTreeSet<NodeId>| {
+                let mut range = range.clone();
+                range.replicas.retain(|member| !excluded.contains(&member.node));
+                to(&range)
+            };
+            let target = without(replica.unconfirmed()).or_else(|| without(replica.lost_log()))?;
+            Some((replica, target))
         });
         let transfers = chosen.map(|(replica, target)| replica.transfer_leadership(target));
         futures::future::join_all(transfers).await;

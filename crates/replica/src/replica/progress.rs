@@ -58,6 +58,21 @@ impl Replica {
         if self.is_leading() { self.group.behind(self.progress.expected()) } else { BTreeSet::new() }
     }
 
+    /// [`Replica::behind`], and the voters that have not acknowledged an entry to this leader yet. A voter of a new range
+    /// may not even have a replica.
+    pub(crate) fn unconfirmed(&self) -> BTreeSet<NodeId> {
+        if self.is_leading() { self.group.behind(self.progress.expected().max(1)) } else { BTreeSet::new() }
+    }
+
+    /// Waits until a voter is not [`Replica::unconfirmed`].
+    pub(crate) async fn wait_until_confirmed(&self, node: NodeId) {
+        while self.unconfirmed().contains(&node) {
+            // The last answer in a quiescent range may be old.
+            self.tell_followers().await;
+            tokio::time::sleep(self.shared.config.heartbeat_interval).await;
+        }
+    }
+
     /// If this replica leads: the voters that have lost log entries which they had acknowledged.
     pub(crate) fn lost_log(&self) -> BTreeSet<NodeId> {
         if self.is_leading() { self.group.lost_log() } else { BTreeSet::new() }

@@ -80,3 +80,30 @@ async fn a_candidate_does_not_bring_back_a_deleted_replica() {
     assert!(deleted.replica(R1).is_none() && !candidate.is_leading(R1));
     cluster.network.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_drain_prefers_a_follower_that_has_the_log() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let [leader, late, third] = split_without_one(&cluster).await;
+    let begun = tokio::time::Instant::now();
+    let followers = [late.node(), third.node()];
+    leader
+        .hand_over(|range| followers.into_iter().find(|node| range.id == R2 && range.has_voter(*node)))
+        .await;
+    assert_eq!(cluster.send(R2, commit(&["z"])).await.0, third.node());
+    assert!(begun.elapsed() < Config::default().lease / 2, "{:?}", begun.elapsed());
+    cluster.network.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_voter_is_unconfirmed_until_it_has_the_child() {
+    let cluster = Cluster::start(Bugs::default()).await;
+    let [leader, late, _] = split_without_one(&cluster).await;
+    assert_eq!((leader.behind(R2), leader.unconfirmed(R2)), ([].into(), [late.node()].into()));
+    let confirmed =
+        || tokio::time::timeout(Config::default().lease * 10, leader.wait_until_confirmed(R2, late.node()));
+    assert!(confirmed().await.is_err());
+    cluster.network.heal();
+    assert!(confirmed().await.is_ok() && late.descriptor(R2).is_some());
+    cluster.network.shutdown().await;
+}

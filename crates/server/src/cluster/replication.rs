@@ -141,7 +141,7 @@ async fn pass(
         let shrinks = voters.len() < before.len();
         // The change of another range may have taken long. With fewer voters, commits depend on each one more.
         if store.led_range(range.id)?.as_ref() != Some(&range)
-            || (shrinks && broken.is_empty() && !store.behind(range.id).is_disjoint(&voters))
+            || (shrinks && broken.is_empty() && !store.unconfirmed(range.id).is_disjoint(&voters))
         {
             continue;
         }

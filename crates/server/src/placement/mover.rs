@@ -39,6 +39,7 @@ impl Mover {
         let here = self.store.node();
         if let Some(via) = step.via {
             let claimed = self.claim(step.range, step.generation)?;
+            self.check_target(step, via).await?;
             self.transfer(step, via).await?;
             drop(claimed);
             let rest = Call::Move(Move { via: None, ..step.clone() });
@@ -48,7 +49,10 @@ impl Mover {
         drop(tokio::time::timeout(BEGINS_WITHIN, self.store.wait_until_led(step.range)).await);
         let (range, _claim) = self.claim(step.range, step.generation)?;
         match step.change {
-            Change::Leader { to } => self.transfer(step, to).await,
+            Change::Leader { to } => {
+                self.check_target(step, to).await?;
+                self.transfer(step, to).await
+            }
             Change::Merge { right, generation } => {
                 let (right, _claim) = self.claim(right, generation)?;
                 let merged = self.store.merge(range, right, |merge, frozen| self.all_ready(merge, frozen));
@@ -95,6 +99,18 @@ impl Mover {
         let answers =
             tokio::time::timeout(CONFIRMED_WITHIN, futures::future::join_all(asking.collect::<Vec<_>>()));
         answers.await.is_ok_and(|answers| answers.into_iter().all(|ready| ready))
+    }
+
+    /// A follower that lacks the log cannot take over, and the range would have no leaseholder until an election. A node
+    /// that leaves accepts that.
+    async fn check_target(&self, step: &Move, to: NodeId) -> Result<(), String> {
+        let confirming = self.store.wait_until_confirmed(step.range, to);
+        match tokio::time::timeout(CONFIRMED_WITHIN, confirming).await {
+            Err(_) if step.reason != Reason::Leaving => {
+                Err(format!("node {} does not keep up with the log", to.0))
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn transfer(&self, step: &Move, to: NodeId) -> Result<(), String> {
