@@ -227,6 +227,11 @@ impl Leaseholder {
         self.0.ts_cache.raise_low_water(mark);
     }
 
+    /// Forgets which keys were read at or below `upto`. From now on those reads count for all keys.
+    pub fn trim_ts_cache(&self, upto: Timestamp) {
+        self.0.ts_cache.trim(upto);
+    }
+
     /// Closes `closed_ts`: no write at or below it is accepted from now on. When this returns, every effect at or
     /// below it has been applied here.
     ///

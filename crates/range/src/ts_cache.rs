@@ -14,6 +14,8 @@
 //! Memory is bounded. When there are too many entries, the oldest are dropped and the low-water mark rises above
 //! them. That can only move writes to later timestamps. Single keys are stored by a 64-bit hash. Two keys with the
 //! same hash share an entry, which also only moves writes to later timestamps.
+//!
+//! That limit is for one range, and a node may lead thousands. So old entries are dropped too ([`TsCache::trim`]).
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
@@ -135,6 +137,25 @@ impl TsCache {
     pub(crate) fn raise_low_water(&self, to: Timestamp) {
         let mut points = self.points.lock();
         points.low_water = points.low_water.max(to);
+    }
+
+    /// Drops the entries at or below `upto`, and frees their memory. The low-water mark rises to the newest of them.
+    pub(crate) fn trim(&self, upto: Timestamp) {
+        let stays = |entry: &Entry, low_water: &mut Timestamp| {
+            if entry.top <= upto {
+                *low_water = entry.top.max(*low_water);
+            }
+            entry.top > upto
+        };
+        {
+            let Points { low_water, young, old, .. } = &mut *self.points.lock();
+            for generation in [young, old] {
+                generation.retain(|_, entry| stays(entry, low_water));
+                generation.shrink_to(2 * generation.len());
+            }
+        }
+        let Spans { low_water, segments, .. } = &mut *self.spans.lock();
+        segments.retain(|_, (_, entry)| stays(entry, low_water));
     }
 
     /// The timestamp above which `writer` may write `key`, as far as reads are concerned.
@@ -316,9 +337,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn never_forgets_a_read(reads in reads(), points_max in 2usize..12, spans_max in 4usize..12) {
+        fn never_forgets_a_read(reads in reads(), points_max in 2usize..12, spans_max in 4usize..12, upto in 0u64..12) {
             let cache = TsCache::new(Timestamp::ZERO, points_max, spans_max);
-            let model = play(&reads, &cache);
+            let (before, after) = reads.split_at(reads.len() / 2);
+            let mut model = play(before, &cache);
+            cache.trim(ts(upto));
+            model.0.extend(play(after, &cache).0);
             let highest = reads.iter().map(|read| ts(read.2)).max().unwrap_or_default();
             prop_assert_eq!(cache.highest(), highest);
             for at in 0..16 {
@@ -342,6 +366,22 @@ mod tests {
                 prop_assert_eq!(cache.floor(key(at).as_bytes(), Some(TxnId(9))), model.floor(at, Some(TxnId(9))));
             }
         }
+    }
+
+    #[test]
+    fn trimming_frees_old_entries_and_keeps_new_ones_exact() {
+        let (cache, own) = (TsCache::new(ts(1), 128, 16), Some(TxnId(1)));
+        (0..100).for_each(|at| cache.bump_key(&[at], ts(3), None));
+        cache.bump_span(&Span::new(key(1), key(9)), ts(4), None);
+        cache.bump_key(b"new", ts(9), own);
+        cache.trim(ts(8));
+        assert_eq!((cache.floor(b"new", own), cache.floor(b"new", None)), (ts(4), ts(9)));
+        cache.trim(ts(9));
+        let points = cache.points.lock();
+        assert_eq!(
+            (points.young.capacity(), points.old.capacity(), cache.spans.lock().segments.len()),
+            (0, 0, 0)
+        );
     }
 
     #[test]

@@ -22,6 +22,9 @@ pub trait Evaluator: Send + Sync + 'static {
     /// At or above every timestamp that was read in this incarnation, or that a read lease covers.
     fn highest_read(&self) -> Timestamp;
 
+    /// Frees the entries of the timestamp cache at or below `upto`.
+    fn trim_ts_cache(&self, _upto: Timestamp) {}
+
     /// The row locks that transactions hold, for the next leaseholder.
     fn held_locks(&self) -> Vec<HeldLock> {
         Vec::new()
@@ -155,6 +158,10 @@ impl Evaluator for Leaseholder {
 
     fn highest_read(&self) -> Timestamp {
         Leaseholder::highest_read(self)
+    }
+
+    fn trim_ts_cache(&self, upto: Timestamp) {
+        Leaseholder::trim_ts_cache(self, upto);
     }
 
     fn held_locks(&self) -> Vec<HeldLock> {

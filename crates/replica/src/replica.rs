@@ -545,6 +545,13 @@ impl Replica {
         was_quiescent
     }
 
+    /// Frees the entries of the timestamp cache at or below `upto`, if this replica leads.
+    pub(crate) fn trim_ts_cache(&self, upto: Timestamp) {
+        if let Some(incarnation) = self.incarnation() {
+            incarnation.evaluator.trim_ts_cache(upto);
+        }
+    }
+
     /// Whether this leaseholder has had no requests for some seconds.
     pub(crate) fn is_quiescent(&self) -> bool {
         self.quiescence.is_quiescent()

@@ -91,6 +91,8 @@ const TRUNCATE_PAUSE: Duration = Duration::from_millis(100);
 const REPLICAS_PER_PASS: usize = 1_000;
 /// See [`Store::idle_factor`]. Quiescent ranges must not wait much longer for their first heartbeat.
 const IDLE_FACTOR_MAX: u32 = 20;
+/// Older reads leave the timestamp cache. A write with such an old timestamp may then have to move to a later one.
+const TS_CACHE_RETENTION: Duration = Duration::from_secs(10);
 
 /// How many undecided intents of a span are considered. Beyond them a read may have to ask other nodes whether an
 /// intent is committed.
@@ -186,6 +188,8 @@ struct Inner {
 /// What [`Inner::beat`] remembers.
 #[derive(Default)]
 struct Beating {
+    /// When the timestamp caches were last trimmed.
+    trimmed: Option<Instant>,
     rotation: HeartbeatRotation,
     /// The quiescent ranges that were led here at the last pass over all ranges, sorted.
     quiescent: Vec<RangeId>,
@@ -879,12 +883,17 @@ impl Inner {
         u32::try_from(passes).unwrap_or(u32::MAX).clamp(1, IDLE_FACTOR_MAX)
     }
 
-    /// The work of leaders about once a second: closes timestamps and tells the followers.
+    /// The work of leaders about once a second: closes timestamps, tells the followers, and trims timestamp caches.
     async fn beat(&self, beating: &mut Beating) {
         beating.since_all += 1;
         let among = if beating.since_all >= self.idle_factor() { Among::All } else { Among::Active };
         let led = self.among(among, Replica::is_leading);
         self.update_active(&led);
+        if among == Among::All && beating.trimmed.is_none_or(|at| at.elapsed() >= TS_CACHE_RETENTION / 2) {
+            beating.trimmed = Some(Instant::now());
+            let upto = Timestamp::new(self.shared.clock.physical(), 0).sub(TS_CACHE_RETENTION);
+            led.iter().for_each(|replica| replica.trim_ts_cache(upto));
+        }
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
         if among == Among::All {
             let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());

@@ -475,3 +475,22 @@ async fn a_write_stall_does_not_block_reads() {
     assert_eq!(disk.await.unwrap(), Ok(()));
     store.shutdown().await;
 }
+
+/// A range with one voter closes no timestamps, so only the timestamp cache moves these writes.
+#[tokio::test(start_paused = true)]
+async fn an_idle_range_replaces_old_reads_by_its_low_water_mark() {
+    let store = Setup { real: true, ..Setup::default() }.open(&Disks::default()).await;
+    let [early, late] = [commit(&["b"]), commit(&["c"])];
+    let write = async |request| match store.send(R1, request).await {
+        Ok(Response::Committed(ts)) => ts,
+        other => panic!("{other:?}"),
+    };
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let read_ts = testing::now();
+    store.send(R1, get("a")).await.unwrap();
+    tokio::time::sleep(Duration::from_secs(9)).await;
+    assert!(write(early).await < read_ts);
+    tokio::time::sleep(Duration::from_secs(9)).await;
+    assert!(write(late).await > read_ts);
+    store.shutdown().await;
+}
