@@ -26,6 +26,7 @@ pub mod grouping;
 pub mod inverted;
 pub mod json;
 pub mod key;
+pub mod key_bound;
 pub mod numeric;
 pub mod operand;
 pub mod partition_hash;

@@ -34,29 +34,27 @@ scalars! {
     text_pattern_ge(a: txt, b: txt) => a >= b;
 }
 
-/// Compares a date, timestamp or timestamptz with another one. Beyond the range of timestamps a date compares as
-/// the infinity on its side, just inside of the real one.
+/// Compares a date, timestamp or timestamptz with another one.
 fn moments(a: &Datum, b: &Datum, ctx: &EvalContext<'_>) -> Result<Ordering> {
-    let zone = &ctx.settings().timezone;
     let with_zone = matches!(a, Datum::TimestampTz(_)) || matches!(b, Datum::TimestampTz(_));
-    let moment = |d: &Datum| -> Result<i64> {
-        match d {
-            Datum::Date(i32::MIN) => Ok(i64::MIN),
-            Datum::Date(i32::MAX) => Ok(i64::MAX),
-            Datum::Date(date) => {
-                let converted = if with_zone {
-                    datetime::date_to_timestamptz(*date, zone)
-                } else {
-                    datetime::date_to_timestamp(*date)
-                };
-                Ok(converted.unwrap_or(if *date < 0 { i64::MIN + 1 } else { i64::MAX - 1 }))
-            }
-            Datum::Timestamp(t) if with_zone && *t != i64::MIN && *t != i64::MAX => {
-                Ok(zone.to_utc(*t).unwrap_or(if *t < 0 { i64::MIN + 1 } else { i64::MAX - 1 }))
-            }
-            Datum::Timestamp(t) | Datum::TimestampTz(t) => Ok(*t),
-            other => Err(crate::Error::internal(format!("not a date or timestamp: {other:?}"))),
-        }
+    let zone = with_zone.then(|| &ctx.settings().timezone);
+    let of = |d: &Datum| {
+        moment(d, zone).ok_or_else(|| crate::Error::internal(format!("not a date or timestamp: {d:?}")))
     };
-    Ok(moment(a)?.cmp(&moment(b)?))
+    Ok(of(a)?.cmp(&of(b)?))
+}
+
+/// The microseconds by which a date, timestamp or timestamptz is compared; with a zone, in UTC. Beyond the range of
+/// timestamps a value compares as the infinity on its side, just inside of the real one.
+pub(crate) fn moment(value: &Datum, zone: Option<&datetime::TimeZone>) -> Option<i64> {
+    let beyond = |is_early: bool| if is_early { i64::MIN + 1 } else { i64::MAX - 1 };
+    Some(match (value, zone) {
+        (Datum::Date(date), None) => datetime::date_to_timestamp(*date).unwrap_or(beyond(*date < 0)),
+        (Datum::Date(date), Some(zone)) => {
+            datetime::date_to_timestamptz(*date, zone).unwrap_or(beyond(*date < 0))
+        }
+        (Datum::Timestamp(t), Some(zone)) => zone.to_utc(*t).unwrap_or(beyond(*t < 0)),
+        (Datum::Timestamp(t) | Datum::TimestampTz(t), _) => *t,
+        _ => return None,
+    })
 }
