@@ -178,3 +178,14 @@ async fn referential_actions_check_domains() {
     assert_eq!(client.code("UPDATE parent SET id = 20").await, "23514");
     assert_eq!(client.code("DELETE FROM parent").await, "23502");
 }
+
+/// The column of a recursive query had the length of its first term, so that INSERT did not pad later values.
+#[tokio::test]
+async fn an_index_finds_padded_text_from_a_recursive_query() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    let insert = "CREATE TABLE t (c char(4) PRIMARY KEY); INSERT INTO t
+        WITH RECURSIVE r(c) AS (SELECT 'a'::char(4) UNION SELECT 'b'::bpchar FROM r) SELECT c FROM r";
+    client.rows(insert).await;
+    assert_eq!(client.one("SELECT c FROM t WHERE c = 'b'").await, "b   ");
+}

@@ -98,11 +98,14 @@ impl Binder<'_> {
                 columns.iter().take(columns.len() - added).map(|(name, _)| name.clone()).collect();
             step = self.add_values(cte, step, &names)?;
         }
+        // An INSERT would not check, or pad, a value that claims the modifier of its column.
+        let keeps_modifiers = columns
+            .iter()
+            .zip(step.cols())
+            .all(|((_, ty), id)| ty.typmod == -1 || self.cols[id as usize].ty == *ty);
+        let column_type = |ty: ColumnType| if keeps_modifiers { ty } else { ColumnType::plain(ty.ty) };
         let cols: Vec<ColId> =
-            columns.iter().map(|(n, ty)| self.new_col(n.clone(), ColumnType::plain(ty.ty))).collect();
-        for (id, (_, ty)) in cols.iter().zip(&columns) {
-            self.cols[*id as usize].ty = *ty;
-        }
+            columns.iter().map(|(n, ty)| self.new_col(n.clone(), column_type(*ty))).collect();
         let rel = Rel::Recursive { id, start: Box::new(start), step: Box::new(step), all: *all, cols };
         Ok(self.with_local(&own, rel))
     }
