@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use datum::wire::Wire;
-use datum::{Batch, Datum, Error, Interval, Result, Type};
+use datum::{Batch, Datum, Error, Interval, Numeric, Result, Type};
 
 use crate::node::Node;
 
@@ -164,6 +164,10 @@ fn put(datum: &Datum, out: &mut Vec<u8>) -> Result<()> {
         Datum::Int8(i) => fixed(4, &i.to_le_bytes(), out),
         Datum::Float4(f) => fixed(5, &f.to_le_bytes(), out),
         Datum::Float8(f) => fixed(6, &f.to_le_bytes(), out),
+        Datum::Numeric(Numeric::Small { mantissa, scale }) => {
+            fixed(22, &mantissa.to_le_bytes(), out);
+            out.extend_from_slice(&scale.to_le_bytes());
+        }
         Datum::Numeric(_) => {
             let mut bytes = Vec::new();
             datum::binary::to_binary(datum, Type::Numeric, &mut bytes)?;
@@ -238,6 +242,10 @@ fn take(bytes: &mut &[u8]) -> Result<Datum> {
         5 => Datum::Float4(f32::from_le_bytes(take_n(bytes)?)),
         6 => Datum::Float8(f64::from_le_bytes(take_n(bytes)?)),
         7 => datum::binary::from_binary(take_bytes(bytes)?, Type::Numeric)?,
+        22 => {
+            let (mantissa, scale) = (i64::from_le_bytes(take_n(bytes)?), u16::from_le_bytes(take_n(bytes)?));
+            Datum::Numeric(Numeric::Small { mantissa, scale })
+        }
         8 => Datum::Text(take_text(bytes)?),
         9 => Datum::Bytea(Arc::from(take_bytes(bytes)?)),
         40 => {
@@ -283,6 +291,8 @@ mod tests {
             Datum::Int2(-3),
             Datum::Int8(i64::MIN),
             Datum::Float8(1.5),
+            Datum::Numeric(Numeric::Small { mantissa: -150, scale: 2 }),
+            Datum::Numeric(Numeric::NaN),
             Datum::text("ünï"),
             Datum::bytea(vec![0, 1, 255]),
             Datum::TimeTz(5, -3600),
