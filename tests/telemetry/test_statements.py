@@ -222,6 +222,15 @@ def test_a_copy_counts_until_its_data_ends_and_its_commit_is_logged(cluster):
     assert commit["disk_ms"] > 0
 
 
+def test_a_custom_plan_is_logged_without_the_values_of_its_parameters(cluster):
+    node = cluster.follower()
+    with connect(node, slow=0) as c:
+        c.execute("CREATE TABLE cards (id int PRIMARY KEY, pin int, owner text); CREATE INDEX ON cards (owner)")
+        c.execute("SELECT * FROM cards WHERE owner LIKE %s AND pin = %s", ["Ottilie%", 918273])
+        plan = slow(node, c)[-1]["plan"]
+    assert "cards_owner_idx" in plan and "Ottili" not in plan and "918273" not in plan
+
+
 def test_no_secret_reaches_the_log_or_a_span(cluster):
     node = cluster.follower()
     with connect(node, slow=0) as c:

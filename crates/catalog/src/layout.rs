@@ -12,7 +12,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use datum::row::{KeyColumn, ValueColumn};
 use datum::{Buckets, Datum, RowLayout};
 
-use crate::{ColumnId, IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
+use crate::{ColumnId, IndexDescriptor, IndexId, IndexKey, IndexKeyKind, TableDescriptor};
 
 /// First byte of routing keys.
 pub const ROUTING_PREFIX: u8 = 0x01;
@@ -58,6 +58,14 @@ pub fn key_columns(index: &IndexDescriptor) -> Vec<ColumnId> {
             IndexKeyKind::Expression(..) => None,
         })
         .collect()
+}
+
+/// The keys by which the entries of an ordered index are sorted: its own, then the other columns of the primary key.
+pub fn sort_keys(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<IndexKey> {
+    let own = key_columns(index);
+    let rest = primary_key(table).into_iter().filter(|id| !own.contains(id));
+    let rest = rest.map(|id| IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false });
+    index.keys.iter().cloned().chain(rest).collect()
 }
 
 /// Positions in `table.columns` of all columns that an entry of the index carries (key, INCLUDE, primary key).

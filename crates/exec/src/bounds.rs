@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use base::{Key, Span};
+use datum::key_bound::{self, End};
 use datum::{Datum, EvalContext, Expr, Result, RowLayout};
 use sql::plan::KeyBounds;
 
@@ -43,13 +44,8 @@ pub(crate) fn points(
         return Ok(None);
     }
     let mut keys = Vec::with_capacity(bounds.len());
-    let mut values = Vec::with_capacity(layout.key.len());
     for bound in &*bounds {
-        values.clear();
-        for expr in &bound.eq {
-            values.push(expr.eval(&[], eval)?);
-        }
-        if !values.iter().any(Datum::is_null) {
+        if let Some(values) = key_values(layout, &bound.eq, &[], eval)? {
             keys.push(Key::from(layout.encode_key_prefix(&values)?));
         }
     }
@@ -58,6 +54,24 @@ pub(crate) fn points(
         keys.dedup();
     }
     Ok(Some(keys))
+}
+
+/// The values of the first key columns that equal these expressions over a row. `None` if no key can have them.
+pub(crate) fn key_values(
+    layout: &RowLayout,
+    exprs: &[Expr],
+    row: &[Datum],
+    eval: &EvalContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    let mut values = Vec::with_capacity(exprs.len());
+    for (expr, column) in exprs.iter().zip(&layout.key) {
+        let Some(value) = key_bound::equal(expr.eval(row, eval)?, column.ty, &eval.settings().timezone)
+        else {
+            return Ok(None);
+        };
+        values.push(value);
+    }
+    Ok(Some(values))
 }
 
 /// Replaces `= ANY (array)` by one bound for each element.
@@ -93,14 +107,7 @@ fn spans_of(
         spans.push(Span::prefix(Key::from(layout.prefix.clone())));
         return Ok(());
     }
-    let mut values = Vec::with_capacity(bound.eq.len() + 1);
-    for expr in &bound.eq {
-        let value = expr.eval(&[], eval)?;
-        if value.is_null() {
-            return Ok(());
-        }
-        values.push(value);
-    }
+    let Some(values) = key_values(layout, &bound.eq, &[], eval)? else { return Ok(()) };
     for prefix in layout.key_prefixes(&values)? {
         spans.extend(span(layout, prefix, values.len(), bound, eval)?);
     }
@@ -127,35 +134,29 @@ fn span(
         return Ok(Some(Span::prefix(with(&Datum::Null)?)));
     }
     let whole = Span::prefix(Key::from(prefix.clone()));
-    if bound.lower.is_none() && bound.upper.is_none() {
+    if !bound.has_range() {
         return Ok(Some(whole));
     }
-    // A descending column swaps the bounds in key order.
-    let (first, last) = if next.desc { (&bound.upper, &bound.lower) } else { (&bound.lower, &bound.upper) };
-    let start = match first {
-        Some(bound) => {
-            let value = bound.value.eval(&[], eval)?;
-            if value.is_null() {
-                return Ok(None);
-            }
-            let key = with(&value)?;
-            if bound.inclusive { key } else { key.prefix_end() }
-        }
-        // Comparisons are never true for NULL.
-        None if next.nulls_first => with(&Datum::Null)?.prefix_end(),
-        None => whole.start,
+    // Comparisons are never true for NULL.
+    let (mut start, mut end) = match next.nulls_first {
+        true => (with(&Datum::Null)?.prefix_end(), whole.end),
+        false => (whole.start, with(&Datum::Null)?),
     };
-    let end = match last {
-        Some(bound) => {
-            let value = bound.value.eval(&[], eval)?;
-            if value.is_null() {
-                return Ok(None);
-            }
-            let key = with(&value)?;
-            if bound.inclusive { key.prefix_end() } else { key }
+    let lower = bound.lower.iter().map(|lower| (lower, End::Lower));
+    for (bound, side) in lower.chain(bound.upper.iter().map(|upper| (upper, End::Upper))) {
+        let value = bound.value.eval(&[], eval)?;
+        if value.is_null() {
+            return Ok(None);
         }
-        None if !next.nulls_first => with(&Datum::Null)?,
-        None => whole.end,
-    };
+        let (value, inclusive) =
+            key_bound::bound(value, bound.inclusive, side, next.ty, &eval.settings().timezone);
+        let key = with(&value)?;
+        // A descending column swaps the bounds in key order.
+        if (side == End::Lower) != next.desc {
+            start = start.max(if inclusive { key } else { key.prefix_end() });
+        } else {
+            end = end.min(if inclusive { key.prefix_end() } else { key });
+        }
+    }
     Ok((start < end).then(|| Span::new(start, end)))
 }

@@ -154,6 +154,7 @@ pub(crate) struct Counters {
     pub logins_refused: Counter,
     pub statements: Counter,
     pub plans: Counter,
+    pub custom_plans: Counter,
     pub point_reads: Counter,
     pub errors: Counter,
     pub retries: Counter,
@@ -172,6 +173,11 @@ impl Node {
             sessions: registry.gauge("sql_sessions", &[], "Open sessions."),
             statements: registry.counter("sql_statements_total", &[], "Statements begun."),
             plans: registry.counter("sql_plans_total", &[], "Statements bound and planned."),
+            custom_plans: registry.counter(
+                "sql_custom_plans_total",
+                &[],
+                "Plans made for the values of parameters.",
+            ),
             point_reads: registry.counter(
                 "sql_point_reads_total",
                 &[],

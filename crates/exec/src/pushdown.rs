@@ -1,16 +1,47 @@
 //! Splits expressions for pushdown. Parameters, registers and stable parts without columns become constants. Immutable
 //! parts run at the leaseholder, the others at the gateway.
 
-use datum::function::Volatility;
-use datum::{Datum, EvalContext, Expr, Result};
+use std::sync::Arc;
+
+use datum::expr::InList;
+use datum::function::{Comparison, Function, Volatility};
+use datum::{Datum, EvalContext, Expr, Result, Type};
+
+/// With fewer values than this, a linear search is as fast as a set.
+const SET_MIN: usize = 9;
 
 /// Replaces parameters, registers and stable parts of an expression by their values.
 pub(crate) fn fold(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     let expr = expr.substitute(eval.params, eval.registers);
-    if expr.is_immutable() {
+    let expr = if expr.is_immutable() { expr } else { fold_stable(&expr, eval)? };
+    // A correlated subquery would make its sets again for each outer row.
+    if !eval.registers.is_empty() || !expr.any(&|part| matches!(part, Expr::AnyAll { .. })) {
         return Ok(expr);
     }
-    fold_stable(&expr, eval)
+    Ok(expr.transform(&mut |part| match &part {
+        Expr::AnyAll { left, function, array, all: false }
+            if let Expr::Const(Datum::Array(array), _) = &**array =>
+        {
+            member_of(left, function, array.items.iter(), array.element).unwrap_or(part)
+        }
+        _ => part,
+    }))
+}
+
+/// `left function ANY (values)` as a test of a set. `None` unless it is an equality, and there are many values.
+pub(crate) fn member_of<'d>(
+    left: &Expr,
+    function: &Function,
+    values: impl ExactSizeIterator<Item = &'d Datum>,
+    ty: Type,
+) -> Option<Expr> {
+    let is_int = |ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
+    let is_alike = (left.ty() == ty && !ty.innermost().is_row()) || (is_int(left.ty()) && is_int(ty));
+    if function.comparison != Some(Comparison::Eq) || !is_alike || values.len() < SET_MIN {
+        return None;
+    }
+    let list = InList::new(values.map(|value| Expr::Const(value.clone(), ty)).collect());
+    Some(Expr::In { left: Box::new(left.clone()), list: Arc::new(list) })
 }
 
 fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {

@@ -187,7 +187,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("pg_trgm.similarity_threshold", "0.3", Kind::Real, "Sets the threshold used by the % operator."),
     s("pg_trgm.strict_word_similarity_threshold", "0.5", Kind::Real, "Sets the threshold used by the <<% operator."),
     s("pg_trgm.word_similarity_threshold", "0.6", Kind::Real, "Sets the threshold used by the <% operator."),
-    s("plan_cache_mode", "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), "Accepted and ignored."),
+    s("plan_cache_mode", "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), "Whether expensive statements are planned for the values of their parameters."),
     s("port", "5433", Kind::Fixed, "Sets the TCP port the server listens on."),
     s("quote_all_identifiers", "off", Kind::Bool, "When generating SQL fragments, quote all identifiers."),
     s("random_page_cost", "4", Kind::Real, "Accepted and ignored."),

@@ -29,6 +29,8 @@ pub struct Query {
     pub reads: Vec<(DescriptorId, catalog::ColumnId)>,
     /// It writes or locks.
     pub writes: bool,
+    /// The query before it was optimised, for [`Query::custom_plan`].
+    pub(crate) template: Option<Arc<crate::logical::BoundQuery>>,
 }
 
 /// A materialised common table expression.
@@ -64,6 +66,41 @@ pub struct Plan {
     pub cost: f64,
 }
 
+impl Plan {
+    /// The plans whose rows it reads.
+    pub(crate) fn inputs(&self) -> Vec<&Plan> {
+        use PlanKind::*;
+        match &self.kind {
+            Values(_) | Scan(_) | VirtualScan(_) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => {
+                Vec::new()
+            }
+            Filter { input, .. }
+            | Project { input, .. }
+            | ProjectSet { input, .. }
+            | Limit { input, .. }
+            | Sort { input, .. }
+            | Distinct { input }
+            | DistinctOn { input, .. }
+            | Aggregate { input, .. }
+            | Window { input, .. }
+            | LockRows { input, .. }
+            | ByRow { write: input, .. }
+            | Insert { input, .. }
+            | Update { input, .. }
+            | Merge { input, .. }
+            | Delete { input, .. }
+            | LookupJoin { left: input, .. } => vec![input],
+            NestedLoopJoin { left, right, .. } | HashJoin { left, right, .. } | SetOp { left, right, .. } => {
+                vec![left, right]
+            }
+            Apply { input, inner, .. } => vec![input, inner],
+            Append(plans) => plans.iter().collect(),
+            Recursive { start, step, .. } => vec![start, step],
+            With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).collect(),
+        }
+    }
+}
+
 /// One end of a key bound of an index scan.
 #[derive(Clone, Debug)]
 pub struct KeyBound {
@@ -73,17 +110,20 @@ pub struct KeyBound {
     pub value: Expr,
 }
 
-/// Which part of an index: `eq` for its first columns, then an array or a range on the next one.
+/// Which part of an index: `eq` for its first columns, then an array or a range on the next one. The values may have
+/// other types than the columns ([`datum::key_bound`]).
 #[derive(Clone, Debug, Default)]
 pub struct KeyBounds {
     /// Equal to these, column by column. An IN list gives several alternatives instead (see `Scan::bounds`).
     pub eq: Vec<Expr>,
     /// The column after the prefix equals an element of this array. It has no other bound then.
     pub any: Option<Expr>,
-    /// Lower bound (in the order of values, whatever the column's direction).
-    pub lower: Option<KeyBound>,
-    /// Upper bound.
-    pub upper: Option<KeyBound>,
+    /// Lower bounds (in the order of values, whatever the column's direction). All of them hold.
+    pub lower: Vec<KeyBound>,
+    /// Upper bounds.
+    pub upper: Vec<KeyBound>,
+    /// Rows where the column after the prefix is not NULL. A lower or upper bound says that too.
+    pub not_null: bool,
     /// Rows where the column after the prefix is NULL (`IS NULL`): then no `lower` or `upper`.
     pub is_null: bool,
 }
@@ -91,11 +131,18 @@ pub struct KeyBounds {
 impl KeyBounds {
     /// Whether this is the whole index.
     pub fn is_whole(&self) -> bool {
-        self.eq.is_empty()
-            && self.any.is_none()
-            && self.lower.is_none()
-            && self.upper.is_none()
-            && !self.is_null
+        self.depth() == 0
+    }
+
+    /// Whether the column after the prefix lies in a range of values.
+    pub fn has_range(&self) -> bool {
+        !self.lower.is_empty() || !self.upper.is_empty() || self.not_null
+    }
+
+    /// How many columns it bounds.
+    pub fn depth(&self) -> usize {
+        let has_more = self.any.is_some() || self.has_range() || self.is_null;
+        self.eq.len() + usize::from(has_more)
     }
 }
 
@@ -142,7 +189,8 @@ pub struct Scan {
     pub table: Arc<TableDescriptor>,
     /// By which index; if the output needs columns that it lacks, exec fetches the rows by primary key.
     pub index: IndexId,
-    /// Disjoint parts, in index order where they are constants; empty = nothing. A full scan is one default bound.
+    /// The parts that are read; empty = nothing. A full scan is one default bound. They may overlap and have any order:
+    /// each row comes once, in the order of the index.
     pub bounds: Vec<KeyBounds>,
     /// From the end.
     pub reverse: bool,
@@ -152,6 +200,8 @@ pub struct Scan {
     pub output: Vec<usize>,
     /// At most so many rows are wanted (a LIMIT above with nothing in between).
     pub limit: Option<Expr>,
+    /// Probably only so many rows are read, so the first page should not have more.
+    pub first_rows: Option<u64>,
     /// The order of the index must be kept.
     pub ordered: bool,
     /// A node above locks the rows, and skips those that are locked or have changed. Rows that it skips do not count
@@ -303,8 +353,8 @@ pub enum PlanKind {
     ProjectSet { input: Box<Plan>, calls: Vec<(&'static str, Vec<Expr>, Type)> },
     /// LIMIT and OFFSET.
     Limit { input: Box<Plan>, limit: Option<Expr>, offset: Option<Expr>, with_ties: Option<Vec<SortKey>> },
-    /// ORDER BY; with `limit`, a top-N.
-    Sort { input: Box<Plan>, keys: Vec<SortKey>, limit: Option<Expr> },
+    /// ORDER BY; with `limit`, a top-N. The input is sorted by the first `presorted` keys.
+    Sort { input: Box<Plan>, keys: Vec<SortKey>, presorted: usize, limit: Option<Expr> },
     /// DISTINCT (all columns).
     Distinct { input: Box<Plan> },
     /// DISTINCT ON over sorted input: the first row of each group.
@@ -322,6 +372,8 @@ pub enum PlanKind {
         aggregates: Vec<AggregateCall>,
         /// GROUPING(…) calls: positions in `group_by`.
         grouping: Vec<Vec<usize>>,
+        /// Group expressions by which the input is sorted. The output is then sorted by them too.
+        presorted: Vec<SortKey>,
     },
     /// Window functions over one PARTITION BY and ORDER BY: input columns, then one column per call.
     Window { input: Box<Plan>, partition_by: Vec<Expr>, order_by: Vec<SortKey>, calls: Vec<WindowCall> },
@@ -342,7 +394,8 @@ pub enum PlanKind {
         /// Over both rows.
         residual: Option<Expr>,
     },
-    /// For each left row (in batches) the rows of an index whose first columns equal `keys`, then `residual`.
+    /// For each left row (in batches) the rows of an index whose first columns equal `keys`, then `residual`. It keeps
+    /// the order of the left rows.
     LookupJoin {
         /// Input.
         left: Box<Plan>,

@@ -17,6 +17,9 @@ use crate::error::Error;
 use crate::read::unexpected;
 use crate::transaction::Transaction;
 
+/// See [`ScanOptions::first_rows`].
+const PAGE_GROWTH: u64 = 4;
+
 /// Options of a scan.
 #[derive(Clone, Debug, Default)]
 pub struct ScanOptions {
@@ -26,6 +29,8 @@ pub struct ScanOptions {
     pub row_limit: u64,
     /// About this many bytes in each page; 0 = the default of the settings.
     pub byte_limit: u64,
+    /// The first page has at most so many stored rows; 0 = no limit. Each further page may have four times as many.
+    pub first_rows: u64,
     /// The program that processes the rows; `None` returns keys and values. With aggregation each page contains
     /// partial states.
     pub program: Option<Arc<Program>>,
@@ -45,6 +50,8 @@ pub struct ScanStream {
     options: ScanOptions,
     left: Option<Span>,
     rows_left: Option<u64>,
+    /// The most rows of the next page.
+    page_rows: Option<u64>,
     upto: Sequence,
 }
 
@@ -56,6 +63,7 @@ impl Transaction {
         ScanStream {
             left: (!span.is_empty()).then_some(span),
             rows_left: (options.row_limit > 0).then_some(options.row_limit),
+            page_rows: (options.first_rows > 0).then_some(options.first_rows),
             upto,
             options,
         }
@@ -84,11 +92,6 @@ impl ScanStream {
         self.options.lock
     }
 
-    /// Changes [`ScanOptions::byte_limit`] for the next pages.
-    pub fn set_byte_limit(&mut self, bytes: u64) {
-        self.options.byte_limit = bytes;
-    }
-
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()
@@ -107,11 +110,10 @@ impl ScanStream {
             bytes => bytes,
         };
         // Own deletions may hide stored rows, and a filter that runs here drops some. So the row limit does not go
-        // with the request, and the byte limit bounds the page.
-        let row_limit = match self.rows_left {
-            Some(rows) if !own => rows,
-            _ => 0,
-        };
+        // with the request, and the size of a page bounds it.
+        let limits = [self.rows_left.filter(|_| !own), self.page_rows];
+        let row_limit = limits.into_iter().flatten().min().unwrap_or(0);
+        self.page_rows = self.page_rows.and_then(|rows| rows.checked_mul(PAGE_GROWTH));
         let lock = self.options.lock;
         if lock.is_some() {
             txn.check_lockable()?;

@@ -93,8 +93,5 @@ pub(crate) fn build_target<'p>(
 /// Whether a scan has bounds. A change of a whole table locks no rows, because that would fill the lock table. A
 /// concurrent write causes a retry instead.
 fn is_narrow(plan: &Scan) -> bool {
-    let is_narrow = |b: &KeyBounds| {
-        !b.eq.is_empty() || b.any.is_some() || b.lower.is_some() || b.upper.is_some() || b.is_null
-    };
-    plan.bounds.iter().all(is_narrow)
+    !plan.bounds.iter().any(KeyBounds::is_whole)
 }

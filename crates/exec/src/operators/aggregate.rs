@@ -1,5 +1,5 @@
 //! GROUP BY and aggregates, with grouping sets. Directly over a scan, the leaseholders compute partial states, and
-//! only these are sent to the gateway.
+//! only these are sent to the gateway. A sorted input is aggregated chunk by chunk.
 
 use std::sync::Arc;
 
@@ -7,10 +7,11 @@ use datum::aggregate::AggregateCall;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
 use proto::ScanRows;
-use sql::plan::{Plan, PlanKind, Scan};
+use sql::plan::{Plan, PlanKind, Scan, SortKey};
 use txn::ScanOptions;
 
 use super::arguments::Arguments;
+use super::chunks::Chunks;
 use super::cte::piece;
 use super::groups::{Groups, Input};
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
@@ -24,6 +25,7 @@ pub(super) fn build<'p>(
     grouping_sets: &'p [Vec<usize>],
     aggregates: &'p [AggregateCall],
     grouping: &'p [Vec<usize>],
+    presorted: &'p [SortKey],
 ) -> BoxOperator<'p> {
     Box::new(Aggregate {
         input,
@@ -31,6 +33,8 @@ pub(super) fn build<'p>(
         grouping_sets,
         aggregates,
         grouping,
+        presorted,
+        chunks: None,
         sets: None,
         output: Batch::default(),
         at: 0,
@@ -43,6 +47,9 @@ struct Aggregate<'p> {
     grouping_sets: &'p [Vec<usize>],
     aggregates: &'p [AggregateCall],
     grouping: &'p [Vec<usize>],
+    presorted: &'p [SortKey],
+    /// The operator of the input, unless the aggregation is pushed down.
+    chunks: Option<Chunks<'p>>,
     /// The grouping sets that still have groups to return; the next one is last.
     sets: Option<Vec<(Vec<usize>, Groups)>>,
     output: Batch,
@@ -59,10 +66,11 @@ impl Aggregate<'_> {
         }
     }
 
-    /// Reads the whole input.
-    async fn read(&self, cx: &mut Cx<'_>) -> Result<Vec<(Vec<usize>, Groups)>> {
+    /// Reads the current chunk of the input.
+    async fn read(&mut self, cx: &mut Cx<'_>) -> Result<Vec<(Vec<usize>, Groups)>> {
         let (all, is_plain) = ((0..self.group_by.len()).collect::<Vec<usize>>(), self.is_plain());
         if is_plain
+            && self.presorted.is_empty()
             && let Some(pushed) = PushedAggregate::new(self.input, self.group_by, self.aggregates, cx)?
         {
             return Ok(vec![(all, pushed.run(self.group_by.len(), self.aggregates, cx).await?)]);
@@ -74,7 +82,8 @@ impl Aggregate<'_> {
         let groups = |set: &Vec<usize>| (set.clone(), Groups::new(set.len(), &calls, Input::Rows, cx));
         let mut sets: Vec<_> = sets.iter().rev().map(groups).collect();
         let (mut values, mut key) = (Vec::new(), Vec::new());
-        let mut operator = super::build(self.input);
+        let operator =
+            self.chunks.get_or_insert_with(|| Chunks::new(super::build(self.input), self.presorted, 1));
         while let Some(batch) = operator.next(cx).await? {
             for mut row in batch.rows() {
                 eval_row(cx, |eval| eval_into(self.group_by, row, eval, &mut values)).await?;
@@ -136,6 +145,9 @@ impl Operator for Aggregate<'_> {
                 match groups.next(cx).await? {
                     Some(finished) => self.output = finished,
                     None => drop(sets.pop()),
+                }
+                if sets.is_empty() && self.chunks.as_mut().is_some_and(Chunks::advance) {
+                    sets = self.read(cx).await?;
                 }
             }
             self.sets = Some(sets);
@@ -211,7 +223,8 @@ impl PushedAggregate {
         let possible = groups.iter().all(here)
             && filter.iter().all(here)
             && calls.iter().all(|call| call.has_partial() && call.args.iter().chain(&call.filter).all(here));
-        if !possible {
+        // The scan does not compute its bounds then, and they may fail.
+        if !possible || filter.as_ref().is_some_and(|filter| pushdown::is_never(filter, &eval)) {
             return Ok(None);
         }
         let index = layout.row_layout(scan.index)?;

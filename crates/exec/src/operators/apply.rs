@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::error::sqlstate;
-use datum::{Batch, Datum, Error, Result};
+use datum::{Batch, Datum, Error, Expr, Result};
 use sql::plan::{ApplyKind, Plan};
 
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
@@ -19,6 +19,8 @@ pub(super) struct Apply<'p> {
     batch: Option<(Batch, usize)>,
     /// The inner rows, if they do not depend on the input row.
     cached: Option<(Arc<Batch>, Reservation)>,
+    /// `= ANY` of these rows as a test of a set, if that is possible. It is made for the first input row.
+    member: Option<Option<Expr>>,
     /// LATERAL: the inner rows for the current input row.
     partners: Option<Partners<'p>>,
 }
@@ -44,6 +46,7 @@ impl<'p> Apply<'p> {
             bind,
             batch: None,
             cached: None,
+            member: None,
             partners: None,
         }
     }
@@ -88,6 +91,20 @@ impl<'p> Apply<'p> {
         Ok(rows)
     }
 
+    /// See [`Apply::member`]. `None` too if there is no memory for the set.
+    fn member_test(&mut self, test: &Expr) -> Option<Expr> {
+        let (Expr::Call { function, args, .. }, Some((rows, memory))) = (test, &mut self.cached) else {
+            return None;
+        };
+        let [left, Expr::Column(column, ty)] = &args[..] else { return None };
+        let column = (*column as usize).checked_sub(self.input_width)?;
+        if left.columns().last().is_some_and(|last| *last as usize >= self.input_width) {
+            return None;
+        }
+        memory.grow(2 * (rows.len() * size_of::<Expr>()) as u64).ok()?;
+        crate::pushdown::member_of(left, function, rows.rows().map(|row| &row[column]), *ty)
+    }
+
     /// The value of a subquery in an expression, for an input row.
     async fn value(&mut self, row: &[Datum], cx: &mut Cx<'_>) -> Result<Datum> {
         let mut kind = self.kind;
@@ -112,6 +129,12 @@ impl<'p> Apply<'p> {
             ApplyKind::Exists => Ok(Datum::Bool(!self.inner_rows(row, 1, cx).await?.is_empty())),
             ApplyKind::Any { test, all } => {
                 let rows = self.inner_rows(row, usize::MAX, cx).await?;
+                if self.member.is_none() {
+                    self.member = Some(self.member_test(test).filter(|_| !*all));
+                }
+                if let Some(Some(member)) = &self.member {
+                    return cx.waiting(|cx| member.eval(row, &cx.eval())).await;
+                }
                 let mut pair = row.to_vec();
                 let mut unknown = false;
                 for inner in rows.rows() {

@@ -1,19 +1,19 @@
-//! Lookup joins: for a batch of left rows, reads the rows of an index whose first columns equal the join keys.
+//! Lookup joins: for each left row, reads the rows of an index whose first columns equal the join keys.
+//!
+//! Whole primary keys are read for a batch of left rows at once. Other keys are scanned page by page, so one key may
+//! have any number of rows.
 
 use std::sync::Arc;
 
 use base::map::HashMap;
 use base::{Key, Span};
 use catalog::TableLayout;
-use datum::program::Output;
-use datum::{Batch, Datum, Expr, Program, Result};
-use proto::ScanRows;
+use datum::{Batch, Datum, Expr, Result};
 use sql::plan::{JoinKind, Plan, Scan};
-use txn::ScanOptions;
 
 use super::filter::filter_batch;
-use super::scan::{Fetcher, pick};
-use super::{BoxOperator, Cx, Next, Operator, build};
+use super::scan::{self, Fetcher};
+use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::pushdown;
 
 pub(super) struct LookupJoin<'p> {
@@ -24,15 +24,36 @@ pub(super) struct LookupJoin<'p> {
     keys: &'p [Expr],
     residual: Option<&'p Expr>,
     open: Option<Open>,
+    current: Option<Current>,
+}
+
+/// A batch of left rows.
+struct Current {
+    batch: Batch,
+    /// The key of each row, unless it cannot match.
+    keys: Vec<Option<Vec<Datum>>>,
+    /// The row that is being joined, and whether it has matched.
+    at: usize,
+    matched: bool,
 }
 
 struct Open {
     layout: Arc<TableLayout>,
+    source: Source,
+    /// The filter excludes all rows. It may be the guard of keys that cannot be computed.
+    is_empty: bool,
+    /// All rows of some keys of the current batch, and their size.
+    found: HashMap<Vec<Datum>, Arc<Batch>>,
+    found_bytes: u64,
+    /// The scan has more rows for the current left row.
+    has_more: bool,
+}
+
+enum Source {
     /// The keys are complete primary keys.
-    points: bool,
-    fetcher: Fetcher,
-    filter: Option<Expr>,
-    program: Option<Arc<Program>>,
+    Points { fetcher: Fetcher, filter: Option<Expr> },
+    /// It is restarted for each key, and returns at most `limit` rows.
+    Index { scan: scan::Open, limit: Option<u64> },
 }
 
 impl<'p> LookupJoin<'p> {
@@ -51,6 +72,7 @@ impl<'p> LookupJoin<'p> {
             keys,
             residual,
             open: None,
+            current: None,
         }
     }
 
@@ -58,159 +80,148 @@ impl<'p> LookupJoin<'p> {
         let layout = cx.layout(&self.right.table)?;
         let filter =
             self.right.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
+        let is_empty = filter.as_ref().is_some_and(|filter| pushdown::is_never(filter, &cx.eval()));
         let primary = catalog::layout::is_primary_index(&self.right.table, self.right.index);
-        let points = primary && self.keys.len() == layout.primary.key.len();
-        // Rows are matched by their primary keys, so these are needed even if they are not in the output.
-        let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
-        let fetcher = Fetcher::new(&layout, &needed, filter.as_ref(), None);
-        let program = (!points)
-            .then(|| -> Result<Arc<Program>> {
-                let ty = |ordinal: usize| self.right.table.columns[ordinal].ty.ty;
-                Ok(Arc::new(Program {
-                    layout: layout.row_layout(self.right.index)?.clone(),
-                    filter: None,
-                    output: Output::Rows(
-                        layout.key_ordinals.iter().map(|&o| Expr::Column(o as u32, ty(o))).collect(),
-                    ),
-                }))
-            })
-            .transpose()?;
-        Ok(Open { layout, points, fetcher, filter, program })
+        let source = if primary && self.keys.len() == layout.primary.key.len() {
+            // Rows are matched by their primary keys, so these are needed even if they are not in the output.
+            let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
+            Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }
+        } else {
+            let scan =
+                scan::Open::of_index(self.right, layout.clone(), self.right.index, filter, None, false)?;
+            let one_decides = self.is_semi() && self.residual.is_none();
+            Source::Index { scan, limit: one_decides.then_some(1) }
+        };
+        Ok(Open { layout, source, is_empty, found: HashMap::default(), found_bytes: 0, has_more: false })
     }
 }
 
 impl Open {
-    /// The output rows for each key, in the order of the keys.
-    async fn look_up(&self, plan: &Scan, keys: &[Vec<Datum>], cx: &mut Cx<'_>) -> Result<Vec<Batch>> {
-        let mut found = Vec::with_capacity(keys.len());
-        if self.points {
-            let mut rows_of = Vec::with_capacity(keys.len());
-            for key in keys {
-                rows_of.push(self.layout.key_of(key)?);
-            }
-            let rows = self.fetcher.fetch(&rows_of, cx).await?;
-            let rows = self.filtered(rows, cx).await?;
-            // The result skips keys without a row, so rows are matched by their keys.
-            let mut by_key: HashMap<Vec<Datum>, usize> = HashMap::default();
-            for (i, row) in rows.rows().enumerate() {
-                by_key.insert(self.layout.key_ordinals.iter().map(|o| row[*o].clone()).collect(), i);
-            }
-            for key in keys {
-                let mut one = Batch::new(rows.width());
-                if let Some(i) = by_key.get(key) {
-                    one.push_row(rows.row(*i));
-                }
-                found.push(pick(one, &plan.output));
-            }
-            return Ok(found);
+    /// Begins a batch of left rows.
+    async fn begin(&mut self, plan: &Scan, keys: &[Option<Vec<Datum>>], cx: &mut Cx<'_>) -> Result<()> {
+        self.found.clear();
+        self.found_bytes = 0;
+        let Source::Points { fetcher, filter } = &self.source else { return Ok(()) };
+        let mut wanted =
+            keys.iter().flatten().map(|key| self.layout.key_of(key)).collect::<Result<Vec<_>>>()?;
+        wanted.sort_unstable();
+        wanted.dedup();
+        let mut rows = fetcher.fetch(&wanted, cx).await?;
+        if let Some(filter) = filter {
+            rows = filter_batch(rows, filter, cx).await?;
         }
-        let index = self.layout.row_layout(plan.index)?.clone();
-        for key in keys {
-            let span = Span::prefix(Key::from(index.encode_key_prefix(key)?));
-            let options = ScanOptions { program: self.program.clone(), ..ScanOptions::default() };
-            let mut stream = cx.txn.scan(span, options);
-            let mut primary = Vec::new();
-            while let Some(page) = cx.txn.next_page(&mut stream).await? {
-                let ScanRows::Program(batch) = page else {
-                    return Err(crate::error::corrupt("a scan with a program returned raw rows"));
-                };
-                for row in batch.rows() {
-                    primary.push(self.layout.key_of(row)?);
-                }
-            }
-            if primary.is_empty() {
-                found.push(Batch::new(plan.output.len()));
-                continue;
-            }
-            let rows = self.fetcher.fetch(&primary, cx).await?;
-            found.push(pick(self.filtered(rows, cx).await?, &plan.output));
+        for row in rows.rows() {
+            let mut one = Batch::with_capacity(plan.output.len(), 1);
+            one.push(plan.output.iter().map(|o| row[*o].clone()));
+            self.found
+                .insert(self.layout.key_ordinals.iter().map(|o| row[*o].clone()).collect(), Arc::new(one));
         }
-        Ok(found)
+        Ok(())
     }
 
-    async fn filtered(&self, rows: Batch, cx: &mut Cx<'_>) -> Result<Batch> {
-        match &self.filter {
-            Some(filter) => filter_batch(rows, filter, cx).await,
-            None => Ok(rows),
+    /// The first rows of a key, or with [`Open::has_more`] its next ones.
+    async fn rows(&mut self, plan: &Scan, key: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Arc<Batch>>> {
+        let (is_first, known) = (!self.has_more, self.found.get(key));
+        let (Source::Index { scan, limit }, None) = (&mut self.source, known) else {
+            return Ok(known.cloned());
+        };
+        if is_first {
+            let prefixes = self.layout.row_layout(plan.index)?.key_prefixes(key)?;
+            let spans = prefixes.into_iter().map(|prefix| Span::prefix(Key::from(prefix))).collect();
+            scan.restart(spans, *limit, limit.unwrap_or(0));
         }
+        let rows = Arc::new(scan.next(cx).await?.unwrap_or_default());
+        self.has_more = !rows.is_empty() && !scan.is_finished();
+        if is_first && !self.has_more && self.found_bytes < BATCH_BYTES as u64 {
+            self.found_bytes += batch_bytes(&rows);
+            self.found.insert(key.to_vec(), rows.clone());
+        }
+        Ok(Some(rows))
+    }
+}
+
+impl LookupJoin<'_> {
+    fn is_semi(&self) -> bool {
+        matches!(self.kind, JoinKind::Semi | JoinKind::Anti)
+    }
+
+    /// The next batch of left rows.
+    async fn read_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
+        let Some(batch) = self.left.next(cx).await? else { return Ok(None) };
+        let (index, exprs) = (open.layout.row_layout(self.right.index)?, self.keys);
+        let mut keys = vec![None; batch.len()];
+        for (row, key) in batch.rows().zip(&mut keys).filter(|_| !open.is_empty) {
+            *key = cx.waiting(|cx| crate::bounds::key_values(index, exprs, row, &cx.eval())).await?;
+        }
+        open.begin(self.right, &keys, cx).await?;
+        Ok(Some(Current { batch, keys, at: 0, matched: false }))
+    }
+
+    /// Joins left rows until the batch ends or the output is full.
+    async fn join(&mut self, open: &mut Open, current: &mut Current, cx: &mut Cx<'_>) -> Result<Batch> {
+        let (semi, residual, right_width) = (self.is_semi(), self.residual, self.right.output.len());
+        let mut out = Batch::new(self.left_width + if semi { 0 } else { right_width });
+        let mut pair = Vec::with_capacity(self.left_width + right_width);
+        while current.at < current.batch.len() && out.len() < BATCH_ROWS {
+            let left = current.batch.row(current.at);
+            let rows = match &current.keys[current.at] {
+                Some(key) => open.rows(self.right, key, cx).await?,
+                None => None,
+            };
+            for right in rows.iter().flat_map(|rows| rows.rows()) {
+                pair.clear();
+                pair.extend_from_slice(left);
+                pair.extend_from_slice(right);
+                if let Some(residual) = residual
+                    && !cx.waiting(|cx| residual.eval_bool(&pair, &cx.eval())).await?
+                {
+                    continue;
+                }
+                current.matched = true;
+                if semi {
+                    open.has_more = false;
+                    break;
+                }
+                out.push(pair.drain(..));
+            }
+            cx.yield_point().await?;
+            if open.has_more {
+                continue;
+            }
+            match (self.kind, std::mem::take(&mut current.matched)) {
+                (JoinKind::Left, false) => {
+                    out.push(left.iter().cloned().chain(std::iter::repeat_n(Datum::Null, right_width)));
+                }
+                (JoinKind::Semi, true) | (JoinKind::Anti, false) => out.push_row(left),
+                _ => {}
+            }
+            current.at += 1;
+        }
+        Ok(out)
     }
 }
 
 impl Operator for LookupJoin<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            if self.open.is_none() {
-                self.open = Some(self.open(cx)?);
-            }
-            let Some(open) = &self.open else { return Ok(None) };
-            let keys = self.keys;
-            let right_width = self.right.output.len();
-            let semi = matches!(self.kind, JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti);
-            let width = if semi { self.left_width } else { self.left_width + right_width };
-            while let Some(batch) = self.left.next(cx).await? {
-                // Each distinct key is looked up once per batch.
-                let mut order: HashMap<Vec<Datum>, usize> = HashMap::default();
-                let mut distinct: Vec<Vec<Datum>> = Vec::new();
-                let mut at: Vec<Option<usize>> = Vec::with_capacity(batch.len());
-                {
-                    for row in batch.rows() {
-                        let key = cx
-                            .waiting(|cx| {
-                                keys.iter().map(|key| key.eval(row, &cx.eval())).collect::<Result<Vec<_>>>()
-                            })
-                            .await?;
-                        if key.iter().any(Datum::is_null) {
-                            at.push(None);
-                            continue;
-                        }
-                        let next = distinct.len();
-                        let i = *order.entry(key).or_insert_with_key(|key| {
-                            distinct.push(key.clone());
-                            next
-                        });
-                        at.push(Some(i));
-                    }
-                }
-                let found = open.look_up(self.right, &distinct, cx).await?;
-                let mut out = Batch::new(width);
-                let mut pair = Vec::with_capacity(self.left_width + right_width);
-                for (left, at) in batch.rows().zip(at) {
-                    let mut matched = false;
-                    if let Some(rows) = at.and_then(|at| found.get(at)) {
-                        for right in rows.rows() {
-                            pair.clear();
-                            pair.extend_from_slice(left);
-                            pair.extend_from_slice(right);
-                            let passes = match self.residual {
-                                Some(residual) => {
-                                    cx.waiting(|cx| residual.eval_bool(&pair, &cx.eval())).await?
-                                }
-                                None => true,
-                            };
-                            if passes {
-                                matched = true;
-                                if semi {
-                                    break;
-                                }
-                                out.push_row(&pair);
-                            }
-                        }
-                    }
-                    match self.kind {
-                        JoinKind::Left if !matched => {
-                            let nulls = std::iter::repeat_n(Datum::Null, right_width);
-                            out.push(left.iter().cloned().chain(nulls));
-                        }
-                        JoinKind::Semi if matched => out.push_row(left),
-                        JoinKind::Anti | JoinKind::NullAwareAnti if !matched => out.push_row(left),
-                        _ => {}
-                    }
-                }
+            let mut open = match self.open.take() {
+                Some(open) => open,
+                None => self.open(cx)?,
+            };
+            let out = loop {
+                let current = match self.current.take() {
+                    Some(current) if current.at < current.batch.len() => Some(current),
+                    _ => self.read_left(&mut open, cx).await?,
+                };
+                let Some(mut current) = current else { break None };
+                let out = self.join(&mut open, &mut current, cx).await?;
+                self.current = Some(current);
                 if !out.is_empty() {
-                    return Ok(Some(out));
+                    break Some(out);
                 }
-            }
-            Ok(None)
+            };
+            self.open = Some(open);
+            Ok(out)
         })
     }
 }

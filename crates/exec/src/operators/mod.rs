@@ -8,6 +8,7 @@ mod aggregate;
 mod append;
 mod apply;
 mod arguments;
+mod chunks;
 mod context;
 mod cte;
 mod distinct;
@@ -86,13 +87,13 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Limit { input, limit, offset, with_ties } => {
             Box::new(limit::Limit::new(build(input), limit.as_ref(), offset.as_ref(), with_ties.as_deref()))
         }
-        PlanKind::Sort { input, keys, limit } => {
-            Box::new(sort::Sort::new(build(input), input.columns.len(), keys, limit.as_ref()))
+        PlanKind::Sort { input, keys, presorted, limit } => {
+            Box::new(sort::Sort::new(build(input), input.columns.len(), keys, *presorted, limit.as_ref()))
         }
         PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan.columns.len())),
         PlanKind::DistinctOn { input, on } => Box::new(distinct::DistinctOn::new(build(input), on)),
-        PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping } => {
-            aggregate::build(input, group_by, grouping_sets, aggregates, grouping)
+        PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping, presorted } => {
+            aggregate::build(input, group_by, grouping_sets, aggregates, grouping, presorted)
         }
         PlanKind::Window { input, partition_by, order_by, calls } => {
             Box::new(window::Window::new(build(input), input, partition_by, order_by, calls))
@@ -158,9 +159,14 @@ pub(crate) async fn collect(
 }
 
 /// Replaces the contents of `out` with the values of expressions over a row.
-fn eval_into(exprs: &[Expr], row: &[Datum], eval: &EvalContext<'_>, out: &mut Vec<Datum>) -> Result<()> {
+fn eval_into<'e>(
+    exprs: impl IntoIterator<Item = &'e Expr>,
+    row: &[Datum],
+    eval: &EvalContext<'_>,
+    out: &mut Vec<Datum>,
+) -> Result<()> {
     out.clear();
-    exprs.iter().try_for_each(|expr| expr.eval(row, eval).map(|value| out.push(value)))
+    exprs.into_iter().try_for_each(|expr| expr.eval(row, eval).map(|value| out.push(value)))
 }
 
 /// The approximate size of a batch in bytes.

@@ -31,9 +31,8 @@ use crate::pushdown;
 pub(crate) const LOCK_WAIT_MAX: Duration = Duration::from_secs(10 * 365 * 86_400);
 /// The size of a page in bytes.
 const PAGE_BYTES: u64 = 64 << 10;
-/// The first page under SKIP LOCKED; each next one is twice as large. A worker of a job queue needs few rows, but its
-/// LIMIT cannot stop the scan.
-const SKIP_LOCKED_PAGE_BYTES: u64 = 1 << 10;
+/// The fewest rows of the first page under SKIP LOCKED. Other workers of a job queue hold the first ones.
+const SKIP_LOCKED_ROWS: u64 = 32;
 
 /// The lock options of the KV layer for an SQL lock clause.
 pub(crate) fn lock_options(lock: RowLock, wait: LockWaitPolicy, cx: &Cx<'_>) -> LockOptions {
@@ -96,7 +95,8 @@ enum Source {
     Spans { left: std::vec::IntoIter<Span>, stream: Option<ScanStream> },
 }
 
-struct Open {
+/// A scan that has begun.
+pub(super) struct Open {
     layout: Arc<TableLayout>,
     source: Source,
     reverse: bool,
@@ -113,7 +113,8 @@ struct Open {
     untracked: bool,
     /// How many more rows are needed.
     limit: Option<u64>,
-    page_bytes: u64,
+    /// The most rows of the first page of a span; 0 = no limit.
+    first_rows: u64,
 }
 
 impl Open {
@@ -179,7 +180,7 @@ impl Open {
                 fetcher: Some(fetcher),
                 untracked: plan.skips_locked,
                 limit,
-                page_bytes: 0,
+                first_rows: 0,
                 layout,
             });
         }
@@ -188,8 +189,32 @@ impl Open {
         if plan.reverse {
             spans.reverse();
         }
-        let source = Source::Spans { left: spans.into_iter(), stream: None };
-        let page_bytes = if plan.skips_locked { SKIP_LOCKED_PAGE_BYTES } else { PAGE_BYTES };
+        let first_rows = match plan.skips_locked {
+            true => plan.first_rows.unwrap_or(0).max(SKIP_LOCKED_ROWS),
+            false => limit.or(plan.first_rows).unwrap_or(0),
+        };
+        let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked)?;
+        open.restart(spans, limit, first_rows);
+        Ok(open)
+    }
+
+    /// Makes the scan read these spans of its index, in this order.
+    pub(super) fn restart(&mut self, spans: Vec<Span>, limit: Option<u64>, first_rows: u64) {
+        self.source = Source::Spans { left: spans.into_iter(), stream: None };
+        (self.limit, self.first_rows) = (limit, first_rows);
+    }
+
+    /// A scan of an index that has no spans yet. `filter` is that of the plan, after [`pushdown::fold`].
+    pub(super) fn of_index(
+        plan: &plan::Scan,
+        layout: Arc<TableLayout>,
+        index_id: catalog::IndexId,
+        filter: Option<Expr>,
+        lock: Option<LockOptions>,
+        untracked: bool,
+    ) -> Result<Open> {
+        let primary = catalog::layout::is_primary_index(&plan.table, index_id);
+        let index = layout.row_layout(index_id)?;
         let covered = |column: u32| match layout.index(index_id) {
             None => true,
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
@@ -210,30 +235,12 @@ impl Open {
             let ty = |ordinal: usize| plan.table.columns[ordinal].ty.ty;
             Output::Rows(ordinals.iter().map(|&o| Expr::Column(o as u32, ty(o))).collect())
         };
-        if lookup {
-            let program = Program {
-                layout: index.clone(),
-                filter: split.pushed,
-                output: columns(&layout.key_ordinals),
-            };
-            let fetcher =
-                Fetcher::new(&layout, &plan.output, split.kept.as_ref(), lock).untracked(plan.skips_locked);
-            return Ok(Open {
-                source,
-                reverse: plan.reverse,
-                lock,
-                program: Some(Arc::new(program)),
-                residual: split.kept,
-                projection: Some(plan.output.clone()),
-                fetcher: Some(fetcher),
-                untracked: plan.skips_locked,
-                limit,
-                page_bytes,
-                layout,
-            });
-        }
-        let (fetched, residual, projection) = match split.kept {
-            None => (plan.output.clone(), None, None),
+        let (fetched, fetcher, residual, projection) = match split.kept {
+            kept if lookup => {
+                let fetcher = Fetcher::new(&layout, &plan.output, kept.as_ref(), lock).untracked(untracked);
+                (layout.key_ordinals.to_vec(), Some(fetcher), kept, Some(plan.output.clone()))
+            }
+            None => (plan.output.clone(), None, None, None),
             Some(kept) => {
                 let mut fetched = plan.output.clone();
                 for column in kept.columns() {
@@ -247,34 +254,37 @@ impl Open {
                 let kept = kept.remap_columns(&place);
                 let projection =
                     (fetched.len() > plan.output.len()).then(|| (0..plan.output.len()).collect());
-                (fetched, Some(kept), projection)
+                (fetched, None, Some(kept), projection)
             }
         };
         let program = Program { layout: index.clone(), filter: split.pushed, output: columns(&fetched) };
         Ok(Open {
-            source,
+            source: Source::Spans { left: Vec::new().into_iter(), stream: None },
             reverse: plan.reverse,
             lock,
             program: Some(Arc::new(program)),
-            fetcher: None,
+            fetcher,
             residual,
             projection,
-            untracked: plan.skips_locked,
-            limit,
-            page_bytes,
+            untracked,
+            limit: None,
+            first_rows: 0,
             layout,
         })
     }
 
     /// Whether nothing remains to be read.
-    fn is_finished(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         match &self.source {
+            _ if self.limit == Some(0) => true,
             Source::Points(keys) => keys.len() == 0,
-            Source::Spans { left, stream } => left.len() == 0 && stream.is_none(),
+            Source::Spans { left, stream } => {
+                left.len() == 0 && stream.as_ref().is_none_or(|stream| stream.remaining().is_none())
+            }
         }
     }
 
-    async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
+    pub(super) async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         loop {
             if self.limit == Some(0) {
                 return Ok(None);
@@ -320,7 +330,8 @@ impl Open {
                     let options = ScanOptions {
                         reverse: self.reverse,
                         row_limit,
-                        byte_limit: self.page_bytes,
+                        byte_limit: PAGE_BYTES,
+                        first_rows: self.first_rows,
                         program: self.program.clone(),
                         lock: self.lock.filter(|_| self.fetcher.is_none()),
                         untracked: self.untracked,
@@ -334,8 +345,6 @@ impl Open {
                     *stream = None;
                     continue;
                 };
-                self.page_bytes = PAGE_BYTES.min(2 * self.page_bytes);
-                current.set_byte_limit(self.page_bytes);
                 let ScanRows::Program(batch) = page else {
                     return Err(crate::error::corrupt("a scan with a program returned raw rows"));
                 };

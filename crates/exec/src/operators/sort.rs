@@ -1,5 +1,5 @@
 //! ORDER BY: sorts in memory up to work_mem, and beyond that merges sorted runs on disk. With a limit, keeps only the
-//! first rows.
+//! first rows. An input that is sorted by the first keys is sorted chunk by chunk.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -9,8 +9,12 @@ use datum::error::sqlstate;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::SortKey;
 
+use super::chunks::Chunks;
 use super::runs::{Merge, Order, Run, Runs};
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, eval_row, row_bytes};
+use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, eval_count, eval_into, eval_row, row_bytes};
+
+/// The fewest rows that are sorted at once, if the input is sorted by the first keys.
+const CHUNK_ROWS: usize = 8;
 
 /// The order of two values under a sort key.
 pub(crate) fn compare(a: &Datum, b: &Datum, desc: bool, nulls_first: bool) -> Ordering {
@@ -45,7 +49,7 @@ pub(crate) fn eval_keys(keys: &[SortKey], row: &[Datum], eval: &EvalContext<'_>)
 type Keyed = Vec<Datum>;
 
 pub(super) struct Sort<'p> {
-    input: BoxOperator<'p>,
+    input: Chunks<'p>,
     width: usize,
     keys: Cow<'p, [SortKey]>,
     /// The values of the keys are returned too, before each row.
@@ -64,17 +68,20 @@ impl<'p> Sort<'p> {
         input: BoxOperator<'p>,
         width: usize,
         keys: &'p [SortKey],
+        presorted: usize,
         limit: Option<&'p Expr>,
     ) -> Sort<'p> {
+        let input = Chunks::new(input, &keys[..presorted], CHUNK_ROWS);
         Sort { input, width, keys: Cow::Borrowed(keys), returns_keys: false, limit, output: None }
     }
 
     /// A sort that returns the values of the keys before each row.
     pub fn with_keys(input: BoxOperator<'p>, width: usize, keys: Vec<SortKey>) -> Sort<'p> {
-        let width = keys.len() + width;
+        let (input, width) = (Chunks::new(input, &[], 0), keys.len() + width);
         Sort { input, width, keys: Cow::Owned(keys), returns_keys: true, limit: None, output: None }
     }
 
+    /// Sorts the current chunk.
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<Output> {
         let limit = match self.limit {
             Some(limit) => eval_count(limit, cx, sqlstate::INVALID_ROW_COUNT_IN_LIMIT, "LIMIT")
@@ -87,15 +94,24 @@ impl<'p> Sort<'p> {
         let mut memory = cx.state.memory.reservation();
         let mut rows: Vec<Keyed> = Vec::new();
         let mut runs = Runs::default();
+        // The keys of the last row within the limit, once there are enough rows.
+        let mut last: Option<Keyed> = None;
+        let mut keyed = Vec::new();
         // A sort needs all rows of its input.
         cx.state.rows_wanted = u64::MAX;
         while let Some(batch) = self.input.next(cx).await? {
             let mut bytes = 0;
             for row in batch.rows() {
-                let mut keyed = eval_row(cx, |eval| eval_keys(keys, row, eval)).await?;
-                keyed.extend_from_slice(row);
-                bytes += row_bytes(&keyed) + 24;
-                rows.push(keyed);
+                eval_row(cx, |eval| eval_into(keys.iter().map(|key| &key.expr), row, eval, &mut keyed))
+                    .await?;
+                if last.as_ref().is_some_and(|last| order(&keyed, last).is_ge()) {
+                    continue;
+                }
+                let mut whole = Vec::with_capacity(keyed.len() + row.len());
+                whole.append(&mut keyed);
+                whole.extend_from_slice(row);
+                bytes += row_bytes(&whole) + 24;
+                rows.push(whole);
             }
             let grown = memory.grow(bytes);
             if let Some(limit) = limit
@@ -103,6 +119,7 @@ impl<'p> Sort<'p> {
             {
                 rows.sort_by(order);
                 rows.truncate(limit);
+                last = rows.last().map(|row| row[..keys.len()].to_vec());
                 let kept: u64 = rows.iter().map(|row| row_bytes(row) + 24).sum();
                 let held = memory.bytes();
                 memory.shrink(held.saturating_sub(kept));
@@ -134,35 +151,52 @@ async fn write_run(rows: Vec<Keyed>, runs: &mut Runs, order: Order<'_>, cx: &Cx<
     runs.add(run, order, cx).await
 }
 
+impl Output {
+    /// The next rows, without their first `skipped` values.
+    async fn next(
+        &mut self,
+        keys: &[SortKey],
+        skipped: usize,
+        out: &mut Batch,
+        cx: &mut Cx<'_>,
+    ) -> Result<()> {
+        let mut bytes = 0;
+        match self {
+            Output::Memory { rows, memory } => {
+                for keyed in rows.by_ref().take(BATCH_ROWS) {
+                    bytes += row_bytes(&keyed) + 24;
+                    out.push(keyed.into_iter().skip(skipped));
+                }
+                memory.shrink(bytes);
+            }
+            Output::Merge(merge) => {
+                while out.len() < BATCH_ROWS
+                    && bytes <= cx.state.work_mem / 8
+                    && let Some(keyed) = merge.next(&|a, b| compare_keys(a, b, keys), cx).await?
+                {
+                    bytes += row_bytes(&keyed);
+                    out.push(keyed.into_iter().skip(skipped));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
 impl Operator for Sort<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
-            if self.output.is_none() {
+            let skipped = if self.returns_keys { 0 } else { self.keys.len() };
+            let mut out = Batch::new(self.width);
+            loop {
+                if let Some(output) = &mut self.output {
+                    output.next(&self.keys, skipped, &mut out, cx).await?;
+                }
+                if !out.is_empty() || !self.input.advance() {
+                    return Ok((!out.is_empty()).then_some(out));
+                }
                 self.output = Some(self.open(cx).await?);
             }
-            let count = if self.returns_keys { 0 } else { self.keys.len() };
-            let (mut out, mut bytes) = (Batch::new(self.width), 0);
-            match &mut self.output {
-                Some(Output::Memory { rows, memory }) => {
-                    for keyed in rows.by_ref().take(BATCH_ROWS) {
-                        bytes += row_bytes(&keyed) + 24;
-                        out.push(keyed.into_iter().skip(count));
-                    }
-                    memory.shrink(bytes);
-                }
-                Some(Output::Merge(merge)) => {
-                    let keys = &*self.keys;
-                    while out.len() < BATCH_ROWS
-                        && bytes <= cx.state.work_mem / 8
-                        && let Some(keyed) = merge.next(&|a, b| compare_keys(a, b, keys), cx).await?
-                    {
-                        bytes += row_bytes(&keyed);
-                        out.push(keyed.into_iter().skip(count));
-                    }
-                }
-                None => {}
-            }
-            Ok((!out.is_empty()).then_some(out))
         })
     }
 }

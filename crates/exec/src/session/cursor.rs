@@ -139,8 +139,8 @@ impl Session {
             return Err(Error::unsupported(format!("{what} ... FOR UPDATE"))
                 .detail(format!("{which} cursors must be READ ONLY.")));
         }
-        let query = Arc::new(query.clone());
         let state = self.statement_state(portal.params.clone())?;
+        let query = self.plan_for(Arc::new(query.clone()), &Default::default(), &state)?;
         self.pass_cursors(&query, portal, &state);
         let (mut sees, mut savepoints) = (None, 0);
         if let Some(tx) = &mut self.tx {
@@ -150,6 +150,7 @@ impl Session {
         }
         let bound = Bound {
             point_read: Default::default(),
+            custom_tries: Default::default(),
             versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,
             objects: Default::default(),

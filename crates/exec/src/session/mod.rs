@@ -18,6 +18,7 @@ mod control;
 mod counted;
 mod current_of;
 mod cursor;
+mod custom_plan;
 mod exported_snapshot;
 mod fixed_role;
 mod frame;

@@ -46,6 +46,8 @@ struct Observation {
     /// Its span, if it is sampled.
     ids: Option<SpanIds>,
     retries: u32,
+    /// The plan that runs, if it is not the generic one.
+    custom_plan: Option<Arc<sql::plan::Query>>,
 }
 
 impl Observer {
@@ -150,6 +152,13 @@ impl Session {
         }
     }
 
+    /// The statement runs with a plan that differs from its generic one.
+    pub(super) fn observe_custom_plan(&mut self, plan: &Arc<sql::plan::Query>) {
+        if let Some(running) = self.observer.running.as_mut().filter(|_| self.nesting.depth == 0) {
+            running.custom_plan = Some(plan.clone());
+        }
+    }
+
     /// The data of a COPY FROM has ended.
     pub(super) fn observe_copy(&mut self, error: Option<&Error>) {
         if let Some((prepared, began)) = self.observer.copy.take() {
@@ -189,8 +198,14 @@ impl Session {
         self.observer.transaction = Some(parent.or(own));
         if sampled || slow_after.is_some() {
             let recording = Recording::begin(earlier);
-            self.observer.running =
-                Some(Box::new(Observation { recording, slow_after, parent, ids, retries: 0 }));
+            self.observer.running = Some(Box::new(Observation {
+                recording,
+                slow_after,
+                parent,
+                ids,
+                retries: 0,
+                custom_plan: None,
+            }));
         }
     }
 
@@ -206,7 +221,7 @@ impl Session {
     /// `prepared` is `None` for an implicit commit.
     fn end_recording(&mut self, prepared: Option<&Prepared>, error: Option<&Error>) {
         let Some(running) = self.observer.running.take() else { return };
-        let Observation { recording, slow_after, parent, mut ids, retries } = *running;
+        let Observation { recording, slow_after, parent, mut ids, retries, custom_plan } = *running;
         let recorded = recording.finish();
         let is_slow = slow_after.is_some_and(|limit| recorded.took >= limit);
         if !is_slow && ids.is_none() {
@@ -241,7 +256,9 @@ impl Session {
         };
         if is_slow {
             let bound = prepared.and_then(Prepared::last_bound);
-            let query = bound.as_ref().and_then(|bound| bound.plan());
+            let query = custom_plan.as_deref().or_else(|| bound.as_ref()?.plan());
+            // The constants of a custom plan are values of parameters.
+            let is_secret = is_secret || custom_plan.is_some();
             let plan = query.map(|query| shorten(crate::explain::for_log(query, is_secret)));
             let trace = ids.map(|ids| ids.trace).or(parent.map(|parent| parent.trace_id));
             node.statement_metrics.log_slow(&mut report, plan.as_deref(), trace);

@@ -266,8 +266,18 @@ impl Session {
             Statement::Query(query) => (None, Some(Arc::new(*query))),
             statement => (Some(statement), None),
         };
-        let (objects, point_read) = Default::default();
-        Ok(Bound { versions, statement, query, params, fields, denied: None, objects, point_read })
+        let (objects, point_read, custom_tries) = Default::default();
+        Ok(Bound {
+            versions,
+            statement,
+            query,
+            params,
+            fields,
+            denied: None,
+            objects,
+            point_read,
+            custom_tries,
+        })
     }
 
     /// EXECUTE: replaces the portal's statement by the prepared one.

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use catalog::TableLayout;
 use datum::function::Volatility;
-use datum::row::Decoder;
-use datum::{Batch, Datum, EvalContext, Expr, Result};
+use datum::row::{Decoder, KeyColumn};
+use datum::{Batch, Datum, EvalContext, Expr, Result, key_bound};
 use sql::plan::{KeyBounds, PlanKind, Query, Scan};
 
 use super::Session;
@@ -16,6 +16,7 @@ use super::output::Output;
 use super::portal::{Bound, Portal};
 use crate::api::{Completion, Sink};
 use crate::kv::Txn;
+use crate::pushdown::is_never;
 
 /// See the module.
 pub(super) struct PointRead {
@@ -55,6 +56,10 @@ fn only_scan(query: &Query) -> Option<&Scan> {
 impl PointRead {
     fn new(scan: &Scan, layout: Arc<TableLayout>) -> Option<PointRead> {
         let bound = scan.bounds.first().filter(|bound| bound.eq.len() == layout.primary.key.len())?;
+        let needs_zone = |(value, key): (&Expr, &KeyColumn)| key_bound::needs_zone(value.ty(), key.ty);
+        if bound.eq.iter().zip(&layout.primary.key).any(needs_zone) {
+            return None;
+        }
         let mut needed = vec![false; scan.table.columns.len()];
         let filtered = scan.filter.iter().flat_map(Expr::columns).map(|column| column as usize);
         for column in scan.output.iter().copied().chain(filtered) {
@@ -73,7 +78,13 @@ impl PointRead {
     async fn read(&self, params: &[Datum], txn: &mut Txn) -> Result<Option<Batch>> {
         let eval = || EvalContext { params, ..EvalContext::none() };
         // A NULL gives no key.
-        let keys = crate::bounds::points(&self.layout.primary, &self.key, &eval())?.unwrap_or_default();
+        let keys = match crate::bounds::points(&self.layout.primary, &self.key, &eval()) {
+            // The filter may be the guard of a key that cannot be computed.
+            Err(_) if self.filter.as_ref().is_some_and(|filter| is_never(filter, &eval())) => {
+                return Ok(None);
+            }
+            keys => keys?.unwrap_or_default(),
+        };
         let values = txn.get(&keys, None).await?;
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };
         let mut row = Vec::with_capacity(self.layout.table.columns.len());

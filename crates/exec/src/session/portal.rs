@@ -127,6 +127,7 @@ pub(super) struct Bound {
     pub objects: Objects,
     /// The same query without operators, if that is possible. It is made when the query first runs.
     pub point_read: OnceLock<Option<PointRead>>,
+    pub custom_tries: super::custom_plan::Tries,
 }
 
 impl Bound {

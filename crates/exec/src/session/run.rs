@@ -344,6 +344,7 @@ impl Session {
         output: &mut Output<'_, S>,
     ) -> Result<Option<Completion>> {
         let mut state = self.statement_state(portal.params.clone())?;
+        let query = self.plan_for(query, &bound.custom_tries, &state)?;
         self.pass_cursors(&query, portal, &state);
         let mut running = Running::new(query.clone(), &state.memory);
         let tag = Tag::Counted(kind.command_tag());

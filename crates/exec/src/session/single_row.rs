@@ -200,13 +200,11 @@ fn all_immutable<'e>(exprs: impl IntoIterator<Item = &'e Expr>, cx: &Cx<'_>) -> 
     Ok(Some(out))
 }
 
+/// `None` if there is no such key, or if it cannot be computed. The operators then decide whether that is an error.
 fn key_of(table: &Arc<TableDescriptor>, eq: &[Expr], cx: &Cx<'_>) -> Result<Option<Key>> {
-    let eval = cx.eval();
-    let values = eq.iter().map(|expr| expr.eval(&[], &eval)).collect::<Result<Vec<Datum>>>()?;
-    if values.iter().any(Datum::is_null) {
-        return Ok(None);
-    }
-    cx.layout(table)?.key_of(&values).map(Some)
+    let layout = cx.layout(table)?;
+    let values = crate::bounds::key_values(&layout.primary, eq, &[], &cx.eval()).ok().flatten();
+    values.map(|values| layout.key_of(&values)).transpose()
 }
 
 fn assignments(set: &[(usize, Expr)], cx: &Cx<'_>) -> Result<Option<Vec<(u32, Expr)>>> {

@@ -422,6 +422,11 @@ impl Session {
             }
             _ => return Err(Error::unsupported("EXPLAIN of this statement")),
         };
+        let mut state = self.statement_state(params.clone())?;
+        let query = match &explain.statement {
+            Statement::CreateTableAs(_) => query,
+            _ => self.plan_for(query, &Default::default(), &state)?,
+        };
         if !explain.analyze {
             return crate::explain::render(explain, &query, None);
         }
@@ -437,7 +442,6 @@ impl Session {
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
             return crate::explain::render(explain, &query, Some((&profile, took)));
         }
-        let mut state = self.statement_state(params)?;
         state.profile = Some(Default::default());
         if let Some(tx) = &mut self.tx {
             tx.add_plan_reads(&query);

@@ -157,3 +157,14 @@ async fn large_values_are_sent_in_small_batches() {
         assert!((1 << 19..8 << 20).contains(&sink.0), "{sql}: {}", sink.0);
     }
 }
+
+#[tokio::test]
+async fn explain_cuts_expressions_that_double_at_each_level() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (x int)").await;
+    let sql =
+        (0..20).fold("SELECT x FROM t".to_owned(), |below, _| format!("SELECT x + x AS x FROM ({below}) s"));
+    let plan = client.rows(&format!("EXPLAIN {sql} ORDER BY 1")).await;
+    assert!(plan.iter().flatten().flatten().all(|line| line.len() < 20_000));
+}

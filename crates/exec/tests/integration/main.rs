@@ -17,6 +17,7 @@ mod prepared;
 mod privileges;
 mod ranges;
 mod replay;
+mod rows_read;
 mod sessions;
 mod small_scope;
 mod spill;

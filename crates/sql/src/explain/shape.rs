@@ -11,6 +11,9 @@ use crate::deparse::{Names, direction, explained, quote_identifier};
 use crate::plan::*;
 use crate::stack::with_stack;
 
+/// Longer labels are cut. One that names a column twice can double at each level of a query.
+const LABEL_BYTES_MAX: usize = 8 << 10;
+
 /// A value of a node's property.
 #[derive(Clone, Debug)]
 pub(super) enum Value {
@@ -88,37 +91,7 @@ fn collect(plan: &Plan, tables: &mut BTreeMap<DescriptorId, String>) {
             }
             _ => {}
         }
-        pending.extend(inputs(plan));
-    }
-}
-
-fn inputs(plan: &Plan) -> Vec<&Plan> {
-    use PlanKind::*;
-    match &plan.kind {
-        Values(_) | Scan(_) | VirtualScan(_) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => Vec::new(),
-        Filter { input, .. }
-        | Project { input, .. }
-        | ProjectSet { input, .. }
-        | Limit { input, .. }
-        | Sort { input, .. }
-        | Distinct { input }
-        | DistinctOn { input, .. }
-        | Aggregate { input, .. }
-        | Window { input, .. }
-        | LockRows { input, .. }
-        | ByRow { write: input, .. }
-        | Insert { input, .. }
-        | Update { input, .. }
-        | Merge { input, .. }
-        | Delete { input, .. }
-        | LookupJoin { left: input, .. } => vec![input],
-        NestedLoopJoin { left, right, .. } | HashJoin { left, right, .. } | SetOp { left, right, .. } => {
-            vec![left, right]
-        }
-        Apply { input, inner, .. } => vec![input, inner],
-        Append(plans) => plans.iter().collect(),
-        Recursive { start, step, .. } => vec![start, step],
-        With { ctes, input } => ctes.iter().map(|(_, cte)| &cte.plan).chain([&**input]).collect(),
+        pending.extend(plan.inputs());
     }
 }
 
@@ -170,7 +143,12 @@ impl<'p> Shape<'p> {
 
     /// The output columns of a plan as expressions over tables. Conditions above the plan are shown with them.
     fn labels(&self, plan: &Plan) -> Vec<String> {
-        with_stack(|| self.labels_here(plan))
+        let mut labels = with_stack(|| self.labels_here(plan));
+        for label in labels.iter_mut().filter(|label| label.len() > LABEL_BYTES_MAX) {
+            label.truncate(label.floor_char_boundary(LABEL_BYTES_MAX));
+            label.push('…');
+        }
+        labels
     }
 
     fn labels_here(&self, plan: &Plan) -> Vec<String> {
@@ -366,11 +344,16 @@ impl<'p> Shape<'p> {
             }
             PlanKind::ProjectSet { input, .. } => self.unary(plan, "ProjectSet", input),
             PlanKind::Limit { input, .. } => self.unary(plan, "Limit", input),
-            PlanKind::Sort { input, keys, limit } => {
-                let mut shown = self.unary(plan, "Sort", input);
+            PlanKind::Sort { input, keys, presorted, limit } => {
+                let mut shown =
+                    self.unary(plan, if *presorted > 0 { "Incremental Sort" } else { "Sort" }, input);
                 shown.startup_cost = input.cost;
                 shown.properties.push(("Sort Key", Value::List(self.sort_keys(keys, input))));
-                if limit.is_some() {
+                if *presorted > 0 {
+                    shown
+                        .properties
+                        .push(("Presorted Key", Value::List(self.sort_keys(&keys[..*presorted], input))));
+                } else if limit.is_some() {
                     shown.properties.push(("Sort Method", text("top-N heapsort".to_owned())));
                 }
                 shown
@@ -390,16 +373,19 @@ impl<'p> Shape<'p> {
                 }
                 shown
             }
-            PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, .. } => {
+            PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, presorted, .. } => {
                 let mut shown = self.unary(plan, "Aggregate", input);
                 shown.startup_cost = input.cost;
                 let keys = self.list(group_by, input);
                 let hashed = !group_by.is_empty();
-                shown.facts.push(("Strategy", if hashed { "Hashed" } else { "Plain" }.to_owned()));
+                let (strategy, title) = match (hashed, presorted.is_empty()) {
+                    (false, _) => ("Plain", "Aggregate"),
+                    (true, true) => ("Hashed", "HashAggregate"),
+                    (true, false) => ("Sorted", "GroupAggregate"),
+                };
+                shown.facts.push(("Strategy", strategy.to_owned()));
                 shown.facts.push(("Partial Mode", "Simple".to_owned()));
-                if hashed {
-                    shown.title = "HashAggregate".to_owned();
-                }
+                shown.title = title.to_owned();
                 if grouping_sets.len() > 1 {
                     for set in grouping_sets {
                         let keys: Vec<String> = set.iter().filter_map(|i| keys.get(*i).cloned()).collect();
@@ -584,8 +570,8 @@ impl<'p> Shape<'p> {
 
     /// Conditions on an index's columns; `eq` gives expressions over `inputs`.
     fn bounds(&self, scan: &Scan) -> Option<String> {
-        let index = scan.table.index(scan.index)?;
-        let key = |i: usize| match &index.keys.get(i)?.what {
+        let keys = catalog::layout::sort_keys(&scan.table, scan.table.index(scan.index)?);
+        let key = |i: usize| match &keys.get(i)?.what {
             IndexKeyKind::Column(id) => {
                 let column = scan.table.columns.iter().find(|c| c.id == *id)?;
                 Some(self.qualified(&column.name, Some((scan.table.id, column.id))))
@@ -594,9 +580,7 @@ impl<'p> Shape<'p> {
         };
         let name = |i: usize| key(i).unwrap_or_else(|| format!("#{i}"));
         let value = |expr: &Expr| self.show(expr, &[]);
-        let is_point = |b: &KeyBounds| {
-            b.eq.len() == 1 && b.any.is_none() && b.lower.is_none() && b.upper.is_none() && !b.is_null
-        };
+        let is_point = |b: &KeyBounds| b.eq.len() == 1 && b.depth() == 1;
         if scan.bounds.len() > 1 && scan.bounds.iter().all(is_point) {
             let values: Vec<String> = scan.bounds.iter().flat_map(|b| &b.eq).map(value).collect();
             return Some(format!("({} = ANY (ARRAY[{}]))", name(0), values.join(", ")));
@@ -613,13 +597,16 @@ impl<'p> Shape<'p> {
             if let Some(array) = &bound.any {
                 parts.push(format!("({} = ANY ({}))", name(next), value(array)));
             }
-            if let Some(lower) = &bound.lower {
+            for lower in &bound.lower {
                 let symbol = if lower.inclusive { ">=" } else { ">" };
                 parts.push(format!("({} {symbol} {})", name(next), value(&lower.value)));
             }
-            if let Some(upper) = &bound.upper {
+            for upper in &bound.upper {
                 let symbol = if upper.inclusive { "<=" } else { "<" };
                 parts.push(format!("({} {symbol} {})", name(next), value(&upper.value)));
+            }
+            if bound.not_null {
+                parts.push(format!("({} IS NOT NULL)", name(next)));
             }
             if bound.is_null {
                 parts.push(format!("({} IS NULL)", name(next)));
@@ -713,8 +700,8 @@ impl<'p> Shape<'p> {
             quote_identifier(&table.name)
         ));
         shown.facts.extend([("Index Name", index_name.to_owned()), ("Relation Name", table.name.clone())]);
-        let columns = index.map_or(&[][..], |index| &index.keys);
-        let pairs = keys.iter().zip(columns).map(|(key, column)| {
+        let columns = index.map(|index| catalog::layout::sort_keys(table, index)).unwrap_or_default();
+        let pairs = keys.iter().zip(&columns).map(|(key, column)| {
             let name = match &column.what {
                 IndexKeyKind::Column(id) => {
                     let column = table.columns.iter().find(|c| c.id == *id);

@@ -34,7 +34,7 @@ pub(crate) struct ColMeta {
 }
 
 /// A query or data-modifying statement as the binder hands it to the optimiser.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct BoundQuery {
     pub(crate) cols: Vec<ColMeta>,
     /// Common table expressions, each before those that read it.
@@ -49,7 +49,7 @@ pub(crate) struct BoundQuery {
 }
 
 /// A bound common table expression.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct CteRel {
     pub(crate) name: String,
     pub(crate) rel: Rel,
@@ -65,7 +65,7 @@ pub(crate) struct CteRel {
 }
 
 /// An index on expressions, or with a WHERE.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SpecialIndex {
     pub(crate) table: DescriptorId,
     pub(crate) index: IndexId,

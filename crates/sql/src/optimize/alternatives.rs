@@ -10,6 +10,7 @@ use datum::{Expr, Result};
 
 use super::access::{self, Wanted};
 use super::lower::{Lowered, Lowering, Needed};
+use super::lower_order::Request;
 use crate::logical::{Rel, conjuncts, volatile};
 use crate::plan::PlanKind;
 
@@ -17,14 +18,14 @@ use crate::plan::PlanKind;
 const SCANS_MAX: usize = 16;
 
 impl Lowering<'_, '_> {
-    /// Scans for the branches of an OR in `conds`, in no order, if they cost less than `cost`.
+    /// Scans for the branches of an OR in `conds`, in no order, if they cost less than `cost`. `request` has no order.
     pub(super) fn alternatives(
         &mut self,
         scan: &Rel,
         conds: &[Expr],
         wanted: &Wanted<'_>,
         needed: &Needed,
-        limit: Option<&Expr>,
+        request: Request<'_>,
         cost: f64,
     ) -> Result<Option<Lowered>> {
         for (at, cond) in conds.iter().enumerate() {
@@ -42,8 +43,11 @@ impl Lowering<'_, '_> {
                 })
                 .collect();
             let costs = scans.iter().map(|conds| {
-                let path = access::choose(self.planner, &Wanted { conds, ..*wanted });
-                if path.enforced.is_empty() { f64::INFINITY } else { path.cost }
+                let path = access::choose(
+                    self.planner,
+                    &Wanted { conds, order: &[], rows: request.rows, ..*wanted },
+                );
+                if path.used.is_empty() { f64::INFINITY } else { path.cost }
             });
             if costs.sum::<f64>() >= cost {
                 continue;
@@ -51,7 +55,7 @@ impl Lowering<'_, '_> {
             let mut plans = Vec::with_capacity(scans.len());
             let mut cols = Vec::new();
             for conds in &scans {
-                let lowered = self.scan(scan, conds, needed, None, limit)?;
+                let lowered = self.scan(scan, conds, needed, request)?;
                 cols = lowered.cols;
                 plans.push(lowered.plan);
             }

@@ -4,10 +4,15 @@ use std::sync::Arc;
 
 use catalog::{Distribution, TableStatistics};
 use datum::function::Comparison;
-use datum::{Datum, Expr, Type};
+use datum::key_bound::{self, End};
+use datum::{Datum, EvalContext, Expr, Type};
 
 use super::Planner;
-use crate::logical::{ColId, strip};
+use super::sargs::narrow;
+use crate::logical::{ColId, strip, volatile};
+
+/// Selectivity of a lower and an upper bound of one column, if a value or the statistics are not known.
+const BETWEEN: f64 = 0.005;
 
 /// The statistics of one column.
 struct Column {
@@ -50,20 +55,44 @@ impl Column {
     }
 }
 
-/// `column comparison constant`
-fn comparison(cond: &Expr) -> Option<(ColId, Comparison, &Datum, Type)> {
+/// `column comparison value`, where the value may be unknown.
+fn comparison(cond: &Expr) -> Option<(ColId, Type, Comparison, &Expr)> {
     let Expr::Call { function, args, .. } = cond else { return None };
-    let [left, right] = &args[..] else { return None };
-    match (strip(left), strip(right)) {
-        (Expr::Column(id, _), Expr::Const(value, ty)) => Some((*id, function.comparison?, value, *ty)),
-        (Expr::Const(value, ty), Expr::Column(id, _)) => {
-            Some((*id, function.comparison?.commuted(), value, *ty))
+    let (comparison, [left, right]) = (function.comparison?, &args[..]) else { return None };
+    match (narrow(left), narrow(right)) {
+        (Expr::Column(id, ty), value) if !value.has_columns() => Some((*id, *ty, comparison, value)),
+        (value, Expr::Column(id, ty)) if !value.has_columns() => {
+            Some((*id, *ty, comparison.commuted(), value))
         }
         _ => None,
     }
 }
 
+/// Whether an expression computes a time from constants and the present, as `now() - interval '1 hour'` does.
+fn is_time(expr: &Expr) -> bool {
+    let is_time = |ty| matches!(ty, Type::Date | Type::Timestamp | Type::TimestampTz | Type::Interval);
+    let is_other = |part: &Expr| match part {
+        Expr::Const(..) => false,
+        Expr::Call { .. } | Expr::Cast { .. } => !is_time(part.ty()),
+        _ => true,
+    };
+    !expr.any(&is_other) && !volatile(expr) && !expr.calls_routine()
+}
+
 impl Planner<'_> {
+    /// The value of an expression, about, as a value of this type.
+    fn known(&self, expr: &Expr, ty: Type) -> Option<Datum> {
+        key_bound::fit(expr.ty(), ty)?;
+        let context = EvalContext::of(self.session);
+        let value = match expr {
+            Expr::Const(value, _) => value.clone(),
+            _ => expr.eval(&[], &is_time(expr).then_some(context)?).ok()?,
+        };
+        let value = Some(value).filter(|value| !value.is_null())?;
+        let zone = &context.settings().timezone;
+        Some(if expr.ty() == ty { value } else { key_bound::bound(value, true, End::Lower, ty, zone).0 })
+    }
+
     /// The statistics of a column, if its values can be compared with those of this type.
     fn column(&self, id: ColId, ty: Type) -> Option<Column> {
         let (table, column) = self.cols.get(id as usize)?.origin?;
@@ -79,8 +108,21 @@ impl Planner<'_> {
         Some(Column { table, at, distinct, not_null: 1.0 - nulls })
     }
 
+    /// The statistics of a column, and the fraction of its rows with one of these values, if all are known.
+    fn listed<'d>(
+        &self,
+        column: &Expr,
+        ty: Type,
+        values: impl Iterator<Item = Option<&'d Datum>>,
+    ) -> Option<(Column, f64)> {
+        let Expr::Column(id, _) = narrow(column) else { return None };
+        let column = self.column(*id, ty)?;
+        let kept = values.map(|value| Some(column.equal(value?))).sum::<Option<f64>>()?;
+        Some((column, kept))
+    }
+
     /// The selectivity of a condition, if the statistics tell it.
-    pub(super) fn measured_selectivity(&self, cond: &Expr) -> Option<f64> {
+    pub(super) fn measured_selectivity<'e>(&self, cond: &'e Expr) -> Option<f64> {
         let (column, kept) = match cond {
             Expr::Column(id, ty) => {
                 let column = self.column(*id, *ty)?;
@@ -95,19 +137,20 @@ impl Planner<'_> {
                 return table.columns.iter().find(|known| known.0 == column).map(|known| known.2.max(0.005));
             }
             Expr::In { left, list } => {
-                let Expr::Column(id, _) = strip(left) else { return None };
-                let column = self.column(*id, left.ty())?;
-                let equal = |item: &Expr| match item {
-                    Expr::Const(value, _) => Some(column.equal(value)),
-                    _ => None,
-                };
-                let kept = list.items.iter().map(equal).sum::<Option<f64>>()?;
-                (column, kept)
+                let value =
+                    |item: &'e Expr| if let Expr::Const(value, _) = item { Some(value) } else { None };
+                self.listed(left, left.ty(), list.items.iter().map(value))?
+            }
+            Expr::AnyAll { left, function, array, all: false }
+                if function.comparison == Some(Comparison::Eq) =>
+            {
+                let Expr::Const(Datum::Array(array), _) = &**array else { return None };
+                self.listed(left, array.element, array.items.iter().map(Some))?
             }
             _ => {
-                let (id, comparison, value, ty) = comparison(cond).filter(|found| !found.2.is_null())?;
+                let (id, ty, comparison, value) = comparison(cond)?;
                 let column = self.column(id, ty)?;
-                let kept = column.compared(comparison, value);
+                let kept = column.compared(comparison, &self.known(value, ty)?);
                 (column, kept)
             }
         };
@@ -118,26 +161,31 @@ impl Planner<'_> {
     /// of one column.
     pub(super) fn selectivity_of_all<'e>(&self, conds: impl IntoIterator<Item = &'e Expr>) -> f64 {
         let mut all = 1.0;
-        // The bounds that have no partner yet: the column, whether it is a lower bound, and what it keeps.
-        let mut open: Vec<(ColId, bool, f64)> = Vec::new();
+        // The bounds that have no partner yet: the column, whether it is a lower bound, and the condition.
+        let mut open: Vec<(ColId, bool, &Expr)> = Vec::new();
         for cond in conds {
-            let kept = self.selectivity(cond);
-            let bound = comparison(cond).filter(|found| !matches!(found.1, Comparison::Eq | Comparison::Ne));
-            let Some((id, comparison, column)) =
-                bound.and_then(|(id, comparison, _, ty)| Some((id, comparison, self.column(id, ty)?)))
-            else {
-                all *= kept;
+            let bound = comparison(cond).filter(|found| !matches!(found.2, Comparison::Eq | Comparison::Ne));
+            let Some((id, ty, comparison, _)) = bound else {
+                all *= self.selectivity(cond);
                 continue;
             };
             let is_lower = matches!(comparison, Comparison::Gt | Comparison::Ge);
-            match open.iter().position(|other| (other.0, other.1) == (id, !is_lower)) {
-                Some(at) => {
-                    let between = kept + open.swap_remove(at).2 - column.not_null;
-                    all *= between.max(1.0 / column.table.rows.max(1.0));
+            let Some(at) = open.iter().position(|other| (other.0, other.1) == (id, !is_lower)) else {
+                open.push((id, is_lower, cond));
+                continue;
+            };
+            let other = open.swap_remove(at).2;
+            all *= match (
+                self.measured_selectivity(cond),
+                self.measured_selectivity(other),
+                self.column(id, ty),
+            ) {
+                (Some(a), Some(b), Some(column)) => {
+                    (a + b - column.not_null).max(1.0 / column.table.rows.max(1.0))
                 }
-                None => open.push((id, is_lower, kept)),
-            }
+                _ => BETWEEN,
+            };
         }
-        open.iter().fold(all, |all, bound| all * bound.2)
+        open.iter().fold(all, |all, bound| all * self.selectivity(bound.2))
     }
 }

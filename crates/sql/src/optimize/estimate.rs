@@ -8,9 +8,10 @@ use datum::function::Comparison;
 use datum::{Datum, Expr};
 
 use super::Planner;
-use super::access::literal_prefix;
+use super::equalities::sides;
+use super::sargs::narrow;
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, strip};
-use crate::plan::JoinKind;
+use crate::plan::{JoinKind, SortKey};
 use crate::stack::with_stack;
 
 /// Rows of a table without statistics.
@@ -21,6 +22,16 @@ const EQUAL: f64 = 0.005;
 const RANGE: f64 = 1.0 / 3.0;
 /// Selectivity of any other condition.
 const OTHER: f64 = 0.25;
+
+/// The cost of sorting so many rows, in rows scanned.
+pub(super) fn sort_cost(rows: f64) -> f64 {
+    rows.max(1.0) * rows.max(2.0).log2() * 0.2
+}
+
+/// The cost of a hash join or of nested loops, without that of the inputs.
+pub(super) fn join_cost(left_rows: f64, right_rows: f64, is_hashed: bool) -> f64 {
+    if is_hashed { left_rows + right_rows * 1.5 } else { left_rows * right_rows.max(1.0) * 0.3 }
+}
 
 impl Planner<'_> {
     /// Rows of a table.
@@ -56,7 +67,7 @@ impl Planner<'_> {
         if let Some(measured) = self.measured_selectivity(cond) {
             return measured;
         }
-        let equal = |e: &Expr| match strip(e) {
+        let equal = |e: &Expr| match narrow(e) {
             Expr::Column(id, _) => self.distinct(*id).map_or(EQUAL, |d| 1.0 / d),
             _ => EQUAL,
         };
@@ -65,22 +76,39 @@ impl Planner<'_> {
             Expr::Const(..) => 0.0,
             Expr::And(parts) => self.selectivity_of_all(parts),
             Expr::Or(parts) => 1.0 - parts.iter().map(|p| 1.0 - self.selectivity(p)).product::<f64>(),
+            Expr::IsDistinct { left: inner, right, negated: true }
+                if matches!(**right, Expr::Const(Datum::Bool(true), _)) =>
+            {
+                with_stack(|| self.selectivity(inner))
+            }
             Expr::Not(inner) => (1.0 - self.selectivity(inner)).max(0.01),
             Expr::IsNull(_) => 0.05,
             Expr::In { left, list } => (equal(left) * list.items.len() as f64).min(0.9),
             Expr::AnyAll { left, all: false, .. } => (equal(left) * 10.0).min(0.9),
             Expr::Call { function, args, .. } => match (function.comparison, &args[..]) {
+                (Some(Comparison::Eq), [inner, Expr::Const(Datum::Bool(true), _)]) => {
+                    with_stack(|| self.selectivity(inner))
+                }
                 (Some(Comparison::Eq), [a, b]) => equal(a).min(equal(b)),
                 (Some(Comparison::Ne), _) => 0.9,
                 (Some(_), _) => RANGE,
                 // A longer known prefix keeps fewer rows.
-                (None, [_, Expr::Const(pattern, _)]) if function.name == "textlike" => {
-                    let known = pattern.as_str().map_or(0, |pattern| literal_prefix(pattern).chars().count());
-                    OTHER.powi(known.min(4) as i32 + 1)
+                _ if let Some((_, prefix)) = super::prefix::of(cond) => {
+                    OTHER.powi(prefix.chars().count().min(4) as i32 + 1)
                 }
                 _ => OTHER,
             },
             _ => OTHER,
+        }
+    }
+
+    /// The same for a condition of a join. Between two columns with the same one value, it keeps all pairs.
+    pub(super) fn join_selectivity(&self, cond: &Expr) -> f64 {
+        let is_fixed = |(side, _): &(&Expr, &Expr)| matches!(strip(side), Expr::Column(id, _) if self.fixed.contains(id));
+        if sides(cond).iter().filter(|side| is_fixed(side)).count() == 2 {
+            1.0
+        } else {
+            self.selectivity(cond)
         }
     }
 
@@ -127,7 +155,7 @@ impl Planner<'_> {
             }
             Rel::Join { left, right, kind, on } => {
                 let (l, r) = (self.rows(left), self.rows(right));
-                let kept: f64 = on.iter().map(|c| self.selectivity(c)).product();
+                let kept: f64 = on.iter().map(|c| self.join_selectivity(c)).product();
                 let matched = (l * r * kept).max(1.0);
                 match kind {
                     JoinKind::Inner => matched,
@@ -148,6 +176,11 @@ impl Planner<'_> {
             Rel::WorkScan { .. } => 10.0,
             Rel::CteScan { index, .. } => self.cte_rows.get(*index).copied().unwrap_or(ROWS_UNKNOWN),
         }
+    }
+
+    /// How many of these rows have the same values of the keys.
+    pub(super) fn ties(&self, rows: f64, keys: &[SortKey]) -> f64 {
+        rows / self.groups(rows, &keys.iter().flat_map(|key| expr_cols(&key.expr)).collect::<Vec<_>>())
     }
 
     /// The estimated number of groups of so many rows by these columns.

@@ -6,7 +6,6 @@ use datum::Expr;
 use super::Planner;
 use super::access::{Path, Wanted};
 use crate::TermSearch;
-use crate::plan::KeyBounds;
 
 /// The fraction of the rows that a search is assumed to find. Statistics do not count terms.
 const FOUND: f64 = 0.01;
@@ -36,12 +35,5 @@ pub(super) fn path(
         *key = folded.remap_columns(&|at| wanted.cols.get(at as usize).copied().unwrap_or(at));
     }
     TermSearch::of(&Expr::And(wanted.conds.to_vec()), &keys, &|id| wanted.cols.contains(&id))?;
-    Some(Path {
-        index: index.id,
-        bounds: vec![KeyBounds::default()],
-        reverse: false,
-        ordered: false,
-        enforced: Vec::new(),
-        cost: SEEKS + (rows * FOUND).max(1.0) * ROW,
-    })
+    Some(Path::whole(index.id, SEEKS + (rows * FOUND).max(1.0) * ROW))
 }

@@ -5,9 +5,9 @@
 
 use datum::Expr;
 
-use super::rewrite::Columns;
+use super::rewrite::{Columns, flatten};
 use super::{Planner, filtered};
-use crate::logical::Rel;
+use crate::logical::{Rel, is_leakproof, volatile};
 use crate::plan::JoinKind;
 
 /// Number of first tables that are tried. If there are more tables, the smallest ones are.
@@ -26,6 +26,20 @@ struct Cond {
 
 /// Joins the leaves on the conditions, each of which reads at least two of them.
 pub(super) fn order(planner: &Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
+    ordered(planner, leaves, conds, None)
+}
+
+/// The same inner join, beginning with the table that has the columns of `key`.
+pub(super) fn starting_with(planner: &Planner<'_>, join: &Rel, key: &Expr) -> Option<Rel> {
+    let (mut leaves, mut conds) = (Vec::new(), Vec::new());
+    flatten(join.clone(), &mut leaves, &mut conds);
+    let start = leaves.iter().position(|leaf| Columns::of(leaf).has_all(key))?;
+    // In another order, a condition could see rows that a policy or a view hides.
+    let is_safe = |cond: &Expr| !volatile(cond) && (!planner.has_barriers || is_leakproof(cond));
+    conds.iter().all(is_safe).then(|| ordered(planner, leaves, conds, Some(start)))
+}
+
+fn ordered(planner: &Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>, start: Option<usize>) -> Rel {
     if leaves.len() <= 1 {
         return filtered(leaves.into_iter().next().unwrap_or_else(Rel::unit), conds);
     }
@@ -33,10 +47,11 @@ pub(super) fn order(planner: &Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -
         leaves.iter().map(|leaf| Leaf { rows: planner.rows(leaf), columns: Columns::of(leaf) }).collect();
     let facts_of = |cond: &Expr| Cond {
         leaves: (0..facts.len()).filter(|i| facts[*i].columns.touches(cond)).collect(),
-        keeps: planner.selectivity(cond),
+        keeps: planner.join_selectivity(cond),
     };
     let cond_facts: Vec<Cond> = conds.iter().map(facts_of).collect();
-    let mut starts: Vec<usize> = (0..facts.len()).collect();
+    let mut starts: Vec<usize> =
+        (0..facts.len()).filter(|at| start.is_none_or(|start| start == *at)).collect();
     starts.sort_by(|a, b| facts[*a].rows.total_cmp(&facts[*b].rows));
     starts.truncate(STARTS_MAX);
     let tried = starts.into_iter().map(|start| greedy(start, &facts, &cond_facts));

@@ -8,17 +8,22 @@ use std::sync::Arc;
 use base::map::HashMap;
 use catalog::TableDescriptor;
 use datum::aggregate::AggregateCall;
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Error, Expr, Result};
 
+use super::Planner;
 use super::access::{self, Wanted};
+use super::estimate::sort_cost;
+use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
-use super::{Planner, filtered};
-use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, strip, varies};
+use crate::logical::{ApplyUse, ColId, LazyUse, LockSpec, Rel, conjuncts, expr_cols, varies};
 use crate::plan::{
     ApplyKind, Column, Cte, JoinKind, LockTarget, LockWaitPolicy, Plan, PlanKind, Scan, SortKey, WindowCall,
     WindowFunctionKind,
 };
 use crate::stack::with_stack;
+
+/// For so many nodes in all, the planning of a statement tries a second plan.
+const TRIAL_NODES_MAX: u32 = 2000;
 
 /// Whether a column of a projection is computed. A user's volatile function runs even if its result is not needed.
 fn is_kept((id, value): &(ColId, Expr), needed: &Needed) -> bool {
@@ -32,24 +37,38 @@ pub(super) type Needed = BTreeSet<ColId>;
 pub(super) struct Lowered {
     pub(super) plan: Plan,
     pub(super) cols: Vec<ColId>,
+    /// The rows are sorted by so many keys of the requested order.
+    pub(super) sorted: usize,
 }
 
 /// Lowers trees of one statement.
 pub(super) struct Lowering<'p, 'a> {
-    pub(super) planner: &'p Planner<'a>,
+    pub(super) planner: &'p mut Planner<'a>,
     /// Outer columns that registers hold at this place of the tree.
     outer: HashMap<ColId, u32>,
     next_register: u32,
-    /// The limit on rows only helps to choose an index. It does not stop the scan.
-    pub(super) bound_is_hint: bool,
+    trial_nodes_left: u32,
     /// Special indexes of each scan, by its first column.
     special: HashMap<ColId, Arc<SpecialIndexes>>,
 }
 
 impl<'p, 'a> Lowering<'p, 'a> {
-    pub(super) fn new(planner: &'p Planner<'a>) -> Lowering<'p, 'a> {
+    pub(super) fn new(planner: &'p mut Planner<'a>) -> Lowering<'p, 'a> {
         let (outer, special) = (HashMap::default(), HashMap::default());
-        Lowering { planner, outer, next_register: 0, bound_is_hint: false, special }
+        Lowering { planner, outer, next_register: 0, trial_nodes_left: TRIAL_NODES_MAX, special }
+    }
+
+    /// Whether another plan for a node may be tried. Subqueries are planned again for each try above them, so this
+    /// must end.
+    pub(super) fn may_try(&mut self, rel: &Rel) -> bool {
+        let mut pending = vec![rel];
+        while self.trial_nodes_left > 0
+            && let Some(rel) = pending.pop()
+        {
+            self.trial_nodes_left -= 1;
+            pending.extend(rel.inputs());
+        }
+        pending.is_empty()
     }
 
     /// How many registers were given out.
@@ -122,15 +141,15 @@ impl<'p, 'a> Lowering<'p, 'a> {
         exprs.iter().map(|e| self.expr(e, map)).collect()
     }
 
-    fn optional(&self, expr: Option<&Expr>, map: &HashMap<ColId, u32>) -> Result<Option<Expr>> {
+    pub(super) fn optional(&self, expr: Option<&Expr>, map: &HashMap<ColId, u32>) -> Result<Option<Expr>> {
         expr.map(|e| self.expr(e, map)).transpose()
     }
 
-    fn keys(&self, keys: &[SortKey], map: &HashMap<ColId, u32>) -> Result<Vec<SortKey>> {
+    pub(super) fn keys(&self, keys: &[SortKey], map: &HashMap<ColId, u32>) -> Result<Vec<SortKey>> {
         keys.iter().map(|k| Ok(SortKey { expr: self.expr(&k.expr, map)?, ..k.clone() })).collect()
     }
 
-    fn aggregate(&self, call: &AggregateCall, map: &HashMap<ColId, u32>) -> Result<AggregateCall> {
+    pub(super) fn aggregate(&self, call: &AggregateCall, map: &HashMap<ColId, u32>) -> Result<AggregateCall> {
         let mut call = call.clone();
         call.args = self.exprs(&call.args, map)?;
         call.filter = self.optional(call.filter.as_ref(), map)?;
@@ -142,22 +161,29 @@ impl<'p, 'a> Lowering<'p, 'a> {
 
     /// A plan that gives at least the needed columns.
     pub(super) fn lower(&mut self, rel: &Rel, needed: &Needed) -> Result<Lowered> {
-        with_stack(|| self.lower_node(rel, needed))
+        self.lower_for(rel, needed, Request::default())
     }
 
-    fn lower_node(&mut self, rel: &Rel, needed: &Needed) -> Result<Lowered> {
+    /// The same for a reader that wants an order, or only the first rows. `needed` has the columns of the order.
+    pub(super) fn lower_for(&mut self, rel: &Rel, needed: &Needed, request: Request<'_>) -> Result<Lowered> {
+        with_stack(|| self.lower_node(rel, needed, request))
+    }
+
+    fn lower_node(&mut self, rel: &Rel, needed: &Needed, request: Request<'_>) -> Result<Lowered> {
         let rows = self.planner.rows(rel);
+        // For the nodes that do not keep the order of their input.
+        let unordered = if request.order.is_empty() { request } else { Request::default() };
         match rel {
             Rel::Values { cols, rows: values } => {
                 let none = HashMap::default();
                 let values = values.iter().map(|row| self.exprs(row, &none)).collect::<Result<_>>()?;
                 Ok(self.done(PlanKind::Values(values), cols.clone(), rows, rows))
             }
-            Rel::Scan { .. } => self.scan(rel, &[], needed, None, None),
+            Rel::Scan { .. } => self.scan(rel, &[], needed, request),
             Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => {
-                self.scan(input, conds, needed, None, None)
+                self.scan(input, conds, needed, request)
             }
-            Rel::Barrier { input } => self.lower(input, needed),
+            Rel::Barrier { input } => self.lower_for(input, needed, request),
             Rel::Virtual { table, cols } => {
                 Ok(self.done(PlanKind::VirtualScan(table.clone()), cols.clone(), rows, rows))
             }
@@ -175,7 +201,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 ))
             }
             Rel::Filter { input, conds } => {
-                let input = self.lower(input, &with_exprs(needed, conds))?;
+                let asked = request.times(self.planner.rows(input) / rows);
+                let input = self.lower_for(input, &with_exprs(needed, conds), asked)?;
                 let map = positions(&input.cols);
                 let mut parts = Vec::new();
                 conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
@@ -183,19 +210,17 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let condition =
                     if parts.len() == 1 { parts.into_iter().next() } else { Some(Expr::And(parts)) };
                 let condition = condition.unwrap_or(Expr::bool(true));
-                let cost = input.plan.cost + input.plan.rows * 0.2;
-                Ok(self.done(
-                    PlanKind::Filter { input: Box::new(input.plan), condition },
-                    input.cols,
-                    rows,
-                    cost,
-                ))
+                let (sorted, cost) = (input.sorted, input.plan.cost + input.plan.rows * 0.2);
+                let kind = PlanKind::Filter { input: Box::new(input.plan), condition };
+                Ok(Lowered { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) })
             }
             Rel::Project { input, exprs } => {
                 let kept: Vec<&(ColId, Expr)> =
                     exprs.iter().filter(|column| is_kept(column, needed)).collect();
                 let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
-                let input = self.lower(input, &below)?;
+                let order = keys_below(request.order, exprs);
+                let input = self.lower_for(input, &below, request.with_order(&order, rows, self.planner))?;
+                let rows = request.made(rows, input.sorted);
                 self.project(input, &kept, rows)
             }
             Rel::ProjectSet { input, calls } => {
@@ -212,17 +237,29 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 Ok(self.done(PlanKind::ProjectSet { input: Box::new(input.plan), calls }, cols, rows, cost))
             }
             Rel::Limit { input, limit, offset, with_ties } => {
-                self.limit(input, limit, offset, with_ties, needed, rows)
+                self.limit(input, limit.as_ref(), offset.as_ref(), with_ties.as_deref(), needed, rows)
             }
-            Rel::Sort { input, keys } => self.sort(input, keys, None, needed),
+            Rel::Sort { input, keys } => {
+                Ok(Lowered { sorted: 0, ..self.sort(input, needed, Request { order: keys, ..unordered })? })
+            }
+            Rel::Distinct { input } if !request.order.is_empty() => {
+                self.served_or_whole(rel, needed, request, |own| own.distinct_in_order(rel, input, request))
+            }
             Rel::Distinct { input } => {
-                let cols = input.cols();
-                let input = self.exactly(input, &cols)?;
+                let (cols, asked) = (input.cols(), request.times(self.planner.rows(input) / rows));
+                let input = self.lower_for(input, &cols.iter().copied().collect(), asked)?;
+                let input = self.shaped(input, &cols)?;
                 let cost = input.cost + input.rows;
-                Ok(self.done(PlanKind::Distinct { input: Box::new(input) }, cols, rows, cost))
+                Ok(self.done(
+                    PlanKind::Distinct { input: Box::new(input) },
+                    cols,
+                    request.made(rows, 0),
+                    cost,
+                ))
             }
             Rel::DistinctOn { input, on } => {
-                let input = self.lower(input, &with_exprs(needed, on))?;
+                let asked = unordered.times(self.planner.rows(input) / rows);
+                let input = self.lower_for(input, &with_exprs(needed, on), asked)?;
                 let on = self.exprs(on, &positions(&input.cols))?;
                 let cost = input.plan.cost + input.plan.rows * 0.2;
                 Ok(self.done(
@@ -232,23 +269,34 @@ impl<'p, 'a> Lowering<'p, 'a> {
                     cost,
                 ))
             }
-            Rel::Aggregate { input, group, sets, aggs, grouping } => {
-                self.group(input, group, sets, aggs, grouping, needed, rows)
+            Rel::Aggregate { group, .. } if request.rows.is_some() && !group.is_empty() => {
+                self.served_or_whole(rel, needed, request, |own| own.group_in_order(rel, needed, request))
             }
+            Rel::Aggregate { .. } => self.group(rel, needed, rows),
             Rel::Window { input, partition, order, calls } => {
                 self.window(rel, input, partition, order, calls, needed)
             }
+            Rel::Join { left, right, kind: JoinKind::Left, on }
+                if self.changes_nothing(right, on, needed) =>
+            {
+                self.lower_for(left, needed, request)
+            }
+            Rel::Join { .. } if request.rows.is_some() => {
+                self.served_or_whole(rel, needed, request, |own| own.join_in_order(rel, needed, request))
+            }
             Rel::Join { left, right, kind, on } => self.join(rel, left, right, *kind, on, needed),
-            Rel::Apply { input, inner, kind } => self.apply(input, inner, kind, needed, rows, None),
+            Rel::Apply { input, inner, kind } => self.apply(input, inner, kind, needed, rows, request),
             Rel::Append { inputs, cols } => {
                 let kept: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
                 let mut plans = Vec::with_capacity(inputs.len());
                 for input in inputs {
                     let own = input.cols();
                     let wanted: Vec<ColId> = kept.iter().filter_map(|i| own.get(*i).copied()).collect();
-                    plans.push(self.exactly(input, &wanted)?);
+                    let member = self.member(input, cols, &wanted.iter().copied().collect(), request)?;
+                    plans.push(self.shaped(member, &wanted)?);
                 }
                 let cost = plans.iter().map(|p| p.cost).sum();
+                let rows = plans.iter().map(|p| p.rows).sum();
                 let cols = kept.iter().map(|i| cols[*i]).collect();
                 Ok(self.done(PlanKind::Append(plans), cols, rows, cost))
             }
@@ -280,7 +328,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let kind = PlanKind::With { ctes: local, input: Box::new(input.plan) };
                 Ok(self.done(kind, input.cols, rows, cost))
             }
-            Rel::LockRows { input, targets } => self.lock_rows(input, targets, needed, None, rows),
+            Rel::LockRows { input, targets } => {
+                self.lock_rows(input, targets, needed, unordered, unordered.made(rows, 0))
+            }
             Rel::ByRow { write, row, plans } => self.by_row(write, row, plans, needed),
             Rel::Insert { .. } => self.insert(rel, rows),
             Rel::Update { .. } => self.update(rel, rows),
@@ -289,13 +339,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
         }
     }
 
-    /// Row locks above a tree. `bound` limits the number of rows that are needed.
+    /// Row locks above a tree.
     fn lock_rows(
         &mut self,
         input: &Rel,
         targets: &[LockSpec],
         needed: &Needed,
-        bound: Option<&Expr>,
+        request: Request<'_>,
         rows: f64,
     ) -> Result<Lowered> {
         for target in targets {
@@ -309,13 +359,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
         }
         let mut below = needed.clone();
         below.extend(targets.iter().flat_map(|t| &t.key).copied());
-        // SKIP LOCKED may drop rows here, so more than `bound` may be needed from below. The bound is then only a
-        // hint.
+        // SKIP LOCKED may drop rows here, so more than the limit may be needed from below.
         let skips = targets.iter().any(|t| t.wait == LockWaitPolicy::SkipLocked);
-        let before = std::mem::replace(&mut self.bound_is_hint, skips);
-        let input = self.limited(input, bound, &below);
-        self.bound_is_hint = before;
-        let input = input?;
+        let input = self.lower_for(input, &below, if skips { request.times(1.0) } else { request })?;
         let map = positions(&input.cols);
         let targets = targets
             .iter()
@@ -329,7 +375,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
     }
 
     pub(super) fn done(&self, kind: PlanKind, cols: Vec<ColId>, rows: f64, cost: f64) -> Lowered {
-        Lowered { plan: self.plan(kind, &cols, rows, cost), cols }
+        Lowered { plan: self.plan(kind, &cols, rows, cost), cols, sorted: 0 }
     }
 
     pub(super) fn project(&self, input: Lowered, exprs: &[&(ColId, Expr)], rows: f64) -> Result<Lowered> {
@@ -342,14 +388,15 @@ impl<'p, 'a> Lowering<'p, 'a> {
             // Only the names change.
             let mut plan = input.plan;
             plan.columns = self.plan(PlanKind::Values(Vec::new()), &cols, 0.0, 0.0).columns;
-            return Ok(Lowered { plan, cols });
+            return Ok(Lowered { plan, cols, sorted: input.sorted });
         }
         let cost = input.plan.cost + rows * 0.1;
-        Ok(self.done(PlanKind::Project { input: Box::new(input.plan), exprs }, cols, rows, cost))
+        let kind = PlanKind::Project { input: Box::new(input.plan), exprs };
+        Ok(Lowered { sorted: input.sorted, ..self.done(kind, cols, rows, cost) })
     }
 
     /// Computed once, also for a scan that is planned several times.
-    fn special(&mut self, table: &TableDescriptor, cols: &[ColId]) -> Arc<SpecialIndexes> {
+    pub(super) fn special(&mut self, table: &TableDescriptor, cols: &[ColId]) -> Arc<SpecialIndexes> {
         let Some(first) = cols.first() else { return Arc::default() };
         let bound = &self.planner.special_indexes;
         let of_scan = || Arc::new(SpecialIndexes::of(table, cols, bound));
@@ -362,36 +409,23 @@ impl<'p, 'a> Lowering<'p, 'a> {
         rel: &Rel,
         conds: &[Expr],
         needed: &Needed,
-        order: Option<&access::Order>,
-        limit: Option<&Expr>,
+        request: Request<'_>,
     ) -> Result<Lowered> {
         let Rel::Scan { table, cols, skips_locked } = rel else { return Err(Error::internal("not a scan")) };
         let mut parts = Vec::new();
         conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
         if table.is_tree() {
-            return self.tree_scan(rel, &parts, needed, order, limit);
+            return self.tree_scan(rel, &parts, needed, request);
         }
-        let read = with_exprs(needed, &parts);
-        let needed_at: Vec<usize> = (0..cols.len()).filter(|i| read.contains(&cols[*i])).collect();
-        let limit_rows = limit.map(|l| match l {
-            Expr::Const(d, _) => d.as_i64().unwrap_or(1) as f64,
-            _ => 100.0,
-        });
+        let output: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
         let special = self.special(table, cols);
-        let wanted = Wanted {
-            table,
-            cols,
-            conds: &parts,
-            special: &special,
-            needed: &needed_at,
-            order,
-            limit: limit_rows,
-        };
+        let (order, rows) = (request.order, request.rows);
+        let wanted = Wanted { table, cols, conds: &parts, special: &special, needed: &output, order, rows };
         let path = access::choose(self.planner, &wanted);
-        if path.enforced.is_empty()
-            && order.is_none()
+        let unordered = if order.is_empty() { request } else { Request::default() };
+        if path.used.is_empty()
             && !skips_locked
-            && let Some(found) = self.alternatives(rel, &parts, &wanted, needed, limit, path.cost)?
+            && let Some(found) = self.alternatives(rel, &parts, &wanted, needed, unordered, path.cost)?
         {
             return Ok(found);
         }
@@ -418,13 +452,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
             1 => left.into_iter().next(),
             _ => Some(Expr::And(left)),
         };
-        let output: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
         let out: Vec<ColId> = output.iter().map(|i| cols[*i]).collect();
-        let limit = match (order.is_none() || path.ordered, limit) {
-            (true, Some(limit)) if !self.bound_is_hint => Some(self.expr(limit, &none)?),
-            _ => None,
-        };
-        let rows = (self.planner.table_rows(table) * kept).max(1.0);
+        let rows = request.made((self.planner.table_rows(table) * kept).max(1.0), path.sorted);
         let scan = Scan {
             table: table.clone(),
             index: path.index,
@@ -432,212 +461,15 @@ impl<'p, 'a> Lowering<'p, 'a> {
             reverse: path.reverse,
             filter,
             output,
-            limit,
-            ordered: path.ordered,
+            limit: self.optional(request.limit.filter(|_| path.sorted == order.len()), &none)?,
+            first_rows: request
+                .rows
+                .filter(|_| request.is_served_by(path.sorted))
+                .map(|rows| rows.ceil() as u64),
+            ordered: path.sorted > 0,
             skips_locked: *skips_locked,
         };
-        Ok(self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost))
-    }
-
-    fn limit(
-        &mut self,
-        input: &Rel,
-        limit: &Option<Expr>,
-        offset: &Option<Expr>,
-        with_ties: &Option<Vec<SortKey>>,
-        needed: &Needed,
-        rows: f64,
-    ) -> Result<Lowered> {
-        let bound = if with_ties.is_none() { fetched(limit.as_ref(), offset.as_ref()) } else { None };
-        let extra: Vec<&Expr> = with_ties.iter().flatten().map(|k| &k.expr).collect();
-        let needed = with_exprs(needed, extra);
-        let input = self.limited(input, bound.as_ref(), &needed)?;
-        let map = positions(&input.cols);
-        let none = HashMap::default();
-        let kind = PlanKind::Limit {
-            limit: self.optional(limit.as_ref(), &none)?,
-            offset: self.optional(offset.as_ref(), &none)?,
-            with_ties: with_ties.as_ref().map(|keys| self.keys(keys, &map)).transpose()?,
-            input: Box::new(input.plan),
-        };
-        Ok(self.done(kind, input.cols, rows, 0.0))
-    }
-
-    /// An input from which at most `bound` rows are read.
-    fn limited(&mut self, input: &Rel, bound: Option<&Expr>, needed: &Needed) -> Result<Lowered> {
-        match input {
-            Rel::Sort { input, keys } => self.sort(input, keys, bound, needed),
-            Rel::Scan { .. } => self.scan(input, &[], needed, None, bound),
-            Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => {
-                self.scan(input, conds, needed, None, bound)
-            }
-            Rel::Project { input, exprs } => {
-                let kept: Vec<&(ColId, Expr)> =
-                    exprs.iter().filter(|column| is_kept(column, needed)).collect();
-                let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
-                let rows = self.planner.rows(input);
-                let input = self.limited(input, bound, &below)?;
-                self.project(input, &kept, rows)
-            }
-            Rel::LockRows { input, targets } => {
-                let rows = self.planner.rows(input);
-                self.lock_rows(input, targets, needed, bound, rows)
-            }
-            Rel::Apply { input, inner, kind } if !matches!(kind, ApplyUse::Lateral { .. }) => {
-                let rows = self.planner.rows(input);
-                self.apply(input, inner, kind, needed, rows, bound)
-            }
-            other => self.lower(other, needed),
-        }
-    }
-
-    /// A sort, unless an index gives the order.
-    fn sort(
-        &mut self,
-        input: &Rel,
-        keys: &[SortKey],
-        limit: Option<&Expr>,
-        needed: &Needed,
-    ) -> Result<Lowered> {
-        let below = with_exprs(needed, keys.iter().map(|k| &k.expr));
-        if let Some(lowered) = self.sorted_scan(input, keys, limit, &below)? {
-            return Ok(lowered);
-        }
-        let input = self.lower(input, &below)?;
-        let keys = self.keys(keys, &positions(&input.cols))?;
-        let rows = input.plan.rows;
-        let cost = input.plan.cost + rows * rows.max(2.0).log2() * 0.2;
-        let limit = self.optional(limit.filter(|_| !self.bound_is_hint), &HashMap::default())?;
-        Ok(self.done(PlanKind::Sort { input: Box::new(input.plan), keys, limit }, input.cols, rows, cost))
-    }
-
-    /// Reads the rows in order from an index, if the input is a table (with projections above it) and that is cheaper
-    /// than sorting.
-    fn sorted_scan(
-        &mut self,
-        input: &Rel,
-        keys: &[SortKey],
-        limit: Option<&Expr>,
-        needed: &Needed,
-    ) -> Result<Option<Lowered>> {
-        if let Rel::Project { input, exprs } = input {
-            let read = |id: ColId| exprs.iter().find(|(to, _)| *to == id).map(|(_, e)| e.clone());
-            let keys: Vec<SortKey> =
-                keys.iter().map(|k| SortKey { expr: k.expr.replace_columns(&read), ..k.clone() }).collect();
-            if !keys.iter().all(|k| matches!(strip(&k.expr), Expr::Column(..))) {
-                return Ok(None);
-            }
-            let kept: Vec<&(ColId, Expr)> = exprs.iter().filter(|column| is_kept(column, needed)).collect();
-            let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
-            let rows = self.planner.rows(input);
-            return match self.sorted_scan(input, &keys, limit, &below)? {
-                Some(lowered) => Ok(Some(self.project(lowered, &kept, rows)?)),
-                None => Ok(None),
-            };
-        }
-        let (scan, conds): (&Rel, &[Expr]) = match input {
-            Rel::Scan { .. } => (input, &[]),
-            Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => (input, conds),
-            _ => return Ok(None),
-        };
-        let order: Option<Vec<(ColId, bool, bool)>> = keys
-            .iter()
-            .map(|k| match strip(&k.expr) {
-                Expr::Column(id, _) => Some((*id, k.desc, k.nulls_first)),
-                _ => None,
-            })
-            .collect();
-        let Some(order) = order else { return Ok(None) };
-        let lowered = self.scan(scan, conds, needed, Some(&order), limit)?;
-        let ordered = super::tree_scan::gives_order(&lowered.plan);
-        Ok(ordered.then_some(lowered))
-    }
-
-    #[allow(clippy::too_many_arguments)] // The parts of one node.
-    fn group(
-        &mut self,
-        input: &Rel,
-        group: &[(ColId, Expr)],
-        sets: &[Vec<usize>],
-        aggs: &[(ColId, AggregateCall)],
-        grouping: &[(ColId, Vec<usize>)],
-        needed: &Needed,
-        rows: f64,
-    ) -> Result<Lowered> {
-        let aggs: Vec<&(ColId, AggregateCall)> = aggs.iter().filter(|(id, _)| needed.contains(id)).collect();
-        let below: Needed = group
-            .iter()
-            .map(|g| &g.1)
-            .chain(
-                aggs.iter()
-                    .flat_map(|(_, a)| a.args.iter().chain(&a.filter).chain(a.order_by.iter().map(|o| &o.0))),
-            )
-            .flat_map(expr_cols)
-            .collect();
-        let first = match &aggs[..] {
-            [(_, call)] if group.is_empty() => self.extreme(input, call, &below)?,
-            _ => None,
-        };
-        let input = match first {
-            Some(first) => first,
-            None => self.lower(input, &below)?,
-        };
-        let map = positions(&input.cols);
-        let mut cols: Vec<ColId> = group.iter().map(|g| g.0).collect();
-        cols.extend(aggs.iter().map(|a| a.0));
-        let several = sets.len() > 1;
-        if several {
-            cols.extend(grouping.iter().map(|g| g.0));
-        }
-        let all: Vec<usize> = (0..group.len()).collect();
-        let kind = PlanKind::Aggregate {
-            group_by: group.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?,
-            grouping_sets: if sets.is_empty() { vec![all] } else { sets.to_vec() },
-            aggregates: aggs.iter().map(|(_, a)| self.aggregate(a, &map)).collect::<Result<_>>()?,
-            grouping: if several { grouping.iter().map(|g| g.1.clone()).collect() } else { Vec::new() },
-            input: Box::new(input.plan),
-        };
-        let lowered = self.done(kind, cols, rows, 0.0);
-        if several || grouping.is_empty() {
-            return Ok(lowered);
-        }
-        // With one grouping set, GROUPING() is 0 for every row.
-        let zeros: Vec<(ColId, Expr)> = lowered
-            .cols
-            .iter()
-            .map(|id| (*id, self.planner.col(*id)))
-            .chain(grouping.iter().map(|(id, _)| (*id, Expr::Const(Datum::Int4(0), Type::Int4))))
-            .collect();
-        self.project(lowered, &zeros.iter().collect::<Vec<_>>(), rows)
-    }
-
-    /// Reads only the row that `min` or `max` returns, if it is at one end of an index.
-    fn extreme(&mut self, input: &Rel, call: &AggregateCall, needed: &Needed) -> Result<Option<Lowered>> {
-        let desc = match call.function.name {
-            "min" => false,
-            "max" => true,
-            _ => return Ok(None),
-        };
-        let [value @ Expr::Column(..)] = &call.args[..] else { return Ok(None) };
-        if call.filter.is_some() {
-            return Ok(None);
-        }
-        let known = Expr::Not(Box::new(Expr::is_null_value(value.clone())));
-        let known = match input {
-            Rel::Scan { .. } => filtered(input.clone(), vec![known]),
-            Rel::Filter { input, conds } if matches!(**input, Rel::Scan { .. }) => {
-                filtered((**input).clone(), conds.iter().cloned().chain([known]).collect())
-            }
-            _ => return Ok(None),
-        };
-        // There are no NULLs, so their place in the order can be the one that the index has.
-        let keys = [SortKey { expr: value.clone(), desc, nulls_first: desc }];
-        let one = Expr::Const(Datum::Int8(1), Type::Int8);
-        let Some(found) = self.sorted_scan(&known, &keys, Some(&one), needed)? else { return Ok(None) };
-        let cost = found.plan.cost;
-        let kind =
-            PlanKind::Limit { limit: Some(one), offset: None, with_ties: None, input: Box::new(found.plan) };
-        Ok(Some(self.done(kind, found.cols, 1.0, cost)))
+        Ok(Lowered { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
     }
 
     fn window(
@@ -651,7 +483,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
     ) -> Result<Lowered> {
         let input = self.lower(input, &with_exprs(needed, rel.exprs()))?;
         let map = positions(&input.cols);
-        let rows = input.plan.rows;
+        let (rows, cost) = (input.plan.rows, input.plan.cost + sort_cost(input.plan.rows) * 1.5);
         let mut cols = input.cols;
         cols.extend(calls.iter().map(|c| c.0));
         let call = |c: &WindowCall| -> Result<WindowCall> {
@@ -669,7 +501,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             calls: calls.iter().map(|(_, c)| call(c)).collect::<Result<_>>()?,
             input: Box::new(input.plan),
         };
-        Ok(self.done(kind, cols, rows, rows * rows.max(2.0).log2() * 0.3))
+        Ok(self.done(kind, cols, rows, cost))
     }
 
     fn apply(
@@ -679,7 +511,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         kind: &ApplyUse,
         needed: &Needed,
         rows: f64,
-        bound: Option<&Expr>,
+        request: Request<'_>,
     ) -> Result<Lowered> {
         let unused = match kind {
             ApplyUse::Lateral { .. } => false,
@@ -690,7 +522,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             | ApplyUse::Array(out, _) => !needed.contains(out) && !varies(inner),
         };
         if unused {
-            return self.limited(input, bound, needed);
+            return self.lower_for(input, needed, request);
         }
         let produced = input.cols();
         let mut free = inner.free_cols();
@@ -702,7 +534,11 @@ impl<'p, 'a> Lowering<'p, 'a> {
         };
         let mut below = with_exprs(needed, own.iter().copied());
         below.extend(free.iter().copied());
-        let input = self.limited(input, bound, &below)?;
+        let asked = match kind {
+            ApplyUse::Lateral { .. } => request.times(self.planner.rows(input) / rows),
+            _ => request,
+        };
+        let input = self.lower_for(input, &below, asked.within(input, self.planner))?;
         let map = positions(&input.cols);
         let mut bind = Vec::with_capacity(free.len());
         let mut hidden = Vec::new();
@@ -721,7 +557,13 @@ impl<'p, 'a> Lowering<'p, 'a> {
             ApplyUse::Exists(_) | ApplyUse::Lazy { what: LazyUse::Exists, .. } => Vec::new(),
             _ => inner.cols(),
         };
-        let lowered = self.exactly(inner, &inner_cols);
+        let one = one();
+        let asked = match kind {
+            ApplyUse::Exists(_) | ApplyUse::Lazy { what: LazyUse::Exists, .. } => Request::first(&[], &one),
+            _ => Request::default(),
+        };
+        let lowered = self.lower_for(inner, &inner_cols.iter().copied().collect(), asked);
+        let lowered = lowered.and_then(|lowered| self.shaped(lowered, &inner_cols));
         for (id, before) in hidden {
             match before {
                 Some(register) => self.outer.insert(id, register),
@@ -767,7 +609,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let times = if bind.is_empty() { 1.0 } else { input.plan.rows };
         let cost = input.plan.cost + inner.cost * times;
         let kind = PlanKind::Apply { input: Box::new(input.plan), inner: Box::new(inner), kind, bind };
-        Ok(self.done(kind, cols, rows, cost))
+        Ok(Lowered { sorted: input.sorted, ..self.done(kind, cols, request.made(rows, input.sorted), cost) })
     }
 }
 
@@ -781,18 +623,6 @@ pub(super) fn with_exprs<'e>(needed: &Needed, exprs: impl IntoIterator<Item = &'
     let mut out = needed.clone();
     out.extend(exprs.into_iter().flat_map(expr_cols));
     out
-}
-
-/// The most rows that LIMIT and OFFSET read, if that is known.
-fn fetched(limit: Option<&Expr>, offset: Option<&Expr>) -> Option<Expr> {
-    match (limit?, offset) {
-        (limit, None) => Some(limit.clone()),
-        (Expr::Const(l, ty), Some(Expr::Const(o, _))) => {
-            let sum = l.as_i64()?.checked_add(o.as_i64()?)?;
-            Some(Expr::Const(Datum::Int8(sum), *ty)).filter(|_| *ty == Type::Int8)
-        }
-        _ => None,
-    }
 }
 
 /// Whether a column comes from the nullable side of an outer join.

@@ -2,17 +2,28 @@
 
 use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
 use datum::function::Comparison;
-use datum::{Expr, Result, Type};
+use datum::{Error, Expr, Result, Type, key_bound};
 
-use super::access;
-use super::access::{Fit, fit, implicit};
+use super::access::{self, Path, Wanted};
+use super::estimate::join_cost;
 use super::lower::{Lowered, Lowering, Needed, positions, with_exprs};
+use super::lower_order::Request;
+use super::rescan::stored_rows;
 use super::rewrite::Columns;
-use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip};
+use super::sargs::{Cast, fit, implicit, narrow};
+use super::tree_scan::{is_tree_scan, scan_and_filter};
+use crate::logical::{ApplyUse, ColId, Rel, conjuncts, strip, varies, volatile};
 use crate::plan::{JoinKind, KeyBounds, PlanKind, Scan};
 
-/// Cost of one index lookup, in rows scanned.
-const LOOKUP: f64 = 6.0;
+/// Cost of a lookup beside that of its rows, in rows scanned. Whole primary keys share a request; other keys do not.
+const GET: f64 = 2.0;
+const SCAN: f64 = 10.0;
+/// Cost of the first row of a lookup.
+const FIRST_ROW: f64 = 5.0;
+/// A join that is planned for its first rows may cost so many times as much as reading its tables, if it runs to its end.
+const WORST_CASE: f64 = 16.0;
+/// Cost of a lookup in a table with partitions or children.
+const TREE_LOOKUP: f64 = 7.0;
 /// Tables with fewer rows than this are read once, and joined by nested loops.
 const RANGE_JOIN_ROWS: f64 = 200.0;
 
@@ -22,6 +33,26 @@ struct Pair {
     right: Expr,
     /// The whole condition.
     cond: Expr,
+}
+
+/// How a join can find the rows of a table for one row of its other input.
+struct Lookup<'r> {
+    /// The [`Rel::Scan`].
+    scan: &'r Rel,
+    /// The conditions of the join, then those of the table.
+    conds: Vec<Expr>,
+    /// How many are those of the join.
+    joining: usize,
+    path: Path,
+    /// The cost for one row.
+    cost: f64,
+}
+
+impl Lookup<'_> {
+    /// Whether it reads rows that do not match.
+    fn has_filter(&self) -> bool {
+        !(0..self.conds.len()).all(|at| self.path.enforced.contains(&at))
+    }
 }
 
 impl Lowering<'_, '_> {
@@ -48,20 +79,20 @@ impl Lowering<'_, '_> {
         }
         if kind == JoinKind::Semi
             && residual.is_empty()
-            && let Some(wanted) = self.few_wanted(left, right, &pairs)
+            && let Some(wanted) = self.few_wanted(left, right, &pairs, on, needed)
         {
             return self.join(rel, &wanted, left, JoinKind::Inner, on, needed);
         }
-        if let Some(lowered) = self.tree_join(left, right, kind, on, needed)? {
-            return Ok(lowered);
-        }
         let below = with_exprs(needed, on);
-        if let Some(lowered) = self.lookup_join(left, right, kind, &pairs, &residual, &below, rows)? {
+        if let Some(lowered) = self.join_by_lookups(left, right, kind, on, &below, rows)? {
             return Ok(lowered);
         }
         if pairs.is_empty()
             && let Some(lowered) = self.range_join(left, right, kind, &residual, needed)?
         {
+            return Ok(lowered);
+        }
+        if let Some(lowered) = self.join_by_rescans((left, right), kind, on, needed, !pairs.is_empty())? {
             return Ok(lowered);
         }
         // Build the hash table from the smaller side.
@@ -83,11 +114,11 @@ impl Lowering<'_, '_> {
         if pairs.is_empty() || (kind == JoinKind::NullAwareAnti && !residual.is_empty()) {
             let all: Vec<Expr> = pairs.into_iter().map(|p| p.cond).chain(residual).collect();
             let on = conjunction(self.exprs(&all, &both)?);
-            let cost = cost + left.plan.rows * right.plan.rows.max(1.0) * 0.3;
+            let cost = cost + join_cost(left.plan.rows, right.plan.rows, false);
             let (left, right) = (Box::new(left.plan), Box::new(right.plan));
             return Ok(self.done(PlanKind::NestedLoopJoin { left, right, kind, on }, cols, rows, cost));
         }
-        let cost = cost + left.plan.rows + right.plan.rows * 1.5;
+        let cost = cost + join_cost(left.plan.rows, right.plan.rows, true);
         let mut left_keys = Vec::with_capacity(pairs.len());
         let mut right_keys = Vec::with_capacity(pairs.len());
         for Pair { left, right, .. } in &pairs {
@@ -105,87 +136,154 @@ impl Lowering<'_, '_> {
         Ok(self.done(kind, cols, rows, cost))
     }
 
-    /// A join that looks up the rows of the right side by an index, if there is one and the left side is small.
-    #[allow(clippy::too_many_arguments)] // The parts of one node.
-    fn lookup_join(
+    /// A join that looks up the rows of one side by an index, if there is one and the other side is small.
+    fn join_by_lookups(
         &mut self,
         left: &Rel,
         right: &Rel,
         kind: JoinKind,
-        pairs: &[Pair],
-        residual: &[Expr],
+        on: &[Expr],
         below: &Needed,
         rows: f64,
     ) -> Result<Option<Lowered>> {
-        if !matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti)
-            || pairs.is_empty()
+        let sides = [(left, right), (right, left)];
+        let possible =
+            sides[..if kind == JoinKind::Inner { 2 } else { 1 }].iter().filter_map(|(outer, inner)| {
+                let lookup = self.lookup(inner, kind, on, below)?;
+                Some((self.planner.rows(outer) * lookup.cost, *outer, *inner, lookup))
+            });
+        let Some((cost, outer, inner, lookup)) = possible.min_by(|a, b| a.0.total_cmp(&b.0)) else {
+            return Ok(None);
+        };
+        if cost > join_cost(self.planner.rows(left), self.planner.rows(right), true) + scan_cost(self, inner)
         {
             return Ok(None);
         }
-        let sides: &[(&Rel, &Rel, bool)] = if kind == JoinKind::Inner {
-            &[(left, right, false), (right, left, true)]
-        } else {
-            &[(left, right, false)]
-        };
-        let mut best: Option<(f64, usize, u32, Vec<usize>)> = None;
-        for (at, (outer, inner, turned)) in sides.iter().enumerate() {
-            let Some((index, used, matched)) = self.lookup_index(inner, pairs, *turned) else { continue };
-            let cost = self.planner.rows(outer) * (LOOKUP + matched);
-            if best.as_ref().is_none_or(|b| cost < b.0) {
-                best = Some((cost, at, index, used));
+        let outer = self.lower(outer, below)?;
+        self.lookup_join(outer, &lookup, kind, below, rows).map(Some)
+    }
+
+    /// A join for its first rows: it reads the first rows of one input, in order, and looks up their matches.
+    pub(super) fn join_in_order(
+        &mut self,
+        rel: &Rel,
+        needed: &Needed,
+        request: Request<'_>,
+    ) -> Result<Option<Lowered>> {
+        let reordered = match (rel, request.order.first()) {
+            (Rel::Join { left, kind: JoinKind::Inner, .. }, Some(key))
+                if !Columns::of(left).has_all(&key.expr) =>
+            {
+                super::join_order::starting_with(self.planner, rel, &key.expr)
             }
-        }
-        let Some((lookup_cost, at, index, used)) = best else { return Ok(None) };
-        let hash_cost = self.planner.rows(left) + self.planner.rows(right) * 1.5 + scan_cost(self, right);
-        if lookup_cost > hash_cost {
+            _ => None,
+        };
+        let Rel::Join { left, right, kind, on } = reordered.as_ref().unwrap_or(rel) else { return Ok(None) };
+        let (below, rows) = (with_exprs(needed, on), self.planner.rows(rel));
+        let asked = request.times(self.planner.rows(left) / rows).within(left, self.planner);
+        if asked.rows.is_none() {
             return Ok(None);
         }
-        let (outer, inner, turned) = sides[at];
-        let outer_lowered = self.lower(outer, below)?;
-        let (scan_rel, conds): (&Rel, &[Expr]) = match inner {
-            Rel::Filter { input, conds } => (input, conds),
-            other => (other, &[]),
+        // The first rows may come late, or never.
+        let stored = stored_rows(self.planner, rel);
+        let cost_max = |rows_made: f64| WORST_CASE * (stored + rows_made);
+        let left_rows = self.planner.rows(left);
+        let Some(lookup) = self.lookup(right, *kind, on, &below) else {
+            let rescan = self.rescan(left, right, *kind, on, needed)?;
+            let rescan = rescan.filter(|rescan| left_rows * rescan.each <= cost_max(0.0));
+            return rescan.map(|rescan| self.rescan_join(left, &rescan, needed, request)).transpose();
         };
-        let Rel::Scan { table, cols, skips_locked } = scan_rel else { return Ok(None) };
-        let map = positions(cols);
-        let mut parts = Vec::new();
-        conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
-        let filter = conjunction(self.exprs(&parts, &map)?);
+        if left_rows * lookup.cost > cost_max(if lookup.has_filter() { 0.0 } else { rows }) {
+            return Ok(None);
+        }
+        let outer = self.lower_for(left, &below, asked)?;
+        // Rows that tie with the last one are joined too.
+        let rows = (rows * outer.plan.rows / left_rows.max(1.0)).max(1.0);
+        self.lookup_join(outer, &lookup, *kind, &below, rows).map(Some)
+    }
+
+    /// Whether a left join gives each left row once, and no column of its right side is needed.
+    pub(super) fn changes_nothing(&mut self, right: &Rel, on: &[Expr], needed: &Needed) -> bool {
+        let is_unused =
+            !right.cols().iter().any(|id| needed.contains(id)) && !on.iter().any(volatile) && !varies(right);
+        is_unused
+            && self.lookup(right, JoinKind::Left, on, needed).is_some_and(|lookup| lookup.path.is_one_row)
+    }
+
+    /// The best index by which a join on these conditions can look up the rows of `inner`.
+    fn lookup<'r>(
+        &mut self,
+        inner: &'r Rel,
+        kind: JoinKind,
+        on: &[Expr],
+        below: &Needed,
+    ) -> Option<Lookup<'r>> {
+        let (scan @ Rel::Scan { table, cols, .. }, own) = scan_and_filter(inner) else { return None };
+        let is_semi = matches!(kind, JoinKind::Semi | JoinKind::Anti);
+        if table.is_tree()
+            || table.is_unpopulated()
+            || !(is_semi || matches!(kind, JoinKind::Inner | JoinKind::Left))
+        {
+            return None;
+        }
+        let mut conds = Vec::new();
+        on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
+        let joining = conds.len();
+        own.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
+        let needed: Vec<usize> = (0..cols.len()).filter(|i| below.contains(&cols[*i])).collect();
+        let special = self.special(table, cols);
+        let wanted =
+            Wanted { table, cols, conds: &conds, special: &special, needed: &needed, order: &[], rows: None };
+        let path = access::choose_lookup(self.planner, &wanted, joining)?;
+        let is_get = path.is_one_row && catalog::layout::is_primary_index(table, path.index);
+        let request = if is_get { GET } else { SCAN };
+        let mut lookup = Lookup { scan, conds, joining, cost: request + path.cost, path };
+        if is_semi && !lookup.has_filter() {
+            lookup.cost = lookup.cost.min(request + FIRST_ROW);
+        }
+        Some(lookup)
+    }
+
+    fn lookup_join(
+        &self,
+        outer: Lowered,
+        lookup: &Lookup<'_>,
+        kind: JoinKind,
+        below: &Needed,
+        rows: f64,
+    ) -> Result<Lowered> {
+        let (Rel::Scan { table, cols, skips_locked }, [bounds]) = (lookup.scan, &lookup.path.bounds[..])
+        else {
+            return Err(Error::internal("a lookup needs a table and one key"));
+        };
+        let unenforced = |conds: std::ops::Range<usize>, over: &[ColId]| {
+            let (map, left) = (positions(over), conds.filter(|at| !lookup.path.enforced.contains(at)));
+            left.map(|at| self.expr(&lookup.conds[at], &map)).collect::<Result<_>>().map(conjunction)
+        };
         let output_at: Vec<usize> = (0..cols.len()).filter(|i| below.contains(&cols[*i])).collect();
         let inner_cols: Vec<ColId> = output_at.iter().map(|i| cols[*i]).collect();
-        let outer_map = positions(&outer_lowered.cols);
-        let mut keys = Vec::with_capacity(used.len());
-        for pair in used.iter().map(|i| &pairs[*i]) {
-            let (from, to) = if turned { (&pair.right, &pair.left) } else { (&pair.left, &pair.right) };
-            let Some(key) = access::as_key(from, strip(to).ty()) else { return Ok(None) };
-            keys.push(self.expr(&key, &outer_map)?);
-        }
-        let mut both = outer_lowered.cols.clone();
-        both.extend(&inner_cols);
-        let both = positions(&both);
-        let rest = pairs.iter().enumerate().filter(|(i, _)| !used.contains(i)).map(|(_, p)| p.cond.clone());
-        let rest: Vec<Expr> = rest.chain(residual.iter().cloned()).collect();
         let scan = Scan {
             table: table.clone(),
-            index,
+            index: lookup.path.index,
             bounds: vec![KeyBounds::default()],
             reverse: false,
-            filter,
+            filter: unenforced(lookup.joining..lookup.conds.len(), cols)?,
             output: output_at,
             limit: None,
+            first_rows: None,
             ordered: false,
             skips_locked: *skips_locked,
         };
-        let cols = output(&outer_lowered.cols, &inner_cols, kind);
-        let cost = outer_lowered.plan.cost + lookup_cost;
+        let cols = output(&outer.cols, &inner_cols, kind);
+        let cost = outer.plan.cost + outer.plan.rows * lookup.cost;
         let kind = PlanKind::LookupJoin {
-            residual: conjunction(self.exprs(&rest, &both)?),
-            left: Box::new(outer_lowered.plan),
+            residual: unenforced(0..lookup.joining, &[&outer.cols[..], &inner_cols].concat())?,
+            keys: self.exprs(&bounds.eq, &positions(&outer.cols))?,
+            left: Box::new(outer.plan),
             right: Box::new(scan),
             kind,
-            keys,
         };
-        Ok(Some(self.done(kind, cols, rows, cost)))
+        Ok(Lowered { sorted: outer.sorted, ..self.done(kind, cols, rows, cost) })
     }
 
     /// `b.at BETWEEN a.at AND a.until`: for each row of one side, an index range holds the matching rows of the other
@@ -246,7 +344,10 @@ impl Lowering<'_, '_> {
                     true => matches!(comparison, Comparison::Lt | Comparison::Le),
                     false => matches!(comparison, Comparison::Gt | Comparison::Ge),
                 };
-                wanted && theirs.touches(other) && !mine.touches(other) && access::as_key(other, ty).is_some()
+                wanted
+                    && theirs.touches(other)
+                    && !mine.touches(other)
+                    && key_bound::fit(other.ty(), ty).is_some()
             })
         };
         let ordered = |i: &&IndexDescriptor| i.predicate.is_none() && i.buckets.is_none() && i.is_ordered();
@@ -262,13 +363,24 @@ impl Lowering<'_, '_> {
 
     /// `id IN (SELECT …)` with few results: removes duplicates from them, so that an inner join can look them up in
     /// the left table.
-    fn few_wanted(&self, left: &Rel, right: &Rel, pairs: &[Pair]) -> Option<Rel> {
-        let matched = if super::tree_scan::is_tree_scan(left) && !pairs.is_empty() {
-            1.0
+    fn few_wanted(
+        &mut self,
+        left: &Rel,
+        right: &Rel,
+        pairs: &[Pair],
+        on: &[Expr],
+        needed: &Needed,
+    ) -> Option<Rel> {
+        let each = if is_tree_scan(left) && !pairs.is_empty() {
+            TREE_LOOKUP
         } else {
-            self.lookup_index(left, pairs, true)?.2
+            self.lookup(left, JoinKind::Inner, on, needed)?.cost
         };
-        if self.planner.rows(right) * (LOOKUP + matched) > scan_cost(self, left) {
+        let cost = self.planner.rows(right) * each;
+        // A few left rows can look up their matches themselves.
+        let direct =
+            self.lookup(right, JoinKind::Semi, on, needed).map(|own| self.planner.rows(left) * own.cost);
+        if cost > scan_cost(self, left) || direct.is_some_and(|direct| direct < cost) {
             return None;
         }
         let mut exprs: Vec<(ColId, Expr)> = Vec::new();
@@ -280,65 +392,6 @@ impl Lowering<'_, '_> {
         }
         let wanted = Rel::Project { input: Box::new(right.clone()), exprs };
         Some(Rel::Distinct { input: Box::new(wanted) })
-    }
-
-    /// The index whose first columns the equations bound best: its id, the equations in key order, and the rows that
-    /// one lookup finds.
-    fn lookup_index(&self, inner: &Rel, pairs: &[Pair], turned: bool) -> Option<(u32, Vec<usize>, f64)> {
-        let scan = match inner {
-            Rel::Filter { input, .. } => input,
-            other => other,
-        };
-        let Rel::Scan { table, cols, .. } = scan else { return None };
-        if table.is_tree() || table.is_unpopulated() {
-            return None;
-        }
-        let rows = self.planner.table_rows(table);
-        let mut best: Option<(u32, Vec<usize>, f64)> = None;
-        for index in table.indexes.iter().filter(|i| i.state == IndexState::Public && i.predicate.is_none()) {
-            let mut used = Vec::new();
-            for key in index.keys.iter().filter(|_| index.is_ordered()) {
-                let IndexKeyKind::Column(id) = key.what else { break };
-                let Some(at) = table.column_ordinal(id) else { break };
-                let ty = table.columns[at].ty.ty;
-                let fits = |p: &Pair| {
-                    let (from, to) = if turned { (&p.right, &p.left) } else { (&p.left, &p.right) };
-                    matches!(strip(to), Expr::Column(c, _) if *c == cols[at])
-                        && access::as_key(from, ty).is_some()
-                };
-                match pairs.iter().position(fits) {
-                    Some(i) => used.push(i),
-                    None => break,
-                }
-            }
-            if used.is_empty() || (index.buckets.is_some() && used.len() < index.keys.len()) {
-                continue;
-            }
-            let matched = if index.unique && used.len() == index.keys.len() {
-                1.0
-            } else {
-                let kept: f64 = used.iter().map(|i| self.planner.selectivity(&pairs[*i].cond)).product();
-                // An entry of a secondary index may need a fetch of the full row.
-                (rows * kept).max(1.0)
-                    * if catalog::layout::is_primary_index(table, index.id) { 1.0 } else { 3.0 }
-            };
-            if best.as_ref().is_none_or(|b| matched < b.2) {
-                best = Some((index.id, used, matched));
-            }
-        }
-        best
-    }
-}
-
-/// Undoes the casts that [`same_type`] has added.
-fn narrow(expr: &Expr) -> &Expr {
-    match strip(expr) {
-        Expr::Cast { expr: inner, to, .. }
-            if matches!((inner.ty(), to.ty), (Type::Int2 | Type::Int4, Type::Int4 | Type::Int8)) =>
-        {
-            narrow(inner)
-        }
-        other => other,
     }
 }
 
@@ -387,8 +440,8 @@ fn same_type(a: &Expr, b: &Expr) -> Option<(Expr, Expr)> {
         return Some((implicit(a, Type::Text), implicit(b, Type::Text)));
     }
     match (fit(s, t), fit(t, s)) {
-        (Some(Fit::Same), _) => Some((a.clone(), b.clone())),
-        (Some(Fit::Widened), _) => Some((implicit(a, t), b.clone())),
+        (Some(Cast::None), _) => Some((a.clone(), b.clone())),
+        (Some(Cast::Widening), _) => Some((implicit(a, t), b.clone())),
         (_, Some(_)) => Some((a.clone(), implicit(b, s))),
         (None, None) => None,
     }

@@ -1,27 +1,38 @@
 //! From the binder's tree to a physical plan.
 //!
 //! ```text
-//!   Rel ── inline (CTEs read once) ── rewrite (filters down, subqueries to joins) ── join_order
-//!                                                                                        │
-//!   plan::Query ◄── lower: columns pruned, ids to positions, outer columns to registers ◄┘
-//!                     └─ access: which index of a table, which part of it; alternatives: several of them
+//!   Rel ── inline (CTEs read once) ── pull_up (views) ── rewrite (filters down, subqueries to joins) ── join_order
+//!                                                                                                          │
+//!   plan::Query ◄── lower: columns pruned, ids to positions, outer columns to registers ◄──────────────────┘
+//!                     ├─ lower_order: the order and the number of rows that a node is asked for
+//!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives: several indexes
 //! ```
 //! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `estimate`
 //! estimates rows from statistics. A wrong estimate makes a query slower, not wrong.
 
 mod access;
 mod alternatives;
+mod custom;
 mod distribution;
+mod equalities;
 mod estimate;
+mod implication;
 mod inline;
 mod inverted;
 mod join_order;
+mod key_ranges;
 mod lower;
 mod lower_dml;
+mod lower_group;
 mod lower_join;
+mod lower_order;
 mod postpone;
+mod prefix;
 mod pruning;
+mod pull_up;
+mod rescan;
 mod rewrite;
+mod sargs;
 mod special_indexes;
 mod subquery;
 mod tree_scan;
@@ -31,7 +42,7 @@ use catalog::CatalogView;
 use datum::expr::Session;
 use datum::{EvalContext, Expr, Result, Type};
 
-pub(crate) use self::access::as_key;
+pub(crate) use self::sargs::as_key;
 use crate::logical::{BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
 use crate::plan::Query;
 use crate::stack::with_stack;
@@ -39,6 +50,8 @@ use crate::stack::with_stack;
 /// State that all rules share.
 pub(crate) struct Planner<'a> {
     pub(crate) catalog: &'a dyn CatalogView,
+    /// For the present time and the time zone in estimates.
+    session: &'a dyn Session,
     pub(crate) cols: Vec<ColMeta>,
     pub(crate) special_indexes: Vec<SpecialIndex>,
     /// How often each column is read anywhere in the statement.
@@ -46,6 +59,8 @@ pub(crate) struct Planner<'a> {
     /// Columns of a projection's input that conditions read after they were moved below the projection. The projection
     /// reads them too, but `uses` counts only one of the two.
     pub(crate) read_through: HashSet<ColId>,
+    /// Columns of joins that [`equalities`] has found to have one value.
+    fixed: HashSet<ColId>,
     /// Estimated rows of each common table expression.
     pub(crate) cte_rows: Vec<f64>,
     /// See [`Planner::new_cte`].
@@ -102,13 +117,20 @@ impl Planner<'_> {
 /// # Errors
 /// XX000 for a column that is read and made nowhere: a bug of the binder.
 pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session) -> Result<Query> {
+    let template = custom::template(&query);
+    Ok(plan_once(query, catalog, session)?.with_template(template))
+}
+
+fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session) -> Result<Query> {
     let BoundQuery { cols, mut ctes, rel: mut root, params, depends, reads, special_indexes, writes } = query;
     let mut planner = Planner {
         catalog,
+        session,
         cols,
         special_indexes,
         uses: HashMap::default(),
         read_through: HashSet::default(),
+        fixed: HashSet::default(),
         cte_rows: Vec::new(),
         next_cte: 0,
         has_barriers: false,
@@ -120,6 +142,9 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
         cte.rel.map_exprs(&mut |e| e.fold(&eval));
     }
     inline::ctes(&mut planner, &mut root, &mut ctes)?;
+    for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
+        pull_up::projections(&planner, rel);
+    }
     planner.count_uses(&root);
     for id in root.cols() {
         *planner.uses.entry(id).or_default() += 1;
@@ -141,7 +166,7 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
     {
         ctes.iter().map(|cte| &cte.rel).chain([&root]).for_each(|rel| planner.add_members(rel));
     }
-    let mut lowering = lower::Lowering::new(&planner);
+    let mut lowering = lower::Lowering::new(&mut planner);
     let mut lowered = Vec::with_capacity(ctes.len());
     for (cte, cols) in ctes.into_iter().zip(cte_cols) {
         // Readers expect the columns in the order in which they were bound.
@@ -157,6 +182,7 @@ pub(crate) fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn S
         depends_on: depends,
         reads,
         writes,
+        template: None,
     })
 }
 

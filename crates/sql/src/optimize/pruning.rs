@@ -12,7 +12,7 @@ use catalog::{CatalogView, IndexKeyKind, PartitionValues, RangeEnd, TableDescrip
 use datum::function::{self, ArgType, Comparison, Function, ReturnType, Volatility};
 use datum::{Datum, EvalContext, Expr, Type};
 
-use super::access::as_key;
+use super::sargs::as_key;
 use crate::logical::{ColId, expr_cols, plain, same_expr, volatile};
 use crate::stack::with_stack;
 

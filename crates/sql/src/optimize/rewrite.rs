@@ -8,7 +8,7 @@ use base::map::{HashMap, HashSet};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
 
-use super::{Planner, filtered, join_order, nodes, postpone, stays_small, subquery};
+use super::{Planner, equalities, filtered, join_order, nodes, postpone, pull_up, stays_small, subquery};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
 use crate::stack::with_stack;
@@ -29,6 +29,12 @@ impl Columns {
     /// Whether the expression reads any of them.
     pub(super) fn touches(&self, expr: &Expr) -> bool {
         expr_cols(expr).iter().any(|id| self.0.contains(id))
+    }
+
+    /// Whether the expression reads some of them, and no others.
+    pub(super) fn has_all(&self, expr: &Expr) -> bool {
+        let read = expr_cols(expr);
+        !read.is_empty() && read.iter().all(|id| self.0.contains(id))
     }
 
     pub(super) fn contains(&self, id: ColId) -> bool {
@@ -115,6 +121,16 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
             let input = boxed(planner, input, down);
             filtered(Rel::Distinct { input }, up)
         }
+        Rel::DistinctOn { input, on } => {
+            // A condition that reads only these columns keeps or drops whole groups.
+            let own = Columns::of(&input);
+            let is_key = |id: &ColId| on.iter().any(|key| matches!(key, Expr::Column(own, _) if own == id));
+            let (down, up) = split(conds, |c| {
+                is_leakproof(c) && expr_cols(c).iter().all(|id| is_key(id) || !own.contains(*id))
+            });
+            let input = boxed(planner, input, down);
+            filtered(Rel::DistinctOn { input, on }, up)
+        }
         Rel::Barrier { input } => {
             planner.has_barriers = true;
             let (down, up) = split(conds, is_leakproof);
@@ -175,7 +191,10 @@ fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, cond
     match kind {
         ApplyUse::Exists(_) | ApplyUse::Any { .. } => {
             match subquery::semi_join(planner, &mut up, inner, kind, &own) {
-                Ok((inner, kind, on)) => {
+                Ok((mut inner, kind, mut on)) => {
+                    if kind != JoinKind::NullAwareAnti {
+                        pull_up::out_of_subquery(&mut inner, &mut on);
+                    }
                     // The join has every column that the conditions read, so they can still move to its left side.
                     let mut exprs: Vec<(ColId, Expr)> =
                         input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
@@ -324,7 +343,8 @@ fn join(
                 return join(planner, left, right, JoinKind::Inner, on, conds);
             }
             let (down, up) = split(conds, |c| !r.touches(c));
-            let (into_right, on) = split(on, |c| !l.touches(c));
+            let (mut into_right, on) = split(on, |c| !l.touches(c));
+            into_right.extend(implied_on_right(planner, &on, &down, &l, &r));
             let left = Box::new(push(planner, left, down));
             let right = Box::new(push(planner, right, into_right));
             filtered(Rel::Join { left, right, kind, on }, up)
@@ -337,8 +357,13 @@ fn join(
         JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti => {
             let l = Columns::of(&left);
             let (down, up) = split(conds, |_| true);
-            let (into_right, on) =
-                if kind == JoinKind::NullAwareAnti { (Vec::new(), on) } else { split(on, |c| !l.touches(c)) };
+            let (into_right, on) = if kind == JoinKind::NullAwareAnti {
+                (Vec::new(), on)
+            } else {
+                let (mut into_right, on) = split(on, |c| !l.touches(c));
+                into_right.extend(implied_on_right(planner, &on, &down, &l, &Columns::of(&right)));
+                (into_right, on)
+            };
             let left = Box::new(push(planner, left, down));
             let right = Box::new(push(planner, right, into_right));
             filtered(Rel::Join { left, right, kind, on }, up)
@@ -346,8 +371,21 @@ fn join(
     }
 }
 
+/// What the matching right rows satisfy, if all left rows satisfy `known`.
+fn implied_on_right(
+    planner: &mut Planner<'_>,
+    on: &[Expr],
+    known: &[Expr],
+    l: &Columns,
+    r: &Columns,
+) -> Vec<Expr> {
+    let mut implied = equalities::implied(planner, on, known, &|id| l.contains(id) || r.contains(id));
+    implied.retain(|cond| !l.touches(cond));
+    implied
+}
+
 /// Flattens a tree of inner joins, and filters between them, into leaves and conditions.
-fn flatten(rel: Rel, leaves: &mut Vec<Rel>, conds: &mut Vec<Expr>) {
+pub(super) fn flatten(rel: Rel, leaves: &mut Vec<Rel>, conds: &mut Vec<Expr>) {
     with_stack(|| match rel {
         Rel::Join { left, right, kind: JoinKind::Inner, on } => {
             flatten(*left, leaves, conds);
@@ -366,7 +404,9 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
     let columns: Vec<Columns> = leaves.iter().map(Columns::of).collect();
     let mut own: Vec<Vec<Expr>> = leaves.iter().map(|_| Vec::new()).collect();
     let (mut between, mut up) = (Vec::new(), Vec::new());
-    let conds: Vec<Expr> = conds.into_iter().flat_map(common_parts).collect();
+    let mut conds: Vec<Expr> = conds.into_iter().flat_map(common_parts).collect();
+    let is_input = |id: ColId| columns.iter().any(|leaf| leaf.contains(id));
+    conds.extend(equalities::implied(planner, &conds, &conds, &is_input));
     for cond in conds {
         if volatile(&cond) {
             up.push(cond);
@@ -377,12 +417,32 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
             [one] => own[*one].push(cond),
             // A condition on outer columns and constants only is checked once, at the first leaf.
             [] => own[0].push(cond),
-            _ => between.push(cond),
+            several => {
+                for leaf in several {
+                    let is_own =
+                        |part: &Expr| several.iter().all(|i| columns[*i].touches(part) == (i == leaf));
+                    own[*leaf].extend(own_branches(&cond, &is_own));
+                }
+                between.push(cond);
+            }
         }
     }
     let leaves: Vec<Rel> =
         leaves.into_iter().zip(own).map(|(leaf, conds)| push(planner, leaf, conds)).collect();
     filtered(join_order::order(planner, leaves, between), up)
+}
+
+/// `(a.x = 1 AND b.y = 2) OR (a.x = 3 AND b.y = 4)` implies `a.x = 1 OR a.x = 3`.
+fn own_branches(cond: &Expr, is_own: &dyn Fn(&Expr) -> bool) -> Option<Expr> {
+    let Expr::Or(branches) = cond else { return None };
+    let own_part = |branch: &Expr| {
+        let mut parts = Vec::new();
+        conjuncts(branch.clone(), &mut parts);
+        // Another part may be what keeps one from failing.
+        parts.retain(|part| is_own(part) && is_leakproof(part));
+        super::lower_join::conjunction(parts)
+    };
+    branches.iter().map(own_part).collect::<Option<_>>().map(Expr::Or)
 }
 
 /// `(a AND b) OR (a AND c)` implies `a`: gives the conditions that all branches share, then the OR itself.

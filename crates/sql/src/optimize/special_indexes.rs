@@ -1,12 +1,13 @@
 //! Indexes on expressions and partial indexes: which conditions of a query match them.
 //!
 //! `lower(email) = $1` can use an index on `lower(email)`. A query with `WHERE NOT done` can use a partial index with
-//! the same condition. Differences in notation do not matter: casts that change nothing, or `x = true` for `x`.
+//! the same or a wider condition. Differences in notation do not matter: casts that change nothing, or `x = true` for `x`.
 
 use catalog::{IndexDescriptor, IndexId, TableDescriptor};
 use datum::expr::NoSession;
 use datum::{EvalContext, Expr, Type};
 
+use super::implication::implies;
 use crate::logical::{ColId, SpecialIndex, plain, same_expr, split_and};
 
 /// The expressions of a table's indexes, over the columns of one scan.
@@ -72,6 +73,11 @@ impl SpecialIndexes {
         self.indexes.iter().find(|special| special.id == index).map_or(&[], |special| &special.keys)
     }
 
+    /// The parts of the WHERE of an index.
+    pub(super) fn predicate(&self, index: IndexId) -> &[Expr] {
+        self.indexes.iter().find(|special| special.id == index).map_or(&[], |special| &special.predicate)
+    }
+
     /// Whether the index has every row that satisfies these conditions; which of them its WHERE enforces.
     pub(super) fn serves(&self, index: &IndexDescriptor, conds: &[Expr]) -> Option<Vec<usize>> {
         if index.predicate.is_none() {
@@ -79,27 +85,8 @@ impl SpecialIndexes {
         }
         let special = self.indexes.iter().find(|special| special.id == index.id)?;
         let conds: Vec<Expr> = conds.iter().map(plain).collect();
-        let mut enforced = Vec::new();
-        for part in &special.predicate {
-            match conds.iter().position(|cond| same_expr(cond, part)) {
-                Some(at) => enforced.push(at),
-                None if conds.iter().any(|cond| implies(cond, part)) => {}
-                None => return None,
-            }
-        }
-        Some(enforced)
-    }
-}
-
-/// `x IS NOT NULL` follows from any comparison of x.
-fn implies(cond: &Expr, part: &Expr) -> bool {
-    let Expr::Not(inner) = part else { return false };
-    let Expr::IsNull(known) = &**inner else { return false };
-    match cond {
-        Expr::Call { function, args, .. } => {
-            function.comparison.is_some() && args.iter().any(|arg| same_expr(arg, known))
-        }
-        Expr::In { left, .. } | Expr::AnyAll { left, all: false, .. } => same_expr(left, known),
-        _ => false,
+        let is_implied = |part: &Expr| conds.iter().any(|cond| implies(cond, part));
+        let is_enforced = |at: &usize| special.predicate.iter().any(|part| implies(part, &conds[*at]));
+        special.predicate.iter().all(is_implied).then(|| (0..conds.len()).filter(is_enforced).collect())
     }
 }

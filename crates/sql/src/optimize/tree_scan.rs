@@ -10,15 +10,12 @@ use catalog::{DescriptorId, IndexKeyKind, TREE_COLUMNS, TableDescriptor, layout}
 use datum::{Datum, Error, EvalContext, Expr, Result, Type};
 
 use super::Planner;
-use super::access::Order;
 use super::lower::{Lowered, Lowering, Needed};
+use super::lower_order::Request;
 use super::pruning::{Pruner, all, known};
-use crate::logical::{ApplyUse, ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
-use crate::plan::{JoinKind, Plan, PlanKind, SortKey};
+use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
+use crate::plan::{PlanKind, SortKey};
 use crate::stack::with_stack;
-
-/// A join looks up at most so many rows one by one, unless that is cheaper than a scan.
-const FEW_LOOKUPS: f64 = 200.0;
 
 /// The ids of the columns of the tables that each scan may read: by the scan's first column, and the table.
 pub(super) type Members = HashMap<(ColId, DescriptorId), Vec<ColId>>;
@@ -91,21 +88,26 @@ impl Planner<'_> {
 }
 
 impl Lowering<'_, '_> {
-    /// The scan of a tree, with the conditions right above it. See [`gives_order`].
+    /// The scan of a tree, with the conditions right above it. It gives the order that is asked for, with a sort if needed.
     pub(super) fn tree_scan(
         &mut self,
         rel: &Rel,
         conds: &[Expr],
         needed: &Needed,
-        order: Option<&Order>,
-        limit: Option<&Expr>,
+        request: Request<'_>,
     ) -> Result<Lowered> {
         let Rel::Scan { table: tree, cols, skips_locked } = rel else {
             return Err(Error::internal("not a scan"));
         };
         let out: Vec<ColId> = cols.iter().copied().filter(|id| needed.contains(id)).collect();
-        let mut plans = Vec::new();
-        for (table, guard) in self.planner.tables_to_read(tree, cols, conds) {
+        // A sort key that can fail must not see the rows that a node above removes.
+        let is_safe = request.limit.is_some() || request.order.iter().all(|key| is_leakproof(&key.expr));
+        let request = if is_safe { request } else { Request::default() };
+        let mut found = Vec::new();
+        let tables = self.planner.tables_to_read(tree, cols, conds);
+        // A sort of several tables reads all that they give.
+        let is_read_whole = tables.len() > 1 && !request.order.is_empty() && request.limit.is_none();
+        for (table, guard) in tables {
             // More conditions only remove tables. One without columns was excluded by those that the scan had before.
             let Some(own) = cols.first().and_then(|first| self.planner.members.get(&(*first, table.id)))
             else {
@@ -118,90 +120,28 @@ impl Lowering<'_, '_> {
             conds.push(guard);
             let exprs: Vec<(ColId, Expr)> = out.iter().filter_map(|id| Some((*id, value(*id)?))).collect();
             let below: Needed = exprs.iter().flat_map(|(_, value)| expr_cols(value)).collect();
-            let key = |(id, desc, nulls_first): &(ColId, bool, bool)| match value(*id) {
-                Some(Expr::Column(own, _)) => Some((own, *desc, *nulls_first)),
-                _ => None,
-            };
-            let own_order: Option<Vec<_>> = order.and_then(|order| order.iter().map(key).collect());
-            let limit = limit.filter(|_| order.is_some() == own_order.is_some());
+            let key = |key: &SortKey| SortKey { expr: key.expr.replace_columns(&value), ..key.clone() };
+            let order: Vec<SortKey> = request.order.iter().map(key).collect();
+            let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
             let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
-            let lowered = self.scan(&scan, &conds, &below, own_order.as_deref(), limit)?;
+            let mut lowered = self.scan(&scan, &conds, &below, asked)?;
+            if let Some(limit) = asked.limit.filter(|_| (1..order.len()).contains(&lowered.sorted)) {
+                lowered = self.cut(self.finish_order(lowered, asked)?, limit)?;
+            }
             let rows = lowered.plan.rows;
-            plans.push(self.project(lowered, &exprs.iter().collect::<Vec<_>>(), rows)?.plan);
+            found.push(self.project(lowered, &exprs.iter().collect::<Vec<_>>(), rows)?);
         }
-        let (rows, cost) =
-            (plans.iter().map(|plan| plan.rows).sum::<f64>(), plans.iter().map(|plan| plan.cost).sum());
-        let plan = match <[Plan; 1]>::try_from(plans) {
+        let rows = found.iter().map(|one| one.plan.rows).sum();
+        let cost = found.iter().map(|one| one.plan.cost).sum();
+        let all = match <[Lowered; 1]>::try_from(found) {
             Ok([one]) => one,
-            Err(plans) if plans.is_empty() => self.plan(PlanKind::Values(Vec::new()), &out, 1.0, 0.0),
-            Err(plans) => self.plan(PlanKind::Append(plans), &out, rows, cost),
+            Err(found) if found.is_empty() => self.done(PlanKind::Values(Vec::new()), out, 1.0, 0.0),
+            Err(found) => {
+                self.done(PlanKind::Append(found.into_iter().map(|one| one.plan).collect()), out, rows, cost)
+            }
         };
         // Each table gives its first rows, and a sort chooses among them.
-        let key = |(id, desc, nulls_first): &(ColId, bool, bool)| {
-            let expr = Expr::Column(out.iter().position(|col| col == id)? as u32, self.planner.col(*id).ty());
-            Some(SortKey { expr, desc: *desc, nulls_first: *nulls_first })
-        };
-        match order
-            .filter(|_| !gives_order(&plan))
-            .and_then(|order| order.iter().map(key).collect::<Option<Vec<_>>>())
-        {
-            Some(keys) => {
-                let limit = limit
-                    .filter(|_| !self.bound_is_hint)
-                    .map(|limit| self.expr(limit, &HashMap::default()))
-                    .transpose()?;
-                Ok(self.done(PlanKind::Sort { input: Box::new(plan), keys, limit }, out, rows, cost + rows))
-            }
-            None => Ok(Lowered { plan, cols: out }),
-        }
-    }
-
-    /// A join that scans a tree once for each row of the other side, if the join's conditions narrow these scans.
-    pub(super) fn tree_join(
-        &mut self,
-        left: &Rel,
-        right: &Rel,
-        kind: JoinKind,
-        on: &[Expr],
-        needed: &Needed,
-    ) -> Result<Option<Lowered>> {
-        let sides: &[(&Rel, &Rel)] = match kind {
-            JoinKind::Inner => &[(left, right), (right, left)],
-            JoinKind::Left => &[(left, right)],
-            _ => &[],
-        };
-        for (outer, inner) in sides {
-            let (scan, own) = scan_and_filter(inner);
-            // `on` would be mixed with conditions that hide rows.
-            if !is_tree_scan(inner) || (self.planner.has_barriers && !on.iter().all(is_leakproof)) {
-                continue;
-            }
-            let lateral = |input: Rel| Rel::Apply {
-                input: Box::new(input),
-                inner: Box::new(Rel::Filter {
-                    input: Box::new(scan.clone()),
-                    conds: own.iter().chain(on).cloned().collect(),
-                }),
-                kind: ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None },
-            };
-            let trial = self.lower(&lateral(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
-            let PlanKind::Apply { inner: lookup, .. } = &trial.plan.kind else { continue };
-            let (whole, rows) = (self.lower(inner, needed)?.plan.cost, self.planner.rows(outer));
-            if lookup.cost < whole && (rows <= FEW_LOOKUPS || rows * lookup.cost < whole) {
-                return self.lower(&lateral((*outer).clone()), needed).map(Some);
-            }
-        }
-        Ok(None)
-    }
-}
-
-/// Whether the plan of a scan gives the order that was asked for.
-pub(super) fn gives_order(plan: &Plan) -> bool {
-    match &plan.kind {
-        PlanKind::Scan(scan) => scan.ordered,
-        PlanKind::Project { input, .. } => gives_order(input),
-        PlanKind::Sort { .. } => true,
-        _ => false,
+        self.finish_order(all, request)
     }
 }
 
@@ -210,7 +150,8 @@ pub(super) fn is_tree_scan(rel: &Rel) -> bool {
     matches!(scan_and_filter(rel).0, Rel::Scan { table, .. } if table.is_tree())
 }
 
-fn scan_and_filter(rel: &Rel) -> (&Rel, &[Expr]) {
+/// The input of a filter, and its conditions.
+pub(super) fn scan_and_filter(rel: &Rel) -> (&Rel, &[Expr]) {
     match rel {
         Rel::Filter { input, conds } => (input, conds),
         other => (other, &[]),

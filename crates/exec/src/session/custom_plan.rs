@@ -1,0 +1,60 @@
+//! Chooses between the generic plan of a statement and a plan for the values of its parameters.
+//!
+//! Only a statement with an expensive generic plan has custom plans ([`Query::custom_plan`]). It keeps getting them,
+//! unless its first ones all turn out to be the generic plan.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use base::trace::{self, Kind};
+use datum::Result;
+use sql::plan::Query;
+
+use super::Session;
+use crate::operators::StatementState;
+
+/// After so many custom plans with the shape of the generic plan, that one stays.
+const TRIES: u32 = 5;
+/// From this cost on, planning takes little time beside the execution. Such a plan does not count as a try.
+const COST_LARGE: f64 = 20_000.0;
+/// The count after a custom plan with another shape.
+const DIFFERED: u32 = u32::MAX;
+
+/// How many custom plans of a statement had the shape of its generic plan.
+#[derive(Default)]
+pub(super) struct Tries(AtomicU32);
+
+impl Session {
+    /// The plan for one execution of a query.
+    pub(super) fn plan_for(
+        &mut self,
+        generic: Arc<Query>,
+        tries: &Tries,
+        state: &StatementState,
+    ) -> Result<Arc<Query>> {
+        if !generic.has_custom_plans() {
+            return Ok(generic);
+        }
+        let so_far = tries.0.load(Ordering::Relaxed);
+        match self.shared.change_settings(|settings| settings.get("plan_cache_mode")).as_deref() {
+            Some("force_generic_plan") => return Ok(generic),
+            Some("force_custom_plan") => {}
+            _ if so_far == TRIES => return Ok(generic),
+            _ => {}
+        }
+        let _span = trace::span(Kind::Plan);
+        let Some(custom) = generic.custom_plan(&state.params, &state.session.catalog, &*state.session)?
+        else {
+            return Ok(generic);
+        };
+        self.node.counters.custom_plans.inc();
+        let custom = Arc::new(custom);
+        if !custom.has_shape_of(&generic) {
+            tries.0.store(DIFFERED, Ordering::Relaxed);
+            self.observe_custom_plan(&custom);
+        } else if so_far < TRIES && custom.cost() < COST_LARGE {
+            tries.0.store(so_far + 1, Ordering::Relaxed);
+        }
+        Ok(custom)
+    }
+}

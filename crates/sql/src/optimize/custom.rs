@@ -1,0 +1,124 @@
+//! Custom plans: a query planned again, with the values of its parameters as constants.
+//!
+//! The generic plan cannot know how many rows `at > $1` keeps, whether `LIKE $1` has a prefix, or which half of
+//! `$1 IS NULL OR id = $1` counts. `exec` decides when to ask for a custom plan.
+
+use std::sync::Arc;
+
+use catalog::CatalogView;
+use datum::expr::Session;
+use datum::{Datum, Expr, Result};
+
+use crate::logical::{BoundQuery, Rel};
+use crate::plan::{KeyBounds, Plan, PlanKind, Query, Scan};
+
+/// A generic plan that costs less, in rows scanned, is good enough: planning can take as long.
+const COST_MIN: f64 = 1000.0;
+/// A query with more nodes keeps its generic plan.
+const NODES_MAX: usize = 128;
+
+/// A copy of a query for custom plans, if it is small, and reads a table with a parameter in a condition or a limit.
+pub(super) fn template(query: &BoundQuery) -> Option<BoundQuery> {
+    if query.params.is_empty() {
+        return None;
+    }
+    let mut pending: Vec<&Rel> = query.ctes.iter().map(|cte| &cte.rel).chain([&query.rel]).collect();
+    let (mut nodes, mut scans, mut chooses) = (0, false, false);
+    while let Some(rel) = pending.pop() {
+        nodes += 1;
+        scans |= matches!(rel, Rel::Scan { .. });
+        chooses |= matches!(rel, Rel::Filter { .. } | Rel::Join { .. } | Rel::Limit { .. })
+            && rel.exprs().iter().any(|expr| has_param(expr));
+        pending.extend(rel.inputs());
+    }
+    (scans && chooses && nodes <= NODES_MAX).then(|| query.clone())
+}
+
+fn has_param(expr: &Expr) -> bool {
+    expr.any(&|part| matches!(part, Expr::Param(..)))
+}
+
+impl Query {
+    /// Keeps the template if the plan is expensive, or may be.
+    pub(super) fn with_template(mut self, template: Option<BoundQuery>) -> Query {
+        self.template =
+            template.filter(|_| self.cost() >= COST_MIN || self.hopes_for_early_rows()).map(Arc::new);
+        self
+    }
+
+    /// Whether a scan is only cheap if a filter with a parameter keeps some of its first rows.
+    fn hopes_for_early_rows(&self) -> bool {
+        let mut pending: Vec<&Plan> = self.plans().collect();
+        while let Some(plan) = pending.pop() {
+            if let PlanKind::Scan(scan) = &plan.kind
+                && scan.first_rows.is_some()
+                && scan.bounds.iter().all(KeyBounds::is_whole)
+                && scan.filter.as_ref().is_some_and(has_param)
+            {
+                return true;
+            }
+            pending.extend(plan.inputs());
+        }
+        false
+    }
+
+    fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.ctes.iter().map(|cte| &cte.plan).chain([&self.root])
+    }
+
+    /// The estimated cost, in rows scanned.
+    pub fn cost(&self) -> f64 {
+        self.plans().map(|plan| plan.cost).sum()
+    }
+
+    /// Whether [`Query::custom_plan`] gives a plan.
+    pub fn has_custom_plans(&self) -> bool {
+        self.template.is_some()
+    }
+
+    /// A plan for these parameters only, with the same output. `catalog` must be the one that the query was bound
+    /// with. `None` if that is not worth the time.
+    ///
+    /// # Errors
+    /// XX000 for a bug of the optimiser.
+    pub fn custom_plan(
+        &self,
+        params: &[Datum],
+        catalog: &dyn CatalogView,
+        session: &dyn Session,
+    ) -> Result<Option<Query>> {
+        let Some(mut query) = self.template.as_deref().cloned() else { return Ok(None) };
+        for rel in query.ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut query.rel]) {
+            rel.map_exprs(&mut |expr| expr.substitute(params, &[]));
+        }
+        query.depends.clone_from(&self.depends_on);
+        super::plan_once(query, catalog, session).map(Some)
+    }
+
+    /// Whether the two plans have the same nodes, and read the same indexes in the same way.
+    pub fn has_shape_of(&self, other: &Query) -> bool {
+        let mut pending: Vec<(&Plan, &Plan)> = self.plans().zip(other.plans()).collect();
+        while let Some((a, b)) = pending.pop() {
+            let (below_a, below_b) = (a.inputs(), b.inputs());
+            if shape(a) != shape(b) || below_a.len() != below_b.len() {
+                return false;
+            }
+            pending.extend(below_a.into_iter().zip(below_b));
+        }
+        self.ctes.len() == other.ctes.len()
+    }
+}
+
+/// What decides the cost of a node, apart from its inputs.
+fn shape(plan: &Plan) -> impl PartialEq + use<> {
+    let access = |scan: &Scan| {
+        let depth = scan.bounds.iter().map(KeyBounds::depth).min();
+        (scan.table.id, scan.index, scan.reverse, depth)
+    };
+    let (scan, sort) = match &plan.kind {
+        PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => (Some(access(scan)), None),
+        PlanKind::Sort { presorted, limit, .. } => (None, Some((*presorted, limit.is_some()))),
+        _ => (None, None),
+    };
+    (std::mem::discriminant(&plan.kind), scan, sort)
+}

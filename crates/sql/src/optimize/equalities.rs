@@ -1,0 +1,71 @@
+//! `a.id = b.id AND a.id = 5` implies `b.id = 5`. That can bound a scan of `b`, also below a GROUP BY or a UNION.
+
+use datum::function::{self, Comparison};
+use datum::{Expr, Type};
+
+use super::Planner;
+use super::sargs::fit;
+use crate::logical::{ColId, expr_cols, is_leakproof, strip, volatile};
+
+/// The conditions that follow from the equations between columns in `on`, and from the conditions `known`.
+/// `is_input` tells the columns of the join from outer ones.
+pub(super) fn implied(
+    planner: &mut Planner<'_>,
+    on: &[Expr],
+    known: &[Expr],
+    is_input: &dyn Fn(ColId) -> bool,
+) -> Vec<Expr> {
+    let column = |expr: &Expr| match strip(expr) {
+        Expr::Column(id, _) if is_input(*id) => Some(*id),
+        _ => None,
+    };
+    // A condition such as `$1 <> 0` may keep a value from failing, and it does not come along.
+    let reads_input = |expr: &Expr| expr_cols(expr).into_iter().any(is_input);
+    let has_guard = !known.iter().all(reads_input);
+    let is_value = |expr: &Expr| {
+        !reads_input(expr) && !volatile(expr) && !expr.calls_routine() && (!has_guard || is_leakproof(expr))
+    };
+    let mut fixed: Vec<(ColId, &Expr)> = Vec::new();
+    for (own, value) in known.iter().flat_map(sides).filter(|(_, value)| is_value(value)) {
+        fixed.extend(
+            column(own).filter(|id| fixed.iter().all(|(known, _)| known != id)).map(|id| (id, value)),
+        );
+    }
+    let (mut implied, mut next) = (Vec::new(), 0);
+    while let Some((id, value)) = fixed.get(next).copied() {
+        next += 1;
+        for (own, other) in on.iter().flat_map(sides).filter(|(own, _)| column(own) == Some(id)) {
+            let (Some(to), Some(cond)) = (column(other), equation(own, other, value)) else { continue };
+            planner.fixed.extend([id, to]);
+            if fixed.iter().all(|(known, _)| *known != to) {
+                fixed.push((to, value));
+                implied.push(cond);
+            }
+        }
+    }
+    implied
+}
+
+/// The two sides of an equation, in both orders.
+pub(super) fn sides(cond: &Expr) -> Vec<(&Expr, &Expr)> {
+    match cond {
+        Expr::Call { function, args, .. } if function.comparison == Some(Comparison::Eq) => match &args[..] {
+            [a, b] => vec![(a, b), (b, a)],
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+/// `other = value`, if that follows from `own = other` and `own = value`. Between dates and timestamps it may not.
+fn equation(own: &Expr, other: &Expr, value: &Expr) -> Option<Expr> {
+    let is_like = |a: Type, b: Type| fit(a, b).or(fit(b, a)).is_some();
+    if !is_like(own.ty(), other.ty()) || !is_like(own.ty(), value.ty()) || own.ty().innermost().is_row() {
+        return None;
+    }
+    let function = match fit(other.ty(), value.ty()) {
+        Some(super::sargs::Cast::None) => function::comparison(Comparison::Eq, other.ty())?,
+        _ => function::operator("=", Some(other.ty()), value.ty())?.function,
+    };
+    Some(Expr::Call { function, args: vec![other.clone(), value.clone()], ty: Type::Bool })
+}

@@ -1,0 +1,165 @@
+//! Aggregates: over all rows, over the ends of indexes for `min` and `max`, or group by group over sorted rows.
+
+use datum::aggregate::AggregateCall;
+use datum::{Datum, Error, Expr, Result, Type};
+
+use super::filtered;
+use super::lower::{Lowered, Lowering, Needed, positions};
+use super::lower_order::{Request, keys_below, one};
+use super::tree_scan::scan_and_filter;
+use crate::logical::{ColId, Rel, expr_cols, volatile};
+use crate::plan::{PlanKind, SortKey};
+
+/// The parts of an aggregation, without the calls that nothing reads.
+struct Grouped<'r> {
+    input: &'r Rel,
+    group: &'r [(ColId, Expr)],
+    sets: &'r [Vec<usize>],
+    aggs: Vec<&'r (ColId, AggregateCall)>,
+    grouping: &'r [(ColId, Vec<usize>)],
+    /// What it reads of its input.
+    below: Needed,
+}
+
+impl<'r> Grouped<'r> {
+    fn of(rel: &'r Rel, needed: &Needed) -> Result<Grouped<'r>> {
+        let Rel::Aggregate { input, group, sets, aggs, grouping } = rel else {
+            return Err(Error::internal("not an aggregate"));
+        };
+        let aggs: Vec<&(ColId, AggregateCall)> = aggs.iter().filter(|(id, _)| needed.contains(id)).collect();
+        let read = aggs
+            .iter()
+            .flat_map(|(_, a)| a.args.iter().chain(&a.filter).chain(a.order_by.iter().map(|o| &o.0)));
+        let below = group.iter().map(|g| &g.1).chain(read).flat_map(expr_cols).collect();
+        Ok(Grouped { input, group, sets, aggs, grouping, below })
+    }
+}
+
+impl Lowering<'_, '_> {
+    pub(super) fn group(&mut self, rel: &Rel, needed: &Needed, rows: f64) -> Result<Lowered> {
+        let parts = Grouped::of(rel, needed)?;
+        let input = match self.extremes(&parts)? {
+            Some(ends) => ends,
+            None => self.lower(parts.input, &parts.below)?,
+        };
+        self.aggregate_node(&parts, input, &[], rows)
+    }
+
+    /// The first groups, if the input can come sorted by some of their keys. Each run of equal rows is then aggregated
+    /// by itself.
+    pub(super) fn group_in_order(
+        &mut self,
+        rel: &Rel,
+        needed: &Needed,
+        request: Request<'_>,
+    ) -> Result<Option<Lowered>> {
+        let parts = Grouped::of(rel, needed)?;
+        if parts.sets.len() > 1 || parts.sets.iter().any(|set| set.len() != parts.group.len()) {
+            return Ok(None);
+        }
+        let ascending = |(id, _): &(ColId, Expr)| SortKey {
+            expr: self.planner.col(*id),
+            desc: false,
+            nulls_first: false,
+        };
+        let any_order: Vec<SortKey> = parts.group.iter().map(ascending).collect();
+        let wished = if request.order.is_empty() { &any_order } else { request.order };
+        let is_key = |key: &&SortKey| {
+            parts.group.iter().any(|(id, _)| matches!(key.expr, Expr::Column(own, _) if own == *id))
+        };
+        let order = keys_below(&wished[..wished.iter().take_while(is_key).count()], parts.group);
+        if order.is_empty() {
+            return Ok(None);
+        }
+        let (rows, input_rows) = (self.planner.rows(rel), self.planner.rows(parts.input));
+        let asked = Request { order: wished, ..request.times(input_rows / rows) };
+        let input =
+            self.lower_for(parts.input, &parts.below, asked.with_order(&order, input_rows, self.planner))?;
+        if input.sorted == 0 {
+            return Ok(None);
+        }
+        let (presorted, sorted) = (&order[..input.sorted], input.sorted.min(request.order.len()));
+        Ok(Some(Lowered {
+            sorted,
+            ..self.aggregate_node(&parts, input, presorted, request.made(rows, sorted))?
+        }))
+    }
+
+    fn aggregate_node(
+        &self,
+        parts: &Grouped<'_>,
+        input: Lowered,
+        presorted: &[SortKey],
+        rows: f64,
+    ) -> Result<Lowered> {
+        let Grouped { group, sets, aggs, grouping, .. } = parts;
+        let map = positions(&input.cols);
+        let mut cols: Vec<ColId> = group.iter().map(|g| g.0).collect();
+        cols.extend(aggs.iter().map(|a| a.0));
+        let several = sets.len() > 1;
+        if several {
+            cols.extend(grouping.iter().map(|g| g.0));
+        }
+        let all: Vec<usize> = (0..group.len()).collect();
+        let cost = input.plan.cost + input.plan.rows * if presorted.is_empty() { 0.2 } else { 1.0 };
+        let kind = PlanKind::Aggregate {
+            group_by: group.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?,
+            grouping_sets: if sets.is_empty() { vec![all] } else { sets.to_vec() },
+            aggregates: aggs.iter().map(|(_, a)| self.aggregate(a, &map)).collect::<Result<_>>()?,
+            grouping: if several { grouping.iter().map(|g| g.1.clone()).collect() } else { Vec::new() },
+            presorted: self.keys(presorted, &map)?,
+            input: Box::new(input.plan),
+        };
+        let lowered = self.done(kind, cols, rows, cost);
+        if several || grouping.is_empty() {
+            return Ok(lowered);
+        }
+        // With one grouping set, GROUPING() is 0 for every row.
+        let zeros: Vec<(ColId, Expr)> = lowered
+            .cols
+            .iter()
+            .map(|id| (*id, self.planner.col(*id)))
+            .chain(grouping.iter().map(|(id, _)| (*id, Expr::Const(Datum::Int4(0), Type::Int4))))
+            .collect();
+        self.project(lowered, &zeros.iter().collect::<Vec<_>>(), rows)
+    }
+
+    /// If all calls are `min` or `max`: reads only the rows that they return, at the ends of indexes.
+    fn extremes(&mut self, parts: &Grouped<'_>) -> Result<Option<Lowered>> {
+        let (scan @ Rel::Scan { .. }, conds) = scan_and_filter(parts.input) else { return Ok(None) };
+        if !parts.group.is_empty()
+            || parts.aggs.is_empty()
+            || (parts.aggs.len() > 1 && conds.iter().any(volatile))
+        {
+            return Ok(None);
+        }
+        let (mut ends, one) = (Vec::new(), one());
+        for (_, call) in &parts.aggs {
+            let (name @ ("min" | "max"), [value @ Expr::Column(..)], None) =
+                (call.function.name, &call.args[..], &call.filter)
+            else {
+                return Ok(None);
+            };
+            let known = Expr::Not(Box::new(Expr::is_null_value(value.clone())));
+            let known = filtered(scan.clone(), conds.iter().cloned().chain([known]).collect());
+            // There are no NULLs, so their place in the order can be the one that the index has.
+            let order = [SortKey { expr: value.clone(), desc: name == "max", nulls_first: name == "max" }];
+            let found = self.lower_for(&known, &parts.below, Request::first(&order, &one))?;
+            if found.sorted == 0 {
+                return Ok(None);
+            }
+            ends.push(self.cut(found, &one)?);
+        }
+        if ends.len() == 1 {
+            return Ok(ends.pop());
+        }
+        let cost: f64 = ends.iter().map(|end| end.plan.cost).sum();
+        if cost > self.lower(parts.input, &parts.below)?.plan.cost {
+            return Ok(None);
+        }
+        let cols = ends[0].cols.clone();
+        let plans: Vec<_> = ends.into_iter().map(|end| self.shaped(end, &cols)).collect::<Result<_>>()?;
+        let rows = plans.len() as f64;
+        Ok(Some(self.done(PlanKind::Append(plans), cols, rows, cost)))
+    }
+}
