@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from . import cpu, measure, pgbench, report
+from . import cpu, measure, pgbench, report, shop
 from .measure import Run, Side, alternate
 from .servers import Failed, Server
 from .workloads import WORKLOADS
@@ -25,6 +25,10 @@ def bench(arguments):
 def test_a_comparison_with_postgres():
     assert [row[:4] for row in bench("--workloads tpcb,copy --clients 2")] == [
         ["tpcb", "2", "Holdfast", "PostgreSQL"], ["copy", "1", "Holdfast", "PostgreSQL"]]
+
+
+def test_the_queries_of_applications_give_the_answers_of_postgres():
+    assert [row[0] for row in bench("--queries")] == [query.name for query in shop.QUERIES]
 
 
 def test_a_comparison_of_two_sizes():
