@@ -97,7 +97,12 @@ pub(crate) fn split(filter: Expr, available: impl Fn(u32) -> bool) -> Split {
         return Split { pushed: Some(filter), kept: None };
     }
     let Expr::And(parts) = filter else { return Split { pushed: None, kept: Some(filter) } };
-    let (pushed, kept): (Vec<Expr>, Vec<Expr>) = parts.into_iter().partition(|part| pushable(part));
+    let (mut pushed, mut kept) = (Vec::new(), Vec::new());
+    for part in parts {
+        // A kept part may be the guard of a later one, or hide rows from it.
+        let is_pushed = pushable(&part) && (kept.is_empty() || sql::is_leakproof(&part));
+        if is_pushed { &mut pushed } else { &mut kept }.push(part);
+    }
     Split { pushed: conjunction(pushed), kept: conjunction(kept) }
 }
 

@@ -56,6 +56,7 @@ pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
+pub use crate::logical::is_leakproof;
 use crate::parse::to_characters;
 pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
 pub use crate::stack::with_stack;

@@ -58,7 +58,7 @@ pub(crate) fn volatile(expr: &Expr) -> bool {
 
 /// Whether an expression cannot fail: it only compares columns, constants and parameters. So it tells nothing about a
 /// row except by its result. Even the error of `1 / $1` would tell that a hidden row has met the conditions before it.
-pub(crate) fn is_leakproof(expr: &Expr) -> bool {
+pub fn is_leakproof(expr: &Expr) -> bool {
     !expr.any(&|part| match strip(part) {
         Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
             function.comparison.is_none() && !matches!(function.name, "current_user" | "session_user" | "now")

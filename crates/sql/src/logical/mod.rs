@@ -6,7 +6,8 @@
 
 mod expr;
 
-pub(crate) use expr::{conjuncts, expr_cols, is_leakproof, plain, same_expr, split_and, strip, volatile};
+pub use expr::is_leakproof;
+pub(crate) use expr::{conjuncts, expr_cols, plain, same_expr, split_and, strip, volatile};
 
 use std::sync::Arc;
 
