@@ -39,3 +39,14 @@ CREATE FUNCTION shows(text) RETURNS bool STABLE COST 0.001 LANGUAGE plpgsql AS $
 CREATE VIEW visible WITH (security_barrier) AS SELECT many.id, val FROM many JOIN evens ON evens.id = many.y;
 SELECT few.id, v.val FROM few LEFT JOIN (visible v LEFT JOIN many m ON v.id = m.id AND shows(v.val)) ON m.id = few.id ORDER BY 1;
 SELECT m.id FROM visible v JOIN many m ON m.id = v.id AND shows(v.val || m.id) ORDER BY m.id LIMIT 2;
+-- A condition on the columns of an index does not run before a guard on other columns.
+CREATE TABLE guarded (id int PRIMARY KEY, k int, v text, ok bool);
+INSERT INTO guarded SELECT id, id % 301, val, kind = 0 FROM many;
+CREATE INDEX ON guarded (k, v);
+CREATE INDEX ON guarded (k);
+ANALYZE guarded;
+SELECT count(*) FROM guarded WHERE k = 1 AND ok AND v::int > 0;
+SELECT count(*) FROM few JOIN guarded g ON g.k = few.id WHERE ok AND v::int > 0;
+SELECT id FROM guarded WHERE ok AND v::int > 0 ORDER BY k, v LIMIT 2;
+-- A value that is compared with the primary key is not computed if the index has no row.
+SELECT (SELECT count(*) FROM guarded WHERE k = 999 AND id > m.val::int) FROM many m WHERE id = 1;

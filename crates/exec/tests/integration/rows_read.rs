@@ -160,6 +160,7 @@ async fn a_limit_ends_joins_groups_and_sorts_early() {
         SELECT o.id FROM users u LEFT JOIN orders o ON u.id = o.buyer ORDER BY u.id, o.id LIMIT 5 => 5
         SELECT 1 FROM users u JOIN orders o ON u.id = o.buyer LIMIT 5 => 1
         SELECT id FROM users u WHERE EXISTS (SELECT FROM orders WHERE buyer = u.id) ORDER BY id LIMIT 5 => 5
+        SELECT id FROM users u WHERE NOT EXISTS (SELECT FROM orders WHERE buyer = u.id) ORDER BY id DESC LIMIT 2 => 2999
         SELECT count(o.id) FROM users u LEFT JOIN orders o ON u.id = o.buyer GROUP BY u.id ORDER BY u.id LIMIT 5 => 2
         SELECT DISTINCT u.id, u.name FROM users u JOIN orders o ON u.id = o.buyer ORDER BY u.id LIMIT 5 => 5
         SELECT id FROM users UNION ALL SELECT id FROM orders ORDER BY id DESC LIMIT 3 => 2999
@@ -228,6 +229,24 @@ async fn a_statement_gets_custom_plans_while_they_differ_from_the_generic_one() 
             client.rows(&format!("EXECUTE q ({value})")).await;
         }
         assert_eq!(made() - before, plans, "{condition}");
+    }
+}
+
+#[tokio::test]
+async fn an_index_is_not_walked_for_first_rows_that_come_late() {
+    let Shop { world: _world, mut client, .. } = Shop::new().await;
+    client.rows("UPDATE users SET about = CASE WHEN id % 50 = 0 THEN name ELSE 'same' END; ANALYZE").await;
+    for (sql, node) in [
+        ("SELECT min(placed), max(placed) FROM orders WHERE note LIKE '%x'", "Seq Scan"),
+        ("SELECT * FROM users ORDER BY about DESC, joined LIMIT 3", "Seq Scan"),
+        ("SELECT about, max(name) FROM users GROUP BY 1 ORDER BY 1 DESC LIMIT 2", "HashAggregate"),
+        (
+            "SELECT 1 FROM orders a WHERE NOT EXISTS (SELECT FROM orders WHERE buyer = a.buyer) LIMIT 1",
+            "Hash",
+        ),
+    ] {
+        let plan = client.run(&format!("EXPLAIN {sql}")).await;
+        assert!(plan.contains(node), "{plan}");
     }
 }
 

@@ -11,7 +11,7 @@ use super::estimate::sort_cost;
 use super::key_ranges::{Ranges, Union};
 use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
-use crate::logical::{ColId, expr_cols, strip};
+use crate::logical::{ColId, expr_cols, is_leakproof, strip};
 use crate::plan::{KeyBounds, SortKey};
 
 /// Cost of a seek in an index, in rows scanned.
@@ -184,7 +184,10 @@ fn path(
         let predicate = wanted.special.predicate(index.id).iter();
         (rows * planner.selectivity_of_all(predicate.chain(conds.iter().copied()))).max(1.0)
     };
-    let mut ranges = Ranges::of(&columns, sargs.iter());
+    // A filter would not compute a value for the primary key unless a row has the declared keys.
+    let is_safe =
+        |sarg: &&Sarg| !columns[declared..].contains(&sarg.column) || is_leakproof(&wanted.conds[sarg.cond]);
+    let mut ranges = Ranges::of(&columns, sargs.iter().filter(is_safe));
     let own = ranges.used.iter().filter(|at| !in_predicate.contains(at));
     let mut matched = rows_with(&own.map(|at| &wanted.conds[*at]).collect::<Vec<_>>());
     for union in unions {
@@ -218,7 +221,7 @@ fn path(
     if let Some(first) = wanted.rows.filter(|_| sorted > 0 || wanted.order.is_empty()) {
         let ties =
             if sorted < wanted.order.len() { planner.ties(matched, &wanted.order[..sorted]) } else { 0.0 };
-        scanned = scanned.min(first / rest.max(0.001) + ties).max(1.0);
+        scanned = scanned.min(first / rest + ties).max(1.0);
     }
     let primary = layout::is_primary_index(wanted.table, index.id);
     let covering = primary || {

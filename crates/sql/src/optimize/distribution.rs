@@ -108,6 +108,16 @@ impl Planner<'_> {
         Some(Column { table, at, distinct, not_null: 1.0 - nulls })
     }
 
+    /// The fraction of rows that have the most common value of a column; 0 if it is not known.
+    pub(super) fn most_common(&self, id: ColId) -> f64 {
+        let column = self.column(id, self.col(id).ty());
+        column
+            .iter()
+            .flat_map(|column| &column.distribution().common)
+            .map(|known| known.1)
+            .fold(0.0, f64::max)
+    }
+
     /// The statistics of a column, and the fraction of its rows with one of these values, if all are known.
     fn listed<'d>(
         &self,

@@ -4,7 +4,7 @@ use datum::function::{self, Comparison};
 use datum::{Expr, Type};
 
 use super::Planner;
-use super::sargs::fit;
+use super::sargs::{Cast, fit, is_alike};
 use crate::logical::{ColId, expr_cols, is_leakproof, strip, volatile};
 
 /// The conditions that follow from the equations between columns in `on`, and from the conditions `known`.
@@ -59,12 +59,11 @@ pub(super) fn sides(cond: &Expr) -> Vec<(&Expr, &Expr)> {
 
 /// `other = value`, if that follows from `own = other` and `own = value`. Between dates and timestamps it may not.
 fn equation(own: &Expr, other: &Expr, value: &Expr) -> Option<Expr> {
-    let is_like = |a: Type, b: Type| fit(a, b).or(fit(b, a)).is_some();
-    if !is_like(own.ty(), other.ty()) || !is_like(own.ty(), value.ty()) || own.ty().innermost().is_row() {
+    if !is_alike(own.ty(), other.ty()) || !is_alike(own.ty(), value.ty()) {
         return None;
     }
     let function = match fit(other.ty(), value.ty()) {
-        Some(super::sargs::Cast::None) => function::comparison(Comparison::Eq, other.ty())?,
+        Some(Cast::None) => function::comparison(Comparison::Eq, other.ty())?,
         _ => function::operator("=", Some(other.ty()), value.ty())?.function,
     };
     Some(Expr::Call { function, args: vec![other.clone(), value.clone()], ty: Type::Bool })

@@ -178,9 +178,24 @@ impl Planner<'_> {
         }
     }
 
-    /// How many of these rows have the same values of the keys.
+    /// How many of these rows may have the same values of the keys.
     pub(super) fn ties(&self, rows: f64, keys: &[SortKey]) -> f64 {
-        rows / self.groups(rows, &keys.iter().flat_map(|key| expr_cols(&key.expr)).collect::<Vec<_>>())
+        let columns: Vec<ColId> = keys.iter().flat_map(|key| expr_cols(&key.expr)).collect();
+        let most_common: f64 = columns.iter().map(|id| self.most_common(*id)).product();
+        (rows / self.groups(rows, &columns)).max(rows * most_common)
+    }
+
+    /// Whether the right side of a join has as many keys as the left side, so that each left row probably matches.
+    pub(super) fn all_match(&self, left: &Rel, right: &Rel, on: &[Expr]) -> bool {
+        let (own, rows) = (right.cols(), self.rows(right));
+        let has_all = |(a, b): (&Expr, &Expr)| match (narrow(a), narrow(b)) {
+            (Expr::Column(a, _), Expr::Column(b, _)) if own.contains(b) => {
+                let keys = self.distinct(*a).zip(self.distinct(*b));
+                keys.is_some_and(|(wanted, there)| there.min(rows) >= 0.9 * wanted.min(self.rows(left)))
+            }
+            _ => false,
+        };
+        on.iter().all(|cond| sides(cond).into_iter().any(has_all))
     }
 
     /// The estimated number of groups of so many rows by these columns.

@@ -6,7 +6,7 @@
 use datum::function::{Comparison, Volatility};
 use datum::{Datum, EvalContext, Expr, Type};
 
-use super::sargs::fit;
+use super::sargs::is_alike;
 use crate::logical::same_expr;
 
 /// Parts of an AND or an OR below so many levels are not looked at.
@@ -43,12 +43,12 @@ fn compared(cond: &Expr) -> Option<(&Expr, Comparison, &Datum)> {
         _ => return None,
     };
     let Expr::Const(value, ty) = value else { return None };
-    (is_alike(subject.ty(), *ty) && !value.is_null()).then_some((subject, comparison, value))
+    (has_one_order(subject.ty(), *ty) && !value.is_null()).then_some((subject, comparison, value))
 }
 
 /// Whether [`Datum::compare`] compares values of the two types as their operators do.
-fn is_alike(a: Type, b: Type) -> bool {
-    fit(a, b).or(fit(b, a)).is_some() && a.innermost() != Type::Bpchar && !a.innermost().is_row()
+fn has_one_order(a: Type, b: Type) -> bool {
+    is_alike(a, b) && a.innermost() != Type::Bpchar
 }
 
 /// The subject and the constants of `subject = constant`, of IN, or of `= ANY`.
@@ -57,11 +57,12 @@ fn listed(cond: &Expr) -> Option<(&Expr, Vec<&Datum>)> {
         if let Expr::Const(value, _) = item { Some(value) } else { None }
     }
     match cond {
-        Expr::In { left, list } if is_alike(left.ty(), left.ty()) => {
+        Expr::In { left, list } if has_one_order(left.ty(), left.ty()) => {
             Some((left, list.items.iter().map(constant).collect::<Option<_>>()?))
         }
         Expr::AnyAll { left, function, array, all: false } if function.comparison == Some(Comparison::Eq) => {
-            let array = constant(array)?.as_array().filter(|array| is_alike(left.ty(), array.element))?;
+            let array =
+                constant(array)?.as_array().filter(|array| has_one_order(left.ty(), array.element))?;
             Some((left, array.items.iter().collect()))
         }
         _ => compared(cond)

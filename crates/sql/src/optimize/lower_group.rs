@@ -10,6 +10,9 @@ use super::tree_scan::scan_and_filter;
 use crate::logical::{ColId, Rel, expr_cols, volatile};
 use crate::plan::{PlanKind, SortKey};
 
+/// A little more than the cost of the first entry of an index and its row.
+const FIRST_ENTRY: f64 = 12.0;
+
 /// The parts of an aggregation, without the calls that nothing reads.
 struct Grouped<'r> {
     input: &'r Rel,
@@ -72,9 +75,11 @@ impl Lowering<'_, '_> {
             return Ok(None);
         }
         let (rows, input_rows) = (self.planner.rows(rel), self.planner.rows(parts.input));
-        let asked = Request { order: wished, ..request.times(input_rows / rows) };
+        // One of the first groups may be the largest.
+        let first =
+            request.rows.map(|groups| groups * input_rows / rows + self.planner.ties(input_rows, &order));
         let input =
-            self.lower_for(parts.input, &parts.below, asked.with_order(&order, input_rows, self.planner))?;
+            self.lower_for(parts.input, &parts.below, Request { order: &order, limit: None, rows: first })?;
         if input.sorted == 0 {
             return Ok(None);
         }
@@ -145,7 +150,8 @@ impl Lowering<'_, '_> {
             // There are no NULLs, so their place in the order can be the one that the index has.
             let order = [SortKey { expr: value.clone(), desc: name == "max", nulls_first: name == "max" }];
             let found = self.lower_for(&known, &parts.below, Request::first(&order, &one))?;
-            if found.sorted == 0 {
+            // If a filter keeps few rows, each call would search its whole index.
+            if found.sorted == 0 || (parts.aggs.len() > 1 && found.plan.cost > FIRST_ENTRY) {
                 return Ok(None);
             }
             ends.push(self.cut(found, &one)?);
@@ -154,9 +160,6 @@ impl Lowering<'_, '_> {
             return Ok(ends.pop());
         }
         let cost: f64 = ends.iter().map(|end| end.plan.cost).sum();
-        if cost > self.lower(parts.input, &parts.below)?.plan.cost {
-            return Ok(None);
-        }
         let cols = ends[0].cols.clone();
         let plans: Vec<_> = ends.into_iter().map(|end| self.shaped(end, &cols)).collect::<Result<_>>()?;
         let rows = plans.len() as f64;

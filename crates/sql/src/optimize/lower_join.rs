@@ -181,7 +181,8 @@ impl Lowering<'_, '_> {
         let Rel::Join { left, right, kind, on } = reordered.as_ref().unwrap_or(rel) else { return Ok(None) };
         let (below, rows) = (with_exprs(needed, on), self.planner.rows(rel));
         let asked = request.times(self.planner.rows(left) / rows).within(left, self.planner);
-        if asked.rows.is_none() {
+        // A search for rows without a match mostly finds none.
+        if asked.rows.is_none() || (*kind == JoinKind::Anti && self.planner.all_match(left, right, on)) {
             return Ok(None);
         }
         // The first rows may come late, or never.
@@ -307,10 +308,7 @@ impl Lowering<'_, '_> {
         }
         let fits = |(outer, inner): &&(&Rel, &Rel)| self.is_bounded(outer, inner, on);
         let Some((outer, inner)) = sides.iter().find(fits) else { return Ok(None) };
-        let (input, own): (&Rel, &[Expr]) = match inner {
-            Rel::Filter { input, conds } => (input, conds),
-            other => (other, &[]),
-        };
+        let (input, own) = scan_and_filter(inner);
         let conds = own.iter().chain(on).cloned().collect();
         let inner = Rel::Filter { input: Box::new(input.clone()), conds };
         let kind = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
@@ -321,11 +319,7 @@ impl Lowering<'_, '_> {
     /// Whether conditions give the first column of an index of `inner` a lower and an upper bound from columns of
     /// `outer`.
     fn is_bounded(&self, outer: &Rel, inner: &Rel, on: &[Expr]) -> bool {
-        let scan = match inner {
-            Rel::Filter { input, .. } => input,
-            other => other,
-        };
-        let Rel::Scan { table, cols, .. } = scan else { return false };
+        let Rel::Scan { table, cols, .. } = scan_and_filter(inner).0 else { return false };
         if self.planner.table_rows(table) < RANGE_JOIN_ROWS {
             return false;
         }

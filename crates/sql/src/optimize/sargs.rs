@@ -231,6 +231,11 @@ pub(super) fn fit(from: Type, to: Type) -> Option<Cast> {
     }
 }
 
+/// Whether the values of one of the types are also values of the other one, and equality is that of single values.
+pub(super) fn is_alike(a: Type, b: Type) -> bool {
+    fit(a, b).or(fit(b, a)).is_some() && !a.innermost().is_row()
+}
+
 /// The expression without casts to wider integers.
 pub(super) fn narrow(expr: &Expr) -> &Expr {
     match strip(expr) {
