@@ -19,8 +19,9 @@ pub const ROCKSDB_SYS: &str = "0.19.0+11.8.1";
 /// Files that are compiled as one. More save little, and keep many cores waiting for the last.
 const FILES_AT_ONCE: usize = 16;
 
-/// What every x86-64 since 2010 can do. RocksDB decides at compile time how it computes checksums.
-const X86_FEATURES: &str = "-Ctarget-feature=+sse4.2,+pclmulqdq";
+/// Part of x86-64-v2. RocksDB decides at compile time how it computes checksums, so each feature that is named here is
+/// required of the CPU. Common virtual CPUs lack `pclmulqdq`.
+const X86_FEATURES: &str = "-Ctarget-feature=+sse4.2";
 
 /// The library is linked only into programs, so its functions can be inlined and its thread-local variables have fixed
 /// places. Nothing reads the counters that RocksDB keeps for each comparison and each step of an iterator.
@@ -50,7 +51,7 @@ const INLINE_FLAGS: [&str; 4] = [
 ];
 
 /// Part of the name of the library's folder. Raise it when the flags change, so that machines compile the library again.
-const BUILD: u32 = 3;
+const BUILD: u32 = 4;
 
 /// A command of cargo that finds the library.
 pub fn cargo_with_rocksdb() -> Result<Command> {
