@@ -2,7 +2,7 @@
 # Build it in the top folder of the repository:
 #
 #   cargo xtask build
-#   docker build -t localhost/holdfast:0.1.0 -f deploy/Dockerfile .
+#   docker build -t localhost/holdfast:0.3.0 -f deploy/Dockerfile .
 FROM debian:trixie-slim AS files
 COPY target/release/holdfast /holdfast
 # A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. The first command fails if that is too old.
