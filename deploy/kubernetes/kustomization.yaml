@@ -1,5 +1,5 @@
 # Three secure nodes of Holdfast: kubectl apply -k deploy/kubernetes
-# They need the Secret holdfast-certs. The objects are those of deploy/helm/holdfast; docs/kubernetes.md explains them.
+# They need the Secret holdfast-certs. The objects are those of deploy/helm/holdfast; docs/operate/kubernetes.md explains them.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

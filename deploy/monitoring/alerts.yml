@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. The name of the scrape job must contain "holdfast". See docs/monitoring.md.
+# Alert rules for Prometheus. The name of the scrape job must contain "holdfast". See docs/operate/monitoring.md.
 groups:
   - name: holdfast-availability
     rules:
@@ -9,7 +9,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus."
-          runbook_url: docs/runbooks/node-down.md
+          runbook_url: docs/operate/runbooks/node-down.md
       # A deleted pod has no series `up`, but the other nodes miss it.
       - alert: HoldfastNodeSilent
         expr: max by (namespace, job) (holdfast_nodes{state="silent"}) > 0
@@ -18,7 +18,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} node(s) do not answer other nodes."
-          runbook_url: docs/runbooks/node-down.md
+          runbook_url: docs/operate/runbooks/node-down.md
       - alert: HoldfastNodeNotReady
         expr: holdfast_node_ready == 0
         for: 5m
@@ -26,14 +26,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is not ready."
-          runbook_url: docs/runbooks/node-not-ready.md
+          runbook_url: docs/operate/runbooks/node-not-ready.md
       - alert: HoldfastNodeRestarts
         expr: changes(process_start_time_seconds{job=~".*holdfast.*"}[30m]) >= 3
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times in 30 minutes."
-          runbook_url: docs/runbooks/node-down.md
+          runbook_url: docs/operate/runbooks/node-down.md
       # Each node with a replica counts such a range, so a sum would be too high.
       - alert: HoldfastRangesUnavailable
         expr: max by (namespace, job) (holdfast_ranges{mode="floor"}) > 0
@@ -42,7 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "At least {{ $value }} range(s) have no leaseholder."
-          runbook_url: docs/runbooks/lost-quorum.md
+          runbook_url: docs/operate/runbooks/lost-quorum.md
       # Longer than --dead-after, after which the cluster replaces replicas by itself.
       - alert: HoldfastRangesUnderReplicated
         expr: sum by (namespace, job) (holdfast_ranges{mode=~"degraded|recovery"}) > 0
@@ -51,7 +51,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} range(s) lack a replica."
-          runbook_url: docs/runbooks/under-replicated.md
+          runbook_url: docs/operate/runbooks/under-replicated.md
       # A node stops itself at twice this offset.
       - alert: HoldfastClockOffset
         expr: abs(holdfast_clock_offset_seconds) > 0.2 * holdfast_clock_offset_max_seconds
@@ -60,7 +60,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}."
-          runbook_url: docs/runbooks/wrong-clock.md
+          runbook_url: docs/operate/runbooks/wrong-clock.md
   - name: holdfast-storage
     rules:
       - alert: HoldfastDiskLow
@@ -70,7 +70,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its volume free."
-          runbook_url: docs/runbooks/full-disk.md
+          runbook_url: docs/operate/runbooks/full-disk.md
       - alert: HoldfastDiskFull
         expr: holdfast_storage_volume_free_bytes < 512 * 1024 * 1024
         for: 1m
@@ -78,7 +78,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes fail at 256 MiB."
-          runbook_url: docs/runbooks/full-disk.md
+          runbook_url: docs/operate/runbooks/full-disk.md
       - alert: HoldfastDiskSlow
         expr: histogram_quantile(0.9, rate(holdfast_raft_log_sync_duration_seconds_bucket[5m])) > 0.1
         for: 10m
@@ -86,7 +86,7 @@ groups:
           severity: warning
         annotations:
           summary: "One in ten syncs of {{ $labels.instance }} takes more than {{ $value | humanizeDuration }}."
-          runbook_url: docs/runbooks/slow-disk.md
+          runbook_url: docs/operate/runbooks/slow-disk.md
       - alert: HoldfastWritesStalled
         expr: avg_over_time(holdfast_storage_write_stalled[10m]) > 0.25
         for: 5m
@@ -94,14 +94,14 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.engine }} engine of {{ $labels.instance }} delays writes."
-          runbook_url: docs/runbooks/slow-disk.md
+          runbook_url: docs/operate/runbooks/slow-disk.md
       - alert: HoldfastDataInconsistent
         expr: increase(holdfast_check_ranges_total{result="inconsistent"}[1h]) > 0 or increase(holdfast_check_tables_total{result="inconsistent"}[1h]) > 0
         labels:
           severity: critical
         annotations:
           summary: "A check on {{ $labels.instance }} has found damaged data."
-          runbook_url: docs/runbooks/inconsistent-data.md
+          runbook_url: docs/operate/runbooks/inconsistent-data.md
   - name: holdfast-sql
     rules:
       - alert: HoldfastQueryMemoryHigh
@@ -111,7 +111,7 @@ groups:
           severity: warning
         annotations:
           summary: "Statements on {{ $labels.instance }} use {{ $value | humanizePercentage }} of their memory."
-          runbook_url: docs/runbooks/memory.md
+          runbook_url: docs/operate/runbooks/memory.md
       - alert: HoldfastProcessMemoryHigh
         expr: process_resident_memory_bytes / (holdfast_process_memory_limit_bytes > 0) > 0.9
         for: 5m
@@ -119,7 +119,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the memory of its container."
-          runbook_url: docs/runbooks/memory.md
+          runbook_url: docs/operate/runbooks/memory.md
       - alert: HoldfastConnectionsHigh
         expr: holdfast_sql_connections / holdfast_sql_connections_limit > 0.9
         for: 5m
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of --max-connections."
-          runbook_url: docs/runbooks/connections.md
+          runbook_url: docs/operate/runbooks/connections.md
       - alert: HoldfastFileDescriptorsHigh
         expr: process_open_fds{job=~".*holdfast.*"} / process_max_fds > 0.9
         for: 5m
@@ -135,14 +135,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
-          runbook_url: docs/runbooks/connections.md
+          runbook_url: docs/operate/runbooks/connections.md
       - alert: HoldfastCommitsUnknown
         expr: increase(holdfast_txn_unknown_total[10m]) > 0
         labels:
           severity: warning
         annotations:
           summary: "Clients of {{ $labels.instance }} got 40003: the outcome of their commit is unknown."
-          runbook_url: docs/runbooks/unknown-commits.md
+          runbook_url: docs/operate/runbooks/unknown-commits.md
       - alert: HoldfastConflictsHigh
         expr: rate(holdfast_sql_conflicts_shown_total[5m]) > 1 and rate(holdfast_sql_conflicts_shown_total[5m]) > 0.01 * rate(holdfast_sql_statements_total[5m])
         for: 10m
@@ -150,7 +150,7 @@ groups:
           severity: warning
         annotations:
           summary: "More than 1% of the statements on {{ $labels.instance }} fail with 40001 or 40P01."
-          runbook_url: docs/runbooks/conflicts.md
+          runbook_url: docs/operate/runbooks/conflicts.md
   - name: holdfast-security
     rules:
       # cert-manager renews a certificate of 90 days when 30 are left.
@@ -160,14 +160,14 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in less than 21 days."
-          runbook_url: docs/runbooks/certificates.md
+          runbook_url: docs/operate/runbooks/certificates.md
       - alert: HoldfastCertificateExpires
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels:
           severity: critical
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in less than 3 days."
-          runbook_url: docs/runbooks/certificates.md
+          runbook_url: docs/operate/runbooks/certificates.md
       - alert: HoldfastSecurityFilesUnusable
         expr: holdfast_security_files_unusable == 1
         for: 5m
@@ -175,18 +175,18 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot use its new {{ $labels.files }}."
-          runbook_url: docs/runbooks/certificates.md
+          runbook_url: docs/operate/runbooks/certificates.md
       - alert: HoldfastLoginsRefused
         expr: increase(holdfast_sql_logins_total{outcome="refused"}[10m]) > 100
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has refused more than 100 logins in 10 minutes."
-          runbook_url: docs/runbooks/refused-logins.md
+          runbook_url: docs/operate/runbooks/refused-logins.md
       - alert: HoldfastAuditFileFails
         expr: increase(holdfast_audit_file_failures_total[10m]) > 0
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot write its audit file. The records are in its log."
-          runbook_url: docs/runbooks/audit-file.md
+          runbook_url: docs/operate/runbooks/audit-file.md

@@ -1,4 +1,4 @@
-"""`python -m bench BINARY`, in `tests`: see `--help`, and tests/bench.md."""
+"""`python -m bench BINARY`, in `tests`: see `--help`, and docs/contributing/benchmarks.md."""
 
 import argparse
 import pathlib

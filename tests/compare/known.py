@@ -16,7 +16,7 @@ class Known(NamedTuple):
 
 
 KNOWN = [
-    # In docs/sql.md, under "Not there yet".
+    # In docs/sql/compatibility.md, under "Not there yet".
     Known("there are no subqueries in ON CONFLICT DO UPDATE", holdfast="^0A000 a subquery in ON CONFLICT DO UPDATE"),
     Known("IN (SELECT …) inside CASE is evaluated even if its branch is not taken",
           statement=r"CASE .*(IN|ANY|ALL) \(", holdfast="^2[12]"),

@@ -12,7 +12,7 @@ from . import clients
 from .cluster import Cluster, Object, container, eventually, run
 from .tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 
-# The name in docs/operations.md, the one in the Kustomize base, and the target of the upgrade.
+# The name in docs/operate/machines.md, the one in the Kustomize base, and the target of the upgrade.
 IMAGES = DOCUMENTED_IMAGE, BASE_IMAGE, NEXT_IMAGE = (
     "registry.example.com/holdfast:0.1.0", "localhost/holdfast:0.1.0", "localhost/holdfast:next")
 # The image of the cluster that `earlier_base` begins with.
@@ -59,11 +59,11 @@ def prepare(cluster: Cluster) -> None:
 
 
 def install(cluster: Cluster) -> Report:
-    """The commands of docs/operations.md, word for word, except for those that make the image."""
+    """The commands of docs/operate/machines.md, word for word, except for those that make the image."""
     for machine, zone in ZONES.items():
         labels = ["topology.kubernetes.io/region=test", f"topology.kubernetes.io/zone={zone}"]
         cluster.kubectl("label", "--overwrite", "node", machine, *labels)
-    section = (ROOT / "docs/operations.md").read_text().split("## Run on Kubernetes\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/operate/machines.md").read_text().split("## Run on Kubernetes\n")[1].split("\n## ")[0]
     commands = re.findall(r"^    (\S.*)$", section, re.MULTILINE)
     assert len(commands) < 10, commands
     begun = time.monotonic()
@@ -256,7 +256,7 @@ def peak_memory(pod: Object) -> str:
 
 
 def earlier_base(main: Cluster) -> Report:
-    """A cluster of the earlier base follows docs/kubernetes.md: to the insecure overlay, and then to the secure base."""
+    """A cluster of the earlier base follows docs/operate/kubernetes.md: to the insecure overlay, and then to the secure base."""
     cluster = Cluster("earlier", main.folder, secure=False)
 
     def apply(folder: pathlib.Path) -> None:

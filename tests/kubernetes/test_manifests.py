@@ -172,5 +172,5 @@ def test_each_value_is_documented():
             nested = isinstance(value, dict) and value and name != "resources"
             yield from names(value, f"{prefix}{name}.") if nested else [prefix + name]
 
-    page = (ROOT / "docs/kubernetes.md").read_text()
+    page = (ROOT / "docs/operate/kubernetes.md").read_text()
     assert [name for name in names(yaml.safe_load((CHART / "values.yaml").read_text())) if f"`{name}`" not in page] == []

@@ -1,4 +1,4 @@
-"""Holds dashboards, alerts and docs/monitoring.md against the metrics of a running node."""
+"""Holds dashboards, alerts and docs/operate/monitoring.md against the metrics of a running node."""
 
 import json
 import os
@@ -101,13 +101,14 @@ def test_the_series_of_the_first_release_stay_and_get_no_company(page):
 def test_the_manual_lists_exactly_the_metrics_that_exist(page):
     known, kinds = series(page), dict(re.findall(r"^# TYPE ((?:holdfast|process)_\w+) (\w+)", page, re.M))
     existing = {name: (kind, set(known.get(name, known.get(f"{name}_count"))[0])) for name, kind in kinds.items()}
-    rows = re.findall(r"^\| `((?:holdfast|process)_\w+)(?:\{(.*?)\})?` \| (\w+) \|", (ROOT / "docs" / "monitoring.md").read_text(), re.M)
+    table = (ROOT / "docs/operate/monitoring.md").read_text()
+    rows = re.findall(r"^\| `((?:holdfast|process)_\w+)(?:\{(.*?)\})?` \| (\w+) \|", table, re.M)
     listed = {name: (kind, set(re.findall(r"\w+", labels))) for name, labels, kind in rows}
     assert listed == existing
 
 
 def test_each_alert_has_a_runbook(page):
-    index, known = (ROOT / "docs" / "runbooks" / "README.md").read_text(), series(page)
+    index, known = (ROOT / "docs/operate/runbooks/README.md").read_text(), series(page)
     for rule in RULES:
         path = ROOT / rule["annotations"]["runbook_url"]
         text = path.read_text()

@@ -77,7 +77,7 @@ def test_each_kind_of_object_is_restored_with_its_behaviour(database, empty, tmp
     psql(database, "-f", str(SHOP.with_name("clinic.sql")))
     if jobs:
         run("pg_dump", "--format=directory", "--jobs=3", f"--file={tmp_path / 'clinic'}", database)
-        # As docs/sql.md says: several jobs that create triggers can conflict with each other, and with the load.
+        # As docs/sql/compatibility.md says: several jobs that create triggers can conflict with each other, and with the load.
         for options in (["--jobs=3", "--section=pre-data", "--section=data"], ["--section=post-data"]):
             run("pg_restore", "--exit-on-error", *options, f"--dbname={empty}", str(tmp_path / "clinic"))
     else:

@@ -88,7 +88,7 @@ class Writer:
 
 
 def test_all_certificates_and_the_authority_are_replaced_under_load(start, certs, tmp_path):
-    """The steps of docs/security.md. `certs` is the operator's directory, and each node has its own."""
+    """The steps of docs/operate/security.md. `certs` is the operator's directory, and each node has its own."""
     addrs, nodes = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(3)], []
     for number, addr in enumerate(addrs):
         own = make_certs(tmp_path / f"certs{number}")

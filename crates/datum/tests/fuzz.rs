@@ -1,4 +1,4 @@
-//! Inputs that fuzzing has found for this crate: see `tests/README.md`.
+//! Inputs that fuzzing has found for this crate: see `docs/contributing/tests.md`.
 
 #[path = "../../../tests/fuzz/src/check.rs"]
 mod check;

@@ -1,4 +1,4 @@
-//! Replays the inputs that fuzzing has found for this crate: see `tests/README.md`.
+//! Replays the inputs that fuzzing has found for this crate: see `docs/contributing/tests.md`.
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

@@ -8,7 +8,7 @@ use std::fmt::{Debug, Write as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-const ADVICE: &str = "see \"Change a message or a format\" in docs/contributing.md";
+const ADVICE: &str = "see \"Change a message or a format\" in docs/contributing/build.md";
 
 /// The lines of a file. Dropping it panics if a test has left some unchecked.
 pub struct Recorded {

@@ -1,4 +1,4 @@
-//! Compares postcard with protobuf for the most frequent messages between nodes (docs/decisions/0013).
+//! Compares postcard with protobuf for the most frequent messages between nodes (docs/internals/decisions/0013).
 //!
 //! `encodings` prints their sizes. `encodings MESSAGE ENCODING COUNT` encodes and decodes one of them COUNT times, for
 //! callgrind. Both encodings begin and end with the types that the rest of the code uses, so protobuf includes the

@@ -1,4 +1,4 @@
-//! The messages of a merge of two ranges. docs/merges.md has the protocol and its invariants M1 to M6.
+//! The messages of a merge of two ranges. docs/internals/merges.md has the protocol and its invariants M1 to M6.
 
 use base::{Key, Span, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Durable records of ranges and transactions. For the meaning of the fields see docs/transactions.md.
+//! Durable records of ranges and transactions. For the meaning of the fields see docs/internals/transactions.md.
 
 use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};

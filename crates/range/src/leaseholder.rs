@@ -1,7 +1,7 @@
 //! [`Leaseholder`]: one incarnation of one range.
 //!
 //! *Operations*: [`Leaseholder::execute`] a request; [`Leaseholder::close`] when the incarnation ends.
-//! *Guarantees*: T1, T2, T4, T5, T5a, T8, T9, T10 of docs/transactions.md, and the evaluator's half of T6 and T7.
+//! *Guarantees*: T1, T2, T4, T5, T5a, T8, T9, T10 of docs/internals/transactions.md, and the evaluator's half of T6 and T7.
 //! *Not guaranteed*: that a request ends while the log makes no progress; callers bring their own deadlines.
 //! *Failure*: an effect with unknown fate ends the incarnation; the answer is `Unknown`.
 //! *Enforced by* this crate, given a [`Proposer`] that keeps its contract.

@@ -14,7 +14,7 @@
 //! latches, locks, commands in flight. What must survive becomes an [`Effect`] and goes to a [`Proposer`]. Crate
 //! `replica` implements that with Raft, and [`LocalKv`] without.
 //!
-//! Numbers such as T6 refer to the invariants in docs/transactions.md.
+//! Numbers such as T6 refer to the invariants in docs/internals/transactions.md.
 
 mod chain;
 mod closed_ts;

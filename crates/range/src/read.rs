@@ -1,6 +1,6 @@
 //! The common beginning of every read at a timestamp: of rows, of a validation, of recovery.
 //!
-//! The order of the steps makes it correct ("Reads", step 2, in docs/transactions.md): move the clock, bump the
+//! The order of the steps makes it correct ("Reads", step 2, in docs/internals/transactions.md): move the clock, bump the
 //! timestamp cache, wait for commands in flight, take the snapshot, and only then check that this replica may answer.
 
 use std::sync::Arc;

@@ -9,7 +9,7 @@
 //!               └── Lease: how long it may serve
 //! ```
 //!
-//! Invariants of docs/transactions.md, and where they are kept: T6 [`chain`] and [`proposer`]; T7 [`mod@replica`]; T7a
+//! Invariants of docs/internals/transactions.md, and where they are kept: T6 [`chain`] and [`proposer`]; T7 [`mod@replica`]; T7a
 //! [`lease`] and [`raft`]; T10 [`raft`] (the fate of a command is reported after its effect can be read); T13 [`raft`].
 //! Applying a log uses no clock, no random numbers and no configuration.
 //!

@@ -8,7 +8,7 @@
 //!                        StateMachine ──► data engine (not synced), verdict per command
 //! ```
 //!
-//! What this crate relies on, and what it switches off in openraft (docs/transactions.md, T6, T7, T7a, T13):
+//! What this crate relies on, and what it switches off in openraft (docs/internals/transactions.md, T6, T7, T7a, T13):
 //!   - `leader_id_std`: a term has one leader at most, so a term identifies a leader;
 //!   - `with_leader` on every write: a proposal of an earlier term is refused, not appended;
 //!   - leader restore is off, except after a hibernation (H3): a restarted process never leads in the term that it led

@@ -1,4 +1,4 @@
-//! The console: web pages that show the cluster (docs/console.md).
+//! The console: web pages that show the cluster (docs/operate/console.md).
 //!
 //! ```text
 //!   request ──► login: the cookie, and the role's privileges now ──► a page asks all nodes ──► layout

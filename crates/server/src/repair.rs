@@ -1,4 +1,4 @@
-//! Finds damaged data, and repairs it (docs/repair.md).
+//! Finds damaged data, and repairs it (docs/operate/repair.md).
 //!
 //! - The replicas of a range are compared by checksums: `replicas`, with the result in `report`.
 //! - Indexes are compared with their tables: `indexes`.

@@ -1,4 +1,4 @@
-//! Measurements for docs/decisions/0003-storage-layout.md: `cargo run -p storage-rocks --example measure`.
+//! Measurements for docs/internals/decisions/0003-storage-layout.md: `cargo run -p storage-rocks --example measure`.
 #![allow(clippy::disallowed_methods, clippy::print_stdout)] // It measures real time.
 
 use std::error::Error;

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! There are two instances, because in a single one the application of commands would wait for every sync of the log
-//! (docs/decisions/0003-storage-layout.md has the measurements).
+//! (docs/internals/decisions/0003-storage-layout.md has the measurements).
 //!
 //! This crate stores bytes and does not know versions. It only knows where the user key ends in a key of the Mvcc
 //! space, for the bloom filters.

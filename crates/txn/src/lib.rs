@@ -1,5 +1,5 @@
 //! Transactions: read timestamp, read set, write buffer, validation, commit, and recovery of transactions whose
-//! coordinator is gone. For the invariants T1 to T13 see docs/transactions.md.
+//! coordinator is gone. For the invariants T1 to T13 see docs/internals/transactions.md.
 //!
 //! ```text
 //!   exec ── begin ──► Transaction ── get, scan, lock ──► KvSender (splits reads by range, finds leaseholders)

@@ -20,7 +20,7 @@ use crate::golden;
 use crate::rocksdb::{ROCKSDB_SYS, config_file};
 use crate::shell::{cargo, has, output, root};
 
-/// The layer of each crate; docs/architecture.md says what each is for.
+/// The layer of each crate; docs/internals/architecture.md says what each is for.
 const LAYERS: &[(&str, u32)] = &[
     ("hybrid-clock", 0),
     ("golden", 0),

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values. A namespace holds one cluster, and its objects are named holdfast.
+# docs/operate/kubernetes.md explains these values. A namespace holds one cluster, and its objects are named holdfast.
 
 # The image that you built from deploy/Dockerfile, and the names of Secrets for its registry.
 image: localhost/holdfast:0.3.0

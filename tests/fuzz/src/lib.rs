@@ -4,7 +4,7 @@
 //!   cargo xtask fuzz NAME ──► src/bin/NAME.rs ──► NAME::run(bytes)      new inputs, guided by coverage
 //!   cargo test            ──► crates/*/tests/fuzz.rs ──► the same       seeds/NAME, found/NAME
 //! ```
-//! `tests/README.md` has the rest.
+//! `docs/contributing/tests.md` has the rest.
 
 mod check;
 pub mod decode;

@@ -2,7 +2,7 @@
 //!
 //! [postcard](https://postcard.jamesmunns.com/wire-format) encodes the fields in order, without names or numbers. So a
 //! type that was released never changes, except that an enum gets new variants at its end. A node sends a new variant
-//! only to nodes that know its [`Version`](base::version::Version). docs/contributing.md has the steps.
+//! only to nodes that know its [`Version`](base::version::Version). docs/contributing/build.md has the steps.
 //!
 //! Log entries, descriptors and other durable records are sent in their durable encoding.
 

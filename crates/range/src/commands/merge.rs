@@ -1,4 +1,4 @@
-//! Merge: two ranges become one. docs/merges.md has the protocol and its invariants M1 to M6.
+//! Merge: two ranges become one. docs/internals/merges.md has the protocol and its invariants M1 to M6.
 //!
 //! ```text
 //!   right range    Freeze ── serves nothing ──────────────────────┬─► ends when its replicas are absorbed

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Each replica decides this alone, and sends the same messages either way. Operations wait, in their order, while the
-//! instance stops or starts. The rules are in docs/ranges.md:
+//! instance stops or starts. The rules are in docs/internals/ranges.md:
 //!   - H1: only a settled replica hibernates;                                       [`Shared::settled`]
 //!   - H2: it keeps its promise not to vote (T7a);                                  [`Instance::is_bound`]
 //!   - H3: only a leader that has hibernated continues in its term after a start.   [`Shared::start`]

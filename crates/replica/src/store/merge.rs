@@ -1,4 +1,4 @@
-//! Merges two ranges that this node leads, and cleans up after merges. docs/merges.md has the protocol and its
+//! Merges two ranges that this node leads, and cleans up after merges. docs/internals/merges.md has the protocol and its
 //! invariants M1 to M6.
 
 use std::time::Duration;

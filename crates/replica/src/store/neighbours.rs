@@ -1,5 +1,5 @@
 //! [`Neighbours`]: a replica takes over the keys of other replicas on its node, by a merge in its log or by a snapshot
-//! from after a merge (docs/merges.md).
+//! from after a merge (docs/internals/merges.md).
 //!
 //! ```text
 //!   merge       stop the right replica ──► is it frozen? ──► one write: left grows, right ends ──► sync ──► delete its log

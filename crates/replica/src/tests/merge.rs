@@ -1,4 +1,4 @@
-//! Merges on three nodes (docs/merges.md): with every fault at every step, with replicas that are left behind, and with
+//! Merges on three nodes (docs/internals/merges.md): with every fault at every step, with replicas that are left behind, and with
 //! planted bugs.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Ends merges that were interrupted, so that their frozen ranges serve again (M3 in docs/merges.md).
+//! Ends merges that were interrupted, so that their frozen ranges serve again (M3 in docs/internals/merges.md).
 
 use std::sync::Arc;
 use std::time::Duration;

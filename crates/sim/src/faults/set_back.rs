@@ -59,7 +59,7 @@ impl Fault for SetBack {
         if let Some(copy) = self.copy.take() {
             cluster.kill(self.node);
             let mut others = (0..self.nodes).filter(|other| *other != self.node && cluster.is_member(*other));
-            // Otherwise it may go unnoticed while the nodes that remember more are down (docs/failures.md).
+            // Otherwise it may go unnoticed while the nodes that remember more are down (docs/operate/failures.md).
             if others.all(|other| cluster.disk(other).reveals(&copy)) {
                 cluster.note(self.node, "gets its old disk");
                 cluster.disk(self.node).set_back(&copy);
