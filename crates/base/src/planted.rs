@@ -1,7 +1,7 @@
 //! Switches for planted bugs. Each planted bug turns off one rule, so that a test can show that the rule is needed.
 //!
-//! A crate lists its bugs with [`planted_bugs!`](crate::planted_bugs). The switches exist only with the crate's feature
-//! `planted-bugs`, which no release enables. Without it, `on` is a constant `false`.
+//! A crate lists its bugs with [`planted_bugs!`](crate::planted_bugs). The switches exist only in builds with debug
+//! assertions, which no release has. Without them, `on` is a constant `false`.
 
 use std::cell::Cell;
 use std::thread::LocalKey;
@@ -38,26 +38,26 @@ macro_rules! planted_bugs {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Bug { $($(#[$doc])* $name,)* }
 
-        #[cfg(feature = "planted-bugs")]
+        #[cfg(debug_assertions)]
         ::std::thread_local! {
             static SWITCHES: ::std::cell::Cell<u64> = const { ::std::cell::Cell::new(0) };
         }
 
         /// Switches a bug on in this thread, until the result is dropped.
-        #[cfg(feature = "planted-bugs")]
+        #[cfg(debug_assertions)]
         pub fn plant(bug: Bug) -> $crate::planted::Planted {
             $crate::planted::Planted::new(&SWITCHES, 1 << bug as u32)
         }
 
         /// Whether the bug is switched on in this thread.
-        #[cfg(feature = "planted-bugs")]
+        #[cfg(debug_assertions)]
         #[inline]
         pub(crate) fn on(bug: Bug) -> bool {
             SWITCHES.get() & (1 << bug as u32) != 0
         }
 
         /// Whether the bug is switched on: never.
-        #[cfg(not(feature = "planted-bugs"))]
+        #[cfg(not(debug_assertions))]
         #[inline(always)]
         pub(crate) const fn on(_bug: Bug) -> bool {
             false

@@ -62,7 +62,7 @@ impl Command {
     }
 
     /// The command writes nothing below this timestamp.
-    #[cfg(feature = "witness")]
+    #[cfg(debug_assertions)]
     pub(crate) fn bound(&self) -> Timestamp {
         *self.bound.lock()
     }

@@ -6,7 +6,7 @@
 //! - No write is applied that was accepted at or below a timestamp at which another transaction had read the key (T1,
 //!   T7).
 //!
-//! Without the cargo feature `witness`, which no release enables, all of this does nothing.
+//! Without debug assertions, which no release has, all of this does nothing.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::in_flight::Command;
 use crate::leaseholder::Core;
 use crate::read::Extent;
 
-#[cfg(feature = "witness")]
+#[cfg(debug_assertions)]
 mod seen {
     use std::cell::RefCell;
     use std::collections::VecDeque;
@@ -112,13 +112,13 @@ mod seen {
 }
 
 /// Starts to watch this thread.
-#[cfg(feature = "witness")]
+#[cfg(debug_assertions)]
 pub fn watch() {
     seen::SEEN.set(Some(seen::Seen::default()));
 }
 
 /// The first violation.
-#[cfg(feature = "witness")]
+#[cfg(debug_assertions)]
 pub fn wrong() -> Option<String> {
     seen::with(|seen| seen.wrong.clone()).flatten()
 }
@@ -126,14 +126,14 @@ pub fn wrong() -> Option<String> {
 /// This incarnation serves a read under its lease.
 #[inline]
 pub(crate) fn serves(_range: RangeId, _chain: &Arc<Chain>, _read_ts: Timestamp) {
-    #[cfg(feature = "witness")]
+    #[cfg(debug_assertions)]
     seen::with(|seen| seen.serves(_range, _chain, _read_ts));
 }
 
 /// Keys or spans were read.
 #[inline]
 pub(crate) fn read(_extent: Extent<'_>, _read_ts: Timestamp, _owner: Option<TxnId>) {
-    #[cfg(feature = "witness")]
+    #[cfg(debug_assertions)]
     seen::with(|seen| seen.read(_extent, _read_ts, _owner));
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn read(_extent: Extent<'_>, _read_ts: Timestamp, _owner: Option<TxnI
 type Applied = Box<dyn FnOnce() + Send>;
 
 /// A write is accepted. Returns what to do once it is applied.
-#[cfg(feature = "witness")]
+#[cfg(debug_assertions)]
 pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) -> Option<Applied> {
     let wanted = command.wanted_locks()?;
     let (range, at) = (core.id, registered.bound());
@@ -163,7 +163,7 @@ pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) 
 }
 
 /// Nothing is checked.
-#[cfg(not(feature = "witness"))]
+#[cfg(not(debug_assertions))]
 #[inline]
 pub(crate) fn accepts<W: Write>(_core: &Core, _command: &W, _registered: &Command) -> Option<Applied> {
     None

@@ -33,7 +33,7 @@ mod planted;
 mod proposer;
 mod quiescence;
 mod raft;
-#[cfg(feature = "unruly")]
+#[cfg(debug_assertions)]
 mod raft_faults;
 mod range_locks;
 mod replica;
@@ -51,10 +51,10 @@ pub use config::Config;
 pub use evaluator::{Begin, Evaluator, Evaluators, Ranges};
 pub use load::Indivisible;
 pub use planted::Bugs;
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, debug_assertions))]
 pub use planted::{Bug, plant};
 pub use raft::snapshot_progress::SnapshotProgress;
 pub use raft::{Message, Reply, Transport, TransportError};
-#[cfg(feature = "unruly")]
+#[cfg(debug_assertions)]
 pub use raft_faults::misbehave;
 pub use store::{Among, OpenError, Parts, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum};

@@ -1,9 +1,9 @@
 //! Planted bugs. Each breaks one rule, and a test or simulation that has it switched on must fail. They exist only in
-//! tests and with the feature `planted-bugs`. Elsewhere [`Bugs::has`] is `false` and costs nothing.
+//! tests and with debug assertions. Elsewhere [`Bugs::has`] is `false` and costs nothing.
 
 /// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(not(any(test, feature = "planted-bugs")), allow(dead_code))]
+#[cfg_attr(not(any(test, debug_assertions)), allow(dead_code))]
 pub enum Bug {
     /// Apply a command although its predecessor is missing, or in an entry of another leader (T6).
     ApplyInSpiteOfGap,
@@ -46,24 +46,24 @@ pub enum Bug {
 
 /// The planted bugs that are switched on.
 #[derive(Clone, Debug)]
-#[cfg_attr(not(any(test, feature = "planted-bugs")), derive(Default))]
+#[cfg_attr(not(any(test, debug_assertions)), derive(Default))]
 pub struct Bugs {
-    #[cfg(any(test, feature = "planted-bugs"))]
+    #[cfg(any(test, debug_assertions))]
     planted: Vec<Bug>,
 }
 
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, debug_assertions))]
 std::thread_local! {
     static EVERYWHERE: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
 /// Switches this bug on for all stores that this thread opens from now on with the default [`Bugs`].
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, debug_assertions))]
 pub fn plant(bug: Bug) {
     EVERYWHERE.set(Some(bug));
 }
 
-#[cfg(any(test, feature = "planted-bugs"))]
+#[cfg(any(test, debug_assertions))]
 impl Default for Bugs {
     fn default() -> Bugs {
         Bugs { planted: EVERYWHERE.get().into_iter().collect() }
@@ -72,19 +72,19 @@ impl Default for Bugs {
 
 impl Bugs {
     /// This bug alone.
-    #[cfg(any(test, feature = "planted-bugs"))]
+    #[cfg(any(test, debug_assertions))]
     pub fn planted(bug: Bug) -> Bugs {
         Bugs { planted: vec![bug] }
     }
 
     /// Whether this bug is switched on.
-    #[cfg(any(test, feature = "planted-bugs"))]
+    #[cfg(any(test, debug_assertions))]
     pub(crate) fn has(&self, bug: Bug) -> bool {
         self.planted.contains(&bug)
     }
 
     /// Whether this bug is switched on: never.
-    #[cfg(not(any(test, feature = "planted-bugs")))]
+    #[cfg(not(any(test, debug_assertions)))]
     #[inline]
     pub(crate) fn has(&self, _bug: Bug) -> bool {
         false

@@ -2,7 +2,7 @@
 //! neither that it accepts a leader's proposals nor that it keeps their order, though it mostly does both. T6 must hold
 //! anyway.
 //!
-//! Only with the cargo feature `unruly`, for the simulator.
+//! Only in builds with debug assertions, for the simulator.
 
 use std::cell::Cell;
 use std::sync::Arc;

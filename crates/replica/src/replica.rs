@@ -338,12 +338,12 @@ impl Replica {
 
     /// Takes the entries of a leader.
     fn log(&self) -> Arc<dyn Log> {
-        #[cfg(feature = "unruly")]
+        #[cfg(debug_assertions)]
         return Arc::new(crate::raft_faults::FaultyProposer {
             log: self.group.clone(),
             env: self.shared.env.clone(),
         });
-        #[cfg(not(feature = "unruly"))]
+        #[cfg(not(debug_assertions))]
         self.group.clone()
     }
 

@@ -39,7 +39,7 @@ struct Options {
     /// Determines the whole run.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Activate this planted bug, which the simulator should find. Needs the cargo feature `planted-bugs`.
+    /// Activate this planted bug, which the simulator should find.
     #[arg(long, value_name = "NAME")]
     plant: Option<String>,
     /// List the planted bugs, each with options that make the simulator find it soon.
@@ -81,6 +81,12 @@ fn exit_after(length: Duration, seed: u64) -> Sender<()> {
 
 fn main() -> ExitCode {
     let options = Options::parse();
+    if !cfg!(debug_assertions) {
+        eprintln!(
+            "the simulator needs a build with debug assertions: some faults and checks exist only there"
+        );
+        return ExitCode::from(2);
+    }
     if options.list_planted {
         planted::all().for_each(|(name, options)| println!("{name} {options}"));
         return ExitCode::SUCCESS;

@@ -1,7 +1,7 @@
 //! Planted bugs, by name. If one of them is active, some seed must fail.
 
 /// The name of each bug, options that make the simulator find it soon, and a function that activates it.
-#[cfg(feature = "planted-bugs")]
+#[cfg(debug_assertions)]
 const BUGS: &[(&str, &str, fn())] = &[
     ("skip-validation", "", || range(range::planted::Bug::SkipValidation)),
     ("ignore-uncertainty", "--faults clock-jump --workloads register", || {
@@ -49,17 +49,17 @@ const BUGS: &[(&str, &str, fn())] = &[
     }),
 ];
 
-#[cfg(not(feature = "planted-bugs"))]
+#[cfg(not(debug_assertions))]
 const BUGS: &[(&str, &str, fn())] = &[];
 
 /// Activates a bug of `range` until the program ends.
-#[cfg(feature = "planted-bugs")]
+#[cfg(debug_assertions)]
 fn range(bug: range::planted::Bug) {
     std::mem::forget(range::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.
-#[cfg(feature = "planted-bugs")]
+#[cfg(debug_assertions)]
 fn txn(bug: txn::planted::Bug) {
     std::mem::forget(txn::planted::plant(bug));
 }
@@ -72,7 +72,7 @@ pub fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
 /// Activates the bug with this name.
 ///
 /// # Errors
-/// If it is unknown. Without the feature `planted-bugs`, all are.
+/// If it is unknown.
 pub fn plant(name: &str) -> Result<(), String> {
     let (_, _, plant) = BUGS.iter().find(|(bug, ..)| *bug == name).ok_or_else(|| {
         format!(

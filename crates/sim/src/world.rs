@@ -22,6 +22,7 @@ const LENGTH_MAX: Duration = Duration::from_secs(300);
 
 /// Runs a seed. Returns a summary, or the first violation.
 pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
+    #[cfg(debug_assertions)]
     range::serving_checker::watch();
     let rng = Rng::new(options.seed);
     let temp = tempfile::tempdir().map_err(|e| format!("cannot create a temporary directory: {e}"))?;
@@ -80,6 +81,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
             return Err(format!("a task has panicked: {panic}"));
         }
         ticked?;
+        #[cfg(debug_assertions)]
         if let Some(broken) = range::serving_checker::wrong() {
             return Err(broken);
         }

@@ -20,11 +20,13 @@ impl Fault for Unruly {
 
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.note_all(format_args!("Raft refuses or delays one of {} entries", self.one_of));
+        #[cfg(debug_assertions)]
         replica::misbehave(self.one_of);
     }
 
     fn end(&mut self, cluster: &mut Cluster) {
         cluster.note_all("Raft accepts all entries in order again");
+        #[cfg(debug_assertions)]
         replica::misbehave(0);
     }
 }
