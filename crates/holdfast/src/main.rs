@@ -4,6 +4,9 @@ mod allocator;
 mod cert;
 mod cgroup;
 mod cluster_version;
+mod completions;
+#[cfg(all(target_arch = "x86_64", target_os = "linux"))]
+mod cpu;
 mod data_dir;
 mod debug;
 mod demo;
@@ -52,6 +55,7 @@ fn main() -> ExitCode {
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
         Command::Debug(command) => debug::run(command),
+        Command::Completions(options) => completions::run(&options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -15,7 +15,7 @@ pub struct WrongOption(pub String);
 
 /// A distributed SQL database for PostgreSQL clients.
 #[derive(Parser, Debug)]
-#[command(name = "holdfast", version, about, max_term_width = 110)]
+#[command(name = "holdfast", version = env!("HOLDFAST_VERSION_TEXT"), about, max_term_width = 110)]
 pub struct Cli {
     /// The command.
     #[command(subcommand)]
@@ -45,6 +45,8 @@ pub enum Command {
     /// Check the data of a cluster, or recover ranges that have lost their quorum.
     #[command(subcommand)]
     Debug(crate::debug::DebugCommand),
+    /// Print a script with which a shell completes the commands and flags of holdfast.
+    Completions(crate::completions::CompletionOptions),
 }
 
 /// Commands for running nodes.
