@@ -19,7 +19,7 @@ const CLASSES: usize = 36;
 const STACK_BYTES_MAX: usize = 32 << 10;
 const STACK_BLOCKS_MAX: usize = 64;
 
-/// See the module.
+/// The global allocator: mimalloc, with a cache of freed blocks in each thread.
 pub struct Allocator;
 
 /// Free blocks of one class. Each begins with a pointer to the next.

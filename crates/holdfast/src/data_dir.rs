@@ -35,7 +35,7 @@ const RELEASED: &str = "RELEASED";
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
-    recorded: Recorded,
+    recorded: IdentityFile,
     /// The cluster version in `IDENTITY`.
     version: Version,
     _lock: File,
@@ -43,7 +43,7 @@ pub struct DataDir {
 
 /// The state of the file `IDENTITY`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Recorded {
+enum IdentityFile {
     /// It does not exist.
     Missing,
     /// Its content is not what a node writes.
@@ -91,7 +91,7 @@ impl DataDir {
             }
             Err(e) if e.kind() == ErrorKind::NotFound => {
                 check_no_foreign_files(path, audit_file)?;
-                (Recorded::Missing, Version::INITIAL)
+                (IdentityFile::Missing, Version::INITIAL)
             }
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
         };
@@ -106,14 +106,14 @@ impl DataDir {
     /// The node that the data belong to, if `IDENTITY` says so.
     pub fn identity(&self) -> Option<Identity> {
         match self.recorded {
-            Recorded::Known(identity) => Some(identity),
-            Recorded::Missing | Recorded::Damaged => None,
+            IdentityFile::Known(identity) => Some(identity),
+            IdentityFile::Missing | IdentityFile::Damaged => None,
         }
     }
 
     /// Whether a node has completed its first start here, according to `IDENTITY`. Then the engine's files must exist.
     pub fn was_used(&self) -> bool {
-        self.recorded != Recorded::Missing
+        self.recorded != IdentityFile::Missing
     }
 
     /// Whether the directory contains no data.
@@ -129,7 +129,7 @@ impl DataDir {
     pub fn reconcile(&mut self, engine: Option<Identity>) -> Result<()> {
         let shown = self.path.display();
         match (self.recorded, engine) {
-            (Recorded::Known(file), Some(engine)) if file != engine => bail!(
+            (IdentityFile::Known(file), Some(engine)) if file != engine => bail!(
                 "data directory {shown}: IDENTITY names node {} of cluster {:032x}, but the data belong to node {} of cluster \
                  {:032x}: if the data are right, delete IDENTITY, and the next start will restore it",
                 file.node.0,
@@ -137,7 +137,7 @@ impl DataDir {
                 engine.node.0,
                 engine.cluster
             ),
-            (Recorded::Missing | Recorded::Damaged, Some(engine)) => {
+            (IdentityFile::Missing | IdentityFile::Damaged, Some(engine)) => {
                 tracing::warn!(
                     path = %shown,
                     node = engine.node.0,
@@ -145,11 +145,11 @@ impl DataDir {
                 );
                 self.identify(engine)
             }
-            (Recorded::Damaged, None) => bail!(
+            (IdentityFile::Damaged, None) => bail!(
                 "data directory {shown}: IDENTITY is damaged, and the engine's files do not contain the identity of the node: \
                  restore IDENTITY from a backup"
             ),
-            (Recorded::Known(_) | Recorded::Missing, _) => Ok(()),
+            (IdentityFile::Known(_) | IdentityFile::Missing, _) => Ok(()),
         }
     }
 
@@ -236,7 +236,7 @@ impl DataDir {
         let deleted = std::fs::remove_file(self.path.join("IDENTITY"))
             .and_then(|()| File::open(&self.path)?.sync_all());
         deleted.map_err(|e| anyhow!("cannot delete {}/IDENTITY: {}", self.path.display(), cause(&e)))?;
-        self.recorded = Recorded::Missing;
+        self.recorded = IdentityFile::Missing;
         Ok(())
     }
 
@@ -261,7 +261,7 @@ impl DataDir {
             File::open(&self.path)?.sync_all()
         };
         write().map_err(|e| anyhow!("cannot write {}/IDENTITY: {}", self.path.display(), cause(&e)))?;
-        self.recorded = Recorded::Known(identity);
+        self.recorded = IdentityFile::Known(identity);
         Ok(())
     }
 }
@@ -309,8 +309,8 @@ fn check_no_foreign_files(path: &Path, audit_file: Option<&Path>) -> Result<()> 
     Ok(())
 }
 
-fn parse(text: &str) -> Result<(Recorded, Version)> {
-    const DAMAGED: (Recorded, Version) = (Recorded::Damaged, Version::INITIAL);
+fn parse(text: &str) -> Result<(IdentityFile, Version)> {
+    const DAMAGED: (IdentityFile, Version) = (IdentityFile::Damaged, Version::INITIAL);
     let mut lines = text.lines();
     let version = match lines.next() {
         Some(FORMAT) => Version::INITIAL,
@@ -336,7 +336,7 @@ fn parse(text: &str) -> Result<(Recorded, Version)> {
     let node = lines.next().and_then(|l| l.strip_prefix("node ")).and_then(|n| n.parse().ok());
     Ok(match (cluster, node, lines.next()) {
         (Some(cluster), Some(node), None) => {
-            (Recorded::Known(Identity { cluster, node: NodeId(node) }), version)
+            (IdentityFile::Known(Identity { cluster, node: NodeId(node) }), version)
         }
         _ => DAMAGED,
     })
@@ -427,7 +427,7 @@ mod tests {
         set(Version(99));
         let refused = format!("{:#}", DataDir::open(dir.path()).unwrap_err());
         assert!(refused.contains("the cluster has version 99"), "{refused}");
-        assert_eq!(parse("holdfast data directory, format 1, cluster ver").unwrap().0, Recorded::Damaged);
+        assert_eq!(parse("holdfast data directory, format 1, cluster ver").unwrap().0, IdentityFile::Damaged);
     }
 
     #[test]

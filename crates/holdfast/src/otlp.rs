@@ -32,7 +32,7 @@ const FLUSH_WITHIN: Duration = Duration::from_millis(250);
 /// The interval between two warnings.
 const WARN_EVERY: Duration = Duration::from_secs(300);
 
-/// See the module. Dropping it sends the last traces, and stops it.
+/// The thread that sends traces to the collector. Dropping it sends the last traces, and stops it.
 pub struct Exporter(Option<(Runtime, oneshot::Sender<()>, JoinHandle<()>)>);
 
 impl Exporter {

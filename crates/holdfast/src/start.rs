@@ -33,22 +33,22 @@ const HINT_AFTER: Duration = Duration::from_secs(20);
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
     let options = options.with_file()?;
-    let chosen = Chosen::from(&options)?;
+    let settings = NodeSettings::from(&options)?;
     let (telemetry, _exporter) = crate::telemetry::start(&options)?;
     raise_file_limit();
     report_file_size_limit();
     // The standard library counts the CPU limit of the cgroup.
-    let threads = chosen.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
-    chosen.memory.apply(threads);
+    let threads = settings.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
+    settings.memory.apply(threads);
     let runtime = crate::runtime::build(threads)?;
-    let done = runtime.block_on(serve(chosen, telemetry));
+    let done = runtime.block_on(serve(settings, telemetry));
     // Remaining tasks must not delay the exit. Everything that must be durable is.
     runtime.shutdown_timeout(Duration::from_secs(1));
     done.map_err(|error| if error.is::<Restart>() { repair::restart(&error) } else { error })
 }
 
 /// The options of a node, checked and with defaults.
-struct Chosen {
+struct NodeSettings {
     data_dir: PathBuf,
     sql_addr: String,
     rpc_addr: String,
@@ -74,8 +74,8 @@ struct Chosen {
     check_interval: Duration,
 }
 
-impl Chosen {
-    fn from(options: &StartOptions) -> Result<Chosen> {
+impl NodeSettings {
+    fn from(options: &StartOptions) -> Result<NodeSettings> {
         let wrong = |text: &str| -> anyhow::Error { WrongOption(text.to_owned()).into() };
         let data_dir = options.data_dir.clone().ok_or_else(|| wrong("--data-dir DIR is required"))?;
         let security = match (options.insecure, &options.certs_dir) {
@@ -111,7 +111,7 @@ impl Chosen {
         let check_interval = duration("check-interval", options.check_interval.as_deref().unwrap_or("24h"))?;
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
-        Ok(Chosen {
+        Ok(NodeSettings {
             data_dir,
             sql_addr: addr(&options.sql_addr, SQL_ADDR),
             rpc_addr: addr(&options.rpc_addr, RPC_ADDR),
@@ -144,33 +144,33 @@ impl Chosen {
     }
 }
 
-async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
+async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     // First, so that no signal during the start is lost.
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut hangup = chosen.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
+    let mut hangup = settings.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
-    let mut dir = DataDir::open_beside(&chosen.data_dir, chosen.audit_file.as_deref())?;
-    let options = storage_rocks::Options { create: !dir.was_used(), ..chosen.memory.engine_options() };
+    let mut dir = DataDir::open_beside(&settings.data_dir, settings.audit_file.as_deref())?;
+    let options = storage_rocks::Options { create: !dir.was_used(), ..settings.memory.engine_options() };
     if dir.is_empty() {
-        check_first_use(&chosen)?;
+        check_first_use(&settings)?;
         dir.check_free_space(options.free_bytes_min)?;
     }
     let api = Api::of_pod(&env);
-    if let Some(name) = &chosen.kubernetes_node {
-        chosen.locality = kubernetes::locality(&api, name, &dir).await?;
+    if let Some(name) = &settings.kubernetes_node {
+        settings.locality = kubernetes::locality(&api, name, &dir).await?;
     }
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
-    let listening = Listening::open(env.clone(), config(&chosen, &dir, telemetry).await?).await;
+    let listening = Listening::open(env.clone(), config(&settings, &dir, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::cluster::identity::load(&rocks.log)
-        .with_context(|| format!("data directory {}", chosen.data_dir.display()))?;
+        .with_context(|| format!("data directory {}", settings.data_dir.display()))?;
     dir.reconcile(stored.map(|server::Identity { cluster, node, .. }| Identity { cluster, node }))?;
     repair::carry_out_recovery(&env, &mut dir, &rocks).await?;
     if dir.identity().is_none() {
         // An earlier first start was interrupted, perhaps with other options.
-        check_first_use(&chosen)?;
+        check_first_use(&settings)?;
         dir.check_free_space(options.free_bytes_min)?;
     }
     // Older versions stored the identity only in IDENTITY, and had clusters of one node only.
@@ -195,7 +195,7 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
         _ = interrupt.recv() => return Ok(()),
     };
     let release_volume = || {
-        if chosen.pod.is_some() {
+        if settings.pod.is_some() {
             // Kubernetes gives the same volume to the next pod of this name.
             dir.lock().unwrap_or_else(PoisonError::into_inner).release();
         }
@@ -227,7 +227,7 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     let mut is_damaged = false;
     let terminating = async {
         terminate.recv().await;
-        if let Some(pod) = &chosen.pod {
+        if let Some(pod) = &settings.pod {
             pod.leave_if_surplus(&api, async |leaving| node.set_leaving(leaving).await).await;
         }
     };
@@ -279,41 +279,41 @@ async fn serve(mut chosen: Chosen, telemetry: Telemetry) -> Result<()> {
     Ok(())
 }
 
-async fn config(chosen: &Chosen, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
+async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
     Ok(Config {
-        sql_addr: resolve("--sql-addr", &chosen.sql_addr).await?,
-        rpc_addr: resolve("--rpc-addr", &chosen.rpc_addr).await?,
-        http_addr: resolve("--http-addr", &chosen.http_addr).await?,
-        advertise_addr: chosen.advertise_addr.clone(),
-        security: chosen.security.clone(),
-        audit_file: chosen.audit_file.clone(),
+        sql_addr: resolve("--sql-addr", &settings.sql_addr).await?,
+        rpc_addr: resolve("--rpc-addr", &settings.rpc_addr).await?,
+        http_addr: resolve("--http-addr", &settings.http_addr).await?,
+        advertise_addr: settings.advertise_addr.clone(),
+        security: settings.security.clone(),
+        audit_file: settings.audit_file.clone(),
         telemetry,
-        join: chosen.join.clone(),
-        bootstrap_expect: chosen.bootstrap_expect,
+        join: settings.join.clone(),
+        bootstrap_expect: settings.bootstrap_expect,
         identity: None,
-        hold_version: chosen.hold_version,
-        dead_after: chosen.dead_after,
-        locality: chosen.locality.clone(),
-        range_limits: chosen.range_limits,
-        rebalance_rate: chosen.rebalance_rate,
-        check_interval: chosen.check_interval,
-        max_offset: chosen.max_offset,
-        connections_max: chosen.connections_max,
-        statement_bytes_max: chosen.memory.statement_bytes,
-        memory_bytes: chosen.memory.query_bytes,
-        process_bytes: chosen.memory.process_bytes,
+        hold_version: settings.hold_version,
+        dead_after: settings.dead_after,
+        locality: settings.locality.clone(),
+        range_limits: settings.range_limits,
+        rebalance_rate: settings.rebalance_rate,
+        check_interval: settings.check_interval,
+        max_offset: settings.max_offset,
+        connections_max: settings.connections_max,
+        statement_bytes_max: settings.memory.statement_bytes,
+        memory_bytes: settings.memory.query_bytes,
+        process_bytes: settings.memory.process_bytes,
         scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
         temp_dir: dir.temporary(),
-        gc_ttl: chosen.gc_ttl,
-        gc_interval: (chosen.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
+        gc_ttl: settings.gc_ttl,
+        gc_interval: (settings.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
         // Enough to commit a bulk load of a hundred gigabytes.
         commit_deadline_max: Duration::from_secs(600),
         // Coordinators resolve their intents within milliseconds. A transaction that meets an older one recovers it.
         recover_after: Duration::from_secs(5),
         log_bytes_max: 16 << 20,
         hibernate_after: Duration::from_secs(5),
-        drain_wait: chosen.drain_wait,
-        drain_timeout: chosen.drain_timeout,
+        drain_wait: settings.drain_wait,
+        drain_timeout: settings.drain_timeout,
     })
 }
 
@@ -339,15 +339,15 @@ async fn note_version(env: &Env, dir: &Arc<Mutex<DataDir>>, minimum: Version) {
 }
 
 /// Checks the options that an empty data directory needs.
-fn check_first_use(chosen: &Chosen) -> Result<()> {
+fn check_first_use(settings: &NodeSettings) -> Result<()> {
     let wrong = |text: &str| -> Result<()> { Err(WrongOption(text.to_owned()).into()) };
-    match (chosen.bootstrap_expect, chosen.join.is_empty()) {
+    match (settings.bootstrap_expect, settings.join.is_empty()) {
         (Some(0), _) => wrong("--bootstrap-expect must be at least 1"),
         (None, true) => wrong(
             "the data directory is empty: use --bootstrap-expect 1 to create a cluster of one node, or --join to join one",
         ),
         (Some(2..), true) => wrong("--bootstrap-expect: --join must list the other nodes"),
-        (_, false) if chosen.advertise_addr.is_none() && is_unspecified(&chosen.rpc_addr) => {
+        (_, false) if settings.advertise_addr.is_none() && is_unspecified(&settings.rpc_addr) => {
             wrong("other nodes cannot connect to the address in --rpc-addr: use --advertise-addr too")
         }
         _ => Ok(()),

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail};
 
 use super::terminal::Terminal;
 
-/// See the module.
+/// A source of lines of SQL, which counts the lines that it has given.
 pub struct Input {
     source: Source,
     /// The number of lines that were read.

@@ -11,7 +11,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{INTERRUPTED, output};
 
-/// See the module.
+/// Handles Ctrl-C: cancels the running statement, or ends the process.
 pub struct Interrupt(Arc<Mutex<State>>);
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -23,7 +23,7 @@ const COPY_CHUNK_BYTES: usize = 64 << 10;
 /// How long the shell waits for the end of its connection.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The connection of the shell, with the state of its transaction.
 pub struct Session {
     connection: Connection,
     runtime: Runtime,

@@ -35,7 +35,7 @@ impl Statement {
 
 /// What the next character belongs to.
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Within {
+enum Context {
     #[default]
     Code,
     /// A string or a name. Only in `E'…'` does a backslash escape.
@@ -46,11 +46,11 @@ enum Within {
     Comments(usize),
 }
 
-/// See the module.
+/// Collects lines of SQL, and cuts them into statements.
 #[derive(Debug, Default)]
 pub struct Splitter {
     statement: Statement,
-    within: Within,
+    within: Context,
     parentheses: usize,
     /// Open `BEGIN` and `CASE` in the body of a routine.
     blocks: usize,
@@ -61,13 +61,13 @@ impl Splitter {
     pub fn push(&mut self, line: &str, number: usize) -> Vec<Statement> {
         let (mut rest, mut complete) = (line, Vec::new());
         while let Some(first) = rest.chars().next() {
-            let is_code = self.within == Within::Code;
+            let is_code = self.within == Context::Code;
             if is_code && first == ';' && self.parentheses == 0 && self.blocks == 0 {
                 complete.extend(self.take());
                 rest = &rest[1..];
                 continue;
             }
-            let is_blank = matches!(self.within, Within::Comments(_))
+            let is_blank = matches!(self.within, Context::Comments(_))
                 || is_code
                     && (first.is_ascii_whitespace() || rest.starts_with("--") || rest.starts_with("/*"));
             let (token, after) = rest.split_at(self.advance(first, rest));
@@ -98,7 +98,7 @@ impl Splitter {
 
     /// Whether the next line begins in quotes or in a comment.
     pub fn is_quoted(&self) -> bool {
-        self.within != Within::Code
+        self.within != Context::Code
     }
 
     fn take(&mut self) -> Option<Statement> {
@@ -109,16 +109,16 @@ impl Splitter {
     fn advance(&mut self, first: char, rest: &str) -> usize {
         let second = rest[first.len_utf8()..].chars().next();
         let (within, length) = match self.within {
-            Within::Code => return self.advance_in_code(first, rest),
-            Within::Quotes { escapes: true, .. } if first == '\\' => {
+            Context::Code => return self.advance_in_code(first, rest),
+            Context::Quotes { escapes: true, .. } if first == '\\' => {
                 return 1 + second.map_or(0, char::len_utf8);
             }
-            Within::Quotes { quote, .. } if first == quote && second == Some(quote) => return 2,
-            Within::Quotes { quote, .. } if first == quote => (Within::Code, 1),
-            Within::Dollars(ref tag) if rest.starts_with(tag) => (Within::Code, tag.len()),
-            Within::Comments(1) if rest.starts_with("*/") => (Within::Code, 2),
-            Within::Comments(depth) if rest.starts_with("*/") => (Within::Comments(depth - 1), 2),
-            Within::Comments(depth) if rest.starts_with("/*") => (Within::Comments(depth + 1), 2),
+            Context::Quotes { quote, .. } if first == quote && second == Some(quote) => return 2,
+            Context::Quotes { quote, .. } if first == quote => (Context::Code, 1),
+            Context::Dollars(ref tag) if rest.starts_with(tag) => (Context::Code, tag.len()),
+            Context::Comments(1) if rest.starts_with("*/") => (Context::Code, 2),
+            Context::Comments(depth) if rest.starts_with("*/") => (Context::Comments(depth - 1), 2),
+            Context::Comments(depth) if rest.starts_with("/*") => (Context::Comments(depth + 1), 2),
             _ => return first.len_utf8(),
         };
         self.within = within;
@@ -127,13 +127,12 @@ impl Splitter {
 
     fn advance_in_code(&mut self, first: char, rest: &str) -> usize {
         let (within, length) = match first {
-            '-' if rest.starts_with("--") => (Within::Code, rest.find(['\r', '\n']).unwrap_or(rest.len())),
-            '/' if rest.starts_with("/*") => (Within::Comments(1), 2),
-            '\'' | '"' => (Within::Quotes { quote: first, escapes: false }, 1),
-            'e' | 'E' if rest[1..].starts_with('\'') => (Within::Quotes { quote: '\'', escapes: true }, 2),
-            '$' => {
-                dollar_tag(rest).map_or((Within::Code, 1), |tag| (Within::Dollars(tag.to_owned()), tag.len()))
-            }
+            '-' if rest.starts_with("--") => (Context::Code, rest.find(['\r', '\n']).unwrap_or(rest.len())),
+            '/' if rest.starts_with("/*") => (Context::Comments(1), 2),
+            '\'' | '"' => (Context::Quotes { quote: first, escapes: false }, 1),
+            'e' | 'E' if rest[1..].starts_with('\'') => (Context::Quotes { quote: '\'', escapes: true }, 2),
+            '$' => dollar_tag(rest)
+                .map_or((Context::Code, 1), |tag| (Context::Dollars(tag.to_owned()), tag.len())),
             '(' => {
                 self.parentheses += 1;
                 return 1;
