@@ -2,9 +2,16 @@
 //!
 //! A [`crate::Session`] is one client connection's state apart from bytes: settings, transaction, prepared
 //! statements, portals. The gateway turns messages into these calls and [`Sink`] calls into messages.
+//!
+//! Rust compiles the body of an `async fn` in the crate that polls it. So the public methods of the session and the node
+//! return boxed futures and are not generic, and the path of a statement is compiled here only.
 
-use bytes::Bytes;
-use datum::{Batch, ColumnType, Error};
+use std::ops::Range;
+
+use datum::{Batch, ColumnType, Datum, Error, FormatSettings};
+use proto::BoxFuture;
+
+use crate::error::client_gone;
 
 /// What a client sends to open a session.
 #[derive(Clone, Debug, Default)]
@@ -85,30 +92,16 @@ pub enum Completion {
     CopyIn,
 }
 
-/// Receives a session's results. Implementations may buffer; the futures that send give back-pressure. An `Err` means
-/// that the client has disconnected: the statement stops.
-#[allow(async_fn_in_trait)]
+/// Receives a session's results. Its methods write into a buffer, and only [`Sink::flush`] waits. An `Err` stops the
+/// statement.
 pub trait Sink: Send {
-    /// RowDescription (simple protocol; in the extended protocol only Describe gives it).
-    fn fields(&mut self, fields: &[Field]) -> impl Future<Output = Result<(), ClientGone>> + Send;
-    /// Like `fields`, with the format of each column: a binary cursor returns binary columns.
-    fn fields_in(
-        &mut self,
-        fields: &[Field],
-        _formats: &[Format],
-    ) -> impl Future<Output = Result<(), ClientGone>> + Send {
-        self.fields(fields)
-    }
-    /// DataRows. `types` are the columns' types, `formats` one per column.
-    fn rows(
-        &mut self,
-        batch: &Batch,
-        types: &[ColumnType],
-        formats: &[Format],
-        settings: &datum::FormatSettings,
-    ) -> impl Future<Output = Result<(), ClientGone>> + Send;
+    /// RowDescription (simple protocol; in the extended protocol only Describe gives it). `formats` has the format of
+    /// each column, or is empty for text: a binary cursor returns binary columns.
+    fn fields(&mut self, fields: &[Field], formats: &[Format]) -> Result<(), ClientGone>;
+    /// DataRows. Takes rows until none is left or the sink is full.
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone>;
     /// CommandComplete, EmptyQueryResponse (simple protocol only, between statements of one string).
-    fn complete(&mut self, completion: &Completion) -> impl Future<Output = Result<(), ClientGone>> + Send;
+    fn complete(&mut self, completion: &Completion);
     /// NoticeResponse.
     fn notice(&mut self, severity: Severity, notice: &Error);
     /// ParameterStatus: a reported setting changed.
@@ -116,38 +109,68 @@ pub trait Sink: Send {
     /// NotificationResponse.
     fn notification(&mut self, pid: i32, channel: &str, payload: &str);
     /// CopyInResponse.
-    fn copy_in(
-        &mut self,
-        binary: bool,
-        columns: usize,
-    ) -> impl Future<Output = Result<(), ClientGone>> + Send;
+    fn copy_in(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone>;
     /// CopyOutResponse.
-    fn copy_out(
-        &mut self,
-        binary: bool,
-        columns: usize,
-    ) -> impl Future<Output = Result<(), ClientGone>> + Send;
-    /// CopyData. CopyDone follows from the statement's completion.
-    fn copy_data(&mut self, data: Bytes) -> impl Future<Output = Result<(), ClientGone>> + Send;
+    fn copy_out(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone>;
     /// CopyData of several rows, one message per row, because drivers expect that. `ends` holds the end offset of each
     /// row.
-    fn copy_rows(
-        &mut self,
-        data: &[u8],
-        ends: &[usize],
-    ) -> impl Future<Output = Result<(), ClientGone>> + Send {
-        async move {
-            let mut start = 0;
-            for end in ends {
-                self.copy_data(Bytes::copy_from_slice(&data[start..*end])).await?;
-                start = *end;
-            }
-            Ok(())
-        }
-    }
+    fn copy_rows(&mut self, data: &[u8], ends: &[usize]) -> Result<(), ClientGone>;
     /// CopyDone.
-    fn copy_done(&mut self) -> impl Future<Output = Result<(), ClientGone>> + Send;
+    fn copy_done(&mut self) -> Result<(), ClientGone>;
+    /// Whether the buffer must be flushed before it gets more. A sink without a client never is.
+    fn is_full(&self) -> bool {
+        false
+    }
+    /// Sends the buffer. A slow client makes the statement wait here.
+    fn flush(&mut self) -> BoxFuture<'_, Result<(), ClientGone>> {
+        Box::pin(async { Ok(()) })
+    }
 }
+
+/// Gives back-pressure: flushes a sink that is full.
+pub(crate) async fn flush_if_full(sink: &mut dyn Sink) -> datum::Result<()> {
+    if sink.is_full() { sink.flush().await.map_err(client_gone) } else { Ok(()) }
+}
+
+/// The rows of a batch that a [`Sink`] has not taken yet. Rows may share a large value, so even a small batch can be
+/// too long a text for one buffer.
+#[derive(Clone)]
+pub struct Rows<'a> {
+    /// The type of each column.
+    pub types: &'a [ColumnType],
+    /// The format of each column.
+    pub formats: &'a [Format],
+    /// How values are written as text.
+    pub settings: &'a FormatSettings,
+    batch: &'a Batch,
+    left: Range<usize>,
+}
+
+impl<'a> Rows<'a> {
+    pub(crate) fn new(
+        batch: &'a Batch,
+        types: &'a [ColumnType],
+        formats: &'a [Format],
+        settings: &'a FormatSettings,
+    ) -> Rows<'a> {
+        Rows { types, formats, settings, batch, left: 0..batch.len() }
+    }
+}
+
+impl<'a> Iterator for Rows<'a> {
+    type Item = &'a [Datum];
+
+    #[inline]
+    fn next(&mut self) -> Option<&'a [Datum]> {
+        self.left.next().map(|at| self.batch.row(at))
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        self.left.size_hint()
+    }
+}
+
+impl ExactSizeIterator for Rows<'_> {}
 
 /// The client's connection broke.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use base::version::Version;
 use catalog::{DescriptorId, RelationKind, SessionCatalog, Snapshot, TableLayout, encoding, keys};
 use datum::Result;
 use parking_lot::RwLock;
-use proto::ScanRows;
+use proto::{BoxFuture, ScanRows};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_txn, out_of_memory};
@@ -65,30 +65,38 @@ impl Changes {
 
 impl Node {
     /// Analyzes tables and reads the results of other nodes, in an endless loop. The owner of the node runs it as a task.
-    pub async fn analyze_in_background(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(ROUND).await;
-            if let Err(error) = self.analyze_changed_tables().await {
-                tracing::debug!(code = error.code(), "cannot update the statistics of tables now");
+    pub fn analyze_in_background(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                tokio::time::sleep(ROUND).await;
+                if let Err(error) = self.analyze_changed_tables().await {
+                    tracing::debug!(code = error.code(), "cannot update the statistics of tables now");
+                }
             }
-        }
+        })
     }
 
     /// One round of [`Node::analyze_in_background`].
     ///
     /// # Errors
     /// If the catalog or the statistics cannot be read.
-    pub async fn analyze_changed_tables(&self) -> Result<()> {
-        if !self.version.is_active(Version::PLACEMENT) {
-            return Ok(());
-        }
-        self.read_statistics().await?;
-        for id in self.changes.take_due(&self.catalog.latest()) {
-            if let Err(error) = self.analyze_table(id).await {
-                tracing::info!(table = id.0, code = error.code(), "cannot analyze a table in the background");
+    pub fn analyze_changed_tables(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if !self.version.is_active(Version::PLACEMENT) {
+                return Ok(());
             }
-        }
-        Ok(())
+            self.read_statistics().await?;
+            for id in self.changes.take_due(&self.catalog.latest()) {
+                if let Err(error) = self.analyze_table(id).await {
+                    tracing::info!(
+                        table = id.0,
+                        code = error.code(),
+                        "cannot analyze a table in the background"
+                    );
+                }
+            }
+            Ok(())
+        })
     }
 
     async fn analyze_table(&self, id: DescriptorId) -> Result<()> {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use proto::BoxFuture;
+
 use crate::node::Node;
 use crate::{dropped_data, temporary};
 
@@ -12,31 +14,33 @@ const TRY_AGAIN: Duration = Duration::from_secs(60);
 impl Node {
     /// Removes temporary schemas of ended sessions, and the rows of dropped and truncated tables, in an endless loop.
     /// The owner of the node runs it as a task.
-    pub async fn collect_garbage(self: Arc<Self>) {
-        loop {
-            // Temporary schemas first, because removing them drops tables.
-            let schemas = temporary::collect(&self).await;
-            let mut wait: Option<Duration> = None;
-            for result in [schemas, dropped_data::collect(&self).await] {
-                let next = match result {
-                    Ok(next) => next,
-                    Err(error) => {
-                        tracing::debug!(%error, "cannot delete the rows of dropped tables; will try again");
-                        Some(self.config.garbage_ttl.min(TRY_AGAIN))
+    pub fn collect_garbage(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                // Temporary schemas first, because removing them drops tables.
+                let schemas = temporary::collect(&self).await;
+                let mut wait: Option<Duration> = None;
+                for result in [schemas, dropped_data::collect(&self).await] {
+                    let next = match result {
+                        Ok(next) => next,
+                        Err(error) => {
+                            tracing::debug!(%error, "cannot delete the rows of dropped tables; will try again");
+                            Some(self.config.garbage_ttl.min(TRY_AGAIN))
+                        }
+                    };
+                    wait = [wait, next].into_iter().flatten().min();
+                }
+                let due = async {
+                    match wait {
+                        Some(wait) => tokio::time::sleep(wait).await,
+                        None => std::future::pending().await,
                     }
                 };
-                wait = [wait, next].into_iter().flatten().min();
-            }
-            let due = async {
-                match wait {
-                    Some(wait) => tokio::time::sleep(wait).await,
-                    None => std::future::pending().await,
+                tokio::select! {
+                    () = due => {}
+                    () = self.garbage.notified() => {}
                 }
-            };
-            tokio::select! {
-                () = due => {}
-                () = self.garbage.notified() => {}
             }
-        }
+        })
     }
 }

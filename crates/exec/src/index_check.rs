@@ -20,7 +20,7 @@ use catalog::{
 };
 use datum::row::Decoder;
 use datum::{Datum, EvalContext, Result};
-use proto::ScanRows;
+use proto::{BoxFuture, ScanRows};
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use txn::{ScanOptions, ScanStream, TxnOptions};
 
@@ -101,20 +101,22 @@ impl Node {
     ///
     /// # Errors
     /// If the catalog cannot be read.
-    pub async fn indexed_tables(&self) -> Result<Vec<IndexedTable>> {
-        let (_, snapshot) = self.read_now().await?;
-        let mut all = Vec::new();
-        for database in snapshot.databases() {
-            for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
-                let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
-                all.push(IndexedTable {
-                    id: table.id.0,
-                    name: format!("{}.{schema}.{}", database.name, table.name),
-                });
+    pub fn indexed_tables(&self) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
+        Box::pin(async move {
+            let (_, snapshot) = self.read_now().await?;
+            let mut all = Vec::new();
+            for database in snapshot.databases() {
+                for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
+                    let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
+                    all.push(IndexedTable {
+                        id: table.id.0,
+                        name: format!("{}.{schema}.{}", database.name, table.name),
+                    });
+                }
             }
-        }
-        all.sort_by_key(|table| table.id);
-        Ok(all)
+            all.sort_by_key(|table| table.id);
+            Ok(all)
+        })
     }
 
     /// Compares the indexes of a table with its rows. A table that was dropped has no problems. `bytes_per_second`
@@ -122,35 +124,37 @@ impl Node {
     ///
     /// # Errors
     /// If a range cannot be read, or an expression of an index fails. The message may contain values of rows.
-    pub async fn check_indexes(&self, table: u32, bytes_per_second: u64) -> Result<IndexCheck> {
-        let (txn, snapshot) = self.read_now().await?;
-        let Some(table) =
-            snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
-        else {
-            return Ok(IndexCheck::default());
-        };
-        let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
-        let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-        let rows = layout.primary.decoder(None);
-        let found = IndexCheck::default();
-        let mut check =
-            Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
-        let indexes: Vec<_> = layout
-            .secondary
-            .iter()
-            .filter(|index| index.state == IndexState::Public)
-            .map(Checked::Ordered)
-            .chain(layout.inverted.iter().map(Checked::Inverted))
-            .filter(|index| !index.calls_routine())
-            .collect();
-        let expected = check.expected_sums(&indexes).await?;
-        for (index, expected) in indexes.into_iter().zip(expected) {
-            if check.stored_sum(index).await? != expected {
-                check.find_missing(index).await?;
-                check.find_dangling(index).await?;
+    pub fn check_indexes(&self, table: u32, bytes_per_second: u64) -> BoxFuture<'_, Result<IndexCheck>> {
+        Box::pin(async move {
+            let (txn, snapshot) = self.read_now().await?;
+            let Some(table) =
+                snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
+            else {
+                return Ok(IndexCheck::default());
+            };
+            let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
+            let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
+            let rows = layout.primary.decoder(None);
+            let found = IndexCheck::default();
+            let mut check =
+                Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
+            let indexes: Vec<_> = layout
+                .secondary
+                .iter()
+                .filter(|index| index.state == IndexState::Public)
+                .map(Checked::Ordered)
+                .chain(layout.inverted.iter().map(Checked::Inverted))
+                .filter(|index| !index.calls_routine())
+                .collect();
+            let expected = check.expected_sums(&indexes).await?;
+            for (index, expected) in indexes.into_iter().zip(expected) {
+                if check.stored_sum(index).await? != expected {
+                    check.find_missing(index).await?;
+                    check.find_dangling(index).await?;
+                }
             }
-        }
-        Ok(check.found)
+            Ok(check.found)
+        })
     }
 
     /// A transaction whose snapshot never moves, and its catalog.

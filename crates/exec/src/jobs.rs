@@ -9,6 +9,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::env::Env;
 use parking_lot::Mutex;
+use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::dropped_data;
@@ -142,17 +143,19 @@ impl Node {
     }
 
     /// The jobs of all nodes that answer: the running ones first, then those that have ended last.
-    pub async fn jobs(&self) -> Gathered<Vec<Job>> {
-        let others = async {
-            match self.gateways.get() {
-                Some(gateways) => gateways.jobs().await,
-                None => Gathered::default(),
-            }
-        };
-        let (mut all, dropped) = tokio::join!(others, self.dropped_data_job());
-        all.found.extend(self.jobs_here().into_iter().chain(dropped));
-        all.found.sort_by_key(|job| (job.ended.map(std::cmp::Reverse), job.state, job.started));
-        all
+    pub fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>> {
+        Box::pin(async move {
+            let others = async {
+                match self.gateways.get() {
+                    Some(gateways) => gateways.jobs().await,
+                    None => Gathered::default(),
+                }
+            };
+            let (mut all, dropped) = tokio::join!(others, self.dropped_data_job());
+            all.found.extend(self.jobs_here().into_iter().chain(dropped));
+            all.found.sort_by_key(|job| (job.ended.map(std::cmp::Reverse), job.state, job.started));
+            all
+        })
     }
 
     /// One job for all dropped tables and indexes whose rows are still stored.

@@ -65,7 +65,7 @@ pub mod virtual_tables;
 mod waits;
 mod zones;
 
-pub use api::{ClientGone, Completion, Field, Format, Severity, Sink, Startup, TxnStatus};
+pub use api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, Startup, TxnStatus};
 pub use cancel::CancelHandle;
 pub use catalog::keys::{
     decode_u64 as decode_counter, departures as departures_key, encode_u64 as encode_counter,

@@ -8,6 +8,7 @@ use catalog::access::{Privileges, Rights};
 use catalog::{AUDIT_LOG, DatabaseDescriptor, DescriptorId, RoleDescriptor, Snapshot, system};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
+use proto::BoxFuture;
 use security::scram::Verifier;
 
 use crate::api::Startup;
@@ -56,8 +57,8 @@ impl Node {
     ///
     /// # Errors
     /// If the catalog cannot be read.
-    pub async fn credentials(&self, user: &str) -> Result<Credentials> {
-        Ok(self.credentials_in(self.catalog_for_privileges().await?, user))
+    pub fn credentials<'a>(&'a self, user: &'a str) -> BoxFuture<'a, Result<Credentials>> {
+        Box::pin(async move { Ok(self.credentials_in(self.catalog_for_privileges().await?, user)) })
     }
 
     pub(crate) fn credentials_in(&self, catalog: Arc<Snapshot>, user: &str) -> Credentials {
@@ -154,8 +155,10 @@ impl Node {
     }
 
     /// The gateway has refused a client.
-    pub async fn login_refused(&self, startup: &Startup, error: &Error) {
-        self.note_login(startup, Err(error));
+    pub fn login_refused<'a>(&'a self, startup: &'a Startup, error: &'a Error) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.note_login(startup, Err(error));
+        })
     }
 
     /// Counts and audits a login. `outcome`: the process id of its session, or 0 if it has none.

@@ -13,7 +13,7 @@ use base::version::{ClusterVersion, Inactive, Version};
 use base::{Key, Timestamp, TxnId};
 use catalog::zone::Zone;
 use parking_lot::Mutex;
-use proto::RangeAdmin;
+use proto::{BoxFuture, RangeAdmin};
 use txn::Coordinator;
 
 use crate::advisory::{Claims, Manager};
@@ -239,9 +239,11 @@ impl Node {
     ///
     /// # Errors
     /// If the catalog cannot be read or written.
-    pub async fn bootstrap(self: &Arc<Self>) -> datum::Result<()> {
-        self.catalog.bootstrap().await?;
-        self.advisory.sweep().await
+    pub fn bootstrap(self: &Arc<Self>) -> BoxFuture<'_, datum::Result<()>> {
+        Box::pin(async move {
+            self.catalog.bootstrap().await?;
+            self.advisory.sweep().await
+        })
     }
 
     /// Checks that all nodes understand a feature, before a statement stores anything in its format.
@@ -272,9 +274,11 @@ impl Node {
 
     /// Gives back this node's read lease on a key, because another node is about to write the key. Returns the latest
     /// timestamp at which this node relied on the lease; `None` if that is unknown.
-    pub async fn give_back(&self, key: &Key) -> Option<Timestamp> {
-        let version = &self.catalog.version;
-        if version.key() == key { version.give_back().await } else { None }
+    pub fn give_back<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Option<Timestamp>> {
+        Box::pin(async move {
+            let version = &self.catalog.version;
+            if version.key() == key { version.give_back().await } else { None }
+        })
     }
 
     /// Ends every session, for a drain.

@@ -11,6 +11,7 @@ use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog, Snapshot, keys, system};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use proto::BoxFuture;
 
 use crate::api::Startup;
 use crate::login::Credentials;
@@ -28,16 +29,20 @@ pub struct Roles<'a> {
 
 impl Node {
     /// The roles as they are now, if the catalog answers soon.
-    pub async fn present_roles(&self) -> Roles<'_> {
-        let present = tokio::time::timeout(LOGIN_WAIT_MAX, self.catalog_for_privileges()).await;
-        let catalog = present.ok().and_then(Result::ok).unwrap_or_else(|| self.catalog.latest());
-        Roles { node: self, catalog }
+    pub fn present_roles(&self) -> BoxFuture<'_, Roles<'_>> {
+        Box::pin(async move {
+            let present = tokio::time::timeout(LOGIN_WAIT_MAX, self.catalog_for_privileges()).await;
+            let catalog = present.ok().and_then(Result::ok).unwrap_or_else(|| self.catalog.latest());
+            Roles { node: self, catalog }
+        })
     }
 
     /// The roles as they were at most a second ago, if the catalog answers.
-    pub async fn recent_roles(&self) -> Roles<'_> {
-        self.follow_catalog().await;
-        Roles { node: self, catalog: self.catalog.latest() }
+    pub fn recent_roles(&self) -> BoxFuture<'_, Roles<'_>> {
+        Box::pin(async move {
+            self.follow_catalog().await;
+            Roles { node: self, catalog: self.catalog.latest() }
+        })
     }
 
     /// Counts and audits the login of an observer.

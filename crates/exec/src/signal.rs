@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::map::HashSet;
 use catalog::DescriptorId;
-use proto::{Notification, SessionSignal, SessionStatus};
+use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
 use crate::cancel::Reason;
 use crate::gateways::Gateways;
@@ -20,8 +20,10 @@ impl Node {
     }
 
     /// A cancel request from a client: stops the statement of its session on any node, if the secret is right.
-    pub async fn cancel(&self, pid: i32, secret: i32) {
-        self.signal(pid, SessionSignal::CancelRequest { secret }).await;
+    pub fn cancel(&self, pid: i32, secret: i32) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.signal(pid, SessionSignal::CancelRequest { secret }).await;
+        })
     }
 
     /// Signals a session on any node. Returns whether the session exists.

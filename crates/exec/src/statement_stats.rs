@@ -10,6 +10,7 @@ use std::time::Duration;
 use base::NodeId;
 use base::map::HashMap;
 use parking_lot::RwLock;
+use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::gateways::Gathered;
@@ -228,26 +229,28 @@ impl Node {
     }
 
     /// The sums of all nodes that answer, in the order of their keys.
-    pub async fn statements(&self) -> Gathered<StatementReport> {
-        let Gathered { found: others, missing } = match self.gateways.get() {
-            Some(gateways) => gateways.statements().await,
-            None => Gathered::default(),
-        };
-        let mut all = self.statements_here();
-        for other in others {
-            all.rows.extend(other.rows);
-            all.evictions = all.evictions.saturating_add(other.evictions);
-            all.since = all.since.max(other.since);
-        }
-        all.rows.sort_by_key(|row| row.key);
-        all.rows.dedup_by(|later, first| {
-            let is_same = later.key == first.key;
-            if is_same {
-                first.add(later);
+    pub fn statements(&self) -> BoxFuture<'_, Gathered<StatementReport>> {
+        Box::pin(async move {
+            let Gathered { found: others, missing } = match self.gateways.get() {
+                Some(gateways) => gateways.statements().await,
+                None => Gathered::default(),
+            };
+            let mut all = self.statements_here();
+            for other in others {
+                all.rows.extend(other.rows);
+                all.evictions = all.evictions.saturating_add(other.evictions);
+                all.since = all.since.max(other.since);
             }
-            is_same
-        });
-        Gathered { found: all, missing }
+            all.rows.sort_by_key(|row| row.key);
+            all.rows.dedup_by(|later, first| {
+                let is_same = later.key == first.key;
+                if is_same {
+                    first.add(later);
+                }
+                is_same
+            });
+            Gathered { found: all, missing }
+        })
     }
 
     /// Forgets the statements of this node that match a filter.

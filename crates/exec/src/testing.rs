@@ -4,15 +4,18 @@ use std::sync::Arc;
 
 use catalog::{SessionCatalog, encoding, keys};
 use datum::Result;
+use proto::BoxFuture;
 use sql::statement::CopyOptions;
 
 use crate::copy::reader::Reader;
 use crate::{Node, sequence, temporary};
 
 /// Deletes dropped rows that are due, once.
-pub async fn collect_garbage(node: &Arc<Node>) -> Result<()> {
-    crate::temporary::collect(node).await?;
-    crate::dropped_data::collect(node).await.map(|_| ())
+pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
+    Box::pin(async move {
+        crate::temporary::collect(node).await?;
+        crate::dropped_data::collect(node).await.map(|_| ())
+    })
 }
 
 /// The latest catalog of the database `holdfast` that the node has loaded.

@@ -5,6 +5,7 @@ use catalog::{DescriptorId, Snapshot};
 use datum::deparse::quote_name;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use proto::BoxFuture;
 use sql::statement::ZoneOf;
 
 use crate::node::Node;
@@ -14,8 +15,8 @@ impl Node {
     ///
     /// # Errors
     /// If the catalog cannot be read.
-    pub async fn zones(&self, nodes: usize) -> Result<ZoneMap> {
-        Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes))
+    pub fn zones(&self, nodes: usize) -> BoxFuture<'_, Result<ZoneMap>> {
+        Box::pin(async move { Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes)) })
     }
 
     /// The rows of SHOW ZONE CONFIGURATION: one object with all its settings, or all objects with their own ones.

@@ -113,7 +113,7 @@ impl From<ClientGone> for Closing {
 macro_rules! watched {
     ($self:ident, $call:expr) => {{
         let (cancel, reader, buf) = (&$self.cancel, &mut $self.reader, &mut $self.buf);
-        let mut call = std::pin::pin!($call);
+        let mut call = $call;
         tokio::select! {
             biased;
             done = &mut call => done,
@@ -213,15 +213,14 @@ where
         {
             return Ok(());
         }
-        // The large futures are boxed. Otherwise each message would copy as many bytes as the largest one has.
         match *message {
-            PgWireFrontendMessage::Query(query) => Box::pin(self.simple(&query.query)).await,
-            PgWireFrontendMessage::Parse(parse) => Box::pin(self.parse(parse)).await,
+            PgWireFrontendMessage::Query(query) => self.simple(&query.query).await,
+            PgWireFrontendMessage::Parse(parse) => self.parse(parse).await,
             PgWireFrontendMessage::Bind(bind) => self.bind(bind).await,
             PgWireFrontendMessage::Describe(describe) => self.describe(&describe).await,
             PgWireFrontendMessage::Execute(execute) => {
                 let portal = execute.name.unwrap_or_default();
-                Box::pin(self.execute(&portal, usize::try_from(execute.max_rows).unwrap_or(0))).await
+                self.execute(&portal, usize::try_from(execute.max_rows).unwrap_or(0)).await
             }
             PgWireFrontendMessage::Close(close) => {
                 let name = close.name.unwrap_or_default();

@@ -19,6 +19,7 @@ mod watched;
 use std::sync::Arc;
 
 use base::env::Stream;
+use futures::future::BoxFuture;
 use security::{Pending, Security, Throttle};
 use tokio_util::sync::CancellationToken;
 
@@ -76,11 +77,13 @@ impl Gateway {
     }
 
     /// Serves one connection to its end.
-    pub async fn serve(&self, stream: Stream, peer: String) {
-        if let Some(client) = handshake::run(self, stream, peer).await {
-            // Boxed, so that a connection that never logs in does not have the memory of a session.
-            Box::pin(conn::serve(self, client)).await;
-        }
+    pub fn serve(&self, stream: Stream, peer: String) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(client) = handshake::run(self, stream, peer).await {
+                // Boxed, so that a connection that never logs in does not have the memory of a session.
+                Box::pin(conn::serve(self, client)).await;
+            }
+        })
     }
 
     /// Accepts no new sessions. Ends each session with 57P01 as soon as it has no open transaction.

@@ -1,9 +1,10 @@
 //! [`ClientSink`]: sends the results of a session to its client.
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
+use datum::Error;
 use datum::charset::Encoding;
-use datum::{Batch, ColumnType, Error, FormatSettings};
-use exec::api::{ClientGone, Completion, Field, Format, Severity, Sink, TxnStatus};
+use exec::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink, TxnStatus};
+use futures::future::BoxFuture;
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::copy::CopyDone;
 use pgwire::messages::response::NotificationResponse;
@@ -81,18 +82,10 @@ impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
         let _ = self.flush().await;
         let _ = self.writer.shutdown().await;
     }
-
-    async fn flush_if_large(&mut self) -> Result<(), ClientGone> {
-        if self.out.buf.len() >= WRITE_BYTES { self.flush().await } else { Ok(()) }
-    }
 }
 
 impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
-    async fn fields(&mut self, fields: &[Field]) -> Result<(), ClientGone> {
-        self.fields_in(fields, &[]).await
-    }
-
-    async fn fields_in(&mut self, fields: &[Field], formats: &[Format]) -> Result<(), ClientGone> {
+    fn fields(&mut self, fields: &[Field], formats: &[Format]) -> Result<(), ClientGone> {
         if !self.describe_rows {
             return Ok(());
         }
@@ -100,32 +93,14 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
         self.stop_unless(described)
     }
 
-    async fn rows(
-        &mut self,
-        batch: &Batch,
-        types: &[ColumnType],
-        formats: &[Format],
-        settings: &FormatSettings,
-    ) -> Result<(), ClientGone> {
-        // Rows may share a large value, so a small batch can be a long text.
-        let mut left = 0..batch.len();
-        while !left.is_empty() {
-            let written = self.out.rows(
-                &mut left.by_ref().map(|at| batch.row(at)),
-                WRITE_BYTES,
-                types,
-                formats,
-                settings,
-            );
-            self.stop_unless(written)?;
-            self.flush_if_large().await?;
-        }
-        Ok(())
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
+        let Rows { types, formats, settings, .. } = *rows;
+        let written = self.out.rows(rows, WRITE_BYTES, types, formats, settings);
+        self.stop_unless(written)
     }
 
-    async fn complete(&mut self, completion: &Completion) -> Result<(), ClientGone> {
+    fn complete(&mut self, completion: &Completion) {
         self.out.complete(completion);
-        self.flush_if_large().await
     }
 
     fn notice(&mut self, severity: Severity, notice: &Error) {
@@ -145,32 +120,35 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
         self.out.message(PgWireBackendMessage::NotificationResponse(message));
     }
 
-    async fn copy_in(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
         self.out.copy_response(true, binary, columns);
-        self.flush().await
+        Ok(())
     }
 
-    async fn copy_out(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
         self.out.copy_response(false, binary, columns);
         Ok(())
     }
 
-    async fn copy_data(&mut self, data: Bytes) -> Result<(), ClientGone> {
-        self.out.copy_data(&data);
-        self.flush_if_large().await
-    }
-
-    async fn copy_rows(&mut self, data: &[u8], ends: &[usize]) -> Result<(), ClientGone> {
+    fn copy_rows(&mut self, data: &[u8], ends: &[usize]) -> Result<(), ClientGone> {
         let mut start = 0;
         for end in ends {
             self.out.copy_data(&data[start..*end]);
             start = *end;
         }
-        self.flush_if_large().await
+        Ok(())
     }
 
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         self.out.message(PgWireBackendMessage::CopyDone(CopyDone::new()));
         Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.out.buf.len() >= WRITE_BYTES
+    }
+
+    fn flush(&mut self) -> BoxFuture<'_, Result<(), ClientGone>> {
+        Box::pin(ClientSink::flush(self))
     }
 }

@@ -1,6 +1,5 @@
 //! Runs the scripts in `testdata/protocol`: the messages that a client sends, and the expected answers. The answers
 //! come from PostgreSQL 15. `RECORD_FROM=host:port` records them again (from a server that trusts the user `postgres`).
-#![recursion_limit = "256"] // The futures of a statement are nested deeply.
 
 #[allow(dead_code)] // Other targets use the rest.
 #[path = "../../../tests/fuzz/src/check.rs"]

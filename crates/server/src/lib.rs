@@ -7,9 +7,6 @@
 //!
 //! How data is read and written is decided in the other crates.
 
-// The futures of a session nest deeper than the default allows when the compiler proves that they are `Send`.
-#![recursion_limit = "256"]
-
 mod audit_file;
 mod clock;
 pub mod cluster;

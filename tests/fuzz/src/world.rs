@@ -12,10 +12,10 @@ use base::env::os::OsClock;
 use base::env::{Blocking, Env, PhysicalClock};
 use base::memory::Account;
 use base::{NodeId, ProcessId};
-use bytes::Bytes;
-use datum::{Batch, ColumnType, Error, FormatSettings};
+use datum::Error;
 use exec::{
-    ClientGone, Completion, Field, Format, Node, NodeConfig, NodeParts, Session, Severity, Sink, Startup,
+    ClientGone, Completion, Field, Format, Node, NodeConfig, NodeParts, Rows, Session, Severity, Sink,
+    Startup,
 };
 use range::{LocalKv, ManualClock};
 use storage::{Engine as _, MemEngine};
@@ -130,19 +130,14 @@ pub async fn bounded<T>(stop: impl Fn(), work: impl Future<Output = T>) -> T {
 pub struct Answers;
 
 impl Sink for Answers {
-    async fn fields(&mut self, _: &[Field]) -> Result<(), ClientGone> {
+    fn fields(&mut self, _: &[Field], _: &[Format]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn rows(
-        &mut self,
-        batch: &Batch,
-        types: &[ColumnType],
-        _: &[Format],
-        settings: &FormatSettings,
-    ) -> Result<(), ClientGone> {
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
         let mut out = Vec::new();
-        for row in batch.rows() {
+        let Rows { types, settings, .. } = *rows;
+        for row in rows {
             for (value, ty) in row.iter().zip(types).filter(|(value, _)| !value.is_null()) {
                 out.clear();
                 out.extend_from_slice(datum::text::to_string(value, ty.ty, settings).as_bytes());
@@ -154,9 +149,7 @@ impl Sink for Answers {
         Ok(())
     }
 
-    async fn complete(&mut self, _: &Completion) -> Result<(), ClientGone> {
-        Ok(())
-    }
+    fn complete(&mut self, _: &Completion) {}
 
     fn notice(&mut self, _: Severity, notice: &Error) {
         judge(notice);
@@ -166,19 +159,19 @@ impl Sink for Answers {
 
     fn notification(&mut self, _: i32, _: &str, _: &str) {}
 
-    async fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_data(&mut self, _: Bytes) -> Result<(), ClientGone> {
+    fn copy_rows(&mut self, _: &[u8], _: &[usize]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         Ok(())
     }
 }

@@ -11,7 +11,7 @@ use sql::statement::{Copy, CopyFormat, CopyWhat};
 
 use super::encoding_of;
 use super::reader::Reader;
-use crate::api::Sink;
+use crate::api::Sink as _;
 use crate::dml::{RowWriter, erased, foreign_keys, insert::make_rows, target::Target};
 use crate::error::client_gone;
 use crate::operators::{Cx, StatementState, eval_rows};
@@ -49,11 +49,11 @@ pub(crate) struct CopyIn {
 
 impl Session {
     /// Starts a COPY FROM STDIN.
-    pub(crate) async fn copy_from<S: Sink>(
+    pub(crate) async fn copy_from(
         &mut self,
         copy: Box<Copy>,
         simple: bool,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<()> {
         let CopyWhat::From { table, columns, .. } = &copy.what else { return Ok(()) };
         let names: Vec<String> = columns.iter().map(|c| table.columns[*c].name.clone()).collect();
@@ -82,7 +82,8 @@ impl Session {
             deadline,
             simple,
         });
-        output.sink.copy_in(binary, count).await.map_err(client_gone)
+        output.sink.copy_in(binary, count).map_err(client_gone)?;
+        output.sink.flush().await.map_err(client_gone)
     }
 
     /// Processes data (`None`: the end). Returns the number of rows so far. At the end and after an error the copy is

@@ -8,7 +8,7 @@ use sql::plan::Query;
 use sql::statement::{CopyFormat, CopyOptions};
 
 use super::encoding_of;
-use crate::api::Sink;
+use crate::api::{Sink as _, flush_if_full};
 use crate::error::client_gone;
 use crate::operators::{Cx, Running};
 use crate::session::{Output, Session};
@@ -20,16 +20,16 @@ const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
 
 impl Session {
     /// Sends the rows of a query. Returns their number.
-    pub(crate) async fn copy_to<S: Sink>(
+    pub(crate) async fn copy_to(
         &mut self,
         query: &Query,
         options: &CopyOptions,
         params: Arc<[Datum]>,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<u64> {
         let types: Vec<Type> = query.root.columns.iter().map(|column| column.ty.ty).collect();
         let binary = options.format == CopyFormat::Binary;
-        output.sink.copy_out(binary, types.len()).await.map_err(client_gone)?;
+        output.sink.copy_out(binary, types.len()).map_err(client_gone)?;
         let query = Arc::new(query.clone());
         let mut state = self.statement_state(params)?;
         let (tx, node) = self.parts()?;
@@ -65,7 +65,8 @@ impl Session {
                 }
                 ends.push(out.len());
                 if out.len() >= PIECE_BYTES {
-                    output.sink.copy_rows(&out, &ends).await.map_err(client_gone)?;
+                    output.sink.copy_rows(&out, &ends).map_err(client_gone)?;
+                    flush_if_full(output.sink).await?;
                     out.clear();
                     ends.clear();
                 }
@@ -76,8 +77,9 @@ impl Session {
             out.extend_from_slice(&(-1i16).to_be_bytes());
             ends.push(out.len());
         }
-        output.sink.copy_rows(&out, &ends).await.map_err(client_gone)?;
-        output.sink.copy_done().await.map_err(client_gone)?;
+        output.sink.copy_rows(&out, &ends).map_err(client_gone)?;
+        flush_if_full(output.sink).await?;
+        output.sink.copy_done().map_err(client_gone)?;
         Ok(count)
     }
 }

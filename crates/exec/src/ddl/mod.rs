@@ -48,6 +48,7 @@ use catalog::access::Rights;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use proto::BoxFuture;
 use sql::Statement;
 
 use crate::api::Severity;
@@ -66,16 +67,16 @@ pub(crate) struct Ddl<'s> {
 
 impl Session {
     /// Runs a DDL statement. Returns its command tag.
-    pub(crate) async fn ddl(
-        &mut self,
-        statement: &Statement,
+    pub(crate) fn ddl<'a>(
+        &'a mut self,
+        statement: &'a Statement,
         params: Arc<[datum::Datum]>,
-        tag: &str,
-    ) -> Result<String> {
-        let mut ddl = self.ddl_context(statement, params).await?;
-        // Hides the type of the future, which is nested too deeply for the compiler to check in each caller.
-        let run: proto::BoxFuture<'_, Result<String>> = Box::pin(ddl.run(statement, tag));
-        run.await
+        tag: &'a str,
+    ) -> BoxFuture<'a, Result<String>> {
+        Box::pin(async move {
+            let mut ddl = self.ddl_context(statement, params).await?;
+            ddl.run(statement, tag).await
+        })
     }
 }
 

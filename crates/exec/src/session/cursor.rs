@@ -13,11 +13,11 @@ use super::output::Output;
 use super::plan::fields_of;
 use super::portal::{Bound, BoundVersions, Hold, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag};
-use super::replay::NullSink;
+use super::replay::{NullSink, Recorder};
 use super::run::{Run, guard};
 use super::statement::OpenPortal;
 use super::{Block, Session, TxHandle};
-use crate::api::{Completion, Field, Format, Sink};
+use crate::api::{Completion, Field, Format};
 use crate::operators::{Running, StatementState};
 
 fn undefined(name: &str) -> Error {
@@ -43,7 +43,7 @@ impl Receiver for Skip {
     }
 }
 
-impl<S: Sink> Receiver for Output<'_, S> {
+impl Receiver for Output<'_, '_> {
     async fn take(&mut self, rows: Batch) -> Result<()> {
         self.push(rows, true).await
     }
@@ -184,13 +184,13 @@ impl Session {
     }
 
     /// FETCH and MOVE. A FETCH of the extended protocol stores its rows in its own portal.
-    pub(super) async fn fetch<S: Sink>(
+    pub(super) async fn fetch(
         &mut self,
         portal: &mut Portal,
         bound: &Arc<Bound>,
         (name, direction, only_move): (&str, FetchDirection, bool),
         run: Run,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         // If this is stopped half way, the cursor stays behind as a failed one.
         let there = self.portals.get_mut(name).ok_or_else(|| undefined(name))?;
@@ -255,7 +255,8 @@ impl Session {
         }
         self.enter_past(cursor).await?;
         let mut null = NullSink;
-        let mut output = Output::new(&mut null, false, &self.memory);
+        let mut recorder = Recorder::stopped(&mut null, self.node.digest_key);
+        let mut output = Output::new(&mut recorder, false, &self.memory);
         let run = Run { commit: false, describe: false, max_rows: 0 };
         if Box::pin(self.open_portal(cursor, kind, run, &mut output)).await?.is_some() {
             let message =

@@ -20,7 +20,7 @@ use txn::StatementMark;
 use super::nested::{Nesting, TxHandle};
 use super::output::Output;
 use super::portal::{Bound, BoundVersions, Hold, Portal, Prepared, Progress};
-use super::replay::NullSink;
+use super::replay::{NullSink, Recorder};
 use super::routine_settings::SavedSettings;
 use super::run::Run;
 use super::{Session, StatementSession};
@@ -228,7 +228,8 @@ impl<'a> Frame<'a> {
         let may_commit = self.session.nesting.may_commit;
         self.session.nesting.may_commit = may_commit && !self.is_in_subtransaction();
         let mut null = NullSink;
-        let mut output = Output::new(&mut null, false, &self.session.memory);
+        let mut recorder = Recorder::stopped(&mut null, self.session.node.digest_key);
+        let mut output = Output::new(&mut recorder, false, &self.session.memory);
         let run = Run { commit: false, describe: false, max_rows: 0 };
         let bound = planned.bound.clone();
         let opened = self.session.open_bound(portal, planned.kind, bound, run, &mut output).await;

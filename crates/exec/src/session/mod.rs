@@ -58,11 +58,12 @@ use catalog::access::Rights;
 use catalog::{SessionCatalog, is_users};
 use datum::error::sqlstate;
 use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use proto::BoxFuture;
 use sql::{Parsed, StatementKind};
 use txn::FirstAttempt;
 
 use crate::advisory::SessionLocks;
-use crate::api::{Completion, Field, Format, Sink, Startup, TxnStatus};
+use crate::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
 use crate::cancel::CancelHandle;
 use crate::copy::from::CopyIn;
 use crate::login::Login;
@@ -136,10 +137,17 @@ pub struct Session {
 impl Session {
     /// Opens a session for a client that has authenticated. 28000 for an unknown role or one that may not log in, 3D000
     /// for an unknown database, 42501 without the privilege CONNECT, 53300 beyond the role's CONNECTION LIMIT.
-    pub async fn open(node: Arc<Node>, startup: Startup, backend_pid: i32, secret: i32) -> Result<Session> {
-        let opened = Session::admit(node.clone(), &startup, backend_pid, secret).await;
-        node.note_login(&startup, opened.as_ref().map(|_| backend_pid));
-        opened
+    pub fn open(
+        node: Arc<Node>,
+        startup: Startup,
+        backend_pid: i32,
+        secret: i32,
+    ) -> BoxFuture<'static, Result<Session>> {
+        Box::pin(async move {
+            let opened = Session::admit(node.clone(), &startup, backend_pid, secret).await;
+            node.note_login(&startup, opened.as_ref().map(|_| backend_pid));
+            opened
+        })
     }
 
     async fn admit(node: Arc<Node>, startup: &Startup, backend_pid: i32, secret: i32) -> Result<Session> {
@@ -230,33 +238,40 @@ impl Session {
     /// `CopyIn` at a COPY FROM STDIN: then `copy_done` runs the rest of the string, and may return `CopyIn` again.
     /// After an error the rest of the string is skipped. At the end the caller sends ReadyForQuery with
     /// [`Session::status`].
-    pub async fn simple<S: Sink>(&mut self, sql: &str, sink: &mut S) -> Result<Completion> {
-        (self.copy, self.copying) = (None, None);
-        self.portals.remove("");
-        self.note_query(sql);
-        let began = self.observed_now();
-        match sql::parse(sql) {
-            Ok(parsed) => {
-                self.queue = parsed.into();
-                self.observe_text(sql);
-                self.observe_preparation(None, began, None);
+    pub fn simple<'a>(
+        &'a mut self,
+        sql: &'a str,
+        sink: &'a mut dyn Sink,
+    ) -> BoxFuture<'a, Result<Completion>> {
+        Box::pin(async move {
+            (self.copy, self.copying) = (None, None);
+            self.portals.remove("");
+            self.note_query(sql);
+            let began = self.observed_now();
+            match sql::parse(sql) {
+                Ok(parsed) => {
+                    self.queue = parsed.into();
+                    self.observe_text(sql);
+                    self.observe_preparation(None, began, None);
+                }
+                Err(error) => {
+                    self.fail();
+                    self.note_idle();
+                    return Err(error);
+                }
             }
-            Err(error) => {
-                self.fail();
+            if self.queue.is_empty() {
+                sink.complete(&Completion::Empty);
+                flush_if_full(sink).await?;
                 self.note_idle();
-                return Err(error);
+                return Ok(Completion::Done(String::new()));
             }
-        }
-        if self.queue.is_empty() {
-            sink.complete(&Completion::Empty).await.map_err(crate::error::client_gone)?;
-            self.note_idle();
-            return Ok(Completion::Done(String::new()));
-        }
-        self.run_queue(sink).await
+            self.run_queue(sink).await
+        })
     }
 
     /// Runs the remaining statements of a simple query.
-    async fn run_queue<S: Sink>(&mut self, sink: &mut S) -> Result<Completion> {
+    async fn run_queue(&mut self, sink: &mut dyn Sink) -> Result<Completion> {
         while let Some(parsed) = self.queue.pop_front() {
             let text = parsed.text().to_owned();
             let prepared = Arc::new(Prepared::simple(parsed, text));
@@ -265,7 +280,8 @@ impl Session {
             match self.execute_portal(&mut portal, run, sink).await {
                 Ok(Completion::CopyIn) => return Ok(Completion::CopyIn),
                 Ok(completion) => {
-                    sink.complete(&completion).await.map_err(crate::error::client_gone)?;
+                    sink.complete(&completion);
+                    flush_if_full(sink).await?;
                 }
                 Err(error) => {
                     self.queue.clear();
@@ -281,10 +297,17 @@ impl Session {
     }
 
     /// Parse: an empty name is the unnamed statement. The types of parameters with OID 0 are inferred.
-    pub async fn parse(&mut self, name: &str, sql: &str, param_oids: &[u32]) -> Result<()> {
-        self.note_query(sql);
-        let made = self.parse_inner(name, sql, param_oids).await;
-        made.map_err(|error| self.fail_with(error))
+    pub fn parse<'a>(
+        &'a mut self,
+        name: &'a str,
+        sql: &'a str,
+        param_oids: &'a [u32],
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.note_query(sql);
+            let made = self.parse_inner(name, sql, param_oids).await;
+            made.map_err(|error| self.fail_with(error))
+        })
     }
 
     async fn parse_inner(&mut self, name: &str, sql: &str, param_oids: &[u32]) -> Result<()> {
@@ -350,16 +373,18 @@ impl Session {
     }
 
     /// Bind. Formats: none (all text), one for all, or one each, as in the protocol.
-    pub async fn bind(
-        &mut self,
-        portal: &str,
-        statement: &str,
-        params: &[Option<Bytes>],
-        param_formats: &[Format],
-        result_formats: &[Format],
-    ) -> Result<()> {
-        let made = self.bind_inner(portal, statement, params, param_formats, result_formats).await;
-        made.map_err(|error| self.fail_with(error))
+    pub fn bind<'a>(
+        &'a mut self,
+        portal: &'a str,
+        statement: &'a str,
+        params: &'a [Option<Bytes>],
+        param_formats: &'a [Format],
+        result_formats: &'a [Format],
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let made = self.bind_inner(portal, statement, params, param_formats, result_formats).await;
+            made.map_err(|error| self.fail_with(error))
+        })
     }
 
     async fn bind_inner(
@@ -482,28 +507,38 @@ impl Session {
     }
 
     /// Describe of a statement: its parameter types, and its columns unless it returns no rows.
-    pub async fn describe_statement(&mut self, name: &str) -> Result<(Vec<Type>, Option<Vec<Field>>)> {
-        let described = match self.statement(name) {
-            Ok(prepared) if prepared.parsed.is_none() => Ok((Vec::new(), None)),
-            Ok(prepared) => self
-                .describe_prepared(&prepared)
-                .await
-                .map(|bound| (bound.params.clone(), bound.fields.as_ref().map(|fields| fields.to_vec()))),
-            Err(error) => Err(error),
-        };
-        let described = described.and_then(|(params, fields)| {
-            if fields.is_some() {
-                self.check_allowed(StatementKind::Select)?;
-            }
-            Ok((params, fields))
-        });
-        described.map_err(|error| self.fail_with(error))
+    pub fn describe_statement<'a>(
+        &'a mut self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<(Vec<Type>, Option<Vec<Field>>)>> {
+        Box::pin(async move {
+            let described = match self.statement(name) {
+                Ok(prepared) if prepared.parsed.is_none() => Ok((Vec::new(), None)),
+                Ok(prepared) => self
+                    .describe_prepared(&prepared)
+                    .await
+                    .map(|bound| (bound.params.clone(), bound.fields.as_ref().map(|fields| fields.to_vec()))),
+                Err(error) => Err(error),
+            };
+            let described = described.and_then(|(params, fields)| {
+                if fields.is_some() {
+                    self.check_allowed(StatementKind::Select)?;
+                }
+                Ok((params, fields))
+            });
+            described.map_err(|error| self.fail_with(error))
+        })
     }
 
     /// Describe of a portal: its columns with the formats that Bind asked for.
-    pub async fn describe_portal(&mut self, name: &str) -> Result<Option<(Vec<Field>, Vec<Format>)>> {
-        let described = self.describe_portal_inner(name).await;
-        described.map_err(|error| self.fail_with(error))
+    pub fn describe_portal<'a>(
+        &'a mut self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<(Vec<Field>, Vec<Format>)>>> {
+        Box::pin(async move {
+            let described = self.describe_portal_inner(name).await;
+            described.map_err(|error| self.fail_with(error))
+        })
     }
 
     async fn describe_portal_inner(&mut self, name: &str) -> Result<Option<(Vec<Field>, Vec<Format>)>> {
@@ -520,35 +555,37 @@ impl Session {
     /// transaction can be committed before any result is sent, and retried after a conflict without the client
     /// noticing. Never calls `sink.fields` or `sink.complete`: the completion is returned. `CopyIn`: see
     /// [`Session::copy_data`].
-    pub async fn execute<S: Sink>(
-        &mut self,
-        portal: &str,
+    pub fn execute<'a>(
+        &'a mut self,
+        portal: &'a str,
         max_rows: usize,
         sync_follows: bool,
-        sink: &mut S,
-    ) -> Result<Completion> {
-        if self.portals.get(portal).is_some_and(Portal::is_held) {
-            // Its transaction has ended. Begin the next one before the portal is removed from the map.
-            self.enter_block();
-        }
-        let Some(mut running) = self.portals.remove(portal) else {
-            self.fail();
-            return Err(no_portal(portal));
-        };
-        self.note_query(&running.prepared.text);
-        self.observe_text(&running.prepared.text);
-        let had_failed = self.block == Block::Failed;
-        // The client may fetch more rows from a named portal before the transaction ends.
-        let run = Run { commit: sync_follows && portal.is_empty(), describe: false, max_rows };
-        let result = self.execute_portal(&mut running, run, sink).await;
-        if result.is_err() && !had_failed {
-            running.progress = Progress::Failed;
-        }
-        // A portal ends with its transaction, unless it is held.
-        if self.block != Block::None || running.is_held() {
-            self.portals.insert(portal.to_owned(), running);
-        }
-        result
+        sink: &'a mut dyn Sink,
+    ) -> BoxFuture<'a, Result<Completion>> {
+        Box::pin(async move {
+            if self.portals.get(portal).is_some_and(Portal::is_held) {
+                // Its transaction has ended. Begin the next one before the portal is removed from the map.
+                self.enter_block();
+            }
+            let Some(mut running) = self.portals.remove(portal) else {
+                self.fail();
+                return Err(no_portal(portal));
+            };
+            self.note_query(&running.prepared.text);
+            self.observe_text(&running.prepared.text);
+            let had_failed = self.block == Block::Failed;
+            // The client may fetch more rows from a named portal before the transaction ends.
+            let run = Run { commit: sync_follows && portal.is_empty(), describe: false, max_rows };
+            let result = self.execute_portal(&mut running, run, sink).await;
+            if result.is_err() && !had_failed {
+                running.progress = Progress::Failed;
+            }
+            // A portal ends with its transaction, unless it is held.
+            if self.block != Block::None || running.is_held() {
+                self.portals.insert(portal.to_owned(), running);
+            }
+            result
+        })
     }
 
     /// Close of a statement; no error if there is none.
@@ -564,57 +601,66 @@ impl Session {
     }
 
     /// Sync: ends an implicit transaction. The caller sends an error before ReadyForQuery.
-    pub async fn sync<S: Sink>(&mut self, sink: &mut S) -> Result<()> {
-        (self.copy, self.copying) = (None, None);
-        let ended = self.end_implicit().await;
-        self.wait_for_unlock().await;
-        self.flush_notices(sink);
-        self.note_idle();
-        ended
+    pub fn sync<'a>(&'a mut self, sink: &'a mut dyn Sink) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            (self.copy, self.copying) = (None, None);
+            let ended = self.end_implicit().await;
+            self.wait_for_unlock().await;
+            self.flush_notices(sink);
+            self.note_idle();
+            ended
+        })
     }
 
     /// CopyData of a COPY FROM STDIN under way. After an error the COPY has ended: the caller drops all messages up to
     /// and including CopyDone or CopyFail.
-    pub async fn copy_data(&mut self, data: Bytes) -> Result<()> {
-        if self.copy.is_none() {
-            return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
-        }
-        trace::scope(self.observer.context(), self.take_data(Some(data))).await.map(|_| ())
+    pub fn copy_data(&mut self, data: Bytes) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if self.copy.is_none() {
+                return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
+            }
+            trace::scope(self.observer.context(), self.take_data(Some(data))).await.map(|_| ())
+        })
     }
 
     /// CopyDone. In a simple query, the statement's completion is sent to the sink and the rest of the string runs
     /// (see [`Session::simple`]). In the extended protocol, the completion is returned.
-    pub async fn copy_done<S: Sink>(&mut self, sink: &mut S) -> Result<Completion> {
-        let Some(copy) = &self.copy else {
-            return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
-        };
-        let simple = copy.simple;
-        let rows = trace::scope(self.observer.context(), self.take_data(None)).await;
-        self.flush_notices(sink);
-        let completion = copied(rows?);
-        if !simple {
-            return Ok(completion);
-        }
-        if self.queue.is_empty()
-            && let Err(error) = self.end_implicit().await
-        {
-            self.note_idle();
-            return Err(error);
-        }
-        sink.complete(&completion).await.map_err(crate::error::client_gone)?;
-        self.run_queue(sink).await
+    pub fn copy_done<'a>(&'a mut self, sink: &'a mut dyn Sink) -> BoxFuture<'a, Result<Completion>> {
+        Box::pin(async move {
+            let Some(copy) = &self.copy else {
+                return Err(Error::new(sqlstate::PROTOCOL_VIOLATION, "no COPY is under way"));
+            };
+            let simple = copy.simple;
+            let rows = trace::scope(self.observer.context(), self.take_data(None)).await;
+            self.flush_notices(sink);
+            let completion = copied(rows?);
+            if !simple {
+                return Ok(completion);
+            }
+            if self.queue.is_empty()
+                && let Err(error) = self.end_implicit().await
+            {
+                self.note_idle();
+                return Err(error);
+            }
+            sink.complete(&completion);
+            flush_if_full(sink).await?;
+            self.run_queue(sink).await
+        })
     }
 
     /// CopyFail: ends the COPY with the statement's error, 57014.
-    pub async fn copy_fail(&mut self, message: &str) -> Error {
-        (self.copy, self.copying) = (None, None);
-        self.queue.clear();
-        self.shared.cancel.end();
-        let error = Error::new(sqlstate::QUERY_CANCELED, format!("COPY from stdin failed: {message}"));
-        self.audit_copy(Some(&error));
-        self.fail();
-        self.note_idle();
-        error
+    pub fn copy_fail<'a>(&'a mut self, message: &'a str) -> BoxFuture<'a, Error> {
+        Box::pin(async move {
+            (self.copy, self.copying) = (None, None);
+            self.queue.clear();
+            self.shared.cancel.end();
+            let error = Error::new(sqlstate::QUERY_CANCELED, format!("COPY from stdin failed: {message}"));
+            self.audit_copy(Some(&error));
+            self.fail();
+            self.note_idle();
+            error
+        })
     }
 
     /// Resolves when notifications (LISTEN) are waiting. For the gateway's idle loop.
@@ -625,7 +671,7 @@ impl Session {
     }
 
     /// Passes waiting notifications to the sink, but only outside of transactions.
-    pub fn deliver_notifications<S: Sink>(&mut self, sink: &mut S) {
+    pub fn deliver_notifications(&mut self, sink: &mut dyn Sink) {
         if self.status() == TxnStatus::Idle {
             for notification in self.shared.mailbox.take() {
                 sink.notification(notification.pid, &notification.channel, &notification.payload);
@@ -634,10 +680,12 @@ impl Session {
     }
 
     /// Ends the session: rolls back its transaction, and removes it from pg_stat_activity.
-    pub async fn close(mut self) {
-        (self.copy, self.copying) = (None, None);
-        self.rollback();
-        self.wait_for_unlock().await;
+    pub fn close(mut self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            (self.copy, self.copying) = (None, None);
+            self.rollback();
+            self.wait_for_unlock().await;
+        })
     }
 
     /// The current transaction, and the node.
@@ -708,7 +756,7 @@ impl Session {
     }
 
     /// Sends collected notices and changed settings to the client.
-    fn flush_notices<S: Sink>(&mut self, sink: &mut S) {
+    fn flush_notices(&mut self, sink: &mut dyn Sink) {
         for (severity, notice) in std::mem::take(&mut *self.shared.notices.lock()) {
             sink.notice(severity, &notice);
         }

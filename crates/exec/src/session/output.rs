@@ -6,7 +6,8 @@ use base::memory::Account;
 use catalog::SessionCatalog;
 use datum::{Batch, ColumnType, FormatSettings, Result, Type};
 
-use crate::api::{Field, Format, Sink};
+use super::replay::Recorder;
+use crate::api::{Field, Format, Rows, Sink as _, flush_if_full};
 use crate::error::{client_gone, out_of_memory};
 use crate::operators::batch_bytes;
 
@@ -17,8 +18,8 @@ const HELD_BYTES_MAX: u64 = 64 << 10;
 const LARGE_BYTES: u64 = 1 << 20;
 
 /// Results for the client.
-pub(crate) struct Output<'s, S> {
-    pub sink: &'s mut S,
+pub(crate) struct Output<'r, 's> {
+    pub sink: &'r mut Recorder<'s>,
     /// Whether to send a description of the columns.
     describe: bool,
     described: bool,
@@ -34,8 +35,8 @@ pub(crate) struct Output<'s, S> {
     memory: Option<Account>,
 }
 
-impl<'s, S: Sink> Output<'s, S> {
-    pub fn new(sink: &'s mut S, describe: bool, memory: &Account) -> Output<'s, S> {
+impl<'r, 's> Output<'r, 's> {
+    pub fn new(sink: &'r mut Recorder<'s>, describe: bool, memory: &Account) -> Output<'r, 's> {
         Output {
             sink,
             describe,
@@ -123,7 +124,7 @@ impl<'s, S: Sink> Output<'s, S> {
         if !self.described {
             self.described = true;
             let fields = self.columns.as_ref().map_or(&[][..], |(fields, _)| fields);
-            self.sink.fields_in(fields, &self.formats).await.map_err(client_gone)?;
+            self.sink.fields(fields, &self.formats).map_err(client_gone)?;
         }
         if self.held.is_empty() {
             return Ok(());
@@ -134,7 +135,11 @@ impl<'s, S: Sink> Output<'s, S> {
         let memory = self.memory.as_ref().filter(|_| bytes > LARGE_BYTES);
         let _sending = memory.map(|memory| memory.reserve(bytes * 3)).transpose().map_err(out_of_memory)?;
         for batch in std::mem::take(&mut self.held) {
-            self.sink.rows(&batch, &self.types, &self.formats, &settings).await.map_err(client_gone)?;
+            let mut rows = Rows::new(&batch, &self.types, &self.formats, &settings);
+            while rows.len() > 0 {
+                self.sink.rows(&mut rows).map_err(client_gone)?;
+                flush_if_full(self.sink).await?;
+            }
         }
         Ok(())
     }

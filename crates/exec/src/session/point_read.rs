@@ -14,7 +14,7 @@ use sql::plan::{KeyBounds, PlanKind, Query, Scan};
 use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal};
-use crate::api::{Completion, Sink};
+use crate::api::Completion;
 use crate::kv::Txn;
 use crate::pushdown::is_never;
 
@@ -113,12 +113,12 @@ impl Session {
     }
 
     /// Runs a point read to its end.
-    pub(super) async fn run_point_read<S: Sink>(
+    pub(super) async fn run_point_read(
         &mut self,
         read: &PointRead,
         bound: &Bound,
         portal: &mut Portal,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         self.node.counters.point_reads.inc();
         let row = read.read(&portal.params, &mut self.parts()?.0.txn).await?;

@@ -76,11 +76,11 @@ pub(crate) async fn guard<T>(
 
 impl Session {
     /// Starts or continues a portal.
-    pub(super) async fn execute_portal<S: Sink>(
+    pub(super) async fn execute_portal(
         &mut self,
         portal: &mut Portal,
         run: Run,
-        sink: &mut S,
+        sink: &mut dyn Sink,
     ) -> Result<Completion> {
         let clock = self.node.env.clock().clone();
         let before = clock.monotonic();
@@ -123,11 +123,11 @@ impl Session {
         result
     }
 
-    async fn execute_with_retries<S: Sink>(
+    async fn execute_with_retries(
         &mut self,
         portal: &mut Portal,
         run: Run,
-        recorder: &mut Recorder<'_, S>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Completion> {
         let Some(mut kind) = portal.kind() else { return Ok(Completion::Empty) };
         self.check_allowed(kind)?;
@@ -193,13 +193,13 @@ impl Session {
         Ok(completion)
     }
 
-    async fn execute_once<S: Sink>(
+    async fn execute_once(
         &mut self,
         portal: &mut Portal,
         kind: StatementKind,
         run: Run,
         deadline: Option<Instant>,
-        output: &mut Output<'_, Recorder<'_, S>>,
+        output: &mut Output<'_, '_>,
     ) -> std::result::Result<Completion, Failure> {
         let cancel = self.shared.cancel.clone();
         // A one-row change that is a transaction of its own runs at the leaseholder. Once it is sent, it cannot be
@@ -246,12 +246,12 @@ impl Session {
         (error, conflict)
     }
 
-    pub(super) async fn start_portal<S: Sink>(
+    pub(super) async fn start_portal(
         &mut self,
         portal: &mut Portal,
         kind: StatementKind,
         run: Run,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         self.enter_past(portal).await?;
         if let Progress::New = portal.progress {
@@ -265,12 +265,12 @@ impl Session {
     }
 
     /// Starts a portal. Returns the completion of a statement that has ended; otherwise the portal has rows now.
-    pub(super) async fn open_portal<S: Sink>(
+    pub(super) async fn open_portal(
         &mut self,
         portal: &mut Portal,
         kind: StatementKind,
         run: Run,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Option<Completion>> {
         if kind.needs_snapshot() {
             self.ensure_tx_for(kind).await?;
@@ -300,18 +300,18 @@ impl Session {
     }
 
     /// The same for a statement that is bound, and has begun in the transaction.
-    pub(super) async fn open_bound<S: Sink>(
+    pub(super) async fn open_bound(
         &mut self,
         portal: &mut Portal,
         kind: StatementKind,
         bound: Arc<Bound>,
         run: Run,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Option<Completion>> {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
         let Some(query) = bound.query.clone() else {
-            let completion = Box::pin(self.utility(portal, kind, &bound, run, output)).await;
+            let completion = self.utility(portal, kind, &bound, run, output).await;
             let completion = completion.map_err(|error| match &portal.prepared.parsed {
                 Some(parsed) => parsed.locate(error),
                 None => error,
@@ -335,13 +335,13 @@ impl Session {
     }
 
     /// Builds the operators of a query. One that writes runs to its end.
-    async fn open_query<S: Sink>(
+    async fn open_query(
         &mut self,
         portal: &mut Portal,
         kind: StatementKind,
         bound: Arc<Bound>,
         query: Arc<Query>,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Option<Completion>> {
         let mut state = self.statement_state(portal.params.clone())?;
         let query = self.plan_for(query, &bound.custom_tries, &state)?;
@@ -368,11 +368,11 @@ impl Session {
     }
 
     /// Sends rows of a portal, up to the limit.
-    async fn stream<S: Sink>(
+    async fn stream(
         &mut self,
         portal: &mut Portal,
         run: Run,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         let bound = match &portal.progress {
             Progress::Open(rows) => rows.bound.clone(),
@@ -401,11 +401,11 @@ impl Session {
     }
 
     /// Passes the columns to the output.
-    pub(super) fn describe_output<S: Sink>(
+    pub(super) fn describe_output(
         &mut self,
         bound: &Bound,
         formats: Vec<Format>,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) {
         let Some(fields) = &bound.fields else { return output.no_columns() };
         let settings = self.shared.change_settings(|s| s.format_at(self.began));

@@ -17,7 +17,7 @@ use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
 use super::transaction::{Block, Tx};
-use crate::api::{Completion, Sink};
+use crate::api::Completion;
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
@@ -123,11 +123,11 @@ impl Session {
     }
 
     /// Sends the change, and turns the answer into the portal's result.
-    pub(super) async fn run_pushed<S: Sink>(
+    pub(super) async fn run_pushed(
         &mut self,
         portal: &mut Portal,
         pushed: SingleRow,
-        output: &mut Output<'_, S>,
+        output: &mut Output<'_, '_>,
     ) -> std::result::Result<Completion, (Error, Option<txn::Error>)> {
         let Some(kind) = portal.prepared.parsed.as_ref().map(|parsed| parsed.kind()) else {
             return Ok(Completion::Empty);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use proto::BoxFuture;
 use sql::plan::Query;
 use sql::statement::{CopyWhat, Discard, Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
@@ -15,7 +16,7 @@ use super::portal::{Bound, Portal, Prepared, Progress};
 use super::portal_rows::{PortalRows, Tag};
 use super::run::Run;
 use super::transaction::Block;
-use crate::api::{Completion, Severity, Sink};
+use crate::api::{Completion, Severity};
 use crate::operators::{Cx, Running};
 
 fn done(tag: impl Into<String>) -> Result<Completion> {
@@ -31,207 +32,210 @@ fn give(portal: &mut Portal, bound: &Arc<Bound>, rows: Batch, tag: &'static str)
 
 impl Session {
     /// Runs a statement that is not a query. Its rows, if any, wait in the portal.
-    pub(super) async fn utility<S: Sink>(
-        &mut self,
-        portal: &mut Portal,
+    pub(super) fn utility<'a>(
+        &'a mut self,
+        portal: &'a mut Portal,
         kind: StatementKind,
-        bound: &Arc<Bound>,
+        bound: &'a Arc<Bound>,
         run: Run,
-        output: &mut Output<'_, S>,
-    ) -> Result<Completion> {
-        let Some(statement) = &bound.statement else {
-            return Err(Error::internal("a query is not a utility statement"));
-        };
-        let tag = kind.command_tag();
-        if bound.fields.is_none() {
-            output.no_columns();
-        }
-        match statement {
-            Statement::Set { name, value, local } => {
-                self.set(name, value.as_deref(), *local).await?;
-                done("SET")
+        output: &'a mut Output<'_, '_>,
+    ) -> BoxFuture<'a, Result<Completion>> {
+        Box::pin(async move {
+            let Some(statement) = &bound.statement else {
+                return Err(Error::internal("a query is not a utility statement"));
+            };
+            let tag = kind.command_tag();
+            if bound.fields.is_none() {
+                output.no_columns();
             }
-            Statement::Reset(None) => {
-                self.statement_session().reset_all();
-                done("RESET")
-            }
-            Statement::Reset(Some(name)) => {
-                self.statement_session().set(name, None, false)?;
-                done("RESET")
-            }
-            Statement::Show(name) => {
-                let mut rows = Batch::new(if name.is_some() { 1 } else { 3 });
-                match name {
-                    Some(name) => {
-                        let value = self.show(name)?;
-                        rows.push([Datum::text(value)]);
-                    }
-                    None => {
-                        for (name, value, description) in self.shared.settings().all() {
-                            rows.push([Datum::text(name), Datum::text(value), Datum::text(description)]);
+            match statement {
+                Statement::Set { name, value, local } => {
+                    self.set(name, value.as_deref(), *local).await?;
+                    done("SET")
+                }
+                Statement::Reset(None) => {
+                    self.statement_session().reset_all();
+                    done("RESET")
+                }
+                Statement::Reset(Some(name)) => {
+                    self.statement_session().set(name, None, false)?;
+                    done("RESET")
+                }
+                Statement::Show(name) => {
+                    let mut rows = Batch::new(if name.is_some() { 1 } else { 3 });
+                    match name {
+                        Some(name) => {
+                            let value = self.show(name)?;
+                            rows.push([Datum::text(value)]);
+                        }
+                        None => {
+                            for (name, value, description) in self.shared.settings().all() {
+                                rows.push([Datum::text(name), Datum::text(value), Datum::text(description)]);
+                            }
                         }
                     }
+                    give(portal, bound, rows, "SHOW")
                 }
-                give(portal, bound, rows, "SHOW")
-            }
-            Statement::SplitAt { of, values } => {
-                let rows = self.split_at(of, values).await?;
-                give(portal, bound, rows, tag)
-            }
-            Statement::Unsplit { of, values } => {
-                let rows = self.unsplit(of, values.as_deref()).await?;
-                give(portal, bound, rows, tag)
-            }
-            Statement::ShowZone(of) => {
-                let catalog = self.session_catalog();
-                let rows = self.node.show_zones(&catalog.snapshot, of.as_ref()).await?;
-                give(portal, bound, rows, tag)
-            }
-            Statement::ShowRanges { of, hot } => {
-                let rows = self.show_ranges(of.as_ref(), *hot).await?;
-                give(portal, bound, rows, tag)
-            }
-            Statement::ShowRangeLog => {
-                let rows = self.show_range_log().await?;
-                give(portal, bound, rows, tag)
-            }
-            Statement::SetTransaction { session: false, modes } => {
-                if self.block != Block::Explicit {
-                    self.shared.notice(
-                        Severity::Warning,
-                        Error::new(
+                Statement::SplitAt { of, values } => {
+                    let rows = self.split_at(of, values).await?;
+                    give(portal, bound, rows, tag)
+                }
+                Statement::Unsplit { of, values } => {
+                    let rows = self.unsplit(of, values.as_deref()).await?;
+                    give(portal, bound, rows, tag)
+                }
+                Statement::ShowZone(of) => {
+                    let catalog = self.session_catalog();
+                    let rows = self.node.show_zones(&catalog.snapshot, of.as_ref()).await?;
+                    give(portal, bound, rows, tag)
+                }
+                Statement::ShowRanges { of, hot } => {
+                    let rows = self.show_ranges(of.as_ref(), *hot).await?;
+                    give(portal, bound, rows, tag)
+                }
+                Statement::ShowRangeLog => {
+                    let rows = self.show_range_log().await?;
+                    give(portal, bound, rows, tag)
+                }
+                Statement::SetTransaction { session: false, modes } => {
+                    if self.block != Block::Explicit {
+                        self.shared.notice(
+                            Severity::Warning,
+                            Error::new(
+                                sqlstate::NO_ACTIVE_SQL_TRANSACTION,
+                                "SET TRANSACTION can only be used in transaction blocks",
+                            ),
+                        );
+                    } else {
+                        let read_at = self.block_moment(&portal.prepared, modes)?;
+                        self.set_modes(modes, read_at)?;
+                    }
+                    done("SET")
+                }
+                Statement::SetTransaction { session: true, modes } => {
+                    if let Some(isolation) = modes.isolation {
+                        self.shared.set("default_transaction_isolation", Some(isolation.name()), false)?;
+                    }
+                    for (name, mode) in [
+                        ("default_transaction_read_only", modes.read_only),
+                        ("default_transaction_deferrable", modes.deferrable),
+                    ] {
+                        if let Some(mode) = mode {
+                            self.shared.set(name, Some(if mode { "on" } else { "off" }), false)?;
+                        }
+                    }
+                    done("SET")
+                }
+                Statement::SetConstraints { names, deferred } => {
+                    self.set_constraints(names.as_deref(), *deferred).await?;
+                    done(tag)
+                }
+                Statement::Prepare { name, types, statement } => {
+                    if self.statements.contains_key(name) {
+                        return Err(Error::new(
+                            sqlstate::DUPLICATE_PREPARED_STATEMENT,
+                            format!("prepared statement \"{name}\" already exists"),
+                        ));
+                    }
+                    let parsed = (**statement).clone();
+                    let text = portal.prepared.text.clone();
+                    let prepared = Prepared::new(Some(parsed), types.clone(), text);
+                    Box::pin(self.bind_prepared(&prepared)).await?;
+                    self.statements.insert(name.clone(), Arc::new(prepared));
+                    done("PREPARE")
+                }
+                Statement::Deallocate(None) => {
+                    self.statements.clear();
+                    done("DEALLOCATE ALL")
+                }
+                Statement::Deallocate(Some(name)) => {
+                    self.statement(name)?;
+                    self.statements.remove(name);
+                    done("DEALLOCATE")
+                }
+                Statement::DeclareCursor { name, binary, hold, query, scroll } => {
+                    // Several statements of one query string are a block, too.
+                    let in_block = self.is_in_block() || run.describe && !run.commit;
+                    if !hold && !in_block {
+                        return Err(Error::new(
                             sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                            "SET TRANSACTION can only be used in transaction blocks",
-                        ),
-                    );
-                } else {
-                    let read_at = self.block_moment(&portal.prepared, modes)?;
-                    self.set_modes(modes, read_at)?;
-                }
-                done("SET")
-            }
-            Statement::SetTransaction { session: true, modes } => {
-                if let Some(isolation) = modes.isolation {
-                    self.shared.set("default_transaction_isolation", Some(isolation.name()), false)?;
-                }
-                for (name, mode) in [
-                    ("default_transaction_read_only", modes.read_only),
-                    ("default_transaction_deferrable", modes.deferrable),
-                ] {
-                    if let Some(mode) = mode {
-                        self.shared.set(name, Some(if mode { "on" } else { "off" }), false)?;
+                            "DECLARE CURSOR can only be used in transaction blocks",
+                        ));
                     }
+                    self.declare(name, query, portal, *binary, *hold, *scroll).await?;
+                    done("DECLARE CURSOR")
                 }
-                done("SET")
-            }
-            Statement::SetConstraints { names, deferred } => {
-                self.set_constraints(names.as_deref(), *deferred).await?;
-                done(tag)
-            }
-            Statement::Prepare { name, types, statement } => {
-                if self.statements.contains_key(name) {
-                    return Err(Error::new(
-                        sqlstate::DUPLICATE_PREPARED_STATEMENT,
-                        format!("prepared statement \"{name}\" already exists"),
-                    ));
+                Statement::Fetch { name, direction, only_move } => {
+                    self.fetch(portal, bound, (name, *direction, *only_move), run, output).await
                 }
-                let parsed = (**statement).clone();
-                let text = portal.prepared.text.clone();
-                let prepared = Prepared::new(Some(parsed), types.clone(), text);
-                Box::pin(self.bind_prepared(&prepared)).await?;
-                self.statements.insert(name.clone(), Arc::new(prepared));
-                done("PREPARE")
-            }
-            Statement::Deallocate(None) => {
-                self.statements.clear();
-                done("DEALLOCATE ALL")
-            }
-            Statement::Deallocate(Some(name)) => {
-                self.statement(name)?;
-                self.statements.remove(name);
-                done("DEALLOCATE")
-            }
-            Statement::DeclareCursor { name, binary, hold, query, scroll } => {
-                // Several statements of one query string are a block, too.
-                let in_block = self.is_in_block() || run.describe && !run.commit;
-                if !hold && !in_block {
-                    return Err(Error::new(
-                        sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                        "DECLARE CURSOR can only be used in transaction blocks",
-                    ));
+                Statement::CloseCursor(name) => {
+                    self.close_cursor(name.as_deref())?;
+                    done(if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" })
                 }
-                self.declare(name, query, portal, *binary, *hold, *scroll).await?;
-                done("DECLARE CURSOR")
-            }
-            Statement::Fetch { name, direction, only_move } => {
-                self.fetch(portal, bound, (name, *direction, *only_move), run, output).await
-            }
-            Statement::CloseCursor(name) => {
-                self.close_cursor(name.as_deref())?;
-                done(if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" })
-            }
-            Statement::Discard(what) => self.discard(*what).await,
-            Statement::Listen(channel) => {
-                let channel = self.shared.channel(channel);
-                self.node.channels.listen(channel, self.shared.pid, &self.shared.mailbox);
-                done("LISTEN")
-            }
-            Statement::Unlisten(channel) => {
-                match channel {
-                    Some(channel) => {
-                        self.node.channels.unlisten(&self.shared.channel(channel), self.shared.pid);
+                Statement::Discard(what) => self.discard(*what).await,
+                Statement::Listen(channel) => {
+                    let channel = self.shared.channel(channel);
+                    self.node.channels.listen(channel, self.shared.pid, &self.shared.mailbox);
+                    done("LISTEN")
+                }
+                Statement::Unlisten(channel) => {
+                    match channel {
+                        Some(channel) => {
+                            self.node.channels.unlisten(&self.shared.channel(channel), self.shared.pid);
+                        }
+                        None => self.node.channels.unlisten_all(self.shared.pid),
                     }
-                    None => self.node.channels.unlisten_all(self.shared.pid),
+                    done("UNLISTEN")
                 }
-                done("UNLISTEN")
+                Statement::Notify { channel, payload } => {
+                    self.ensure_tx().await?;
+                    let notification = self.shared.notification(channel, payload);
+                    if let Some(tx) = &mut self.tx {
+                        tx.notifications.push(notification);
+                    }
+                    done("NOTIFY")
+                }
+                Statement::Explain(explain) => {
+                    let lines = self.explain(explain, portal).await?;
+                    let mut rows = Batch::new(1);
+                    for line in lines {
+                        rows.push([match explain.format {
+                            ExplainFormat::Json => Datum::Json(line.into()),
+                            ExplainFormat::Text => Datum::text(line),
+                        }]);
+                    }
+                    give(portal, bound, rows, "EXPLAIN")
+                }
+                Statement::Copy(copy) => match &copy.what {
+                    CopyWhat::To(query) => {
+                        let count = self.copy_to(query, &copy.options, portal.params.clone(), output).await?;
+                        done(format!("COPY {count}"))
+                    }
+                    CopyWhat::From { .. } => {
+                        let roles = super::privileges::role_reads(&self.statement_session().rights);
+                        self.parts()?.0.add_table_reads(&roles);
+                        self.copy_from(copy.clone(), run.describe, output).await?;
+                        Ok(Completion::CopyIn)
+                    }
+                },
+                Statement::Call(call) => match self.call_procedure(call, portal.params.clone()).await? {
+                    Some(row) => give(portal, bound, row, tag),
+                    None => done(tag),
+                },
+                Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
+                Statement::Nothing(tag) => done(*tag),
+                Statement::LockTable { .. } if !self.is_in_block() => Err(Error::new(
+                    sqlstate::NO_ACTIVE_SQL_TRANSACTION,
+                    "LOCK TABLE can only be used in transaction blocks",
+                )),
+                statement @ Statement::Refresh(refresh) => {
+                    crate::dml::erased(self.refresh_as_owner(statement, refresh, portal.params.clone()))
+                        .await?;
+                    Ok(Completion::Done(tag.to_owned()))
+                }
+                other => self.ddl(other, portal.params.clone(), tag).await.map(Completion::Done),
             }
-            Statement::Notify { channel, payload } => {
-                self.ensure_tx().await?;
-                let notification = self.shared.notification(channel, payload);
-                if let Some(tx) = &mut self.tx {
-                    tx.notifications.push(notification);
-                }
-                done("NOTIFY")
-            }
-            Statement::Explain(explain) => {
-                let lines = self.explain(explain, portal).await?;
-                let mut rows = Batch::new(1);
-                for line in lines {
-                    rows.push([match explain.format {
-                        ExplainFormat::Json => Datum::Json(line.into()),
-                        ExplainFormat::Text => Datum::text(line),
-                    }]);
-                }
-                give(portal, bound, rows, "EXPLAIN")
-            }
-            Statement::Copy(copy) => match &copy.what {
-                CopyWhat::To(query) => {
-                    let count = self.copy_to(query, &copy.options, portal.params.clone(), output).await?;
-                    done(format!("COPY {count}"))
-                }
-                CopyWhat::From { .. } => {
-                    let roles = super::privileges::role_reads(&self.statement_session().rights);
-                    self.parts()?.0.add_table_reads(&roles);
-                    self.copy_from(copy.clone(), run.describe, output).await?;
-                    Ok(Completion::CopyIn)
-                }
-            },
-            Statement::Call(call) => match self.call_procedure(call, portal.params.clone()).await? {
-                Some(row) => give(portal, bound, row, tag),
-                None => done(tag),
-            },
-            Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
-            Statement::Nothing(tag) => done(*tag),
-            Statement::LockTable { .. } if !self.is_in_block() => Err(Error::new(
-                sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                "LOCK TABLE can only be used in transaction blocks",
-            )),
-            statement @ Statement::Refresh(refresh) => {
-                crate::dml::erased(self.refresh_as_owner(statement, refresh, portal.params.clone())).await?;
-                Ok(Completion::Done(tag.to_owned()))
-            }
-            other => self.ddl(other, portal.params.clone(), tag).await.map(Completion::Done),
-        }
+        })
     }
 
     /// The context of a DDL statement. Returns 25001 for statements that cannot run inside a transaction block.

@@ -1,8 +1,7 @@
 //! Short statements that need more memory or stack than there is: each gets an error, and the node continues.
 
-use bytes::Bytes;
-use datum::{Batch, ColumnType, Datum, Error, FormatSettings};
-use exec::{ClientGone, Completion, Field, Format, Severity, Sink};
+use datum::{Datum, Error};
+use exec::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
 
 use crate::support::World;
 
@@ -102,24 +101,16 @@ async fn doubled_queries_are_planned_or_refused() {
 struct Largest(usize);
 
 impl Sink for Largest {
-    async fn fields(&mut self, _: &[Field]) -> Result<(), ClientGone> {
+    fn fields(&mut self, _: &[Field], _: &[Format]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn rows(
-        &mut self,
-        batch: &Batch,
-        _: &[ColumnType],
-        _: &[Format],
-        _: &FormatSettings,
-    ) -> Result<(), ClientGone> {
-        self.0 = self.0.max(batch.rows().flatten().map(Datum::memory_size).sum());
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
+        self.0 = self.0.max(rows.flatten().map(Datum::memory_size).sum());
         Ok(())
     }
 
-    async fn complete(&mut self, _: &Completion) -> Result<(), ClientGone> {
-        Ok(())
-    }
+    fn complete(&mut self, _: &Completion) {}
 
     fn notice(&mut self, _: Severity, _: &Error) {}
 
@@ -127,19 +118,19 @@ impl Sink for Largest {
 
     fn notification(&mut self, _: i32, _: &str, _: &str) {}
 
-    async fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_data(&mut self, _: Bytes) -> Result<(), ClientGone> {
+    fn copy_rows(&mut self, _: &[u8], _: &[usize]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         Ok(())
     }
 }

@@ -115,7 +115,7 @@ impl Do {
                 session.bind(portal, statement, &params, &[], &[]).await.map(done)
             }
             Describe(portal) => match session.describe_portal(portal).await {
-                Ok(Some((fields, _))) => sink.fields(&fields).await.map(done).map_err(|_| unreachable!()),
+                Ok(Some((fields, _))) => sink.fields(&fields, &[]).map(done).map_err(|_| unreachable!()),
                 Ok(None) => Ok(Completion::Empty),
                 Err(error) => Err(error),
             },
@@ -130,7 +130,7 @@ impl Do {
             }
             Ok(completion) => {
                 if matches!(self, Execute(..) | Load(..)) {
-                    sink.complete(&completion).await.unwrap();
+                    sink.complete(&completion);
                 }
                 Ok(completion)
             }

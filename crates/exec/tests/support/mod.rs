@@ -11,9 +11,10 @@ use base::map::HashMap;
 use base::memory::Account;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use bytes::Bytes;
-use datum::{Batch, ColumnType, Error, FormatSettings};
+use datum::Error;
 use exec::{
-    ClientGone, Completion, Field, Format, Node, NodeConfig, NodeParts, Session, Severity, Sink, Startup,
+    ClientGone, Completion, Field, Format, Node, NodeConfig, NodeParts, Rows, Session, Severity, Sink,
+    Startup,
 };
 use parking_lot::Mutex;
 use proto::{BoxFuture, KvError, KvSender, RangeAdmin as _, Request, Response};
@@ -343,7 +344,7 @@ impl Shown {
 }
 
 impl Sink for Shown {
-    async fn fields(&mut self, fields: &[Field]) -> Result<(), ClientGone> {
+    fn fields(&mut self, fields: &[Field], _: &[Format]) -> Result<(), ClientGone> {
         self.rows_from = self.out.len();
         let names: Vec<&str> = fields.iter().map(|f| f.name.as_str()).collect();
         self.out.push_str(&names.join("|"));
@@ -352,14 +353,12 @@ impl Sink for Shown {
         Ok(())
     }
 
-    async fn rows(
-        &mut self,
-        batch: &Batch,
-        types: &[ColumnType],
-        _formats: &[Format],
-        settings: &FormatSettings,
-    ) -> Result<(), ClientGone> {
-        for row in batch.rows() {
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
+        if let Some(n) = &mut self.in_rows {
+            *n += rows.len();
+        }
+        let Rows { types, settings, .. } = *rows;
+        for row in rows {
             let texts: Vec<Option<String>> = row
                 .iter()
                 .zip(types)
@@ -370,13 +369,10 @@ impl Sink for Shown {
             self.out.push('\n');
             self.kept.push(texts);
         }
-        if let Some(n) = &mut self.in_rows {
-            *n += batch.len();
-        }
         Ok(())
     }
 
-    async fn complete(&mut self, completion: &Completion) -> Result<(), ClientGone> {
+    fn complete(&mut self, completion: &Completion) {
         let rows = self.finish_rows();
         if let Completion::Done(tag) = completion {
             let select = tag.starts_with("SELECT") || tag.starts_with("SHOW") || tag.starts_with("FETCH");
@@ -388,7 +384,6 @@ impl Sink for Shown {
                 self.out.push('\n');
             }
         }
-        Ok(())
     }
 
     fn notice(&mut self, severity: Severity, notice: &Error) {
@@ -412,23 +407,23 @@ impl Sink for Shown {
         self.out.push_str(&format!("notification {channel} {payload} from {pid}\n"));
     }
 
-    async fn copy_in(&mut self, _binary: bool, _columns: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, _binary: bool, _columns: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_out(&mut self, _binary: bool, _columns: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, _binary: bool, _columns: usize) -> Result<(), ClientGone> {
         self.copied.clear();
         self.copied_out = true;
         Ok(())
     }
 
-    async fn copy_data(&mut self, data: Bytes) -> Result<(), ClientGone> {
-        self.copied.extend_from_slice(&data);
-        self.out.push_str(&String::from_utf8_lossy(&data));
+    fn copy_rows(&mut self, data: &[u8], _ends: &[usize]) -> Result<(), ClientGone> {
+        self.copied.extend_from_slice(data);
+        self.out.push_str(&String::from_utf8_lossy(data));
         Ok(())
     }
 
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         Ok(())
     }
 }

@@ -18,6 +18,7 @@ use base::{NodeId, ProcessId};
 use catalog::zone::Zone;
 use gateway::Gateway;
 use hybrid_clock::Clock;
+use proto::BoxFuture;
 use range::WaitGraph;
 use replica::{Ranges, Store};
 use router::Router;
@@ -121,44 +122,51 @@ impl Listening {
             biased;
             // Without this check, a start that waits for other nodes would not notice that its own disk has failed.
             why = poisoned(&watched) => Err(storage::Error::Poisoned(why).into()),
-            started = Box::pin(self.run_stages(engines, identify)) => started,
+            started = self.run_stages(engines, identify) => started,
         }
     }
 
-    async fn run_stages(self, engines: Engines, identify: Identify) -> Result<Node, StartError> {
-        let Listening { env, config, health, sql_port, rpc_port, http_addr, http, running } = self;
-        let rpc_addr = rpc_port.addr.clone();
-        let mut start = Start {
-            env,
-            config,
-            engines,
-            metrics: health.metrics.clone(),
-            health,
-            join_service: Arc::default(),
-            tasks: vec![http],
-            running,
-            reload: Arc::default(),
-        };
-        start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
-        if let Some(security) = start.config.security.clone() {
-            // First, because the start may wait for nodes that only new certificates can reach.
-            let Start { env, metrics, reload, .. } = &start;
-            let reloading = reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
-            start.spawn("certificates", reloading);
-        }
-        let member = start.join_cluster(rpc_port, identify).await?;
-        let opening = async {
-            let ranges = start.open_ranges(&member).await?;
-            let sql = start.start_sql(&member, &ranges).await?;
-            start.upgrade(&member).await;
-            Ok::<_, StartError>((ranges, sql))
-        };
-        let (ranges, sql) = tokio::select! {
-            biased;
-            why = member.peers.network().removed() => return Err(StartError::Removed(why)),
-            opened = opening => opened?,
-        };
-        Ok(start.serve(sql_port, rpc_addr, http_addr, member, ranges, sql))
+    fn run_stages(
+        self,
+        engines: Engines,
+        identify: Identify,
+    ) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(async move {
+            let Listening { env, config, health, sql_port, rpc_port, http_addr, http, running } = self;
+            let rpc_addr = rpc_port.addr.clone();
+            let mut start = Start {
+                env,
+                config,
+                engines,
+                metrics: health.metrics.clone(),
+                health,
+                join_service: Arc::default(),
+                tasks: vec![http],
+                running,
+                reload: Arc::default(),
+            };
+            start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
+            if let Some(security) = start.config.security.clone() {
+                // First, because the start may wait for nodes that only new certificates can reach.
+                let Start { env, metrics, reload, .. } = &start;
+                let reloading =
+                    reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
+                start.spawn("certificates", reloading);
+            }
+            let member = start.join_cluster(rpc_port, identify).await?;
+            let opening = async {
+                let ranges = start.open_ranges(&member).await?;
+                let sql = start.start_sql(&member, &ranges).await?;
+                start.upgrade(&member).await;
+                Ok::<_, StartError>((ranges, sql))
+            };
+            let (ranges, sql) = tokio::select! {
+                biased;
+                why = member.peers.network().removed() => return Err(StartError::Removed(why)),
+                opened = opening => opened?,
+            };
+            Ok(start.serve(sql_port, rpc_addr, http_addr, member, ranges, sql))
+        })
     }
 }
 

@@ -44,7 +44,7 @@ use super::output::Output;
 use super::portal::{Portal, Progress};
 use super::run::Run;
 use super::transaction::Block;
-use crate::api::{Completion, Sink};
+use crate::api::Completion;
 use crate::conflict::{explain, serialization_failure};
 use crate::error::is_retryable;
 use crate::hot_rows::{Guard, Seen};
@@ -115,12 +115,12 @@ impl Session {
     }
 
     /// Logs a statement that has ended while its transaction continues.
-    pub(super) fn note_run<S: Sink>(
+    pub(super) fn note_run(
         &mut self,
         portal: &mut Portal,
         run: Run,
         result: &Result<Completion>,
-        recorder: Recorder<'_, S>,
+        recorder: Recorder<'_>,
     ) {
         if self.block == Block::None
             || self.log.barred.is_some()
@@ -476,7 +476,7 @@ impl Session {
         &mut self,
         which: &PortalRef,
         run: Run,
-        recorder: &mut Recorder<'_, NullSink>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Completion> {
         let mut portal = match which {
             PortalRef::New(spec) => spec.portal(),
@@ -510,7 +510,7 @@ impl Session {
         portal: &mut Portal,
         kind: StatementKind,
         run: Run,
-        recorder: &mut Recorder<'_, NullSink>,
+        recorder: &mut Recorder<'_>,
     ) -> Result<Completion> {
         let mut output = Output::new(recorder, run.describe, &self.memory);
         let done = self.start_portal(portal, kind, run, &mut output).await;

@@ -8,11 +8,11 @@
 //!   second run   T D D D D │ D D C        before the line: compared, not sent      after it: sent
 //! ```
 
-use bytes::Bytes;
-use datum::{Batch, ColumnType, Error, FormatSettings};
+use datum::Error;
+use proto::BoxFuture;
 
 use super::digest::{Digest, DigestKey};
-use crate::api::{ClientGone, Completion, Field, Format, Severity, Sink};
+use crate::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
 
 /// The results that an earlier run of the statement has sent.
 #[derive(Clone, Copy)]
@@ -22,8 +22,8 @@ struct Said {
 }
 
 /// Passes results on to the client's sink, and keeps a digest of them.
-pub(crate) struct Recorder<'s, S> {
-    sink: &'s mut S,
+pub(crate) struct Recorder<'s> {
+    sink: &'s mut dyn Sink,
     key: DigestKey,
     digest: Digest,
     /// This run must first repeat these results.
@@ -33,9 +33,14 @@ pub(crate) struct Recorder<'s, S> {
     stopped: bool,
 }
 
-impl<'s, S: Sink> Recorder<'s, S> {
-    pub fn new(sink: &'s mut S, key: DigestKey) -> Recorder<'s, S> {
+impl<'s> Recorder<'s> {
+    pub fn new(sink: &'s mut dyn Sink, key: DigestKey) -> Recorder<'s> {
         Recorder { sink, key, digest: Digest::new(key), to_repeat: None, differs: false, stopped: false }
+    }
+
+    /// For results that are never compared with those of another run.
+    pub fn stopped(sink: &'s mut dyn Sink, key: DigestKey) -> Recorder<'s> {
+        Recorder { stopped: true, ..Recorder::new(sink, key) }
     }
 
     /// Whether nothing has been sent to the client.
@@ -94,46 +99,36 @@ impl<'s, S: Sink> Recorder<'s, S> {
     }
 }
 
-impl<S: Sink> Sink for Recorder<'_, S> {
-    async fn fields(&mut self, fields: &[Field]) -> Result<(), ClientGone> {
-        self.fields_in(fields, &[]).await
-    }
-
-    async fn fields_in(&mut self, fields: &[Field], formats: &[Format]) -> Result<(), ClientGone> {
+impl Sink for Recorder<'_> {
+    fn fields(&mut self, fields: &[Field], formats: &[Format]) -> Result<(), ClientGone> {
         if !self.stopped {
             self.digest.fields(fields);
             if !self.passes()? {
                 return Ok(());
             }
         }
-        self.sink.fields_in(fields, formats).await
+        self.sink.fields(fields, formats)
     }
 
-    async fn rows(
-        &mut self,
-        batch: &Batch,
-        types: &[ColumnType],
-        formats: &[Format],
-        settings: &FormatSettings,
-    ) -> Result<(), ClientGone> {
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
         if self.stopped {
-            return self.sink.rows(batch, types, formats, settings).await;
+            return self.sink.rows(rows);
         }
-        let mut held = 0;
-        for row in batch.rows() {
+        while self.must_repeat()
+            && let Some(row) = rows.next()
+        {
             self.digest.row(row);
-            held += usize::from(!self.passes()?);
+            self.passes()?;
         }
-        if held == 0 {
-            return self.sink.rows(batch, types, formats, settings).await;
-        }
-        let mut rest = Batch::with_capacity(batch.width(), batch.len() - held);
-        batch.rows().skip(held).for_each(|row| rest.push_row(row));
-        if rest.is_empty() { Ok(()) } else { self.sink.rows(&rest, types, formats, settings).await }
+        let offered = rows.clone();
+        let sent = self.sink.rows(rows);
+        let taken = offered.len() - rows.len();
+        offered.take(taken).for_each(|row| self.digest.row(row));
+        sent
     }
 
-    async fn complete(&mut self, completion: &Completion) -> Result<(), ClientGone> {
-        self.sink.complete(completion).await
+    fn complete(&mut self, completion: &Completion) {
+        self.sink.complete(completion);
     }
 
     fn notice(&mut self, severity: Severity, notice: &Error) {
@@ -150,22 +145,17 @@ impl<S: Sink> Sink for Recorder<'_, S> {
         self.sink.notification(pid, channel, payload);
     }
 
-    async fn copy_in(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
         self.digest.copy_begins(b'G', binary, columns);
-        if self.passes()? { self.sink.copy_in(binary, columns).await } else { Ok(()) }
+        if self.passes()? { self.sink.copy_in(binary, columns) } else { Ok(()) }
     }
 
-    async fn copy_out(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, binary: bool, columns: usize) -> Result<(), ClientGone> {
         self.digest.copy_begins(b'H', binary, columns);
-        if self.passes()? { self.sink.copy_out(binary, columns).await } else { Ok(()) }
+        if self.passes()? { self.sink.copy_out(binary, columns) } else { Ok(()) }
     }
 
-    async fn copy_data(&mut self, data: Bytes) -> Result<(), ClientGone> {
-        self.digest.copied(&data);
-        if self.passes()? { self.sink.copy_data(data).await } else { Ok(()) }
-    }
-
-    async fn copy_rows(&mut self, data: &[u8], ends: &[usize]) -> Result<(), ClientGone> {
+    fn copy_rows(&mut self, data: &[u8], ends: &[usize]) -> Result<(), ClientGone> {
         let (mut start, mut held) = (0, 0);
         for end in ends {
             self.digest.copied(&data[start..*end]);
@@ -173,16 +163,24 @@ impl<S: Sink> Sink for Recorder<'_, S> {
             start = *end;
         }
         if held == 0 {
-            return self.sink.copy_rows(data, ends).await;
+            return self.sink.copy_rows(data, ends);
         }
         let from = ends[held - 1];
         let ends: Vec<usize> = ends[held..].iter().map(|end| end - from).collect();
-        if ends.is_empty() { Ok(()) } else { self.sink.copy_rows(&data[from..], &ends).await }
+        if ends.is_empty() { Ok(()) } else { self.sink.copy_rows(&data[from..], &ends) }
     }
 
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         self.digest.copy_done();
-        if self.passes()? { self.sink.copy_done().await } else { Ok(()) }
+        if self.passes()? { self.sink.copy_done() } else { Ok(()) }
+    }
+
+    fn is_full(&self) -> bool {
+        self.sink.is_full()
+    }
+
+    fn flush(&mut self) -> BoxFuture<'_, Result<(), ClientGone>> {
+        self.sink.flush()
     }
 }
 
@@ -190,23 +188,16 @@ impl<S: Sink> Sink for Recorder<'_, S> {
 pub(crate) struct NullSink;
 
 impl Sink for NullSink {
-    async fn fields(&mut self, _: &[Field]) -> Result<(), ClientGone> {
+    fn fields(&mut self, _: &[Field], _: &[Format]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn rows(
-        &mut self,
-        _: &Batch,
-        _: &[ColumnType],
-        _: &[Format],
-        _: &FormatSettings,
-    ) -> Result<(), ClientGone> {
+    fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
+        rows.for_each(drop);
         Ok(())
     }
 
-    async fn complete(&mut self, _: &Completion) -> Result<(), ClientGone> {
-        Ok(())
-    }
+    fn complete(&mut self, _: &Completion) {}
 
     fn notice(&mut self, _: Severity, _: &Error) {}
 
@@ -214,23 +205,19 @@ impl Sink for NullSink {
 
     fn notification(&mut self, _: i32, _: &str, _: &str) {}
 
-    async fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_in(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
+    fn copy_out(&mut self, _: bool, _: usize) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_data(&mut self, _: Bytes) -> Result<(), ClientGone> {
+    fn copy_rows(&mut self, _: &[u8], _: &[usize]) -> Result<(), ClientGone> {
         Ok(())
     }
 
-    async fn copy_rows(&mut self, _: &[u8], _: &[usize]) -> Result<(), ClientGone> {
-        Ok(())
-    }
-
-    async fn copy_done(&mut self) -> Result<(), ClientGone> {
+    fn copy_done(&mut self) -> Result<(), ClientGone> {
         Ok(())
     }
 }
