@@ -1,4 +1,4 @@
-"""Holds dashboards, alerts and docs/operate/monitoring.md against the metrics of a running node."""
+"""Holds dashboards, alerts and docs/reference/metrics.md against the metrics of a running node."""
 
 import json
 import os
@@ -101,7 +101,7 @@ def test_the_series_of_the_first_release_stay_and_get_no_company(page):
 def test_the_manual_lists_exactly_the_metrics_that_exist(page):
     known, kinds = series(page), dict(re.findall(r"^# TYPE ((?:holdfast|process)_\w+) (\w+)", page, re.M))
     existing = {name: (kind, set(known.get(name, known.get(f"{name}_count"))[0])) for name, kind in kinds.items()}
-    table = (ROOT / "docs/operate/monitoring.md").read_text()
+    table = (ROOT / "docs/reference/metrics.md").read_text()
     rows = re.findall(r"^\| `((?:holdfast|process)_\w+)(?:\{(.*?)\})?` \| (\w+) \|", table, re.M)
     listed = {name: (kind, set(re.findall(r"\w+", labels))) for name, labels, kind in rows}
     assert listed == existing

@@ -3,7 +3,7 @@
 //! Declare a metric next to the code that it measures and register it once. An update is one atomic add.
 //!
 //! Register a name without a prefix: it is rendered as `holdfast_NAME`. Follow Prometheus' conventions (seconds and
-//! bytes, `_total` for counters), and add a row to `docs/operate/monitoring.md`.
+//! bytes, `_total` for counters), and add a row to `docs/reference/metrics.md`.
 
 mod process;
 mod released;
