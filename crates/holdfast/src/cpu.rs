@@ -10,7 +10,9 @@ static CHECK: extern "C" fn() = check;
 extern "C" fn check() {
     const MESSAGE: &str = "holdfast: this CPU lacks SSE 4.2 or POPCNT; Holdfast needs x86-64-v2 \
                            (in a virtual machine, choose that CPU type or `host`)\n";
-    if !(is_x86_feature_detected!("sse4.2") && is_x86_feature_detected!("popcnt")) {
+    // Only the library of `cargo xtask` needs them. `cargo install` compiles RocksDB for any x86-64.
+    let is_needed = option_env!("ROCKSDB_LIB_DIR").is_some();
+    if is_needed && !(is_x86_feature_detected!("sse4.2") && is_x86_feature_detected!("popcnt")) {
         // SAFETY: plain system calls, with a buffer of this length. Neither needs the runtime of Rust.
         unsafe {
             libc::write(libc::STDERR_FILENO, MESSAGE.as_ptr().cast(), MESSAGE.len());
