@@ -52,7 +52,7 @@ pub fn run(args: &[String]) -> Result<()> {
     fuzz(name, &binary, seconds).with_context(|| {
         format!(
             "what is printed above was found; the input lies in tests/fuzz/found/{name}, and \
-             `cargo test -p {tests} --test fuzz` replays it"
+             `cargo test -p {tests} --test integration fuzz::` replays it"
         )
     })
 }

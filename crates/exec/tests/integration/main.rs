@@ -9,6 +9,7 @@ mod buckets;
 mod catalog;
 mod catalog_moves;
 mod cursors;
+mod fuzz;
 mod index_check;
 mod limits;
 mod locks;

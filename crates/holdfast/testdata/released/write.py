@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the data directory of a released version for crates/holdfast/tests/released.rs.
+"""Writes the data directory of a released version for crates/holdfast/tests/integration/released.rs.
 
     crates/holdfast/testdata/released/write.py BINARY NAME [PORT]
 

@@ -4,6 +4,7 @@ mod commit_wait;
 mod disk_full;
 mod drain;
 mod recovery;
+mod released_messages;
 mod repair;
 mod start;
 mod support;

@@ -1,0 +1,96 @@
+//! `holdfast demo`: nodes can be killed and restarted from one terminal.
+
+use std::io::{BufRead as _, BufReader, Lines, Read as _, Write as _};
+use std::net::TcpListener;
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use tokio_postgres::NoTls;
+
+/// A demo, ended by SIGTERM.
+struct Demo {
+    child: Child,
+    output: Lines<BufReader<ChildStdout>>,
+}
+
+impl Demo {
+    fn start(arguments: &[&str]) -> Demo {
+        let mut child = Command::new(env!("CARGO_BIN_EXE_holdfast"))
+            .arg("demo")
+            .args(arguments)
+            // Set for another cluster, it must not reach the nodes.
+            .env("HOLDFAST_CERTS_DIR", "elsewhere")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the binary starts");
+        let output = BufReader::new(child.stdout.take().expect("piped")).lines();
+        Demo { child, output }
+    }
+
+    /// Reads until a line contains this text, and returns the line.
+    fn line_with(&mut self, text: &str) -> String {
+        let mut lines = self.output.by_ref().map_while(Result::ok);
+        lines.find(|line| line.contains(text)).unwrap_or_else(|| panic!("no line contains {text:?}"))
+    }
+
+    fn terminate(&self) {
+        let pid = libc::pid_t::try_from(self.child.id()).expect("a pid");
+        // SAFETY: a plain system call. The child has not been waited for, so the pid still belongs to it.
+        assert_eq!(unsafe { libc::kill(pid, libc::SIGTERM) }, 0);
+    }
+}
+
+impl Drop for Demo {
+    fn drop(&mut self) {
+        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
+            self.terminate();
+            let _ = self.child.wait();
+        }
+    }
+}
+
+/// The URL and the kill command in a node's line.
+fn url_and_kill(line: &str) -> (&str, &str) {
+    let url = line.split_whitespace().find(|word| word.starts_with("postgres://")).expect("a URL");
+    (url, line.split_once("kill it: ").expect("a command").1)
+}
+
+async fn count(url: &str) -> i64 {
+    let (client, connection) = tokio_postgres::connect(url, NoTls).await.expect("a connection");
+    tokio::spawn(connection);
+    client
+        .batch_execute("CREATE TABLE IF NOT EXISTS t (a int); INSERT INTO t VALUES (1)")
+        .await
+        .expect("inserted");
+    client.query_one("SELECT count(*) FROM t", &[]).await.expect("a row").get(0)
+}
+
+#[tokio::test]
+async fn a_node_can_be_killed_and_restarted() {
+    let mut demo = Demo::start(&["--sql-port", "0"]);
+    let nodes: Vec<String> = (1..=3).map(|node| demo.line_with(&format!("node {node} "))).collect();
+    assert_eq!(count(url_and_kill(&nodes[0]).0).await, 1);
+    let killed = Command::new("sh").args(["-c", url_and_kill(&nodes[1]).1]).status().expect("it runs");
+    assert!(killed.success());
+    demo.line_with("node 2 has stopped");
+    assert_eq!(count(url_and_kill(&nodes[2]).0).await, 2);
+    demo.child.stdin.as_mut().expect("piped").write_all(b"\n").expect("typed");
+    let again = demo.line_with("node 2 ");
+    assert_eq!(count(url_and_kill(&again).0).await, 3);
+    demo.terminate();
+    demo.line_with("stopping");
+    assert!(demo.child.wait().expect("it ends").success());
+}
+
+#[test]
+fn a_port_in_use_is_reported() {
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = taken.local_addr().expect("an address").port();
+    // The port of the second node. The other nodes must not wait for it.
+    let mut demo = Demo::start(&["--sql-port", &(port - 1).to_string()]);
+    let mut errors = String::new();
+    demo.child.stderr.take().expect("piped").read_to_string(&mut errors).expect("text");
+    assert_eq!(demo.child.wait().expect("it ends").code(), Some(1), "{errors}");
+    assert!(errors.contains("the port is in use by another process"), "{errors}");
+}

@@ -1,0 +1,3 @@
+//! Tests of the clock.
+
+mod clock;

@@ -1,0 +1,12 @@
+//! Tests of requests to ranges.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod lifecycle;
+mod many_rows;
+mod observed_ts;
+mod planted_bugs;
+mod pushdown;
+mod serializable;
+mod split;

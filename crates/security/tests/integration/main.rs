@@ -1,0 +1,3 @@
+//! Tests with real certificates and sockets.
+
+mod tls;

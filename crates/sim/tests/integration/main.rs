@@ -1,0 +1,4 @@
+//! Runs of the simulator.
+
+mod planted;
+mod seeds;

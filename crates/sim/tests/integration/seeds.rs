@@ -1,0 +1,51 @@
+//! Seeds that must succeed, and a test that a seed always gives the same run.
+
+use std::process::{Command, Output};
+
+fn simulate(seed: &str, rest: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_sim")).args(["--seed", seed]).args(rest).output().expect("the simulator")
+}
+
+/// Runs these seeds, each with further options.
+fn all_succeed<'a>(runs: impl Iterator<Item = (String, Vec<&'a str>)>) {
+    let mut failed = Vec::new();
+    for (seed, rest) in runs {
+        let done = simulate(&seed, &rest);
+        if !done.status.success() {
+            eprint!("{}{}", String::from_utf8_lossy(&done.stdout), String::from_utf8_lossy(&done.stderr));
+            failed.push(seed);
+        }
+    }
+    assert!(failed.is_empty(), "seeds {failed:?} have failed");
+}
+
+/// Two tests, so that they run in parallel.
+#[test]
+fn even_seeds() {
+    all_succeed((0..50).step_by(2).map(|seed| (seed.to_string(), Vec::new())));
+}
+
+#[test]
+fn odd_seeds() {
+    all_succeed((1..50).step_by(2).map(|seed| (seed.to_string(), Vec::new())));
+}
+
+/// Otherwise a failure could not be repeated.
+#[test]
+fn a_seed_always_gives_the_same_run() {
+    for seed in ["3", "4"] {
+        let [first, second] = [(); 2].map(|()| simulate(seed, &[]));
+        assert!(!first.stdout.is_empty());
+        assert_eq!(String::from_utf8_lossy(&first.stdout), String::from_utf8_lossy(&second.stdout));
+    }
+}
+
+/// Seeds that have failed once, from `regressions.txt`.
+#[test]
+fn fixed_seeds_succeed() {
+    let lines = include_str!("../regressions.txt").lines();
+    all_succeed(lines.filter_map(|line| {
+        let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
+        Some((words.next()?.to_owned(), words.collect()))
+    }));
+}

@@ -1,0 +1,6 @@
+//! Tests of statements from their text.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod syntax;

@@ -1,0 +1,6 @@
+//! Tests of the engine on RocksDB.
+
+mod conformance;
+mod directory;
+mod ingest;
+mod shared_snapshots;

@@ -1,0 +1,15 @@
+//! Tests of transactions.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod as_of;
+mod clock_step;
+mod leases;
+mod listed_keys;
+mod load;
+mod long_validation;
+mod lost_answers;
+mod patience;
+mod pushdown;
+mod small_scope;
