@@ -180,6 +180,9 @@ pub struct StartOptions {
     /// How long small neighbouring ranges must have had few requests before they are merged [default: 5min].
     #[arg(long, env = "HOLDFAST_MERGE_AFTER", value_name = "DURATION")]
     pub merge_after: Option<String>,
+    /// How often the size of a range without writes is checked, to split it; at most once a second [default: 1min].
+    #[arg(long, env = "HOLDFAST_SIZE_CHECK_INTERVAL", value_name = "DURATION")]
+    pub size_check_interval: Option<String>,
     /// How fast the node sends data to new replicas, in bytes per second; 0 means no limit [default: 33554432].
     #[arg(long, env = "HOLDFAST_REBALANCE_RATE", value_name = "BYTES")]
     pub rebalance_rate: Option<u64>,
@@ -258,6 +261,7 @@ impl StartOptions {
             range_max_bytes: self.range_max_bytes.or(file.range_max_bytes),
             range_max_requests: self.range_max_requests.or(file.range_max_requests),
             merge_after: self.merge_after.or(file.merge_after),
+            size_check_interval: self.size_check_interval.or(file.size_check_interval),
             rebalance_rate: self.rebalance_rate.or(file.rebalance_rate),
             hold_version: self.hold_version.or(file.hold_version),
             check_interval: self.check_interval.or(file.check_interval),

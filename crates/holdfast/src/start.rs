@@ -108,6 +108,8 @@ impl NodeSettings {
             options.drain_timeout.as_deref().map(|t| duration("drain-timeout", t)).transpose()?;
         let dead_after = options.dead_after.as_deref().map(|t| duration("dead-after", t)).transpose()?;
         let merge_after = options.merge_after.as_deref().map(|t| duration("merge-after", t)).transpose()?;
+        let size_check_interval =
+            options.size_check_interval.as_deref().map(|t| duration("size-check-interval", t)).transpose()?;
         let check_interval = duration("check-interval", options.check_interval.as_deref().unwrap_or("24h"))?;
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
@@ -137,6 +139,7 @@ impl NodeSettings {
                 bytes: range_max_bytes,
                 requests: options.range_max_requests.unwrap_or(Limits::default().requests),
                 merge_after: merge_after.unwrap_or(Limits::default().merge_after),
+                size_check_interval: size_check_interval.unwrap_or(Limits::default().size_check_interval),
             },
             rebalance_rate: options.rebalance_rate.unwrap_or(32 << 20),
             check_interval,

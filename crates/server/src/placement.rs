@@ -37,12 +37,19 @@ pub struct Limits {
     pub requests: u64,
     /// A range is merged only after it has had few requests for so long.
     pub merge_after: Duration,
+    /// How often the size of a range without writes is checked: its data move from memory to files without requests.
+    pub size_check_interval: Duration,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         let bytes = catalog::zone::Zone::default().range_max_bytes;
-        Limits { bytes, requests: 2_500, merge_after: Duration::from_secs(300) }
+        Limits {
+            bytes,
+            requests: 2_500,
+            merge_after: Duration::from_secs(300),
+            size_check_interval: Duration::from_secs(60),
+        }
     }
 }
 

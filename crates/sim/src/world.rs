@@ -41,7 +41,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         3 => (100_000, 30),
         _ => (1 << 40, 0),
     };
-    let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1) };
+    let range_limits = Limits { bytes, requests, merge_after: Duration::from_secs(1), ..Limits::default() };
     let upgrades = options.seed % 7 == 6;
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);

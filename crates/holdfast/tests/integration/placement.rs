@@ -9,7 +9,6 @@ use tokio_postgres::Client;
 
 use crate::support::Cluster;
 
-/// The split of an idle range by size can take two minutes.
 const SOON: Duration = Duration::from_secs(300);
 const ACCOUNTS: i32 = 120;
 
@@ -144,7 +143,10 @@ async fn a_cluster_grows_and_shrinks_while_it_serves() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ranges_are_merged_and_split_between_transfers() {
-    let cluster = Cluster::start_with(3, &["--merge-after", "1s", "--range-max-requests", "1000000"]);
+    let cluster = Cluster::start_with(
+        3,
+        &["--merge-after", "1s", "--size-check-interval", "1s", "--range-max-requests", "1000000"],
+    );
     let client = cluster.connect(0).await;
     let bank = Bank::open(&cluster, &[]).await;
     // The last split point is set again, so it stays.

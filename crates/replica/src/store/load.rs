@@ -57,12 +57,20 @@ impl Store {
     /// # Errors
     /// If the engine cannot be read, or this node has no replica of the range.
     pub fn size(&self, range: RangeId) -> Result<u64, KvError> {
+        self.recent_size(range, ESTIMATED_AGAIN)
+    }
+
+    /// Like [`Store::size`], but estimated less than `age_max` ago.
+    ///
+    /// # Errors
+    /// As for [`Store::size`].
+    pub fn recent_size(&self, range: RangeId, age_max: Duration) -> Result<u64, KvError> {
         let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         let applied = replica.applied_index();
         let known = *replica.size.lock();
         if let Some(known) = known
             && known.applied == applied
-            && known.at.elapsed() < ESTIMATED_AGAIN
+            && known.at.elapsed() < age_max
         {
             return Ok(known.bytes);
         }

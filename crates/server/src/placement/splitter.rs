@@ -20,9 +20,8 @@ use crate::ranges::Ranges;
 
 /// Interval between two passes over the ranges with requests.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Every so many passes, idle ranges are checked too: data move from memory to files without requests.
-const IDLE_EVERY: u32 = 60;
-/// The same if there are several zones: a range can get another zone or leaseholder without requests.
+/// If there are several zones, idle ranges are checked every so many passes: a range can get another zone or
+/// leaseholder without requests.
 const ZONES_EVERY: u32 = 3;
 /// A large range that cannot be split is not examined again before this time has passed.
 const AGAIN_AFTER: Duration = Duration::from_secs(60);
@@ -81,7 +80,9 @@ impl Splitter {
             }
         }
         self.unsuitable.retain(|_, at| at.elapsed() < AGAIN_AFTER);
-        let also_idle = number.is_multiple_of(IDLE_EVERY) || self.checked.as_ref() != Some(&zones);
+        let interval = self.limits.size_check_interval;
+        let idle_every = (interval.as_secs() / LOOK_EVERY.as_secs()).max(1);
+        let also_idle = u64::from(number).is_multiple_of(idle_every) || self.checked.as_ref() != Some(&zones);
         self.checked = Some(zones.clone());
         for (range, load) in if also_idle { self.store.loads() } else { self.store.active_loads() } {
             let led = self.store.led_range(range)?.filter(|_| !self.unsuitable.contains_key(&range));
@@ -92,7 +93,7 @@ impl Splitter {
             if rows.is_empty() {
                 continue;
             }
-            if self.store.size(range)? > bytes_max {
+            if self.store.recent_size(range, interval)? > bytes_max {
                 self.split_by_size(range, rows, bytes_max).await?;
             } else if self.is_busy(&load) {
                 self.split_by_load(range, &rows, &load).await?;
