@@ -7,7 +7,7 @@ const COLUMNS: &str = "\
 SELECT attname::text, format_type(atttypid, atttypmod), attnotnull, attgenerated <> '' FROM pg_attribute
 WHERE attrelid = to_regclass($1)::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
 
-/// See the module.
+/// A column of a table that exists before the import.
 #[derive(Clone, Debug)]
 pub struct ExistingColumn {
     pub name: String,

@@ -32,7 +32,7 @@ use crate::start::Start;
 
 const LITERALS: Literals = Literals { backslashes: false, names: Quotes::BRACKETS };
 
-/// See the module.
+/// A script of SQL Server as the source of an import.
 pub struct Source {
     input: Input,
     script: Script,

@@ -29,7 +29,7 @@ use crate::schema::Schema;
 use crate::source::{self, Output};
 use crate::start::Start;
 
-/// See the module.
+/// A dump of MySQL or MariaDB as the source of an import.
 pub struct Source {
     input: Input,
     /// The schema of the dump, and what is created for it.

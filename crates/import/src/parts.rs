@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-/// See the module.
+/// Divides a batch into the parts that are sent, to find the rows that the server refuses.
 pub struct Parts {
     /// The rows that are neither loaded nor skipped.
     left: Range<usize>,

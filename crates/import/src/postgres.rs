@@ -14,7 +14,7 @@ use crate::report::{Note, Plan};
 use crate::scan::{self, Scanner};
 use crate::source::{self, CopyTarget, Kind, Output, Row, Statement};
 
-/// See the module.
+/// A script of pg_dump or psql as the source of an import.
 pub struct Source(Input);
 
 impl Source {

@@ -9,7 +9,7 @@ use tokio_postgres::Client;
 
 use crate::journal::Journal;
 
-/// See the module.
+/// The file that receives the rows that could not be loaded.
 pub struct Rejected(File);
 
 impl Rejected {

@@ -107,7 +107,7 @@ const NONE: Syntax = Syntax {
     frame: None,
 };
 
-/// See the module.
+/// A reader that splits a SQL script into statements, one at a time.
 pub struct Scanner<R> {
     input: R,
     buffer: Vec<u8>,

@@ -32,7 +32,7 @@ use crate::report::Plan;
 use crate::schema::Schema;
 use crate::source::{self, Output};
 
-/// See the module.
+/// A database file or a script of SQLite as the source of an import.
 pub struct Source {
     input: Input,
     content: Content,

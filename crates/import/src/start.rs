@@ -7,7 +7,7 @@ use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use jiff::Timestamp;
 use siphasher::sip::SipHasher13;
 
-/// See the module.
+/// The start time and the random seed of an import, which are the same in both passes.
 #[derive(Clone, Copy, Debug)]
 pub struct Start {
     /// When the import began.

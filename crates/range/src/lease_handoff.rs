@@ -27,7 +27,7 @@ use crate::lock_table::LockTable;
 /// Row locks by key.
 pub(crate) type Locks = Vec<(Key, Vec<(TxnRef, LockStrength)>)>;
 
-/// What one leaseholder passes on to the next. See the module.
+/// What one leaseholder passes on to the next.
 #[derive(Debug)]
 pub struct HandoffState {
     /// `None` if it comes from an earlier leaseholder of the same range.

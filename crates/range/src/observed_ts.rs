@@ -23,7 +23,7 @@ use hybrid_clock::{Clock, ClockId};
 use parking_lot::Mutex;
 use proto::Reading;
 
-/// See the module.
+/// What a leaseholder needs to tell by its own clock that a version was written after a transaction began.
 pub(crate) struct ObservedTs {
     clock: ClockId,
     since: Timestamp,

@@ -42,7 +42,7 @@ pub(crate) struct CheckSnapshot {
     age: u32,
 }
 
-/// See the module.
+/// The engine snapshots that were taken for consistency checks, by the id of the check.
 #[derive(Default)]
 pub(crate) struct CheckSnapshots(watch::Sender<BTreeMap<CheckId, CheckSnapshot>>);
 

@@ -24,7 +24,7 @@ const ANSWER_LEASES: u32 = 2;
 /// The delay between the candidacies of two followers: about the time of an election.
 const STAGGER: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// Decides when a replica stands for election, by the time since it has heard its leader.
 pub(crate) struct ElectionTimer {
     /// L.
     lease: Duration,

@@ -36,7 +36,7 @@ pub(crate) struct Stamp {
     pub(crate) wall: u64,
 }
 
-/// See the module.
+/// The lease of a range's leader, which the acknowledgements of a quorum renew.
 pub(crate) struct Lease {
     clock: Arc<dyn PhysicalClock>,
     hybrid: Clock,

@@ -25,7 +25,7 @@ const MEASURED_OVER: Duration = Duration::from_secs(1);
 /// The measured rates are averaged over about this time.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// Counts the requests of a range, and samples their keys and nodes.
 pub(crate) struct LoadRecorder {
     requests: AtomicU64,
     writes: AtomicU64,

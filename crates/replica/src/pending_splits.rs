@@ -22,7 +22,7 @@ use crate::store::Shared;
 /// Splits within this time are made durable together.
 pub(crate) const PERSIST_AFTER: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// The new ranges of splits whose replicas the store has not opened yet.
 pub(crate) struct PendingSplits {
     awaited: watch::Sender<BTreeMap<RangeId, RangeDescriptor>>,
     queue: mpsc::UnboundedSender<Option<RangeDescriptor>>,

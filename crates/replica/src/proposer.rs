@@ -114,7 +114,7 @@ pub(crate) struct Parts {
     pub(crate) laid: watch::Sender<()>,
 }
 
-/// See the module.
+/// Numbers the commands of one incarnation, and proposes them to the Raft log in order.
 pub(crate) struct RaftProposer {
     this: std::sync::Weak<RaftProposer>,
     parts: Parts,

@@ -19,7 +19,7 @@ const QUIESCENT_BEATS: usize = 3;
 /// … or less often, if more replicas of a node than this would send or receive at one beat.
 const SENDERS_MAX: usize = 15;
 
-/// See the module.
+/// Tracks whether a range that is led here is idle, so that its leader sends fewer heartbeats.
 #[derive(Default)]
 pub(crate) struct Quiescence {
     used: AtomicBool,

@@ -28,7 +28,7 @@ pub fn misbehave(one_of: u64) {
     ONE_OF.set(one_of);
 }
 
-/// See the module.
+/// A log that refuses some proposals and reorders others, for the simulator.
 pub(crate) struct FaultyProposer {
     pub(crate) log: Arc<dyn Log>,
     pub(crate) env: Env,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use base::RangeId;
 use tokio::sync::watch;
 
-/// See the module.
+/// A lock for each range, held while its replica is opened, stopped or deleted.
 #[derive(Default)]
 pub(crate) struct RangeLocks(Arc<watch::Sender<BTreeSet<RangeId>>>);
 

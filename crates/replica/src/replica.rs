@@ -57,7 +57,7 @@ use progress::Progress;
 /// How long a new replica may need to apply the log that it has received.
 const APPLIED_WITHIN: Duration = Duration::from_secs(45);
 
-/// See the module.
+/// This node's copy of a range, which serves requests while it is the leaseholder.
 pub(crate) struct Replica {
     shared: Arc<Shared>,
     range: RangeId,

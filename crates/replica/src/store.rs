@@ -159,7 +159,7 @@ impl Shared {
     }
 }
 
-/// See the module. Cheap to clone; clones are the same store.
+/// All replicas of a node. Cheap to clone; clones are the same store.
 #[derive(Clone)]
 pub struct Store(Arc<Inner>);
 

@@ -30,7 +30,7 @@ pub(crate) struct Hello {
     pub directory: Vec<NodeEntry>,
 }
 
-/// See the module.
+/// The first packet of a connection, in which a node says who it is and which versions it has.
 pub(crate) struct Greeting {
     pub hello: Hello,
     pub versions: Versions,

@@ -31,7 +31,7 @@ pub struct LastClock {
     pub before: u64,
 }
 
-/// See the module.
+/// The greatest reading of each other node's clock, by the runs of its process.
 #[derive(Default)]
 pub(crate) struct LastClocks(Mutex<BTreeMap<NodeId, Run>>);
 

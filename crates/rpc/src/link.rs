@@ -35,7 +35,7 @@ const NAME_FIRST: Duration = Duration::from_millis(50);
 /// greatest reading of this node's clock in earlier runs that the other node remembers.
 type Opened = (Stream, Conn, Arc<AtomicU64>, u64);
 
-/// The link to one node. See the module.
+/// The link to one node.
 pub(crate) struct Link {
     node: NodeId,
     conn: RwLock<Option<Arc<Conn>>>,

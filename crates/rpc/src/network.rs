@@ -128,7 +128,7 @@ impl Default for Timing {
     }
 }
 
-/// The connections of this node. See the module. Cheap to clone; all clones share the connections.
+/// The connections of this node. Cheap to clone; all clones share the connections.
 #[derive(Clone)]
 pub struct Network(Arc<Inner>);
 

@@ -31,7 +31,7 @@ pub struct NodeEntry {
     pub process: ProcessId,
 }
 
-/// The known nodes. See the module.
+/// The known nodes and their addresses.
 pub(crate) struct NodeDirectory {
     entries: RwLock<BTreeMap<NodeId, NodeEntry>>,
     /// Nodes that are not listed any more, with the last run of their process. Other nodes may still list them.

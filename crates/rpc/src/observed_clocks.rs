@@ -13,7 +13,8 @@ use hybrid_clock::Timestamp;
 /// The number of readings kept. When it is reached, every second reading of the older half is dropped.
 const KNOWN_MAX: usize = 4096;
 
-/// See the module. Both clocks increase from each reading to the next.
+/// Readings of another node's clock, each with an earlier time of this node's clock. Both clocks increase from each
+/// reading to the next.
 #[derive(Default)]
 pub(crate) struct ObservedClocks(VecDeque<Reading>);
 

@@ -26,7 +26,7 @@ pub struct Route {
 /// The nodes that have a connection to a node, and their routes.
 pub(crate) type Callers = BTreeMap<NodeId, Option<Route>>;
 
-/// See the module.
+/// The IP addresses at which nodes with a host name were seen, and the nodes that connect to this one.
 #[derive(Default)]
 pub(crate) struct Routes {
     known: watch::Sender<BTreeMap<NodeId, Route>>,

@@ -12,7 +12,7 @@ use crate::{Error, Result};
 /// TLS is required. A certificate for the role is enough; without one, the client needs the password.
 const DEFAULT: &str = "hostssl all all all cert-password";
 
-/// See the module.
+/// The rules that decide which clients may log in and how, in the order of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rules(Vec<Rule>);
 

@@ -17,7 +17,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 /// More than the connections that the pools of many applications open at the same moment.
 const PENDING_MAX: usize = 2048;
 
-/// See the module. Cheap to clone.
+/// The connections of a port that have not authenticated yet, by host. Cheap to clone.
 #[derive(Clone)]
 pub struct Pending(Arc<Mutex<Hosts>>);
 

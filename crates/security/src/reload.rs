@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use crate::hba::Rules;
 use crate::{Error, Pem, Result, Tls, files};
 
-/// See the module. Cheap to clone.
+/// The current certificates and login rules of a node, which can be reloaded from their files. Cheap to clone.
 #[derive(Clone)]
 pub struct Security(Arc<Shared>);
 

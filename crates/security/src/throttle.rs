@@ -20,7 +20,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(600);
 /// How many pairs of host and user are remembered.
 const ENTRIES_MAX: usize = 10_000;
 
-/// See the module.
+/// Counts failed logins by host and user, and delays their next answers.
 #[derive(Default)]
 pub struct Throttle(Mutex<BTreeMap<(String, String), Failures>>);
 

@@ -57,7 +57,7 @@ pub struct Encrypted {
     pub end_point: Option<Vec<u8>>,
 }
 
-/// See the module.
+/// The TLS configurations of a node's ports and outgoing connections, for one set of certificates.
 pub struct Tls {
     sql: TlsAcceptor,
     rpc: TlsAcceptor,

@@ -7,7 +7,7 @@ use storage::{EngineStats, Engines};
 use crate::cluster::range_status::RangeStatuses;
 use crate::placement::range_log::Action;
 
-/// See the module.
+/// Reads metrics from the parts of a node at each scrape.
 pub struct Sampler {
     metrics: Registry,
     ranges: RangeStatuses,

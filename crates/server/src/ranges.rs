@@ -19,7 +19,7 @@ const UNAVAILABLE_MAX: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Range operations for SQL. See the module.
+/// Range operations for SQL: splits, and the status of ranges.
 pub struct Ranges {
     statuses: RangeStatuses,
     coordinator: Arc<Coordinator>,

@@ -31,7 +31,7 @@ const COLLECT_AT_ONCE: usize = 32;
 /// The pause after a pass is at least this many times the duration of the pass.
 const REST: u32 = 20;
 
-/// Recovery of intents and collection of records. See the module.
+/// The task that recovers abandoned intents and collects old transaction records.
 #[derive(Clone)]
 pub struct Recovery {
     coordinator: Arc<Coordinator>,

@@ -7,7 +7,7 @@ use std::time::Duration;
 pub use exec::telemetry::{Report, SpanIds, StatementTrace, TraceExport};
 use serde::{Deserialize, Serialize};
 
-/// See the module. By default everything is off.
+/// The settings of a node's logs and traces. By default everything is off.
 #[derive(Clone, Debug, Default)]
 pub struct Telemetry {
     /// The default of `log_min_duration_statement`.

@@ -54,7 +54,7 @@ pub enum Failure {
 /// Rows as text. NULL is an empty string.
 pub type Rows = Vec<Vec<String>>;
 
-/// A client's connection. See the module.
+/// A client's connection, which records its statements and results in the journal.
 pub struct Session {
     /// The name of the client.
     pub client: &'static str,

@@ -33,7 +33,7 @@ pub(crate) fn clear(instance: &Path) -> io::Result<()> {
     }
 }
 
-/// See the module.
+/// Writes sorted entries to SST files that RocksDB can ingest.
 pub(crate) struct FileWriter {
     shared: Arc<Shared>,
     /// The entries, until there is a file.

@@ -34,7 +34,7 @@ const HEAD_BYTES_MAX: usize = 1024;
 /// visits to a slot for each key.
 const BULK_OPS: usize = 4096;
 
-/// See the module.
+/// An engine that wraps another one, and caches the first entry of recently used keys.
 #[derive(Clone)]
 pub struct HeadCache {
     inner: Arc<dyn Engine>,

@@ -18,7 +18,7 @@ pub trait SortedWriter: Send {
     fn finish(self: Box<Self>) -> Result<Sorted>;
 }
 
-/// See the module. It fits only the engine whose writer has made it.
+/// Sorted entries that are ready for an engine to ingest. It fits only the engine whose writer has made it.
 pub enum Sorted {
     /// The entries are in memory.
     Batch(WriteBatch),

@@ -31,7 +31,7 @@ const PAUSE_UNAVAILABLE: Duration = Duration::from_millis(500);
 /// expired.
 const COMMITS_MAX: Duration = Duration::from_millis(100);
 
-/// See the module. One for each key and node.
+/// A key whose value this node caches under a read lease. One for each key and node.
 pub struct LeasedKey {
     coordinator: Arc<Coordinator>,
     key: Key,

@@ -10,7 +10,7 @@ use super::kind::Part;
 /// At most this many intervals are kept. Then they are added up, and a span that is still open loses its time so far.
 const INTERVALS_MAX: usize = 4096;
 
-/// See the module. Times are nanoseconds since the start of the recording.
+/// The time of a statement, divided by [`Part`]. Times are nanoseconds since the start of the recording.
 #[derive(Debug, Default)]
 pub struct Breakdown {
     intervals: Vec<(u64, u64, Part)>,

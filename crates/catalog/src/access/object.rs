@@ -86,7 +86,7 @@ fn granted(grantor: DescriptorId, items: [(DescriptorId, Privileges); 2]) -> Acl
     acl
 }
 
-/// See the module.
+/// An object of the catalog that has an owner and privileges.
 #[derive(Clone, Copy, Debug)]
 pub struct Object<'a> {
     /// Its id.

@@ -27,7 +27,7 @@ impl Snapshot {
     }
 }
 
-/// See the module.
+/// A role, with all roles whose privileges it inherits.
 #[derive(Clone, Debug)]
 pub struct Authority {
     /// The role. If it has been dropped, it has no attributes.
@@ -45,7 +45,7 @@ impl Authority {
     }
 }
 
-/// See the module.
+/// What a session may do: its user, and the catalogs that decide on privileges.
 #[derive(Clone, Debug)]
 pub struct Rights {
     /// The current user.

@@ -7,7 +7,7 @@ use super::ColumnId;
 /// The most common values, and the buckets of a histogram, are at most this many.
 const ENTRIES_MAX: usize = 100;
 
-/// See the module. All fractions are of all rows of the table.
+/// The most common values of a column, and a histogram of the others. All fractions are of all rows of the table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     /// The column.

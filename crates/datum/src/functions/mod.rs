@@ -46,7 +46,7 @@ use crate::types::{ColumnType, Type};
 use crate::value::Datum;
 pub(crate) use crate::value_limit::{too_large, value_bytes_max};
 
-/// Defines scalar functions: see the module.
+/// Defines scalar functions, each with the code that unpacks its arguments and converts its result.
 macro_rules! scalars {
     ($($name:ident $([$ctx:ident])? ($($arg:ident : $get:ident),*) => $body:expr;)*) => { $(
         #[allow(unused_variables, clippy::redundant_closure_call)]

@@ -11,7 +11,7 @@ const SIZE_MAX: usize = 16 << 20;
 /// How often one search may go back. Trying the next start position counts too.
 const BACKTRACKS_MAX: usize = 10_000_000;
 
-/// See the module.
+/// A compiled regular expression, in the linear or the backtracking engine.
 pub(crate) enum Regex {
     Linear(regex::Regex),
     Backtracking(fancy_regex::Regex),

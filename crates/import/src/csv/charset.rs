@@ -6,7 +6,7 @@ use encoding_rs::{Encoding, UTF_8};
 use oem_cp::code_table::DECODING_TABLE_CP_MAP;
 use oem_cp::code_table_type::TableType;
 
-/// See the module.
+/// The character encoding of a file.
 #[derive(Clone, Copy)]
 pub enum Charset {
     Web(&'static Encoding),

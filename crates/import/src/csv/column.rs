@@ -8,7 +8,7 @@ use crate::schema::Type;
 /// As much of a value is shown in messages.
 const SHOWN_CHARS: usize = 60;
 
-/// See the module.
+/// The ways in which all values of a CSV column so far can be read.
 #[derive(Clone, Debug)]
 pub struct Column {
     /// The type, if the table exists.

@@ -26,7 +26,7 @@ const TOTALS: &[&str] = &[
     "suma",
 ];
 
-/// See the module.
+/// Lines that may be notes below the rows, and what was known before them.
 pub struct Notes {
     /// The columns, the style and the number of rows above the notes.
     pub columns: Vec<Column>,

@@ -18,7 +18,7 @@ pub struct Format {
     pub has_backslashes: bool,
 }
 
-/// See the module.
+/// A reader that splits CSV text into records and values, one record at a time.
 pub struct Records<R> {
     input: R,
     buffer: Vec<u8>,

@@ -25,7 +25,7 @@ use crate::source::{self, BadRow, CopyTarget, Output, Row, Statement};
 /// As much of a file is decoded to find its layout.
 const HEAD_BYTES: u64 = 1 << 20;
 
-/// See the module.
+/// A CSV file as the source of an import.
 pub struct Source {
     input: Input,
     options: Options,

@@ -39,7 +39,7 @@ pub trait Relations {
     fn find(&self, name: &ObjectName) -> (Name, Option<&Table>);
 }
 
-/// See the module.
+/// Translates expressions of another SQL dialect to those of PostgreSQL.
 pub struct Translator<'a> {
     pub dialect: &'a dyn Dialect,
     pub relations: &'a dyn Relations,

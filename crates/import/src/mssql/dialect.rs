@@ -9,7 +9,7 @@ use crate::dump::Dialect;
 use crate::dump::expr::{Call, Sql, Translator};
 use crate::schema::Type;
 
-/// See the module.
+/// The dialect of SQL Server: its types and functions.
 #[derive(Debug, Default)]
 pub struct Mssql {
     /// Types that the script defines, by their names in lower case.

@@ -19,7 +19,7 @@ use crate::start::Start;
 /// The file for bad rows begins like a script, so that its format is recognized.
 const REJECTED_HEADER: &[u8] = b"SET NOCOUNT ON\nGO";
 
-/// See the module.
+/// Converts the rows of a script of SQL Server to rows for COPY.
 pub struct Emitter<'a> {
     script: &'a Script,
     schema: &'a Schema,

@@ -22,7 +22,7 @@ use crate::source::{self, BadRow, CopyTarget, Kind, Output, Statement};
 /// The columns of tables in the database, by the names of the tables in SQL.
 pub type Existing = BTreeMap<String, Vec<ExistingColumn>>;
 
-/// See the module.
+/// Converts the rows of a dump of MySQL to rows for COPY.
 pub struct Emitter<'a> {
     catalog: &'a Catalog,
     schema: &'a Schema,

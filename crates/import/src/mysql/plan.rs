@@ -19,7 +19,7 @@ use crate::dump::names::Quotes;
 use crate::report::Plan;
 use crate::schema::Type;
 
-/// See the module.
+/// Collects the schema of a dump, and the facts about its values that decide on types.
 #[derive(Default)]
 pub struct Planner {
     catalog: Catalog,

@@ -17,7 +17,7 @@ const AMBIGUOUS: &[&str] = &["big5", "gbk", "gb18030", "sjis", "cp932"];
 /// Stands for bytes that are not UTF-8. No text has this character.
 pub const INVALID: char = '\u{ffff}';
 
-/// See the module.
+/// The settings and variables that a dump has set so far.
 #[derive(Debug)]
 pub struct Session {
     /// Settings by their names in lower case, and variables with their `@`.

@@ -15,7 +15,7 @@ use crate::schema::{Name, Type, literal};
 const PRECISION_MAX: u64 = 1000;
 const LENGTH_MAX: u64 = 10_485_760;
 
-/// See the module.
+/// The dialect of MySQL and MariaDB.
 pub struct Mysql;
 
 /// Whether a type is one of the spatial types, whose values are an SRID and WKB.

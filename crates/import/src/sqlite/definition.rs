@@ -8,7 +8,7 @@ use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Tokenizer};
 
-/// See the module. The names of columns are in lower case.
+/// The properties of a table that only the text of its `CREATE TABLE` shows. The names of columns are in lower case.
 #[derive(Debug, Default, PartialEq)]
 pub struct Definition {
     /// Check constraints with their names.

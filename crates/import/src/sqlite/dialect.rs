@@ -9,7 +9,7 @@ use crate::dump::expr::{Call, Sql, Translator};
 use crate::dump::names::fold;
 use crate::schema::{Type, literal};
 
-/// See the module.
+/// The dialect of SQLite's expressions.
 pub struct Sqlite;
 
 /// The present time. SQLite's times are in UTC.

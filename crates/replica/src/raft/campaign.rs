@@ -24,7 +24,7 @@ const WAIT_FIRST: Duration = Duration::from_millis(50);
 /// … up to this: several times a round trip around the world.
 const WAIT_MAX: Duration = Duration::from_millis(1600);
 
-/// See the module.
+/// The timing of a candidate's elections: how long it waits for votes, and when it asks again.
 pub(super) struct Campaign {
     term: u64,
     /// Until when votes of this term are awaited.

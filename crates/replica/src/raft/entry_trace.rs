@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use base::trace::{Context, Kind};
 use tokio::time::Instant;
 
-/// See the module.
+/// The times at which an entry was appended, synced and committed at its leader.
 pub struct EntryTrace {
     /// The proposals of the entry's recorded commands.
     proposals: Vec<Context>,

@@ -70,7 +70,7 @@ pub(crate) struct GroupConfig<'a> {
     pub(crate) bugs: Bugs,
 }
 
-/// See the module.
+/// This node's member of the Raft group of a range. Its interface hides openraft's types.
 pub(crate) struct Group {
     range: RangeId,
     node: NodeId,

@@ -58,7 +58,7 @@ pub(super) struct Parts {
     pub(super) hibernating: Gauge,
 }
 
-/// See the module.
+/// The openraft instance of a replica, which is stopped when idle and started again on demand.
 pub(super) struct Instance(Arc<Shared>);
 
 struct Shared {

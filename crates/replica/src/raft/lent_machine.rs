@@ -25,7 +25,7 @@ struct Owned {
     is_torn: bool,
 }
 
-/// See the module.
+/// Lends the state machine of a range to one openraft instance, until that drops it.
 pub(super) struct LentMachine(OwnedMutexGuard<Owned>);
 
 impl Lender {

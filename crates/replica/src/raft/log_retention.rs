@@ -21,7 +21,7 @@ use tokio::time::Instant;
 /// The log is not kept for a follower that is silent for longer than this.
 const SILENT_MAX: Duration = Duration::from_secs(5);
 
-/// See the module. Clones share the state.
+/// How much of the log each follower still needs. Clones share the state.
 #[derive(Clone, Default)]
 pub(super) struct LogRetention(Arc<Mutex<BTreeMap<NodeId, Follower>>>);
 

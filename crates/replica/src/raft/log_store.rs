@@ -60,7 +60,7 @@ impl Inherited {
     }
 }
 
-/// See the module. Clones are the same log.
+/// The Raft log and the vote of one range. Clones are the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore(Arc<Shared>);
 

@@ -35,7 +35,7 @@ use crate::metrics::Metrics;
 /// Receives the result of a batch. Runs on the writer, so it must be quick and must not block.
 pub(crate) type Done = Box<dyn FnOnce(&Result<(), String>) + Send>;
 
-/// See the module.
+/// Writes the logs and votes of all ranges of a node, with one sync for each batch.
 pub(crate) struct LogWriter {
     shared: Arc<Shared>,
     task: Mutex<Option<JoinHandle<()>>>,

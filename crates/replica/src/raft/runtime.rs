@@ -21,7 +21,7 @@ type InnerSleep = <Inner as AsyncRuntime>::Sleep;
 /// Sleeps up to this long end at once.
 const SLEEP_MIN: Duration = Duration::from_micros(50);
 
-/// See the module.
+/// openraft's runtime: tokio with seeded random numbers, no very short sleeps, and cheaper watch channels.
 #[derive(Debug)]
 pub struct Runtime(Inner);
 

@@ -93,7 +93,7 @@ pub(crate) struct Listeners {
     pub(crate) check_snapshots: Arc<CheckSnapshots>,
 }
 
-/// See the module.
+/// Applies the committed entries of one range to the data engine.
 pub(crate) struct StateMachine {
     range: RangeId,
     env: Env,

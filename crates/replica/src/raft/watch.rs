@@ -11,7 +11,7 @@ use openraft::rt::{OptionalSend, OptionalSync, WatchReceiver, WatchSender};
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
-/// See the module.
+/// A watch channel for openraft, with a single list of waiting receivers.
 pub struct Watch;
 
 struct Shared<T> {

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::Replica;
 
-/// See the module.
+/// Detects that a leader has lost its quorum, so that waiting requests can fail.
 #[derive(Default)]
 pub(super) struct CheckQuorum {
     /// Since when the leader has no lease although it sends heartbeats.

@@ -72,7 +72,7 @@ pub struct Joined {
     pub version: Version,
 }
 
-/// This node as a founder. See the module.
+/// This node as a founder: it creates a cluster with the other founders, or joins an existing one.
 pub struct Bootstrap {
     number: u64,
     addr: String,

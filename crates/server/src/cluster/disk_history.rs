@@ -49,7 +49,8 @@ struct StoredDisk {
     bound: u64,
 }
 
-/// See the module. Cheap to clone; all clones share the state.
+/// The earlier states of this node's disk, kept until each other node has compared them with what it remembers. Cheap
+/// to clone; all clones share the state.
 #[derive(Clone)]
 pub struct DiskHistory(Arc<Inner>);
 

@@ -130,7 +130,7 @@ enum Role {
     Member(Identity, Network),
 }
 
-/// Answers admin calls. See the module.
+/// Answers the admin calls of founders, joining nodes and operators.
 pub struct JoinService {
     role: Mutex<Role>,
     /// Runs the transactions that assign node ids. Set when the cluster serves.

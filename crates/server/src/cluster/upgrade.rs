@@ -31,7 +31,7 @@ use super::identity::{self, Identity};
 /// Interval between two attempts if no other node has changed meanwhile.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// See the module.
+/// The task that raises the cluster version when all nodes run a binary that knows it.
 pub struct Upgrade {
     /// The environment.
     pub env: Env,

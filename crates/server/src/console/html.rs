@@ -12,7 +12,7 @@ macro_rules! html {
     };
 }
 
-/// See the module.
+/// Markup in which all values are escaped.
 #[derive(Clone, Default)]
 pub struct Html(String);
 

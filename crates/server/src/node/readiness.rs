@@ -9,7 +9,7 @@ use replica::Store;
 use crate::cluster::peers::Peers;
 use crate::ranges::FIRST_RANGE;
 
-/// See the module.
+/// Decides whether clients should be sent to this node.
 pub struct Readiness {
     peers: Peers,
     store: Store,

@@ -38,7 +38,7 @@ const MOVE_MAX: Duration = Duration::from_secs(1800);
 /// A move ends if its target has been silent for longer.
 const GONE_AFTER: Duration = Duration::from_secs(5);
 
-/// See the module.
+/// The task that keeps the cluster even. It acts only on the leaseholder of the first range.
 pub struct Balancer {
     /// This node's replicas and overview, and the other nodes.
     pub here: Mover,

@@ -80,7 +80,7 @@ pub struct LedRange {
     pub mergeable: bool,
 }
 
-/// See the module. Cheap to clone.
+/// What this node knows about the placement of replicas in the cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Overview(Arc<Inner>);
 

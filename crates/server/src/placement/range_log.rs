@@ -10,7 +10,7 @@ use proto::RangeEvent;
 /// Older events are dropped.
 const EVENTS_MAX: usize = 1_000;
 
-/// See the module. Cheap to clone.
+/// The last changes of ranges that this node decided on, with their reasons. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct RangeLog {
     events: Arc<Mutex<VecDeque<RangeEvent>>>,

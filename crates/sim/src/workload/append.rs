@@ -12,7 +12,7 @@ use crate::time;
 
 const LISTS: usize = 9;
 
-/// The workload. See the module.
+/// The workload that appends numbers to lists, and checks the history of its transactions.
 #[derive(Default)]
 pub struct Append {
     history: RefCell<Vec<Txn>>,

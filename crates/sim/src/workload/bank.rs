@@ -12,7 +12,7 @@ use crate::session::{Failure, Rows, Session};
 const ACCOUNTS: u64 = 10;
 const SUM: i64 = 1000;
 
-/// The workload. See the module.
+/// The workload that moves money between accounts, and checks that their sum stays the same.
 #[derive(Default)]
 pub struct Bank {
     /// Snapshots that were read, each with its timestamp.

@@ -19,7 +19,7 @@ struct Known {
     returned: BTreeSet<String>,
 }
 
-/// The workload. See the module.
+/// The workload that increments counters, and checks that no increment is lost or repeated.
 #[derive(Default)]
 pub struct Counter(RefCell<[Known; COUNTERS]>);
 

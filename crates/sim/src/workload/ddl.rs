@@ -13,7 +13,7 @@ use crate::session::{Failure, Outcome, Rows, Session};
 /// The number of different values in the indexed column.
 const VALUES: u64 = 8;
 
-/// The workload. See the module.
+/// The workload that changes columns and indexes while rows are written and read.
 #[derive(Default)]
 pub struct Ddl {
     next: Cell<u64>,

@@ -9,7 +9,7 @@ use crate::session::{Failure, Rows, Session};
 
 const SHIFTS: u64 = 4;
 
-/// The workload. See the module.
+/// The workload that looks for write skew: each shift must keep one doctor on call.
 pub struct OnCall;
 
 fn check_shifts(rows: &Rows) -> Result<(), Failure> {

@@ -18,7 +18,7 @@ use crate::time;
 
 const REGISTERS: u64 = 5;
 
-/// The workload. See the module.
+/// The workload that checks that reads and writes of single rows are linearizable.
 #[derive(Default)]
 pub struct Register {
     next: Cell<u64>,

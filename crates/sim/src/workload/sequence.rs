@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use super::{Workload, number};
 use crate::session::{Failure, Rows, Session};
 
-/// The workload. See the module.
+/// The workload that checks that a sequence returns no number twice.
 #[derive(Default)]
 pub struct Sequence {
     given: RefCell<BTreeSet<i64>>,

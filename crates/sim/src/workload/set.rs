@@ -13,7 +13,7 @@ use crate::session::{Failure, Outcome, Rows, Session};
 /// Consecutive numbers are distributed over this many keys.
 const KEYS: u64 = 1009;
 
-/// The workload. See the module.
+/// The workload that inserts rows, and checks that each INSERT is atomic and durable.
 #[derive(Default)]
 pub struct Set {
     next: Cell<u64>,

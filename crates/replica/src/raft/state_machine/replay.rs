@@ -23,7 +23,8 @@ use crate::store::{Neighbours, is_frozen_on, remove_state};
 /// How many entries are in memory at once.
 const ENTRIES_MAX: u64 = 64;
 
-/// See the module. It never writes the log.
+/// Applies the whole log of a replica without Raft, to repair a range that has lost its quorum. It never writes the
+/// log.
 pub(crate) struct Replayer {
     env: Env,
     engines: Engines,

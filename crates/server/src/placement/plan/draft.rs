@@ -16,7 +16,7 @@ const TRANSFERS_MAX: usize = 16;
 /// Of ranges with few requests, one in so many may move its leadership, if that is more. Each plan reads all ranges.
 const RANGES_PER_TRANSFER: usize = 64;
 
-/// See the module.
+/// The placement as it will be after the moves that were begun or planned.
 pub(super) struct Draft<'v> {
     pub nodes: &'v BTreeMap<NodeId, NodeView>,
     pub ranges: BTreeMap<RangeId, RangeView>,
