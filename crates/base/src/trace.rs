@@ -79,22 +79,22 @@ impl<F: Future> Future for Scoped<F> {
             let this = self.get_unchecked_mut();
             (&mut this.context, Pin::new_unchecked(&mut this.future))
         };
-        let _entered = context.is_some().then(|| Entered::new(context));
+        let _entered = context.is_some().then(|| ContextGuard::new(context));
         future.poll(cx)
     }
 }
 
 /// Exchanges a context with the current one until it is dropped.
-struct Entered<'a>(&'a mut Option<Context>);
+struct ContextGuard<'a>(&'a mut Option<Context>);
 
-impl Entered<'_> {
-    fn new(context: &mut Option<Context>) -> Entered<'_> {
+impl ContextGuard<'_> {
+    fn new(context: &mut Option<Context>) -> ContextGuard<'_> {
         CURRENT.with_borrow_mut(|current| std::mem::swap(current, context));
-        Entered(context)
+        ContextGuard(context)
     }
 }
 
-impl Drop for Entered<'_> {
+impl Drop for ContextGuard<'_> {
     fn drop(&mut self) {
         CURRENT.with_borrow_mut(|current| std::mem::swap(current, self.0));
     }

@@ -10,7 +10,7 @@
 
 mod ordered;
 
-use ordered::Kept;
+use ordered::KeptRows;
 pub use ordered::SortedInput;
 use smol_str::SmolStr;
 
@@ -271,7 +271,7 @@ pub struct Accumulator {
     kind: AggregateKind,
     state: State,
     types: Vec<Type>,
-    kept: Option<Box<Kept>>,
+    kept: Option<Box<KeptRows>>,
     bytes: usize,
 }
 

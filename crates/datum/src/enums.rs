@@ -60,13 +60,13 @@ pub struct EnumType {
 
 /// All definitions that this process has seen.
 #[derive(Default)]
-struct Known {
+struct EnumRegistry {
     all: BTreeMap<EnumDefinition, &'static EnumType>,
     /// By OID: the type, or that of its arrays.
     latest: BTreeMap<u32, Type>,
 }
 
-static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
+static KNOWN: LazyLock<Mutex<EnumRegistry>> = LazyLock::new(Mutex::default);
 
 impl EnumDefinition {
     /// The type of this definition.

@@ -16,7 +16,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use self::emit::Existing;
 use self::session::Session;
-use self::statement::What;
+use self::statement::StatementClass;
 use crate::dump::ddl::{Catalog, DumpName};
 use crate::dump::insert::{self, Insert, Row};
 use crate::dump::names;
@@ -91,7 +91,7 @@ trait Visitor {
     fn rows(&mut self, insert: &mut Insert<'_>, row: &mut Row, session: &Session) -> Result<()>;
 
     /// Another statement.
-    fn statement(&mut self, sql: &str, what: What, line: u64, session: &Session) -> Result<()>;
+    fn statement(&mut self, sql: &str, what: StatementClass, line: u64, session: &Session) -> Result<()>;
 }
 
 /// Reads a dump from its beginning to its end.
@@ -133,11 +133,11 @@ fn walk(input: &Input, progress: &Progress, start: Start, visitor: &mut dyn Visi
         let sql = session.decode_schema(&text).with_context(context)?.into_owned();
         let mut what = statement::what(&sql);
         match &what {
-            What::Set => session.set(&sql).with_context(context)?,
-            What::Use(database) => {
+            StatementClass::Set => session.set(&sql).with_context(context)?,
+            StatementClass::Use(database) => {
                 is_system = SYSTEM.iter().any(|system| database.eq_ignore_ascii_case(system));
                 if is_system {
-                    what = What::Unsupported(format!(
+                    what = StatementClass::Unsupported(format!(
                         "database {database}: it belongs to the server, with its users"
                     ));
                 }

@@ -80,13 +80,13 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
     while let Some(line) = scanner.statement(&mut text)? {
         let sql = decode(encoding, &text).with_context(|| format!("line {line}"))?.trim().to_owned();
         match statement(&sql) {
-            What::Database => {
+            StatementClass::Database => {
                 notes.insert(Note {
                     line,
                     what: format!("{sql}: the rows are loaded into the database of --url"),
                 });
             }
-            What::Connect(name) => {
+            StatementClass::Connect(name) => {
                 // pg_dump --create begins with it. A second one would mix two databases.
                 if database.as_ref().is_some_and(|other| *other != name) {
                     bail!(
@@ -95,18 +95,20 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
                 }
                 database = Some(name);
             }
-            What::Command => command(&sql, line)?,
-            What::Encoding(_) if is_decoded => {}
-            What::Encoding(name) => encoding = encoding_of(&name).with_context(|| format!("line {line}"))?,
-            What::Transaction => {}
-            What::Rows => rows(&mut scanner, &sql, encoding, out)?,
-            What::Statement(kind) => out.statement(Statement { sql, line, kind })?,
+            StatementClass::Command => command(&sql, line)?,
+            StatementClass::Encoding(_) if is_decoded => {}
+            StatementClass::Encoding(name) => {
+                encoding = encoding_of(&name).with_context(|| format!("line {line}"))?
+            }
+            StatementClass::Transaction => {}
+            StatementClass::Rows => rows(&mut scanner, &sql, encoding, out)?,
+            StatementClass::Statement(kind) => out.statement(Statement { sql, line, kind })?,
         }
     }
     Ok(())
 }
 
-enum What {
+enum StatementClass {
     /// `CREATE DATABASE` and the like.
     Database,
     /// `\connect`, with the name of the database.
@@ -122,12 +124,14 @@ enum What {
     Statement(Kind),
 }
 
-fn statement(sql: &str) -> What {
+fn statement(sql: &str) -> StatementClass {
     if sql.starts_with('\\') {
         let mut words = sql.trim_end_matches(';').split_whitespace();
         return match words.next() {
-            Some("\\c" | "\\connect") => What::Connect(words.next_back().unwrap_or_default().to_owned()),
-            _ => What::Command,
+            Some("\\c" | "\\connect") => {
+                StatementClass::Connect(words.next_back().unwrap_or_default().to_owned())
+            }
+            _ => StatementClass::Command,
         };
     }
     let upper: String = sql.chars().take(300).collect::<String>().to_uppercase();
@@ -136,17 +140,19 @@ fn statement(sql: &str) -> What {
     match &words[..] {
         ["SET", "CLIENT_ENCODING", rest @ ..] => {
             let name = rest.iter().find(|word| **word != "TO").copied().unwrap_or_default();
-            What::Encoding(name.trim_matches('\'').to_owned())
+            StatementClass::Encoding(name.trim_matches('\'').to_owned())
         }
-        ["SET" | "RESET", ..] => What::Statement(Kind::Session),
-        ["SELECT", function, ..] if function.contains("SET_CONFIG(") => What::Statement(Kind::Session),
-        ["CREATE" | "DROP" | "ALTER", "DATABASE", ..] => What::Database,
-        ["BEGIN" | "COMMIT" | "END", ..] | ["START", "TRANSACTION", ..] => What::Transaction,
-        ["COPY", .., "FROM", "STDIN"] => What::Rows,
-        ["COPY", ..] if upper.contains("FROM STDIN") => What::Rows,
+        ["SET" | "RESET", ..] => StatementClass::Statement(Kind::Session),
+        ["SELECT", function, ..] if function.contains("SET_CONFIG(") => {
+            StatementClass::Statement(Kind::Session)
+        }
+        ["CREATE" | "DROP" | "ALTER", "DATABASE", ..] => StatementClass::Database,
+        ["BEGIN" | "COMMIT" | "END", ..] | ["START", "TRANSACTION", ..] => StatementClass::Transaction,
+        ["COPY", .., "FROM", "STDIN"] => StatementClass::Rows,
+        ["COPY", ..] if upper.contains("FROM STDIN") => StatementClass::Rows,
         ["CREATE", "TABLE" | "TYPE" | "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
-        | ["INSERT" | "UPDATE" | "DELETE", ..] => What::Statement(Kind::Needed),
-        _ => What::Statement(Kind::Optional),
+        | ["INSERT" | "UPDATE" | "DELETE", ..] => StatementClass::Statement(Kind::Needed),
+        _ => StatementClass::Statement(Kind::Optional),
     }
 }
 

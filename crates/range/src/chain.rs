@@ -18,7 +18,7 @@ use storage::overlay::Pending;
 use storage::{Engine, Snapshot, WriteBatch};
 use tokio::sync::{Notify, oneshot};
 
-use crate::in_flight::{InFlight, Registered};
+use crate::in_flight::{InFlight, Registration};
 use crate::latch::LatchGuard;
 use crate::lock_table::LockTable;
 use crate::planted::{self, Bug};
@@ -131,7 +131,7 @@ impl Chain {
         self: &Arc<Self>,
         epoch: u64,
         effect: Effect,
-        registered: Registered,
+        registered: Registration,
         after: After,
     ) -> Result<oneshot::Receiver<Fate>, Broken> {
         let (tx, rx) = oneshot::channel();

@@ -132,14 +132,14 @@ struct Inner {
 }
 
 /// A registered command that is not proposed yet. Dropping it removes the registration.
-pub(crate) struct Registered {
+pub(crate) struct Registration {
     in_flight: Arc<InFlight>,
     command: Option<Arc<Command>>,
 }
 
 impl InFlight {
     /// Registers a command, before its T1 check.
-    pub(crate) fn register(self: &Arc<Self>, footprint: Footprint) -> Registered {
+    pub(crate) fn register(self: &Arc<Self>, footprint: Footprint) -> Registration {
         let command = Arc::new(Command {
             bound: Mutex::new(footprint.bound),
             footprint,
@@ -160,7 +160,7 @@ impl InFlight {
             push(&mut inner.records, anchor, &command);
         }
         drop(inner);
-        Registered { in_flight: self.clone(), command: Some(command) }
+        Registration { in_flight: self.clone(), command: Some(command) }
     }
 
     /// Commands that may write one of these keys at or below `limit`.
@@ -309,7 +309,7 @@ fn pull(map: &mut BTreeMap<Key, Commands>, key: &Key, command: &Arc<Command>) {
     }
 }
 
-impl Registered {
+impl Registration {
     /// The command.
     pub(crate) fn command(&self) -> &Arc<Command> {
         self.command.as_ref().expect("taken only with the guard itself")
@@ -321,7 +321,7 @@ impl Registered {
     }
 }
 
-impl Drop for Registered {
+impl Drop for Registration {
     fn drop(&mut self) {
         if let Some(command) = self.command.take() {
             self.in_flight.settle(&command, Fate::NotApplied);

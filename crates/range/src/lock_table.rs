@@ -84,7 +84,7 @@ struct Inner {
 
 /// The result of a request for a lock.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Locked {
+pub(crate) enum LockOutcome {
     /// The lock is held. `waited`: the row may have changed in between.
     Held {
         /// Whether it had to wait.
@@ -135,7 +135,7 @@ impl LockTable {
         txn: &TxnRef,
         strength: LockStrength,
         wait: LockWait,
-    ) -> Result<Locked, KvError> {
+    ) -> Result<LockOutcome, KvError> {
         let (queued, bound) = loop {
             let refused = {
                 let mut inner = self.inner.lock();
@@ -156,11 +156,11 @@ impl LockTable {
                         self.pump(&mut inner, key, from);
                     }
                     self.count(&inner);
-                    return Ok(Locked::Held { waited: false });
+                    return Ok(LockOutcome::Held { waited: false });
                 }
                 let blocker = holder.or_else(|| queue.waiters.front().map(|waiter| waiter.txn.id));
                 match wait {
-                    LockWait::SkipLocked => Ok(Locked::Skip),
+                    LockWait::SkipLocked => Ok(LockOutcome::Skip),
                     LockWait::NoWait => {
                         let holder = blocker.unwrap_or_default();
                         Err(KvError::LockNotAvailable { key: key.clone(), holder })
@@ -175,7 +175,7 @@ impl LockTable {
             }
         };
         self.wait(queued, bound).await?;
-        Ok(Locked::Held { waited: true })
+        Ok(LockOutcome::Held { waited: true })
     }
 
     /// The first lock of another transaction that conflicts with the wanted ones. Does not wait. For commits.
@@ -389,7 +389,7 @@ impl LockTable {
         txn: &TxnRef,
         strength: LockStrength,
         takes: bool,
-    ) -> Queued {
+    ) -> QueuePlace {
         let (answer, received) = oneshot::channel();
         let wait = self.waits.wait_id();
         let queue = inner.queues.entry(key.clone()).or_default();
@@ -397,7 +397,14 @@ impl LockTable {
         queue.waiters.insert(at, Waiter { wait, txn: txn.clone(), strength, holds, takes, targets, answer });
         self.pump(inner, key, at);
         self.count(inner);
-        Queued { table: self.clone(), key: key.clone(), wait, txn: txn.clone(), strength, answer: received }
+        QueuePlace {
+            table: self.clone(),
+            key: key.clone(),
+            wait,
+            txn: txn.clone(),
+            strength,
+            answer: received,
+        }
     }
 
     /// Returns the position of the first waiter that the lock can concern. Only an upgrade overtakes older waiters with
@@ -485,7 +492,7 @@ impl LockTable {
         report(&queue.waiters[at])
     }
 
-    async fn wait(&self, mut queued: Queued, bound: Duration) -> Result<(), KvError> {
+    async fn wait(&self, mut queued: QueuePlace, bound: Duration) -> Result<(), KvError> {
         let _span = trace::span(Kind::LockWait);
         let begun = Instant::now();
         let deadline = begun + bound;
@@ -526,7 +533,7 @@ impl LockTable {
 }
 
 /// A place in a queue. Dropping it leaves the queue.
-struct Queued {
+struct QueuePlace {
     table: Arc<LockTable>,
     key: Key,
     wait: WaitId,
@@ -535,7 +542,7 @@ struct Queued {
     answer: oneshot::Receiver<Result<(), KvError>>,
 }
 
-impl Drop for Queued {
+impl Drop for QueuePlace {
     fn drop(&mut self) {
         let mut inner = self.table.inner.lock();
         let Some(queue) = inner.queues.get_mut(&self.key) else { return };

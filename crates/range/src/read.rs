@@ -12,7 +12,7 @@ use storage::{ReadAt, Snapshot};
 
 use crate::in_flight::{Command, Commands};
 use crate::leaseholder::Core;
-use crate::lock_table::Locked;
+use crate::lock_table::LockOutcome;
 use crate::planted::{self, Bug};
 use crate::proposer::Fate;
 use crate::serving_checker;
@@ -133,7 +133,7 @@ impl Core {
         };
         let mut kept = vec![true; keys.len()];
         for (key, kept) in keys.iter().zip(&mut kept) {
-            *kept = self.locks.acquire(key, txn, lock.strength, lock.wait).await? != Locked::Skip;
+            *kept = self.locks.acquire(key, txn, lock.strength, lock.wait).await? != LockOutcome::Skip;
         }
         self.wait_settled(self.in_flight.on_keys(keys, Timestamp::MAX)).await?;
         let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;

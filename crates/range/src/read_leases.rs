@@ -34,13 +34,13 @@ pub(crate) struct ReadLeases {
 
 #[derive(Default)]
 struct Inner {
-    granted: Vec<Granted>,
+    granted: Vec<Grant>,
     /// The number of commands that are taking leases back. No lease is granted during that time.
     writers: usize,
 }
 
 #[derive(Clone, PartialEq, Eq)]
-struct Granted {
+struct Grant {
     key: Key,
     holder: NodeId,
     process: ProcessId,
@@ -55,10 +55,10 @@ impl ReadLeases {
         if inner.writers > 0 {
             return false;
         }
-        let is_same = |g: &&mut Granted| g.key == key && g.holder == holder && g.process == process;
+        let is_same = |g: &&mut Grant| g.key == key && g.holder == holder && g.process == process;
         match inner.granted.iter_mut().find(is_same) {
             Some(granted) => granted.until = until.max(granted.until),
-            None => inner.granted.push(Granted { key, holder, process, until }),
+            None => inner.granted.push(Grant { key, holder, process, until }),
         }
         self.count.store(inner.granted.len(), Ordering::SeqCst);
         true
@@ -71,13 +71,13 @@ impl ReadLeases {
             && !self.on(of).is_empty()
     }
 
-    fn on(&self, footprint: &Footprint) -> Vec<Granted> {
+    fn on(&self, footprint: &Footprint) -> Vec<Grant> {
         let Footprint { keys, spans, .. } = footprint;
         let is_hit = |key: &Key| keys.contains(key) || spans.iter().any(|span| span.contains(key.as_bytes()));
         self.inner.lock().granted.iter().filter(|granted| is_hit(&granted.key)).cloned().collect()
     }
 
-    fn forget(&self, given_back: &Granted) {
+    fn forget(&self, given_back: &Grant) {
         let mut inner = self.inner.lock();
         inner.granted.retain(|granted| granted != given_back);
         self.count.store(inner.granted.len(), Ordering::SeqCst);
@@ -119,8 +119,8 @@ impl Core {
 
     /// Returns up to which timestamp the holder has relied on the lease, or may still do so. In the second case that
     /// time has passed when this returns.
-    async fn ask_back(&self, granted: &Granted) -> Timestamp {
-        let Granted { key, holder, process, until } = granted;
+    async fn ask_back(&self, granted: &Grant) -> Timestamp {
+        let Grant { key, holder, process, until } = granted;
         // The lease must have ended by the holder's clock too.
         let over = until.add(self.clock.max_offset());
         let answer = self.settings.coordinators.return_lease(*holder, *process, key.clone());

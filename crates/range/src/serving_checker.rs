@@ -19,7 +19,7 @@ use crate::leaseholder::Core;
 use crate::read::Extent;
 
 #[cfg(debug_assertions)]
-mod seen {
+mod history {
     use std::cell::RefCell;
     use std::collections::VecDeque;
     use std::sync::Weak;
@@ -33,7 +33,7 @@ mod seen {
     const SPANS_MAX: usize = 2_000;
 
     #[derive(Default)]
-    pub struct Seen {
+    pub struct ServingHistory {
         /// The leaseholders of each range in order, with the lowest timestamp that each has written at.
         leaders: HashMap<RangeId, Vec<(Weak<Chain>, Timestamp)>>,
         points: HashMap<Key, Vec<(Timestamp, Option<TxnId>)>>,
@@ -42,15 +42,15 @@ mod seen {
     }
 
     thread_local! {
-        pub static SEEN: RefCell<Option<Seen>> = const { RefCell::new(None) };
+        pub static HISTORY: RefCell<Option<ServingHistory>> = const { RefCell::new(None) };
     }
 
     /// Calls `look` with what was seen, if this thread is watched.
-    pub fn with<T>(look: impl FnOnce(&mut Seen) -> T) -> Option<T> {
-        SEEN.with_borrow_mut(|seen| seen.as_mut().map(look))
+    pub fn with<T>(look: impl FnOnce(&mut ServingHistory) -> T) -> Option<T> {
+        HISTORY.with_borrow_mut(|seen| seen.as_mut().map(look))
     }
 
-    impl Seen {
+    impl ServingHistory {
         /// This leaseholder, and those after it.
         pub fn leaders(&mut self, range: RangeId, chain: &Weak<Chain>) -> &mut [(Weak<Chain>, Timestamp)] {
             let leaders = self.leaders.entry(range).or_default();
@@ -114,27 +114,27 @@ mod seen {
 /// Starts to watch this thread.
 #[cfg(debug_assertions)]
 pub fn watch() {
-    seen::SEEN.set(Some(seen::Seen::default()));
+    history::HISTORY.set(Some(history::ServingHistory::default()));
 }
 
 /// The first violation.
 #[cfg(debug_assertions)]
 pub fn wrong() -> Option<String> {
-    seen::with(|seen| seen.wrong.clone()).flatten()
+    history::with(|seen| seen.wrong.clone()).flatten()
 }
 
 /// This incarnation serves a read under its lease.
 #[inline]
 pub(crate) fn serves(_range: RangeId, _chain: &Arc<Chain>, _read_ts: Timestamp) {
     #[cfg(debug_assertions)]
-    seen::with(|seen| seen.serves(_range, _chain, _read_ts));
+    history::with(|seen| seen.serves(_range, _chain, _read_ts));
 }
 
 /// Keys or spans were read.
 #[inline]
 pub(crate) fn read(_extent: Extent<'_>, _read_ts: Timestamp, _owner: Option<TxnId>) {
     #[cfg(debug_assertions)]
-    seen::with(|seen| seen.read(_extent, _read_ts, _owner));
+    history::with(|seen| seen.read(_extent, _read_ts, _owner));
 }
 
 /// Called once a write is applied.
@@ -146,7 +146,7 @@ pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) 
     let wanted = command.wanted_locks()?;
     let (range, at) = (core.id, registered.bound());
     let chain = Arc::downgrade(&core.chain);
-    let read = seen::with(|seen| {
+    let read = history::with(|seen| {
         // Register it among the leaseholders now: the next one may serve before this write is applied.
         seen.leaders(range, &chain);
         let mut keys = wanted.keys.iter().map(|(key, _)| *key);
@@ -155,7 +155,7 @@ pub(crate) fn accepts<W: Write>(core: &Core, command: &W, registered: &Command) 
     let wrong = read
         .map(|(key, read_ts)| format!("{key} is written at {at}, and was read at {read_ts} before (T1, T7)"));
     Some(Box::new(move || {
-        seen::with(|seen| {
+        history::with(|seen| {
             seen.writes(range, &chain, at);
             seen.wrong = seen.wrong.take().or(wrong);
         });

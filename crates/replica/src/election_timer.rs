@@ -28,7 +28,7 @@ const STAGGER: Duration = Duration::from_millis(100);
 pub(crate) struct ElectionTimer {
     /// L.
     lease: Duration,
-    heard: Mutex<Heard>,
+    heard: Mutex<LeaderContact>,
     /// Notified when the timeout has become shorter.
     timeout_changed: Notify,
     /// Notified when a node that can vote for this one is reachable again.
@@ -36,7 +36,7 @@ pub(crate) struct ElectionTimer {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Heard {
+struct LeaderContact {
     leader: Option<NodeId>,
     at: Instant,
     quiescent: bool,
@@ -47,7 +47,7 @@ struct Heard {
 impl ElectionTimer {
     /// Starts now: the leader has L to send a message.
     pub(crate) fn new(lease: Duration) -> ElectionTimer {
-        let heard = Heard { leader: None, at: Instant::now(), quiescent: false, asked: None };
+        let heard = LeaderContact { leader: None, at: Instant::now(), quiescent: false, asked: None };
         ElectionTimer {
             lease,
             heard: Mutex::new(heard),
@@ -64,7 +64,7 @@ impl ElectionTimer {
 
     /// A message of the leader has arrived.
     pub(crate) fn heard(&self, leader: NodeId, quiescent: bool) {
-        let heard = Heard { leader: Some(leader), at: Instant::now(), quiescent, asked: None };
+        let heard = LeaderContact { leader: Some(leader), at: Instant::now(), quiescent, asked: None };
         let was = std::mem::replace(&mut *self.heard.lock(), heard);
         if was.quiescent && !quiescent {
             self.timeout_changed.notify_waiters();
@@ -153,7 +153,7 @@ impl ElectionTimer {
     }
 
     /// When the next message of the leader is due.
-    fn deadline(&self, heard: &Heard) -> Instant {
+    fn deadline(&self, heard: &LeaderContact) -> Instant {
         match (heard.quiescent, heard.asked) {
             (false, _) => heard.at + self.lease,
             (true, None) => heard.at + QUIESCENT_MAX,

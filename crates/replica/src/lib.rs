@@ -57,4 +57,6 @@ pub use raft::snapshot_progress::SnapshotProgress;
 pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(debug_assertions)]
 pub use raft_faults::misbehave;
-pub use store::{Among, OpenError, Parts, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum};
+pub use store::{
+    OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors, join, lost_quorum,
+};

@@ -262,7 +262,7 @@ pub async fn join(env: &Env, engines: &Engines) -> Result<(), OpenError> {
 
 /// The ranges that a periodic task looks at. A node may have thousands of idle ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Among {
+pub enum RangeSelection {
     /// All of them.
     All,
     /// Those that are led here and have had requests in the last seconds.
@@ -387,7 +387,7 @@ impl Store {
             loop {
                 tokio::time::sleep(often).await;
                 let Some(inner) = inner.upgrade() else { return };
-                for replica in inner.among(Among::Active, Replica::is_ticking) {
+                for replica in inner.among(RangeSelection::Active, Replica::is_ticking) {
                     replica.tell_followers().await;
                     replica.watch_quorum();
                 }
@@ -677,14 +677,14 @@ impl Store {
     /// # Errors
     /// If an engine cannot be read.
     pub fn led_ranges(&self) -> Result<Vec<RangeDescriptor>, KvError> {
-        self.led_ranges_among(Among::All)
+        self.led_ranges_among(RangeSelection::All)
     }
 
     /// The same for some of the ranges.
     ///
     /// # Errors
     /// If the engine cannot be read.
-    pub fn led_ranges_among(&self, among: Among) -> Result<Vec<RangeDescriptor>, KvError> {
+    pub fn led_ranges_among(&self, among: RangeSelection) -> Result<Vec<RangeDescriptor>, KvError> {
         let led = self.0.among(among, Replica::is_leading).into_iter();
         // A merge may have absorbed one since then.
         let known = led.filter_map(|replica| replica.known_descriptor().transpose());
@@ -886,16 +886,22 @@ impl Inner {
     /// The work of leaders about once a second: closes timestamps, tells the followers, and trims timestamp caches.
     async fn beat(&self, beating: &mut Beating) {
         beating.since_all += 1;
-        let among = if beating.since_all >= self.idle_factor() { Among::All } else { Among::Active };
+        let among = if beating.since_all >= self.idle_factor() {
+            RangeSelection::All
+        } else {
+            RangeSelection::Active
+        };
         let led = self.among(among, Replica::is_leading);
         self.update_active(&led);
-        if among == Among::All && beating.trimmed.is_none_or(|at| at.elapsed() >= TS_CACHE_RETENTION / 2) {
+        if among == RangeSelection::All
+            && beating.trimmed.is_none_or(|at| at.elapsed() >= TS_CACHE_RETENTION / 2)
+        {
             beating.trimmed = Some(Instant::now());
             let upto = Timestamp::new(self.shared.clock.physical(), 0).sub(TS_CACHE_RETENTION);
             led.iter().for_each(|replica| replica.trim_ts_cache(upto));
         }
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
-        if among == Among::All {
+        if among == RangeSelection::All {
             let quiescent = due.iter().filter(|(due, _)| *due == Beat::Quiescent).map(|(_, r)| r.range());
             (beating.quiescent, beating.since_all) = (quiescent.collect(), 0);
         }
@@ -941,10 +947,10 @@ impl Inner {
     }
 
     /// As [`Inner::all_that`], for some of the replicas.
-    fn among(&self, among: Among, matches: impl Fn(&Replica) -> bool) -> Vec<Arc<Replica>> {
+    fn among(&self, among: RangeSelection, matches: impl Fn(&Replica) -> bool) -> Vec<Arc<Replica>> {
         match among {
-            Among::All => self.all_that(matches),
-            Among::Active => {
+            RangeSelection::All => self.all_that(matches),
+            RangeSelection::Active => {
                 let listed = self.listed_active().into_iter().filter_map(|(_, replica)| replica);
                 listed.filter(|replica| replica.is_active() && matches(replica)).collect()
             }

@@ -312,7 +312,7 @@ impl Router {
         let others = spans.split_off(usize::from(groups.is_some_and(|columns| columns > 0)));
         let others = stream::iter(others.into_iter().map(scan)).buffered(self.0.settings.parallel_max);
         let mut answers = stream::iter(spans.into_iter().map(scan)).buffered(1).chain(others);
-        let mut joined = Joined::new(&request);
+        let mut joined = ScanJoiner::new(&request);
         while let Some((span, answer)) = answers.next().await {
             let ScanResponse { rows, resume } = answer?;
             joined.add(rows)?;
@@ -333,7 +333,7 @@ impl Router {
     /// Scans one range after the other, until a limit is reached.
     async fn scan_in_order(&self, request: ScanRequest) -> Result<ScanResponse, KvError> {
         let reverse = request.reverse;
-        let mut joined = Joined::new(&request);
+        let mut joined = ScanJoiner::new(&request);
         let mut left = request.span.clone();
         let mut cuts = 0;
         let mut fresh = false;
@@ -635,7 +635,7 @@ fn unexpected_answer(request: &str) -> KvError {
 
 /// The answers of a scan, joined in scan order. For aggregates, the partial states of several ranges follow each
 /// other. The caller merges those of the same group.
-struct Joined {
+struct ScanJoiner {
     row_limit: u64,
     byte_limit: u64,
     counts_rows: bool,
@@ -645,15 +645,15 @@ struct Joined {
     batch: Option<Batch>,
 }
 
-impl Joined {
-    fn new(request: &ScanRequest) -> Joined {
+impl ScanJoiner {
+    fn new(request: &ScanRequest) -> ScanJoiner {
         let program = request.program.as_ref();
         let aggregates = program.is_some_and(|p| matches!(p.output, Output::Partial { .. }));
         let width = program.map(|p| match &p.output {
             Output::Rows(columns) => columns.len(),
             Output::Partial { group_by, aggregates } => group_by.len() + aggregates.len(),
         });
-        Joined {
+        ScanJoiner {
             row_limit: request.row_limit,
             byte_limit: request.byte_limit,
             counts_rows: !aggregates,

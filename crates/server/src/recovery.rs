@@ -18,7 +18,7 @@ use base::{Span, Timestamp};
 use futures::StreamExt as _;
 use hybrid_clock::Clock;
 use replica::Store;
-use storage::mvcc::{Old, Reader};
+use storage::mvcc::{LeftoverPage, Reader};
 use storage::{Engine, Health};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -199,7 +199,7 @@ impl<'a, F> Pages<'a, F> {
     /// The next page; `None` at the end. Adds the number of intents or records seen to `left`.
     async fn next<T: Send + 'static>(&mut self, left: &mut u64) -> Option<Vec<T>>
     where
-        F: Fn(&Reader, &Span) -> storage::Result<Old<T>> + Send + Sync + 'static,
+        F: Fn(&Reader, &Span) -> storage::Result<LeftoverPage<T>> + Send + Sync + 'static,
     {
         let span = self.rest.take()?;
         let (data, read, end) = (self.recovery.data.clone(), self.read.clone(), span.end.clone());

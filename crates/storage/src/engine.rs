@@ -62,7 +62,7 @@ pub struct Engines {
     pub log: Arc<dyn Engine>,
 }
 
-/// An ordered key-value store. See the contract in the module.
+/// An ordered key-value store with atomic write batches and snapshots.
 pub trait Engine: Send + Sync + 'static {
     /// The current state. Later writes do not change it.
     fn snapshot(&self) -> Result<Arc<dyn Snapshot>>;

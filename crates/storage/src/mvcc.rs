@@ -33,8 +33,8 @@ use proto::{Intent, KvError};
 
 pub use decided::Decided;
 pub use gc::{Collected, collect};
-pub use intent_index::Old;
-pub use reader::{Head, History, Met, Reader, Version};
+pub use intent_index::LeftoverPage;
+pub use reader::{Head, History, Reader, ValidationConflict, Version};
 pub use scanner::{Row, Scanner};
 pub use version::{VersionMeta, decode_version};
 

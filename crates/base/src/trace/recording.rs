@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Entered;
+use super::ContextGuard;
 use super::breakdown::Breakdown;
 use super::kind::Kind;
 use crate::{NodeId, RangeId};
@@ -187,7 +187,7 @@ impl SpanGuard {
     /// Does synchronous work whose spans are children of this one.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
         let mut context = self.context();
-        let _entered = context.is_some().then(|| Entered::new(&mut context));
+        let _entered = context.is_some().then(|| ContextGuard::new(&mut context));
         work()
     }
 

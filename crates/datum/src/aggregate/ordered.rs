@@ -14,14 +14,14 @@ use crate::value::{Datum, compare_slices};
 
 /// The rows that an accumulator keeps.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Kept {
+pub(super) struct KeptRows {
     rows: Vec<Vec<Datum>>,
     pub bytes: usize,
     /// Counts also the rows that were taken away.
     count: usize,
 }
 
-impl Kept {
+impl KeptRows {
     pub fn add(&mut self, call: &AggregateCall, row: &[Datum], ctx: &EvalContext<'_>) -> Result<()> {
         let keys = call.key_count();
         let mut kept = Vec::with_capacity(keys + call.args.len());

@@ -3,12 +3,12 @@
 use super::calendar::{Civil, MICROS_PER_DAY};
 use super::interval::{DAY, FULL_RANGE, HOUR, Interval, MINUTE, MONTH, SECOND, YEAR, range_of};
 use super::output::push_padded;
-use super::parse::{Field, Kind, Wrong, decode_time, error, parse_fraction, parse_int, tokenize};
+use super::parse::{Field, Kind, ParseError, decode_time, error, parse_fraction, parse_int, tokenize};
 use crate::error::Result;
 use crate::settings::{FormatSettings, IntervalStyle};
 use crate::text::write_i64;
 
-type Parsed<T> = std::result::Result<T, Wrong>;
+type Parsed<T> = std::result::Result<T, ParseError>;
 
 /// Units of intervals, as extract and date_trunc know them too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ struct Sum {
 
 impl Sum {
     fn micros(&mut self, micros: i64) -> Parsed<()> {
-        self.micros = self.micros.checked_add(micros).ok_or(Wrong::Overflow)?;
+        self.micros = self.micros.checked_add(micros).ok_or(ParseError::Overflow)?;
         Ok(())
     }
 
@@ -79,20 +79,20 @@ impl Sum {
 
     fn fraction_days(&mut self, fraction: f64, days: f64) -> Parsed<()> {
         let exact = fraction * days;
-        self.days = self.days.checked_add(exact as i64).ok_or(Wrong::Overflow)?;
+        self.days = self.days.checked_add(exact as i64).ok_or(ParseError::Overflow)?;
         self.fraction_micros(exact - (exact as i64) as f64, MICROS_PER_DAY)
     }
 
     fn add(&mut self, value: i64, fraction: f64, unit: Unit) -> Parsed<()> {
         let mut time = |micros: i64| {
-            self.micros(value.checked_mul(micros).ok_or(Wrong::Overflow)?)?;
+            self.micros(value.checked_mul(micros).ok_or(ParseError::Overflow)?)?;
             self.fraction_micros(fraction, micros)
         };
         let years = |sum: &mut Sum, years: i64| {
             let whole = value
                 .checked_mul(years)
                 .filter(|years| i32::try_from(*years).is_ok())
-                .ok_or(Wrong::Overflow)?;
+                .ok_or(ParseError::Overflow)?;
             sum.months += whole * 12;
             sum.months += (fraction * years as f64 * 12.0).round_ties_even() as i64;
             Ok(())
@@ -107,22 +107,22 @@ impl Sum {
             Unit::Minute => time(60_000_000),
             Unit::Hour => time(3_600_000_000),
             Unit::Day => {
-                self.days = self.days.checked_add(value).ok_or(Wrong::Overflow)?;
+                self.days = self.days.checked_add(value).ok_or(ParseError::Overflow)?;
                 self.fraction_micros(fraction, MICROS_PER_DAY)
             }
             Unit::Week => {
                 self.days = value
                     .checked_mul(7)
                     .and_then(|days| self.days.checked_add(days))
-                    .ok_or(Wrong::Overflow)?;
+                    .ok_or(ParseError::Overflow)?;
                 self.fraction_days(fraction, 7.0)
             }
             Unit::Month => {
-                i32::try_from(value).map_err(|_| Wrong::Overflow)?;
+                i32::try_from(value).map_err(|_| ParseError::Overflow)?;
                 self.months += value;
                 self.fraction_days(fraction, 30.0)
             }
-            Unit::Quarter => Err(Wrong::Format),
+            Unit::Quarter => Err(ParseError::Format),
             Unit::Year => years(self, 1),
             Unit::Decade => years(self, 10),
             Unit::Century => years(self, 100),
@@ -132,12 +132,13 @@ impl Sum {
 
     fn finish(self, negate: bool) -> Parsed<Interval> {
         let sign = if negate { -1 } else { 1 };
-        let narrow =
-            |value: i64| value.checked_mul(sign).and_then(|v| i32::try_from(v).ok()).ok_or(Wrong::Overflow);
+        let narrow = |value: i64| {
+            value.checked_mul(sign).and_then(|v| i32::try_from(v).ok()).ok_or(ParseError::Overflow)
+        };
         Ok(Interval {
-            months: narrow(self.months).map_err(|_| Wrong::Range)?,
+            months: narrow(self.months).map_err(|_| ParseError::Range)?,
             days: narrow(self.days)?,
-            micros: self.micros.checked_mul(sign).ok_or(Wrong::Overflow)?,
+            micros: self.micros.checked_mul(sign).ok_or(ParseError::Overflow)?,
         })
     }
 }
@@ -157,11 +158,14 @@ fn default_unit(range: i32) -> Unit {
 /// A time within an interval; microseconds.
 fn interval_time(text: &str, range: i32) -> Parsed<i64> {
     // The hours of an interval have no bound.
-    let (hours, rest) = text.split_once(':').ok_or(Wrong::Format)?;
+    let (hours, rest) = text.split_once(':').ok_or(ParseError::Format)?;
     if hours.len() > 9 && hours.bytes().all(|b| b.is_ascii_digit()) {
-        let hours: i64 = hours.parse().map_err(|_| Wrong::Overflow)?;
+        let hours: i64 = hours.parse().map_err(|_| ParseError::Overflow)?;
         let rest = interval_time(&format!("0:{rest}"), range)?;
-        return hours.checked_mul(3_600_000_000).and_then(|h| h.checked_add(rest)).ok_or(Wrong::Overflow);
+        return hours
+            .checked_mul(3_600_000_000)
+            .and_then(|h| h.checked_add(rest))
+            .ok_or(ParseError::Overflow);
     }
     let (hour, minute, second, micros) = decode_time(text)?;
     let (hour, minute, second) =
@@ -212,7 +216,7 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
                 "ago" => ago = true,
                 word => match unit(word) {
                     Some(unit) => current = Some(unit),
-                    None => return Err(Wrong::Format),
+                    None => return Err(ParseError::Format),
                 },
             },
             _ => {}
@@ -227,7 +231,7 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
             if let Some((years, months)) = digits.split_once('-') {
                 let (years, months) = (parse_int(years)?, parse_int(months)?);
                 if months > 11 {
-                    return Err(Wrong::Overflow);
+                    return Err(ParseError::Overflow);
                 }
                 let total = i64::from(years) * 12 + i64::from(months);
                 sum.add(if negative { -total } else { total }, 0.0, Unit::Month)?;
@@ -248,12 +252,12 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
             }
         }
         if found & seen != 0 {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         seen |= found;
     }
     if seen == 0 {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
     sum.finish(ago)
 }
@@ -262,21 +266,24 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
 fn decimal(digits: &str) -> Parsed<(i64, f64)> {
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     if !whole.bytes().chain(fraction.bytes()).all(|b| b.is_ascii_digit()) {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
-    let value = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| Wrong::Overflow)? };
-    let fraction =
-        if fraction.is_empty() { 0.0 } else { format!("0.{fraction}").parse().map_err(|_| Wrong::Format)? };
+    let value = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| ParseError::Overflow)? };
+    let fraction = if fraction.is_empty() {
+        0.0
+    } else {
+        format!("0.{fraction}").parse().map_err(|_| ParseError::Format)?
+    };
     Ok((value, fraction))
 }
 
 /// `P1Y2M3DT4H5M6.7S`, `P1W`, `P0001-02-03T04:05:06`.
 fn decode_iso(text: &str) -> Parsed<Interval> {
     let mut sum = Sum::default();
-    let mut rest = text.strip_prefix('P').ok_or(Wrong::Format)?;
+    let mut rest = text.strip_prefix('P').ok_or(ParseError::Format)?;
     let mut time = false;
     if rest.is_empty() {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
     let alternative = |part: &str, time: bool, sum: &mut Sum| -> Parsed<bool> {
         let separator = if time { ':' } else { '-' };
@@ -299,12 +306,12 @@ fn decode_iso(text: &str) -> Parsed<Interval> {
         let mut probe = Sum::default();
         if alternative(date, false, &mut probe)? || clock.is_some_and(|c| c.contains(':')) {
             if !date.is_empty() && !alternative(date, false, &mut sum)? {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             if let Some(clock) = clock
                 && !alternative(clock, true, &mut sum)?
             {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             return sum.finish(false);
         }
@@ -312,20 +319,20 @@ fn decode_iso(text: &str) -> Parsed<Interval> {
     while !rest.is_empty() {
         if let Some(after) = rest.strip_prefix('T') {
             if time {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             time = true;
             rest = after;
             continue;
         }
-        let end = rest.find(|c: char| c.is_ascii_alphabetic()).ok_or(Wrong::Format)?;
+        let end = rest.find(|c: char| c.is_ascii_alphabetic()).ok_or(ParseError::Format)?;
         let number = &rest[..end];
         let (sign, digits) = match number.strip_prefix('-') {
             Some(digits) => (-1i64, digits),
             None => (1, number.strip_prefix('+').unwrap_or(number)),
         };
         if matches!(digits, "" | ".") {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         let (value, fraction) = decimal(digits)?;
         let unit = match (rest.as_bytes()[end], time) {
@@ -336,7 +343,7 @@ fn decode_iso(text: &str) -> Parsed<Interval> {
             (b'H', true) => Unit::Hour,
             (b'M', true) => Unit::Minute,
             (b'S', true) => Unit::Second,
-            _ => return Err(Wrong::Format),
+            _ => return Err(ParseError::Format),
         };
         sum.add(value * sign, fraction * sign as f64, unit)?;
         rest = &rest[end + 1..];
@@ -351,17 +358,17 @@ impl Interval {
         let fields = tokenize(text);
         let result = fields.and_then(|fields| {
             if fields.is_empty() {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             decode(&fields, range, settings.interval_style)
         });
         // Text that is invalid in this form may be ISO 8601.
         let result = match result {
-            Err(Wrong::Format) if text.starts_with('P') => decode_iso(text),
+            Err(ParseError::Format) if text.starts_with('P') => decode_iso(text),
             other => other,
         };
         let interval = result.map_err(|wrong| {
-            error(if wrong == Wrong::Overflow { Wrong::Interval } else { wrong }, text, "interval")
+            error(if wrong == ParseError::Overflow { ParseError::Interval } else { wrong }, text, "interval")
         })?;
         if range == FULL_RANGE && typmod < 0 { Ok(interval) } else { interval.apply_typmod(typmod) }
     }

@@ -30,7 +30,7 @@ pub(super) type Field = (Kind, String);
 
 /// Why a text is not a date or time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wrong {
+pub(super) enum ParseError {
     Format,
     Overflow,
     /// Month or day out of bounds: DateStyle may be the cause.
@@ -41,34 +41,34 @@ pub(super) enum Wrong {
     Range,
 }
 
-pub(super) fn error(wrong: Wrong, text: &str, ty: &str) -> Error {
+pub(super) fn error(wrong: ParseError, text: &str, ty: &str) -> Error {
     match wrong {
-        Wrong::Format => Error::new(
+        ParseError::Format => Error::new(
             sqlstate::INVALID_DATETIME_FORMAT,
             format!("invalid input syntax for type {ty}: \"{text}\""),
         ),
-        Wrong::Overflow => Error::new(
+        ParseError::Overflow => Error::new(
             sqlstate::DATETIME_FIELD_OVERFLOW,
             format!("date/time field value out of range: \"{text}\""),
         ),
-        Wrong::MonthDay => Error::new(
+        ParseError::MonthDay => Error::new(
             sqlstate::DATETIME_FIELD_OVERFLOW,
             format!("date/time field value out of range: \"{text}\""),
         )
         .hint("Perhaps you need a different \"datestyle\" setting."),
-        Wrong::Displacement => Error::new(
+        ParseError::Displacement => Error::new(
             sqlstate::INVALID_TIME_ZONE,
             format!("time zone displacement out of range: \"{text}\""),
         ),
-        Wrong::Range => Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "interval out of range"),
-        Wrong::Interval => Error::new(
+        ParseError::Range => Error::new(sqlstate::DATETIME_FIELD_OVERFLOW, "interval out of range"),
+        ParseError::Interval => Error::new(
             sqlstate::INTERVAL_FIELD_OVERFLOW,
             format!("interval field value out of range: \"{text}\""),
         ),
     }
 }
 
-type Parsed<T> = std::result::Result<T, Wrong>;
+type Parsed<T> = std::result::Result<T, ParseError>;
 
 fn space(b: u8) -> bool {
     matches!(b, b' ' | b'\t'..=b'\r')
@@ -170,7 +170,7 @@ pub(super) fn tokenize(text: &str) -> Parsed<Vec<Field>> {
                 }
                 Kind::Special
             } else {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             };
             prefix.push_str(&text[from..at].to_ascii_lowercase());
             fields.push((kind, prefix));
@@ -179,10 +179,10 @@ pub(super) fn tokenize(text: &str) -> Parsed<Vec<Field>> {
             at += 1;
             continue;
         } else {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         };
         if fields.len() >= FIELDS_MAX {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         fields.push((kind, text[start..at].to_ascii_lowercase()));
     }
@@ -305,9 +305,9 @@ struct Decoder<'a> {
 
 pub(super) fn parse_int(text: &str) -> Parsed<i32> {
     if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
-    text.parse().map_err(|_| Wrong::Overflow)
+    text.parse().map_err(|_| ParseError::Overflow)
 }
 
 /// `.123` to microseconds, rounded.
@@ -316,9 +316,9 @@ pub(super) fn parse_fraction(digits: &str) -> Parsed<i32> {
         return Ok(0);
     }
     if !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return Err(Wrong::Format);
+        return Err(ParseError::Format);
     }
-    let fraction: f64 = format!("0.{digits}").parse().map_err(|_| Wrong::Format)?;
+    let fraction: f64 = format!("0.{digits}").parse().map_err(|_| ParseError::Format)?;
     Ok((fraction * 1e6).round_ties_even() as i32)
 }
 
@@ -351,7 +351,7 @@ impl<'a> Decoder<'a> {
                 Kind::Time => {
                     // With a `t` before it, or by itself: a time of day.
                     if prefix == Some(Meaning::Julian) {
-                        return Err(Wrong::Format);
+                        return Err(ParseError::Format);
                     }
                     self.time_field(text)?;
                 }
@@ -363,12 +363,12 @@ impl<'a> Decoder<'a> {
                 Kind::Word | Kind::Special => expect = self.word_field(text, before, fields.get(i + 1))?,
             }
             if self.seen & before != 0 {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             self.seen |= before;
         }
         if expect.is_some() {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         self.finish()
     }
@@ -376,7 +376,7 @@ impl<'a> Decoder<'a> {
     fn date_field(&mut self, text: &str, before: u32, prefix: Option<Meaning>) -> Parsed<()> {
         if prefix == Some(Meaning::Julian) {
             // A Julian day with a zone after it.
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         let again = before & (MONTH | DAY) == (MONTH | DAY) || prefix.is_some() || self.julian.is_some();
         let starts_with_digit = text.as_bytes().first().is_some_and(u8::is_ascii_digit);
@@ -387,12 +387,12 @@ impl<'a> Decoder<'a> {
         }
         if starts_with_digit {
             // A time with a zone: `040506-08`.
-            let (digits, zone) = text.split_at(text.find('-').ok_or(Wrong::Format)?);
+            let (digits, zone) = text.split_at(text.find('-').ok_or(ParseError::Format)?);
             self.zone = Some(Zone::Fixed(decode_offset(zone)?));
             let date_known = if self.time_only { before | DATE } else { before };
             self.number_run(digits, date_known)?;
             if self.seen & TIME == 0 {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             self.seen |= ZONE;
             return Ok(());
@@ -401,7 +401,7 @@ impl<'a> Decoder<'a> {
             Some(zone) => self.zone = Some(Zone::Named(zone)),
             None => match TimeZone::parse(text) {
                 Ok(zone) => self.zone = Some(Zone::Named(zone)),
-                Err(_) => return Err(Wrong::Format),
+                Err(_) => return Err(ParseError::Format),
             },
         }
         self.seen = ZONE;
@@ -427,7 +427,7 @@ impl<'a> Decoder<'a> {
                         found |= MONTH;
                     }
                     Some(Meaning::Weekday | Meaning::Ignore) => {}
-                    _ => return Err(Wrong::Format),
+                    _ => return Err(ParseError::Format),
                 }
             } else {
                 numbers.push(*part);
@@ -437,14 +437,14 @@ impl<'a> Decoder<'a> {
             self.seen = 0;
             self.number(part, seen)?;
             if self.seen & seen != 0 {
-                return Err(Wrong::Format);
+                return Err(ParseError::Format);
             }
             seen |= self.seen;
             found |= self.seen;
         }
         self.seen = found;
         if found & !(DAY_OF_YEAR) & DATE != DATE {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         Ok(())
     }
@@ -457,7 +457,7 @@ impl<'a> Decoder<'a> {
         self.civil.micros = micros;
         self.seen = TIME;
         if hour > 24 || (hour == 24 && (minute > 0 || second > 0 || micros > 0)) {
-            return Err(Wrong::Overflow);
+            return Err(ParseError::Overflow);
         }
         Ok(())
     }
@@ -468,12 +468,12 @@ impl<'a> Decoder<'a> {
                 let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
                 let day = parse_int(whole)?;
                 self.julian = Some(day);
-                let date = day.checked_sub(JULIAN_2000).ok_or(Wrong::Overflow)?;
+                let date = day.checked_sub(JULIAN_2000).ok_or(ParseError::Overflow)?;
                 let (year, month, day) = civil_from_days(date);
                 (self.civil.year, self.civil.month, self.civil.day) = (year, month, day);
                 self.seen = DATE;
                 if !fraction.is_empty() {
-                    let part: f64 = format!("0.{fraction}").parse().map_err(|_| Wrong::Format)?;
+                    let part: f64 = format!("0.{fraction}").parse().map_err(|_| ParseError::Format)?;
                     self.civil.set_time((part * MICROS_PER_DAY as f64) as i64);
                     self.seen |= TIME;
                 }
@@ -481,7 +481,7 @@ impl<'a> Decoder<'a> {
             }
             Some(Meaning::IsoTime) => {
                 self.number_run(text, before | DATE)?;
-                return if self.seen == TIME { Ok(()) } else { Err(Wrong::Format) };
+                return if self.seen == TIME { Ok(()) } else { Err(ParseError::Format) };
             }
             _ => {}
         }
@@ -537,7 +537,7 @@ impl<'a> Decoder<'a> {
             DAY => MONTH,
             known if known == MONTH | DAY => YEAR,
             DATE => return self.number_run(text, known),
-            _ => return Err(Wrong::Format),
+            _ => return Err(ParseError::Format),
         };
         match what {
             YEAR => {
@@ -561,7 +561,7 @@ impl<'a> Decoder<'a> {
             None => (text, false),
         };
         if !digits.bytes().all(|b| b.is_ascii_digit()) {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         let n = digits.len();
         if !fraction && known & DATE != DATE && n >= 6 {
@@ -579,7 +579,7 @@ impl<'a> Decoder<'a> {
             self.seen = TIME;
             return Ok(());
         }
-        Err(Wrong::Format)
+        Err(ParseError::Format)
     }
 
     fn word_field(&mut self, word: &str, before: u32, next: Option<&Field>) -> Parsed<Option<Meaning>> {
@@ -588,7 +588,7 @@ impl<'a> Decoder<'a> {
             if let Some(east) = TimeZone::abbreviation(word) {
                 self.zone = Some(Zone::Fixed(east));
             } else {
-                self.zone = Some(Zone::Named(TimeZone::named(word).ok_or(Wrong::Format)?));
+                self.zone = Some(Zone::Named(TimeZone::named(word).ok_or(ParseError::Format)?));
             }
             self.seen = ZONE;
             return Ok(None);
@@ -651,16 +651,16 @@ impl<'a> Decoder<'a> {
                 self.seen = ERA;
             }
             M::Daylight => {
-                let Some(Zone::Fixed(east)) = &mut self.zone else { return Err(Wrong::Format) };
+                let Some(Zone::Fixed(east)) = &mut self.zone else { return Err(ParseError::Format) };
                 *east += 3600;
                 self.seen = DAYLIGHT;
             }
             M::IsoTime => {
                 if before & DATE != DATE && !self.time_only {
-                    return Err(Wrong::Format);
+                    return Err(ParseError::Format);
                 }
                 if !matches!(next, Some((Kind::Number | Kind::Time | Kind::Date, _))) {
-                    return Err(Wrong::Format);
+                    return Err(ParseError::Format);
                 }
                 return Ok(Some(M::IsoTime));
             }
@@ -677,7 +677,7 @@ impl<'a> Decoder<'a> {
         if self.seen & YEAR != 0 && self.julian.is_none() {
             if self.before_christ {
                 if self.civil.year <= 0 {
-                    return Err(Wrong::Overflow);
+                    return Err(ParseError::Overflow);
                 }
                 self.civil.year = 1 - self.civil.year;
             } else if self.two_digits {
@@ -687,28 +687,28 @@ impl<'a> Decoder<'a> {
                     self.civil.year += 1900;
                 }
             } else if self.civil.year <= 0 {
-                return Err(Wrong::Overflow);
+                return Err(ParseError::Overflow);
             }
         }
         if self.seen & DAY_OF_YEAR != 0 {
             if !(-5000..=5_900_000).contains(&self.civil.year) {
-                return Err(Wrong::Overflow);
+                return Err(ParseError::Overflow);
             }
             let days = days_from_civil(self.civil.year, 1, 1) + self.day_of_year - 1;
             (self.civil.year, self.civil.month, self.civil.day) = civil_from_days(days);
         }
         if self.seen & MONTH != 0 && !(1..=12).contains(&self.civil.month) {
-            return Err(Wrong::MonthDay);
+            return Err(ParseError::MonthDay);
         }
         if self.seen & DAY != 0 && !(1..=31).contains(&self.civil.day) {
-            return Err(Wrong::MonthDay);
+            return Err(ParseError::MonthDay);
         }
         if self.seen & DATE == DATE && self.civil.day > days_in_month(self.civil.year, self.civil.month) {
-            return Err(Wrong::Overflow);
+            return Err(ParseError::Overflow);
         }
         if let Some(afternoon) = self.afternoon {
             if self.civil.hour > 12 {
-                return Err(Wrong::Overflow);
+                return Err(ParseError::Overflow);
             }
             if afternoon && self.civil.hour != 12 {
                 self.civil.hour += 12;
@@ -718,10 +718,10 @@ impl<'a> Decoder<'a> {
         }
         let c = &self.civil;
         if !(0..60).contains(&c.minute) || !(0..=60).contains(&c.second) || !(0..=24).contains(&c.hour) {
-            return Err(Wrong::Overflow);
+            return Err(ParseError::Overflow);
         }
         if c.time() > MICROS_PER_DAY {
-            return Err(Wrong::Overflow);
+            return Err(ParseError::Overflow);
         }
         Ok(())
     }
@@ -779,7 +779,7 @@ fn split_letters(part: &str) -> Vec<&str> {
 pub(super) fn decode_time(text: &str) -> Parsed<(i32, i32, i32, i32)> {
     let mut parts = text.splitn(3, ':');
     let hour = parse_int(parts.next().unwrap_or_default())?;
-    let Some(second_part) = parts.next() else { return Err(Wrong::Format) };
+    let Some(second_part) = parts.next() else { return Err(ParseError::Format) };
     let (minute, second, micros) = match parts.next() {
         None => match second_part.split_once('.') {
             // One colon and a point: minutes and seconds.
@@ -799,7 +799,7 @@ pub(super) fn decode_time(text: &str) -> Parsed<(i32, i32, i32, i32)> {
 
 fn check_time(value: (i32, i32, i32, i32)) -> Parsed<(i32, i32, i32, i32)> {
     let (_, minute, second, _) = value;
-    if minute > 59 || second > 60 { Err(Wrong::Overflow) } else { Ok(value) }
+    if minute > 59 || second > 60 { Err(ParseError::Overflow) } else { Ok(value) }
 }
 
 /// `+hh`, `+hhmm`, `+hh:mm`, `+hh:mm:ss`; seconds east of UTC.
@@ -807,20 +807,20 @@ fn decode_offset(text: &str) -> Parsed<i32> {
     let (sign, digits) = match text.as_bytes().first() {
         Some(b'+') => (1, &text[1..]),
         Some(b'-') => (-1, &text[1..]),
-        _ => return Err(Wrong::Format),
+        _ => return Err(ParseError::Format),
     };
     let (hours, minutes, seconds) = if digits.contains(':') {
         let mut parts = digits.split(':');
         let mut next = || parts.next().map(parse_int).transpose();
         let value = (next()?.unwrap_or(0), next()?.unwrap_or(0), next()?.unwrap_or(0));
         if parts.next().is_some() {
-            return Err(Wrong::Format);
+            return Err(ParseError::Format);
         }
         value
     } else if digits.len() > 4 {
         let n = digits.len();
         if n != 6 && n != 5 {
-            return Err(Wrong::Displacement);
+            return Err(ParseError::Displacement);
         }
         (parse_int(&digits[..n - 4])?, parse_int(&digits[n - 4..n - 2])?, parse_int(&digits[n - 2..])?)
     } else if digits.len() > 2 {
@@ -830,7 +830,7 @@ fn decode_offset(text: &str) -> Parsed<i32> {
         (parse_int(digits)?, 0, 0)
     };
     if hours > 15 || minutes > 59 || seconds > 59 {
-        return Err(Wrong::Displacement);
+        return Err(ParseError::Displacement);
     }
     Ok(sign * ((hours * 60 + minutes) * 60 + seconds))
 }
@@ -838,7 +838,7 @@ fn decode_offset(text: &str) -> Parsed<i32> {
 fn run<'a>(text: &str, ty: &str, settings: &'a FormatSettings, time_only: bool) -> Result<Decoder<'a>> {
     let mut decoder = Decoder::new(settings, time_only);
     tokenize(text)
-        .and_then(|fields| if fields.is_empty() { Err(Wrong::Format) } else { decoder.decode(&fields) })
+        .and_then(|fields| if fields.is_empty() { Err(ParseError::Format) } else { decoder.decode(&fields) })
         .map_err(|wrong| error(wrong, text, ty))?;
     Ok(decoder)
 }
@@ -900,7 +900,7 @@ pub fn parse_date(text: &str, settings: &FormatSettings) -> Result<i32> {
         Value::NegInfinity => return Ok(DATE_NEG_INFINITY),
         Value::Epoch => return Ok((epoch() / MICROS_PER_DAY) as i32),
         Value::Now => settings.timezone.to_local(settings.now).div_euclid(MICROS_PER_DAY) as i32,
-        Value::Civil if !decoder.is_full_date() => return Err(error(Wrong::Format, text, "date")),
+        Value::Civil if !decoder.is_full_date() => return Err(error(ParseError::Format, text, "date")),
         Value::Civil if !(-4800..=5_900_000).contains(&decoder.civil.year) => DATE_INFINITY,
         Value::Civil => decoder.civil.days(),
     };
@@ -920,7 +920,7 @@ pub fn parse_time(text: &str, settings: &FormatSettings) -> Result<i64> {
             named_zone_needs_date(&decoder, text, ty)?;
             Ok(decoder.civil.time())
         }
-        _ => Err(error(Wrong::Format, text, ty)),
+        _ => Err(error(ParseError::Format, text, ty)),
     }
 }
 
@@ -930,7 +930,7 @@ fn named_zone_needs_date(decoder: &Decoder<'_>, text: &str, ty: &str) -> Result<
         Some(Zone::Named(zone))
             if !decoder.is_full_date() && zone.offset_at(0) != zone.offset_at(180 * MICROS_PER_DAY) =>
         {
-            Err(error(Wrong::Format, text, ty))
+            Err(error(ParseError::Format, text, ty))
         }
         _ => Ok(()),
     }
@@ -956,7 +956,7 @@ pub fn parse_timetz(text: &str, settings: &FormatSettings) -> Result<(i64, i32)>
             };
             Ok((decoder.civil.time(), -east))
         }
-        _ => Err(error(Wrong::Format, text, ty)),
+        _ => Err(error(ParseError::Format, text, ty)),
     }
 }
 
@@ -975,7 +975,7 @@ pub fn parse_timestamp(text: &str, settings: &FormatSettings) -> Result<i64> {
         Value::NegInfinity => Ok(TIMESTAMP_NEG_INFINITY),
         Value::Epoch => Ok(epoch()),
         Value::Now => Ok(settings.timezone.to_local(settings.now)),
-        Value::Civil if !decoder.is_full_date() => Err(error(Wrong::Format, text, "timestamp")),
+        Value::Civil if !decoder.is_full_date() => Err(error(ParseError::Format, text, "timestamp")),
         Value::Civil => decoder.local().filter(|ts| is_timestamp(*ts)).ok_or_else(|| range_error(text)),
     }
 }
@@ -992,7 +992,7 @@ pub fn parse_timestamptz(text: &str, settings: &FormatSettings) -> Result<i64> {
         Value::Epoch => Ok(epoch()),
         Value::Now => Ok(settings.now),
         Value::Civil if !decoder.is_full_date() => {
-            Err(error(Wrong::Format, text, "timestamp with time zone"))
+            Err(error(ParseError::Format, text, "timestamp with time zone"))
         }
         Value::Civil => decoder
             .local()

@@ -50,7 +50,7 @@ fn invalid(value: &str, name: &str) -> Error {
 
 /// The fields that have been read. As in PostgreSQL, 0 means that a field is missing.
 #[derive(Default)]
-struct Found {
+struct DateTimeFields {
     hour: i32,
     clock12: bool,
     afternoon: Option<bool>,
@@ -83,7 +83,7 @@ struct Reader<'a> {
     fixed: bool,
     /// Skipped characters, other than those that the format requires.
     extra: i32,
-    found: Found,
+    found: DateTimeFields,
 }
 
 fn is_separator(c: char) -> bool {
@@ -91,9 +91,9 @@ fn is_separator(c: char) -> bool {
 }
 
 impl<'a> Reader<'a> {
-    fn read(text: &'a str, format: &str) -> Result<Found> {
+    fn read(text: &'a str, format: &str) -> Result<DateTimeFields> {
         let nodes = parse_format(format);
-        let mut reader = Reader { text, at: 0, fixed: false, extra: 0, found: Found::default() };
+        let mut reader = Reader { text, at: 0, fixed: false, extra: 0, found: DateTimeFields::default() };
         for (i, node) in nodes.iter().enumerate() {
             if reader.rest().is_empty() {
                 break;
@@ -450,7 +450,7 @@ fn next_is_separator(nodes: &[Node]) -> bool {
     }
 }
 
-impl Found {
+impl DateTimeFields {
     fn civil(&self, text: &str) -> Result<Civil> {
         let field_overflow = || {
             Error::new(

@@ -218,20 +218,20 @@ impl Config {
     }
 
     /// All tokens of a text, with their positions and lexemes.
-    pub(crate) fn analyze<'t>(&self, text: &'t str) -> impl Iterator<Item = Analyzed<'t>> {
+    pub(crate) fn analyze<'t>(&self, text: &'t str) -> impl Iterator<Item = AnalyzedToken<'t>> {
         let mut position = 0;
         tokens(text).filter(|(_, token)| token.len() <= LEXEME_BYTES_MAX).map(move |(kind, token)| {
             let dictionary = self.dictionary(kind);
             position = (position + u16::from(dictionary.is_some())).min(POSITION_MAX);
             let lexeme = dictionary.and_then(|dictionary| dictionary.lexeme(token));
             let lexeme = lexeme.filter(|lexeme| (1..=LEXEME_BYTES_MAX).contains(&lexeme.len()));
-            Analyzed { kind, token, position, lexeme }
+            AnalyzedToken { kind, token, position, lexeme }
         })
     }
 }
 
 /// A token of a text.
-pub(crate) struct Analyzed<'t> {
+pub(crate) struct AnalyzedToken<'t> {
     pub kind: Kind,
     pub token: &'t str,
     /// The number of words up to here, stop words included.

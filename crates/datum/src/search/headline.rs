@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 
-use super::config::{Analyzed, Config};
+use super::config::{AnalyzedToken, Config};
 use super::matching::{Budget, Occurrence, Window};
 use super::query::TsQuery;
 use super::tokenizer::Kind;
@@ -119,8 +119,9 @@ pub(crate) fn headline(config: &Config, text: &str, query: &TsQuery, options: &O
     let tokens = gather(config.analyze(text))?;
     let mut budget = Budget::new();
     budget.spend(tokens.len().saturating_mul(query.nodes.len()))?;
-    let is_hit =
-        |token: &Analyzed<'_>| token.lexeme.as_ref().is_some_and(|l| query.words().any(|w| w.matches(l)));
+    let is_hit = |token: &AnalyzedToken<'_>| {
+        token.lexeme.as_ref().is_some_and(|l| query.words().any(|w| w.matches(l)))
+    };
     let page = Page { is_hit: tokens.iter().map(is_hit).collect(), tokens: &tokens, options };
     let mut shown = vec![options.highlights_all && options.fragments_max == 0; tokens.len()];
     if !options.highlights_all || options.fragments_max > 0 {
@@ -146,7 +147,7 @@ type Span = RangeInclusive<usize>;
 
 /// The tokens of a text.
 struct Page<'a> {
-    tokens: &'a [Analyzed<'a>],
+    tokens: &'a [AnalyzedToken<'a>],
     /// Whether the query has the token's lexeme.
     is_hit: Vec<bool>,
     options: &'a Options,
@@ -171,7 +172,7 @@ impl Page<'_> {
     /// Whether a headline should not begin or end with a token.
     fn is_bad_end(&self, i: usize) -> bool {
         use Kind::*;
-        let Analyzed { kind, token, .. } = self.tokens[i];
+        let AnalyzedToken { kind, token, .. } = self.tokens[i];
         let is_no_word = matches!(kind, Scientific | Version | Float | Int | Uint | Protocol | Entity);
         !self.is_hit[i] && (is_no_word || self.words(i) == 0 || token.len() <= self.options.short_word)
     }

@@ -65,7 +65,7 @@ pub(crate) fn tokens(text: &str) -> Tokens<'_> {
     Tokens {
         text,
         at: 0,
-        inside: Inside::Nothing,
+        inside: CompoundToken::Nothing,
         in_script: false,
         no_host_before: 0,
         no_file_before: 0,
@@ -77,7 +77,7 @@ pub(crate) fn tokens(text: &str) -> Tokens<'_> {
 pub(crate) struct Tokens<'t> {
     text: &'t str,
     at: usize,
-    inside: Inside,
+    inside: CompoundToken,
     /// The content of `<script>` and `<style>` is blank.
     in_script: bool,
     // These three remember failed searches. Repeating them for each token would take quadratic time.
@@ -88,7 +88,7 @@ pub(crate) struct Tokens<'t> {
 
 /// The token whose parts come next.
 #[derive(Clone, Copy)]
-enum Inside {
+enum CompoundToken {
     Nothing,
     Hyphenated,
     Url { host_end: usize, end: usize },
@@ -103,7 +103,7 @@ enum Letters {
 }
 
 /// A kind, and the end of the token.
-type Found = (Kind, usize);
+type TokenMatch = (Kind, usize);
 
 /// Digits of other scripts count as letters, as in the C library.
 pub(crate) fn is_letter(c: char) -> bool {
@@ -132,7 +132,7 @@ impl<'t> Iterator for Tokens<'t> {
         let (kind, end) = self.part().unwrap_or_else(|| self.whole(first));
         match kind {
             Kind::AsciiHyphenated | Kind::Hyphenated | Kind::NumHyphenated => {
-                self.inside = Inside::Hyphenated
+                self.inside = CompoundToken::Hyphenated
             }
             Kind::Url => {}
             _ => self.at = end,
@@ -174,29 +174,29 @@ impl Tokens<'_> {
     }
 
     /// The next part of a hyphenated word or a URL.
-    fn part(&mut self) -> Option<Found> {
+    fn part(&mut self) -> Option<TokenMatch> {
         let at = self.at;
         let found = match self.inside {
-            Inside::Nothing => return None,
-            Inside::Url { host_end, .. } if at < host_end => Some((Kind::Host, host_end)),
-            Inside::Url { end, .. } => (at < end).then_some((Kind::UrlPath, end)),
-            Inside::Hyphenated if self.has(at, "-") => self
+            CompoundToken::Nothing => return None,
+            CompoundToken::Url { host_end, .. } if at < host_end => Some((Kind::Host, host_end)),
+            CompoundToken::Url { end, .. } => (at < end).then_some((Kind::UrlPath, end)),
+            CompoundToken::Hyphenated if self.has(at, "-") => self
                 .is(at + 1, |c| is_alphanumeric(c) || is_combining_mark(c))
                 .then_some((Kind::Blank, at + 1)),
-            Inside::Hyphenated => self.word(at).map(|(letters, end)| match letters {
+            CompoundToken::Hyphenated => self.word(at).map(|(letters, end)| match letters {
                 Letters::Ascii => (Kind::AsciiPart, end),
                 Letters::Any => (Kind::Part, end),
                 Letters::WithDigits => (Kind::NumPart, end),
             }),
         };
         if found.is_none() {
-            self.inside = Inside::Nothing;
+            self.inside = CompoundToken::Nothing;
         }
         found
     }
 
     /// The token that begins with this character.
-    fn whole(&mut self, first: char) -> Found {
+    fn whole(&mut self, first: char) -> TokenMatch {
         let at = self.at;
         let found = match first {
             '<' => self.tag(at).map(|end| (Kind::Tag, end)),
@@ -229,7 +229,7 @@ impl Tokens<'_> {
         Some((letters, end))
     }
 
-    fn alphanumeric(&mut self, at: usize) -> Option<Found> {
+    fn alphanumeric(&mut self, at: usize) -> Option<TokenMatch> {
         if let Some(end) = self.digits(at).and_then(|end| self.exponent(end)) {
             return Some((Kind::Scientific, end));
         }
@@ -270,7 +270,7 @@ impl Tokens<'_> {
             .then(|| self.digits(at + 1).or(self.digits_after(at + 1, "+-")))?
     }
 
-    fn unsigned(&mut self, at: usize) -> Option<Found> {
+    fn unsigned(&mut self, at: usize) -> Option<TokenMatch> {
         let end = self.digits(at)?;
         let Some(fraction) = self.digits_after(end, ".") else {
             let file = if self.has(end, "/") { self.file_after(end) } else { None };
@@ -284,7 +284,7 @@ impl Tokens<'_> {
         })
     }
 
-    fn signed(&self, at: usize) -> Option<Found> {
+    fn signed(&self, at: usize) -> Option<TokenMatch> {
         let end = self.digits(at + 1)?;
         let (kind, end) = match self.digits_after(end, ".") {
             // A version has no sign.
@@ -325,7 +325,7 @@ impl Tokens<'_> {
     }
 
     /// An email address, a host or a URL.
-    fn address(&mut self, at: usize) -> Option<Found> {
+    fn address(&mut self, at: usize) -> Option<TokenMatch> {
         if at < self.no_host_before {
             return None;
         }
@@ -341,12 +341,12 @@ impl Tokens<'_> {
             return Some((Kind::Host, host_end));
         }
         let end = self.end_of(host_end, is_in_url);
-        self.inside = Inside::Url { host_end, end };
+        self.inside = CompoundToken::Url { host_end, end };
         Some((Kind::Url, end))
     }
 
     /// A file name that continues a word.
-    fn file_after(&mut self, at: usize) -> Option<Found> {
+    fn file_after(&mut self, at: usize) -> Option<TokenMatch> {
         match self.char(at)? {
             '/' => self.file(at + 1, InPath::Slash),
             '.' => self.file(at + 1, InPath::DotInName),
@@ -355,7 +355,7 @@ impl Tokens<'_> {
     }
 
     /// A path that begins with `/`, `~` or `.`.
-    fn path(&mut self, at: usize) -> Option<Found> {
+    fn path(&mut self, at: usize) -> Option<TokenMatch> {
         let state = match self.char(at)? {
             '/' => InPath::Slash,
             '~' => InPath::Tilde,
@@ -365,7 +365,7 @@ impl Tokens<'_> {
     }
 
     /// The longest path that continues from this state.
-    fn file(&mut self, from: usize, mut state: InPath) -> Option<Found> {
+    fn file(&mut self, from: usize, mut state: InPath) -> Option<TokenMatch> {
         /// A failed search is repeated up to this length, because it may succeed from a later start.
         const REPEATED_MAX: usize = 64;
         if from + REPEATED_MAX < self.no_file_before {

@@ -35,7 +35,7 @@ pub fn parse(text: &str, element: ColumnType, settings: &FormatSettings) -> Resu
 }
 
 /// Takes an element without its quotes; `None` is NULL.
-type Found<'f> = dyn FnMut(Option<&[u8]>) -> Result<()> + 'f;
+type ElementVisitor<'f> = dyn FnMut(Option<&[u8]>) -> Result<()> + 'f;
 
 struct Parser<'a> {
     text: &'a str,
@@ -125,7 +125,7 @@ impl Parser<'_> {
     }
 
     /// Reads a list in braces at this level, from 1. Returns the lengths of its dimensions.
-    fn list(&mut self, level: usize, found: &mut Found<'_>) -> Result<Vec<usize>> {
+    fn list(&mut self, level: usize, found: &mut ElementVisitor<'_>) -> Result<Vec<usize>> {
         check_dimensions(level)?;
         self.at += 1;
         self.blanks();

@@ -10,7 +10,7 @@ use clap::Args;
 use replica::lost_quorum::Survivor;
 use rpc::NodeEntry;
 use server::cluster::join_service::{Answer, Question};
-use server::repair::lost_quorum::{Kept, Plan, Survey, plan};
+use server::repair::lost_quorum::{KeptRange, Plan, Survey, plan};
 use server::repair::{RepairAnswer, RepairQuestion};
 use tokio::time::Instant;
 
@@ -159,7 +159,7 @@ fn show(plan: &Plan, lost: &[NodeId]) {
     say("All surviving nodes restart, and their sessions end.");
 }
 
-fn show_kept(Kept { node, replica, span, others }: &Kept) {
+fn show_kept(KeptRange { node, replica, span, others }: &KeptRange) {
     let log = |replica: &Survivor| {
         let state = if replica.quarantined { ", in quarantine: it may be damaged" } else { "" };
         format!("log up to entry {} of term {}{state}", replica.last.index, replica.last.term)

@@ -2,7 +2,7 @@
 
 use crate::csv::moment::{self, DateOrder};
 use crate::csv::number;
-use crate::csv::reading::{self as r, Conversion, Found, Reader, Readings, Signs, Strictness};
+use crate::csv::reading::{self as r, Conversion, Reader, Readings, Signs, Strictness, ValueReadings};
 use crate::schema::Type;
 
 /// As much of a value is shown in messages.
@@ -12,7 +12,7 @@ const SHOWN_CHARS: usize = 60;
 #[derive(Clone, Debug)]
 pub struct Column {
     /// The type, if the table exists.
-    known: Option<Known>,
+    known: Option<ExistingType>,
     /// The ways that are left.
     left: Readings,
     /// The ways that would be left without one value.
@@ -46,7 +46,7 @@ pub struct Place {
 
 /// A type of an existing table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Known {
+pub struct ExistingType {
     /// How values are converted. The format of numbers and dates is not known yet.
     conversion: Conversion,
     /// The ways that belong to the type, and similar ones that show the format.
@@ -59,9 +59,9 @@ pub struct Known {
     name: String,
 }
 
-impl Known {
+impl ExistingType {
     /// Reads a type as `format_type` writes it.
-    pub fn new(name: &str, is_not_null: bool) -> Known {
+    pub fn new(name: &str, is_not_null: bool) -> ExistingType {
         let number =
             |ty| (Conversion::Number(ty, b'.', None), r::POINT | r::COMMA, ty | ty << r::COMMA_SHIFT);
         let moment =
@@ -88,7 +88,7 @@ impl Known {
             "character varying" | "character" => (Conversion::Text(length), 0, 0),
             _ => (Conversion::Server, 0, 0),
         };
-        Known { conversion, family, accepted, is_not_null, name: name.to_owned() }
+        ExistingType { conversion, family, accepted, is_not_null, name: name.to_owned() }
     }
 
     /// Whether it is a type for texts: quoted empty values are not NULL.
@@ -114,7 +114,7 @@ pub struct Ambiguity(pub String);
 
 impl Column {
     /// A column without values.
-    pub fn new(reader: &Reader, known: Option<Known>) -> Column {
+    pub fn new(reader: &Reader, known: Option<ExistingType>) -> Column {
         Column {
             known,
             left: reader.all(),
@@ -138,7 +138,7 @@ impl Column {
 
     /// Whether empty values in quotes are texts.
     pub fn is_known_text(&self) -> bool {
-        self.known.as_ref().is_some_and(Known::is_text)
+        self.known.as_ref().is_some_and(ExistingType::is_text)
     }
 
     /// Whether it refuses NULL.
@@ -197,7 +197,7 @@ impl Column {
             Some(known) => (self.left & known.family, Strictness::Known),
             None => (self.left | self.nearly, Strictness::Propose),
         };
-        let Found { ways: mut found, signs, unit } = reader.readings(value, wanted, strictness, out);
+        let ValueReadings { ways: mut found, signs, unit } = reader.readings(value, wanted, strictness, out);
         if signs & r::IS_NUMBER != 0 {
             if self.signs & r::IS_NUMBER == 0 {
                 self.unit = unit;
@@ -393,7 +393,7 @@ mod tests {
     use super::*;
 
     fn column(reader: &Reader, known: Option<&str>, values: &[&str]) -> (Column, Option<String>) {
-        let mut column = Column::new(reader, known.map(|name| Known::new(name, false)));
+        let mut column = Column::new(reader, known.map(|name| ExistingType::new(name, false)));
         let mut refused = None;
         for (at, value) in values.iter().enumerate() {
             let line = || at as u64 + 2;

@@ -38,7 +38,7 @@ pub struct Layout {
 
 /// What the user says about the layout.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Given {
+pub struct LayoutOptions {
     /// The separator.
     pub delimiter: Option<u8>,
     /// Whether backslashes escape quotes.
@@ -82,7 +82,7 @@ impl Head {
 ///
 /// # Errors
 /// If there is no row, or the header is not where the user says.
-pub fn find(text: &[u8], is_whole: bool, given: Given) -> Result<Layout> {
+pub fn find(text: &[u8], is_whole: bool, given: LayoutOptions) -> Result<Layout> {
     let excel = excel_delimiter(text);
     let delimiter = match given.delimiter.or(excel) {
         Some(b' ') => return separated_by_spaces(text, is_whole, given, Gap::any(text)),
@@ -161,10 +161,10 @@ fn read(text: &[u8], is_whole: bool, format: Format) -> Result<Vec<Head>> {
 }
 
 /// Finds the layout of a file whose values are separated by spaces.
-fn separated_by_spaces(text: &[u8], is_whole: bool, given: Given, gap: Gap) -> Result<Layout> {
+fn separated_by_spaces(text: &[u8], is_whole: bool, given: LayoutOptions, gap: Gap) -> Result<Layout> {
     let mut tabs = Vec::new();
     Spaces::new(text, gap).read_to_end(&mut tabs)?;
-    let layout = find(&tabs, is_whole, Given { delimiter: Some(b'\t'), ..given })?;
+    let layout = find(&tabs, is_whole, LayoutOptions { delimiter: Some(b'\t'), ..given })?;
     Ok(Layout { gap: Some(gap), ..layout })
 }
 
@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     fn layout(text: &str) -> Layout {
-        find(text.as_bytes(), true, Given::default()).unwrap()
+        find(text.as_bytes(), true, LayoutOptions::default()).unwrap()
     }
 
     #[test]
@@ -302,7 +302,8 @@ mod tests {
 
     #[test]
     fn names_spaces_as_the_separator() {
-        let error = |text: &str| find(text.as_bytes(), true, Given::default()).err().map(|e| e.to_string());
+        let error =
+            |text: &str| find(text.as_bytes(), true, LayoutOptions::default()).err().map(|e| e.to_string());
         let files = "total 8\n-rw-r--r--  1 root  root     11 Dec 24 notes.txt\n-rw-r--r-- 10 root  root  12345 Dec  1 b c\n";
         assert!(error(files).unwrap().contains("spaces seem to separate the values"));
         for text in ["amount\n1 234 567\n", "first name\n1 234\n", "a b c\nd e f\n"] {
@@ -313,11 +314,14 @@ mod tests {
     #[test]
     fn follows_the_user() {
         let text = b"x,1\ny,2\n";
-        let found = find(text, true, Given { no_header: true, ..Given::default() }).unwrap();
+        let found = find(text, true, LayoutOptions { no_header: true, ..LayoutOptions::default() }).unwrap();
         assert_eq!((found.skipped, found.width, found.names.len()), (0, 2, 0));
-        let found = find(text, true, Given { header_line: Some(2), ..Given::default() }).unwrap();
+        let found =
+            find(text, true, LayoutOptions { header_line: Some(2), ..LayoutOptions::default() }).unwrap();
         assert_eq!((found.skipped, &found.names[0][..]), (2, "y"));
-        assert!(find(text, true, Given { header_line: Some(9), ..Given::default() }).is_err());
-        assert!(find(b"\n\n", true, Given::default()).is_err());
+        assert!(
+            find(text, true, LayoutOptions { header_line: Some(9), ..LayoutOptions::default() }).is_err()
+        );
+        assert!(find(b"\n\n", true, LayoutOptions::default()).is_err());
     }
 }

@@ -49,7 +49,7 @@ pub const IS_F: Signs = 64;
 
 /// What is found out about a value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct ValueReadings {
     /// The ways in which it can be read.
     pub ways: Readings,
     /// What was noticed.
@@ -100,13 +100,19 @@ impl Reader {
     }
 
     /// The ways among `wanted` in which a value can be read. `out` is for temporary text.
-    pub fn readings(&self, value: &str, wanted: Readings, strictness: Strictness, out: &mut String) -> Found {
-        let Some(&first) = value.as_bytes().first() else { return Found::default() };
-        let Found { ways: mut found, mut signs, unit } =
+    pub fn readings(
+        &self,
+        value: &str,
+        wanted: Readings,
+        strictness: Strictness,
+        out: &mut String,
+    ) -> ValueReadings {
+        let Some(&first) = value.as_bytes().first() else { return ValueReadings::default() };
+        let ValueReadings { ways: mut found, mut signs, unit } =
             if wanted & (POINT | COMMA) != 0 && may_be_number(first) {
                 numbers(value, wanted, strictness, out)
             } else {
-                Found::default()
+                ValueReadings::default()
             };
         if wanted & (DMY | MDY | YMD) != 0 && first.is_ascii_alphanumeric() {
             let (dates, more) = dates(value, wanted, strictness, out);
@@ -126,7 +132,7 @@ impl Reader {
         {
             (found, signs) = (found | BOOLEAN, signs | more);
         }
-        Found { ways: found & wanted, signs, unit }
+        ValueReadings { ways: found & wanted, signs, unit }
     }
 
     /// Reads a boolean.
@@ -160,11 +166,11 @@ fn may_be_number(first: u8) -> bool {
         )
 }
 
-fn numbers(value: &str, wanted: Readings, strictness: Strictness, out: &mut String) -> Found {
+fn numbers(value: &str, wanted: Readings, strictness: Strictness, out: &mut String) -> ValueReadings {
     let is_known = strictness == Strictness::Known;
     if special_number(value).is_some() {
         let found = if is_known { NUMERIC | DOUBLE } else { DOUBLE };
-        return Found { ways: found | found << COMMA_SHIFT, ..Found::default() };
+        return ValueReadings { ways: found | found << COMMA_SHIFT, ..ValueReadings::default() };
     }
     let (mut signs, mut unit) = (0, None);
     let mut read = |decimal, out: &mut String| {
@@ -181,14 +187,14 @@ fn numbers(value: &str, wanted: Readings, strictness: Strictness, out: &mut Stri
     };
     if !value.bytes().any(|byte| matches!(byte, b'.' | b',')) {
         let found = read(b'.', out);
-        return Found { ways: found | found << COMMA_SHIFT, signs, unit };
+        return ValueReadings { ways: found | found << COMMA_SHIFT, signs, unit };
     }
     let point = if wanted & POINT != 0 { read(b'.', out) } else { 0 };
     let comma = if wanted & COMMA != 0 { read(b',', out) } else { 0 };
     if point != 0 && comma != 0 {
         signs |= AMBIGUOUS_NUMBER;
     }
-    Found { ways: point | comma << COMMA_SHIFT, signs, unit }
+    ValueReadings { ways: point | comma << COMMA_SHIFT, signs, unit }
 }
 
 /// The types that can hold a number.
@@ -380,7 +386,7 @@ impl Reader {
 mod tests {
     use super::*;
 
-    fn read(value: &str, strictness: Strictness) -> Found {
+    fn read(value: &str, strictness: Strictness) -> ValueReadings {
         let reader = Reader::default();
         reader.readings(value, reader.all(), strictness, &mut String::new())
     }

@@ -66,7 +66,7 @@ pub struct Value<'a> {
 }
 
 /// The end of a record in the buffer.
-struct Scanned {
+struct RecordEnd {
     end: usize,
     next: usize,
     line_breaks: u64,
@@ -149,7 +149,7 @@ impl<R: Read> Records<R> {
     }
 
     /// Splits the record that begins at `at`. Returns nothing if its end is not in the buffer.
-    fn scan(&mut self) -> Option<Scanned> {
+    fn scan(&mut self) -> Option<RecordEnd> {
         self.fields.clear();
         self.unescaped.clear();
         let text = &self.buffer[self.at..self.end];
@@ -203,12 +203,12 @@ impl<R: Read> Records<R> {
                 }
             };
             let (end, next) = (self.at + at, self.at + at + line_break);
-            return Some(Scanned { end, next, line_breaks: line_breaks + 1, fault: None });
+            return Some(RecordEnd { end, next, line_breaks: line_breaks + 1, fault: None });
         }
     }
 
     /// A record that cannot be split ends at its first line break, so that the rows after it are read.
-    fn first_line(&mut self, fault: &'static str) -> Option<Scanned> {
+    fn first_line(&mut self, fault: &'static str) -> Option<RecordEnd> {
         self.fields.clear();
         self.unescaped.clear();
         let text = &self.buffer[self.at..self.end];
@@ -219,7 +219,7 @@ impl<R: Read> Records<R> {
         };
         let line_break = if text[length..].starts_with(b"\r\n") { 2 } else { 1 };
         let (end, next) = (self.at + length, (self.at + length + line_break).min(self.end));
-        Some(Scanned { end, next, line_breaks: 1, fault: Some(fault) })
+        Some(RecordEnd { end, next, line_breaks: 1, fault: Some(fault) })
     }
 }
 

@@ -8,7 +8,7 @@ use encoding_rs::Encoding;
 use crate::copy_row::CopyRow;
 use crate::csv::charset::Charset;
 use crate::csv::column::{Choice, Column, follow_clear_columns, shown};
-use crate::csv::layout::{self, Given, Layout};
+use crate::csv::layout::{self, Layout, LayoutOptions};
 use crate::csv::notes::{Notes, is_total};
 use crate::csv::reading::{Conversion, Reader};
 use crate::csv::records::{Record, Records};
@@ -35,11 +35,11 @@ pub struct Source {
     table: Name,
     existing: Option<ExistingTable>,
     reader: Reader,
-    planned: Option<Planned>,
+    planned: Option<LoadPlan>,
 }
 
 /// What [`Source::plan`](source::Source::plan) finds out for loading.
-struct Planned {
+struct LoadPlan {
     encoding: Charset,
     layout: Layout,
     style: Style,
@@ -108,7 +108,7 @@ impl Source {
         self.text(progress, encoding)?.take(HEAD_BYTES).read_to_end(&mut head)?;
         let is_whole = (head.len() as u64) < HEAD_BYTES;
         let options = &self.options;
-        let given = Given {
+        let given = LayoutOptions {
             delimiter: options.delimiter,
             has_backslashes: options.backslashes,
             no_header: options.no_header,
@@ -234,7 +234,7 @@ impl Source {
     /// Converts the values of a row.
     fn convert(
         &self,
-        planned: &Planned,
+        planned: &LoadPlan,
         record: &Record<'_>,
         row: &mut CopyRow,
         out: &mut String,
@@ -344,12 +344,12 @@ impl Source {
     fn finish(
         &mut self,
         progress: &Progress,
-        planned: Planned,
+        planned: LoadPlan,
         destinations: Option<&[Destination]>,
         rows: u64,
     ) -> Plan {
         let mut plan = Plan::default();
-        let Planned { layout, columns, .. } = &planned;
+        let LoadPlan { layout, columns, .. } = &planned;
         for (line, title) in &layout.titles {
             plan.note(*line, format!("the text above the header: {}", shown(title)));
         }
@@ -426,7 +426,7 @@ impl Source {
         let target = CopyTarget { table: self.table.to_string(), columns: loaded, header };
         plan.tables.push((target.table.clone(), rows));
         let (before, after) = (plan.schema.before(), plan.schema.after());
-        self.planned = Some(Planned { target, before, after, ..planned });
+        self.planned = Some(LoadPlan { target, before, after, ..planned });
         plan
     }
 }
@@ -512,7 +512,7 @@ impl Source {
         }
         let target = CopyTarget { table: String::new(), columns: Vec::new(), header: Vec::new() };
         let planned =
-            Planned { encoding, layout, style, columns, before: Vec::new(), after: Vec::new(), target };
+            LoadPlan { encoding, layout, style, columns, before: Vec::new(), after: Vec::new(), target };
         let mut plan = self.finish(progress, planned, destinations.as_deref(), rows);
         // It stays a row, because `Total` can also be a name.
         if let Some(line) = total {

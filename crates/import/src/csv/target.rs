@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use tokio_postgres::Client;
 
-use crate::csv::column::Known;
+use crate::csv::column::ExistingType;
 use crate::csv::names;
 use crate::existing::{self, ExistingColumn};
 use crate::schema::{Column, Name, Table, Type};
@@ -162,7 +162,7 @@ fn proposed_type(name: &str) -> Type {
 
 impl ExistingColumn {
     /// The type of its values.
-    pub fn known(&self) -> Known {
-        Known::new(&self.ty, self.is_not_null)
+    pub fn known(&self) -> ExistingType {
+        ExistingType::new(&self.ty, self.is_not_null)
     }
 }

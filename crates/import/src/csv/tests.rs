@@ -18,14 +18,14 @@ struct Cli {
 
 /// Keeps what a source gives, as text.
 #[derive(Default)]
-struct Kept {
+struct RecordingOutput {
     columns: String,
     header: String,
     rows: Vec<String>,
     bad: Vec<String>,
 }
 
-impl Output for Kept {
+impl Output for RecordingOutput {
     fn statement(&mut self, _: Statement) -> anyhow::Result<()> {
         Ok(())
     }
@@ -49,13 +49,17 @@ impl Output for Kept {
     }
 }
 
-fn import(file: &[u8], arguments: &[&str], existing: Option<ExistingTable>) -> anyhow::Result<(Plan, Kept)> {
+fn import(
+    file: &[u8],
+    arguments: &[&str],
+    existing: Option<ExistingTable>,
+) -> anyhow::Result<(Plan, RecordingOutput)> {
     let mut temporary = tempfile::NamedTempFile::new()?;
     temporary.write_all(file)?;
     let arguments = ["import", "x.csv", "--table", "t"].iter().chain(arguments);
     let options = Cli::try_parse_from(arguments)?.options;
     let mut source = Source::new(Input::open(temporary.path())?, &options, existing)?;
-    let (progress, mut kept) = (Progress::new(""), Kept::default());
+    let (progress, mut kept) = (Progress::new(""), RecordingOutput::default());
     let plan = source.plan(&progress)?;
     source.emit(&progress, &mut kept)?;
     Ok((plan, kept))

@@ -22,7 +22,7 @@ const DONE: Span =
 /// Translates a query.
 pub fn translate(translator: &Translator<'_>, query: &Query) -> Result<String, String> {
     let mut query = query.clone();
-    let collected = Collected::of(translator, &mut query);
+    let collected = TableCollector::of(translator, &mut query);
     let mut tables = collected.all();
     // The tables of the query come first, because their columns hide those of the queries around it.
     let is_known = |name: &String| tables.iter().any(|(known, _)| known == name);
@@ -66,7 +66,7 @@ pub fn relations(query: &Query) -> Vec<ObjectName> {
 /// The columns of a query whose names and types are known.
 pub fn columns(translator: &Translator<'_>, query: &Query) -> Vec<Column> {
     let SetExpr::Select(select) = &*query.body else { return Vec::new() };
-    let collected = Collected::of(translator, &mut query.clone());
+    let collected = TableCollector::of(translator, &mut query.clone());
     let inner = Translator { tables: collected.all(), ..*translator };
     let column = |item: &SelectItem| {
         let (expression, name) = match item {
@@ -91,7 +91,7 @@ fn done(text: String) -> Ident {
 }
 
 /// Collects the tables of a query, each with its name in the query.
-struct Collected<'t, 'a> {
+struct TableCollector<'t, 'a> {
     translator: &'t Translator<'a>,
     tables: Vec<(String, &'a Table)>,
     /// Queries that are used like tables.
@@ -100,10 +100,10 @@ struct Collected<'t, 'a> {
     with: Vec<Table>,
 }
 
-impl<'t, 'a> Collected<'t, 'a> {
-    fn of(translator: &'t Translator<'a>, query: &mut Query) -> Collected<'t, 'a> {
+impl<'t, 'a> TableCollector<'t, 'a> {
+    fn of(translator: &'t Translator<'a>, query: &mut Query) -> TableCollector<'t, 'a> {
         let (tables, derived, with) = (Vec::new(), Vec::new(), Vec::new());
-        let mut collected = Collected { translator, tables, derived, with };
+        let mut collected = TableCollector { translator, tables, derived, with };
         let _: ControlFlow<()> = query.visit(&mut collected);
         collected
     }
@@ -121,7 +121,7 @@ impl<'t, 'a> Collected<'t, 'a> {
     }
 }
 
-impl VisitorMut for Collected<'_, '_> {
+impl VisitorMut for TableCollector<'_, '_> {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {

@@ -9,7 +9,7 @@ use super::constant::Constant;
 use super::plan::place_columns;
 use super::rows::Conversion;
 use super::session::Session;
-use super::statement::What;
+use super::statement::StatementClass;
 use super::{Visitor, target};
 use crate::copy_row::CopyRow;
 use crate::dump::ddl::Catalog;
@@ -254,13 +254,13 @@ impl Visitor for Emitter<'_> {
         Ok(())
     }
 
-    fn statement(&mut self, _: &str, what: What, _: u64, _: &Session) -> Result<()> {
+    fn statement(&mut self, _: &str, what: StatementClass, _: u64, _: &Session) -> Result<()> {
         match what {
-            What::Use(database) => {
+            StatementClass::Use(database) => {
                 self.database = Some(database);
                 self.last = None;
             }
-            What::Set => self.last = None,
+            StatementClass::Set => self.last = None,
             _ => {}
         }
         Ok(())

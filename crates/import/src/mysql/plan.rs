@@ -8,9 +8,9 @@ use sqlparser::ast::{
 };
 
 use super::constant::Constant;
-use super::rows::{Found, Watch};
+use super::rows::{ValueFindings, Watch};
 use super::session::{INVALID, Session};
-use super::statement::{What, prepare};
+use super::statement::{StatementClass, prepare};
 use super::types::Mysql;
 use super::{Visitor, target};
 use crate::dump::ddl::{Catalog, Column, DumpName, Table, parse};
@@ -24,7 +24,7 @@ use crate::schema::Type;
 pub struct Planner {
     catalog: Catalog,
     /// What was found, for each column of each table.
-    found: Vec<(DumpName, Vec<Found>)>,
+    found: Vec<(DumpName, Vec<ValueFindings>)>,
     /// The tables that get rows, but are not created, with their numbers of rows.
     unknown: Vec<(DumpName, u64)>,
     /// The target of the last INSERT.
@@ -61,10 +61,10 @@ impl Planner {
     }
 
     /// What was found in a table.
-    fn found(&mut self, at: usize) -> &mut Vec<Found> {
+    fn found(&mut self, at: usize) -> &mut Vec<ValueFindings> {
         let table = &self.catalog.tables[at];
         let place = self.found.iter().position(|(name, _)| *name == table.name).unwrap_or_else(|| {
-            self.found.push((table.name.clone(), vec![Found::default(); table.columns.len()]));
+            self.found.push((table.name.clone(), vec![ValueFindings::default(); table.columns.len()]));
             self.found.len() - 1
         });
         &mut self.found[place].1
@@ -184,16 +184,16 @@ impl Visitor for Planner {
         Ok(())
     }
 
-    fn statement(&mut self, sql: &str, what: What, line: u64, session: &Session) -> Result<()> {
+    fn statement(&mut self, sql: &str, what: StatementClass, line: u64, session: &Session) -> Result<()> {
         match what {
-            What::Rows | What::Nothing => {}
-            What::Set => self.has_time_zone |= session.time_zone.is_some(),
-            What::Use(database) => {
+            StatementClass::Rows | StatementClass::Nothing => {}
+            StatementClass::Set => self.has_time_zone |= session.time_zone.is_some(),
+            StatementClass::Use(database) => {
                 self.catalog.schema = Some(database);
                 self.last = None;
             }
-            What::Unsupported(what) => self.catalog.note(line, what),
-            What::Schema => {
+            StatementClass::Unsupported(what) => self.catalog.note(line, what),
+            StatementClass::Schema => {
                 self.last = None;
                 let (sql, removed) = prepare(sql, session.literals.names == Quotes::ANSI);
                 let mut statement = match parse(&Mysql, &sql) {
@@ -294,7 +294,7 @@ fn checked_json(condition: &Expr) -> Option<String> {
 }
 
 /// Chooses the type of a column after all its values were seen. Returns what has to be noted.
-fn narrow(column: &mut Column, found: Found) -> Vec<String> {
+fn narrow(column: &mut Column, found: ValueFindings) -> Vec<String> {
     let mut notes = Vec::new();
     let exception = found.exception;
     match (Watch::of(column), exception) {

@@ -32,7 +32,7 @@ pub enum Watch {
 
 /// What was found in the rows.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Found {
+pub struct ValueFindings {
     /// The line of the first value that the narrower type cannot hold; for dates, that becomes NULL.
     pub exception: Option<u64>,
     /// The line of the first date with a year, but without a month or a day.
@@ -59,7 +59,7 @@ impl Watch {
     }
 
     /// Looks at a value.
-    pub fn see(self, value: Value<'_>, line: u64, found: &mut Found) {
+    pub fn see(self, value: Value<'_>, line: u64, found: &mut ValueFindings) {
         let text = match value {
             Value::Number(number) => number.as_bytes(),
             Value::Text(text) => text,
@@ -340,7 +340,7 @@ mod tests {
     #[test]
     fn sees_what_a_type_cannot_hold() {
         let found = |watch: Watch, texts: &[&str]| {
-            let mut found = Found::default();
+            let mut found = ValueFindings::default();
             texts
                 .iter()
                 .zip(1..)

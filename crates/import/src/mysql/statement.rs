@@ -2,7 +2,7 @@
 
 /// What a statement is to the import.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum StatementClass {
     /// INSERT or REPLACE.
     Rows,
     /// `SET …`
@@ -18,27 +18,27 @@ pub enum What {
 }
 
 /// What a statement is, from its beginning.
-pub fn what(statement: &str) -> What {
+pub fn what(statement: &str) -> StatementClass {
     let begin: String = statement.chars().take(1000).collect();
     let words: Vec<&str> = begin.split(|c: char| c.is_whitespace()).filter(|word| !word.is_empty()).collect();
     let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
     let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
     let name = |at: usize| words.get(at).copied().unwrap_or_default().split('(').next().unwrap_or_default();
     match &upper[..] {
-        ["INSERT" | "REPLACE", ..] => What::Rows,
-        ["SET", "PASSWORD" | "ROLE" | "DEFAULT", ..] => What::Unsupported(short(statement)),
-        ["SET", ..] => What::Set,
-        ["USE", ..] => What::Use(unquote(name(1))),
+        ["INSERT" | "REPLACE", ..] => StatementClass::Rows,
+        ["SET", "PASSWORD" | "ROLE" | "DEFAULT", ..] => StatementClass::Unsupported(short(statement)),
+        ["SET", ..] => StatementClass::Set,
+        ["USE", ..] => StatementClass::Use(unquote(name(1))),
         ["CREATE", "DATABASE" | "SCHEMA", ..]
         | ["DROP", "DATABASE" | "SCHEMA", ..]
         | ["ALTER", "DATABASE" | "SCHEMA", ..]
         | ["LOCK" | "UNLOCK" | "BEGIN" | "COMMIT" | "ANALYZE" | "OPTIMIZE" | "FLUSH", ..]
         | ["START", "TRANSACTION", ..]
         | ["DROP", "TRIGGER" | "PROCEDURE" | "FUNCTION" | "EVENT" | "USER" | "INDEX" | "SEQUENCE", ..] => {
-            What::Nothing
+            StatementClass::Nothing
         }
-        ["ALTER", "TABLE", .., "DISABLE" | "ENABLE", "KEYS"] => What::Nothing,
-        ["DROP", "TABLE" | "VIEW" | "TEMPORARY", ..] | ["ALTER", "TABLE", ..] => What::Schema,
+        ["ALTER", "TABLE", .., "DISABLE" | "ENABLE", "KEYS"] => StatementClass::Nothing,
+        ["DROP", "TABLE" | "VIEW" | "TEMPORARY", ..] | ["ALTER", "TABLE", ..] => StatementClass::Schema,
         ["CREATE", rest @ ..] => {
             let kinds = [
                 "TABLE",
@@ -57,7 +57,7 @@ pub fn what(statement: &str) -> What {
             // The definer of a view may have any name, but it is quoted.
             let found = rest.iter().position(|word| kinds.contains(word));
             match found {
-                Some(at) if matches!(rest[at], "TABLE" | "VIEW" | "INDEX") => What::Schema,
+                Some(at) if matches!(rest[at], "TABLE" | "VIEW" | "INDEX") => StatementClass::Schema,
                 Some(at) => {
                     let mut at = at + 1;
                     while matches!(upper.get(at + 1), Some(&("IF" | "NOT" | "EXISTS" | "BODY"))) {
@@ -70,15 +70,15 @@ pub fn what(statement: &str) -> What {
                         "procedure" | "function" | "package" => "there are no stored procedures",
                         _ => "create it by hand, if it is needed",
                     };
-                    What::Unsupported(format!("{kind} {}: {why}", unquote(name(at + 1))))
+                    StatementClass::Unsupported(format!("{kind} {}: {why}", unquote(name(at + 1))))
                 }
-                None => What::Unsupported(short(statement)),
+                None => StatementClass::Unsupported(short(statement)),
             }
         }
         ["GRANT" | "REVOKE", ..] => {
-            What::Unsupported("privileges: grant them by hand, if they are needed".to_owned())
+            StatementClass::Unsupported("privileges: grant them by hand, if they are needed".to_owned())
         }
-        _ => What::Unsupported(short(statement)),
+        _ => StatementClass::Unsupported(short(statement)),
     }
 }
 
@@ -300,13 +300,13 @@ mod tests {
 
     #[test]
     fn tells_statements_apart() {
-        let unsupported = |text: &str| What::Unsupported(text.to_owned());
+        let unsupported = |text: &str| StatementClass::Unsupported(text.to_owned());
         for (statement, expected) in [
-            ("INSERT INTO t VALUES (1)", What::Rows),
-            ("ALTER TABLE `a b` DISABLE KEYS ", What::Nothing),
-            ("ALTER TABLE `t` ADD PRIMARY KEY (`id`)", What::Schema),
-            ("USE `shop`", What::Use("shop".to_owned())),
-            ("CREATE DATABASE /* a */ IF NOT EXISTS `shop`", What::Nothing),
+            ("INSERT INTO t VALUES (1)", StatementClass::Rows),
+            ("ALTER TABLE `a b` DISABLE KEYS ", StatementClass::Nothing),
+            ("ALTER TABLE `t` ADD PRIMARY KEY (`id`)", StatementClass::Schema),
+            ("USE `shop`", StatementClass::Use("shop".to_owned())),
+            ("CREATE DATABASE /* a */ IF NOT EXISTS `shop`", StatementClass::Nothing),
             (
                 "CREATE  DEFINER=`root`@`localhost`  TRIGGER trg BEFORE INSERT",
                 unsupported("trigger trg: triggers are not converted"),
@@ -317,7 +317,7 @@ mod tests {
             ),
             (
                 "CREATE ALGORITHM=UNDEFINED \n DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW v AS SELECT 1",
-                What::Schema,
+                StatementClass::Schema,
             ),
             (
                 "GRANT ALL ON *.* TO `a`@`b`",

@@ -8,8 +8,8 @@ use super::observed::{is_text, show, truth};
 use crate::copy_row::CopyRow;
 use crate::schema::Type;
 
-/// Adds a value to a row. The type is one that [`Observed::choose`](super::observed::Observed::choose) has found for the
-/// column, so a value that does not fit is rare: a text that is not valid.
+/// Adds a value to a row. The type is one that [`ValueProfile::choose`](super::observed::ValueProfile::choose)
+/// has found for the column, so a value that does not fit is rare: a text that is not valid.
 ///
 /// # Errors
 /// Says what is wrong with the value.

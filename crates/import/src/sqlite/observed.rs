@@ -1,4 +1,4 @@
-//! [`Observed`]: what the values of a column are, and which type holds all of them.
+//! [`ValueProfile`]: what the values of a column are, and which type holds all of them.
 
 use std::fmt::Write as _;
 
@@ -15,7 +15,7 @@ const EXACT_IN_DOUBLE: i64 = 1 << 53;
 
 /// What the values of a column are.
 #[derive(Debug)]
-pub struct Observed {
+pub struct ValueProfile {
     declared: Declared,
     /// The first NULL.
     pub null: Option<u64>,
@@ -65,10 +65,10 @@ pub struct Choice {
     pub why: Option<String>,
 }
 
-impl Observed {
+impl ValueProfile {
     /// Begins with no values.
-    pub fn new(declared: Declared) -> Observed {
-        Observed {
+    pub fn new(declared: Declared) -> ValueProfile {
+        ValueProfile {
             declared,
             null: None,
             integer: None,
@@ -447,7 +447,7 @@ mod tests {
             ("JSON", &[text("\"\\ud800\"")], Type::Text, Some("row 1 holds \"\"\\\\ud800\"\"")),
         ];
         for (declared, values, ty, why) in cases {
-            let mut observed = Observed::new(Declared::read(declared));
+            let mut observed = ValueProfile::new(Declared::read(declared));
             values.iter().zip(1..).for_each(|(value, row)| observed.add(row, *value));
             let expected = Choice { ty: ty.clone(), why: why.map(str::to_owned) };
             assert_eq!(observed.choose("row"), expected, "{declared} {values:?}");

@@ -56,7 +56,7 @@ struct Rows {
 }
 
 /// A row of the script.
-struct Given<'a> {
+struct ScriptRow<'a> {
     line: u64,
     /// A value for each column of the table, or what is wrong.
     values: Result<&'a [ValueRef<'a>], (Option<&'a str>, String)>,
@@ -71,7 +71,7 @@ trait Take {
     /// The next rows are for this table, and have values for the columns at these places.
     fn begin(&mut self, rows: &Rows, given: &[usize]) -> Result<()>;
 
-    fn row(&mut self, rows: &mut Values, target: Option<&Target>, row: Given<'_>) -> Result<()>;
+    fn row(&mut self, rows: &mut Values, target: Option<&Target>, row: ScriptRow<'_>) -> Result<()>;
 }
 
 /// Looks at the values.
@@ -82,7 +82,7 @@ impl Take for Observe {
         Ok(())
     }
 
-    fn row(&mut self, rows: &mut Values, _: Option<&Target>, row: Given<'_>) -> Result<()> {
+    fn row(&mut self, rows: &mut Values, _: Option<&Target>, row: ScriptRow<'_>) -> Result<()> {
         rows.rows += 1;
         for (column, value) in rows.columns.iter_mut().zip(row.values.unwrap_or_default()) {
             column.add(row.line, *value);
@@ -120,7 +120,7 @@ impl Take for Emit<'_> {
         self.out.copy(&CopyTarget { columns: copied.collect(), ..target.copy.clone() })
     }
 
-    fn row(&mut self, _: &mut Values, target: Option<&Target>, row: Given<'_>) -> Result<()> {
+    fn row(&mut self, _: &mut Values, target: Option<&Target>, row: ScriptRow<'_>) -> Result<()> {
         let Some(target) = target else { return Ok(()) };
         self.raw.truncate(self.header);
         self.raw.extend_from_slice(row.raw);
@@ -286,7 +286,7 @@ impl Script {
                     Err((column, why)) => Err((*column, why.clone())),
                 };
                 let is_computed = row.iter().any(|value| matches!(value, insert::Value::Expression(_)));
-                let row = Given { line: row.line, values: found, raw, is_computed };
+                let row = ScriptRow { line: row.line, values: found, raw, is_computed };
                 take.row(values, target.as_ref(), row)?;
             }
             let (rest, line) = insert.rest();

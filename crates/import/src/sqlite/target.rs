@@ -10,7 +10,7 @@ use super::catalog::{self, Catalog};
 use super::declared::Declared;
 use super::definition;
 use super::dialect::Sqlite;
-use super::observed::{INTEGER_MAX, Observed};
+use super::observed::{INTEGER_MAX, ValueProfile};
 use crate::dump::expr::{Relations, Sql, Translator};
 use crate::dump::names::{Names, fold};
 use crate::report::Plan;
@@ -25,7 +25,7 @@ const REJECTED_HEADER: &[u8] = b"PRAGMA foreign_keys=OFF;";
 pub struct Values {
     pub rows: u64,
     /// In the order of [`catalog::Table::columns`].
-    pub columns: Vec<Observed>,
+    pub columns: Vec<ValueProfile>,
 }
 
 /// Where the rows of a table go.
@@ -39,7 +39,7 @@ pub struct Target {
 impl Values {
     /// Begins with no rows.
     pub fn new(columns: &[catalog::Column]) -> Values {
-        let columns = columns.iter().map(|column| Observed::new(Declared::read(&column.declared)));
+        let columns = columns.iter().map(|column| ValueProfile::new(Declared::read(&column.declared)));
         Values { rows: 0, columns: columns.collect() }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::{Key, RangeId, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Merge, TxnRef, Validation};
-use storage::mvcc::{History, Met, write};
+use storage::mvcc::{History, ValidationConflict, write};
 use storage::{Reader, Snapshot, WriteBatch};
 
 use crate::in_flight::Command;
@@ -229,11 +229,13 @@ pub(crate) fn above(floor: Timestamp, min_ts: Timestamp) -> Timestamp {
 pub(crate) type Intents = Vec<(Key, Intent)>;
 
 /// Collects the intents that a validation has found. A version is a conflict at once.
-pub(crate) fn note(met: Option<Met>, intents: &mut Intents) -> Result<(), KvError> {
+pub(crate) fn note(met: Option<ValidationConflict>, intents: &mut Intents) -> Result<(), KvError> {
     match met {
         None => {}
-        Some(Met::Version { key, meta }) => return Err(KvError::Conflict { key, at: meta.ts }),
-        Some(Met::Intents(met)) => intents.extend(met),
+        Some(ValidationConflict::Version { key, meta }) => {
+            return Err(KvError::Conflict { key, at: meta.ts });
+        }
+        Some(ValidationConflict::Intents(met)) => intents.extend(met),
     }
     Ok(())
 }

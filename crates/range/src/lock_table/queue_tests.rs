@@ -10,7 +10,7 @@ use proto::BoxFuture;
 use super::tests::{BOUND, key, table, txn};
 use super::*;
 
-type Request = BoxFuture<'static, Result<Locked, KvError>>;
+type Request = BoxFuture<'static, Result<LockOutcome, KvError>>;
 
 /// Asks for a lock. Returns the request if it has to wait.
 fn try_ask(
@@ -46,7 +46,7 @@ fn assert_releases_change_few_edges(table: &Arc<LockTable>, strengths: &[LockStr
         assert!(changed <= 4, "{changed} edges changed with {strengths:?}");
     }
     for request in waiting {
-        assert_eq!(request.now_or_never(), Some(Ok(Locked::Held { waited: true })));
+        assert_eq!(request.now_or_never(), Some(Ok(LockOutcome::Held { waited: true })));
     }
 }
 
@@ -86,7 +86,7 @@ async fn an_outdated_wait_between_upgrades_is_no_deadlock() {
     assert!(ask(&table, "k", 2, Share).is_none());
     for (holder, next) in [(3, younger), (2, older)] {
         table.release_txn(TxnId(holder));
-        assert_eq!(next.await, Ok(Locked::Held { waited: true }));
+        assert_eq!(next.await, Ok(LockOutcome::Held { waited: true }));
     }
 }
 

@@ -4,7 +4,7 @@ use proto::BoxFuture;
 
 use super::*;
 
-const HELD: Result<Locked, KvError> = Ok(Locked::Held { waited: false });
+const HELD: Result<LockOutcome, KvError> = Ok(LockOutcome::Held { waited: false });
 pub(super) const BOUND: LockWait = LockWait::Wait(Duration::from_secs(3600));
 
 pub(super) fn txn(id: u128, age: u64) -> TxnRef {
@@ -45,16 +45,19 @@ fn conflicts_are_those_of_postgresql() {
 async fn the_older_waiter_goes_first() {
     let (table, k) = (table(), key("k"));
     let (a, old, young) = (txn(1, 50), txn(2, 10), txn(3, 90));
-    assert_eq!(table.acquire(&k, &a, LockStrength::Update, BOUND).await, Ok(Locked::Held { waited: false }));
+    assert_eq!(
+        table.acquire(&k, &a, LockStrength::Update, BOUND).await,
+        Ok(LockOutcome::Held { waited: false })
+    );
     let mut second = Box::pin(table.acquire(&k, &young, LockStrength::Update, BOUND));
     let mut first = Box::pin(table.acquire(&k, &old, LockStrength::Update, BOUND));
     assert!(second.as_mut().now_or_never().is_none());
     assert!(first.as_mut().now_or_never().is_none());
     table.release_txn(a.id);
     assert!(second.as_mut().now_or_never().is_none());
-    assert_eq!(first.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(first.await, Ok(LockOutcome::Held { waited: true }));
     table.release_txn(old.id);
-    assert_eq!(second.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(second.await, Ok(LockOutcome::Held { waited: true }));
     table.release_txn(young.id);
     assert!(table.waits.is_empty());
     assert_eq!(table.held(), 0);
@@ -69,7 +72,7 @@ async fn a_long_queue_is_a_chain() {
     let txns: Vec<TxnRef> = (1..=5).map(|i| txn(i, i as u64)).collect();
     assert_eq!(
         table.acquire(&k, &txns[0], LockStrength::Update, BOUND).await,
-        Ok(Locked::Held { waited: false })
+        Ok(LockOutcome::Held { waited: false })
     );
     let mut waits: Vec<_> =
         txns[1..].iter().map(|txn| Box::pin(table.acquire(&k, txn, LockStrength::Update, BOUND))).collect();
@@ -96,11 +99,11 @@ async fn sharers_do_not_overtake_an_older_waiter_and_upgrade_without_queueing() 
     assert!(sharer.as_mut().now_or_never().is_none());
     // The only holder can upgrade its lock at once, in spite of the queue.
     let upgraded = table.acquire(&k, &a, LockStrength::Update, BOUND).now_or_never();
-    assert_eq!(upgraded, Some(Ok(Locked::Held { waited: false })));
+    assert_eq!(upgraded, Some(Ok(LockOutcome::Held { waited: false })));
     // When a waiter gives up, the next ones can proceed.
     drop(writer);
     table.release_txn(a.id);
-    assert_eq!(sharer.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(sharer.await, Ok(LockOutcome::Held { waited: true }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,10 +113,10 @@ async fn nowait_skip_and_timeout() {
     table.acquire(&k, &a, LockStrength::NoKeyUpdate, BOUND).await.unwrap();
     let refused = Err(KvError::LockNotAvailable { key: k.clone(), holder: a.id });
     assert_eq!(table.acquire(&k, &b, LockStrength::Share, LockWait::NoWait).await, refused);
-    assert_eq!(table.acquire(&k, &b, LockStrength::Share, LockWait::SkipLocked).await, Ok(Locked::Skip));
+    assert_eq!(table.acquire(&k, &b, LockStrength::Share, LockWait::SkipLocked).await, Ok(LockOutcome::Skip));
     assert_eq!(
         table.acquire(&k, &b, LockStrength::KeyShare, LockWait::NoWait).await,
-        Ok(Locked::Held { waited: false })
+        Ok(LockOutcome::Held { waited: false })
     );
     let wait = LockWait::Wait(Duration::from_millis(1700));
     let began = tokio::time::Instant::now();
@@ -133,7 +136,7 @@ async fn the_request_that_closes_a_cycle_gets_the_deadlock() {
     let second = table.acquire(&x, &b, LockStrength::Share, BOUND).await;
     assert_eq!(second, Err(KvError::Deadlock { key: x.clone() }));
     table.release_txn(b.id);
-    assert_eq!(first.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(first.await, Ok(LockOutcome::Held { waited: true }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -173,7 +176,7 @@ async fn locks_of_a_process_that_is_gone_are_void() {
     assert!(waiting.as_mut().now_or_never().is_none());
     gone.0.store(7, Ordering::SeqCst);
     // The waiter checks by itself.
-    assert_eq!(waiting.await, Ok(Locked::Held { waited: true }));
+    assert_eq!(waiting.await, Ok(LockOutcome::Held { waited: true }));
     assert_eq!(table.held(), 1);
     // A lock that blocks nobody does not stay either.
     table.release_txn(live.id);
@@ -200,7 +203,7 @@ async fn a_lock_whose_transaction_is_over_is_void() {
     let (k, ended, live, next) = (key("k"), txn(7, 10), txn(8, 20), txn(9, 30));
     table.acquire(&k, &ended, LockStrength::Update, BOUND).await.unwrap();
     let waiting = table.acquire(&k, &live, LockStrength::Update, BOUND).await;
-    assert_eq!(waiting, Ok(Locked::Held { waited: true }));
+    assert_eq!(waiting, Ok(LockOutcome::Held { waited: true }));
     let brief = LockWait::Wait(Duration::from_secs(5));
     let kept = table.acquire(&k, &next, LockStrength::Update, brief).await;
     assert_eq!(kept, Err(KvError::LockNotAvailable { key: k, holder: live.id }));

@@ -12,12 +12,12 @@ use crate::support::*;
 
 /// A proposer that keeps every effect until the test completes it.
 #[derive(Default)]
-struct Kept {
+struct ManualProposer {
     waiting: Mutex<Vec<Done>>,
     ended: Mutex<bool>,
 }
 
-impl Proposer for Kept {
+impl Proposer for ManualProposer {
     fn propose(&self, _effect: Effect, done: Done) {
         self.waiting.lock().push(done);
     }
@@ -62,7 +62,7 @@ fn is_not_leader(answer: &Result<proto::Response, KvError>) -> bool {
 
 #[tokio::test]
 async fn closing_ends_all_waits() {
-    let range = range_over(Arc::new(Kept::default()));
+    let range = range_over(Arc::new(ManualProposer::default()));
     let lock = |id| {
         let lock = LockOptions {
             strength: LockStrength::Update,
@@ -88,7 +88,7 @@ async fn closing_ends_all_waits() {
 
 #[tokio::test]
 async fn a_proposal_dropped_without_a_fate_ends_the_incarnation() {
-    let kept = Arc::new(Kept::default());
+    let kept = Arc::new(ManualProposer::default());
     let range = range_over(kept.clone());
     let mut first = Box::pin(range.execute(Request::Commit(commit(1, &[("k", "v")], 500))));
     assert!(first.as_mut().now_or_never().is_none());
@@ -99,7 +99,7 @@ async fn a_proposal_dropped_without_a_fate_ends_the_incarnation() {
 
 #[tokio::test]
 async fn an_abandoned_request_leaves_no_trace() {
-    let kept = Arc::new(Kept::default());
+    let kept = Arc::new(ManualProposer::default());
     let range = range_over(kept.clone());
     let first = range.execute(Request::Commit(commit(1, &[("k", "v")], 500)));
     assert!(first.now_or_never().is_none());
@@ -123,7 +123,7 @@ async fn an_abandoned_request_leaves_no_trace() {
 
 #[tokio::test]
 async fn an_ended_proposer_ends_the_range() {
-    let kept = Arc::new(Kept::default());
+    let kept = Arc::new(ManualProposer::default());
     let range = range_over(kept.clone());
     *kept.ended.lock() = true;
     assert!(is_not_leader(&range.execute(Request::Commit(commit(1, &[("k", "v")], 500))).await));

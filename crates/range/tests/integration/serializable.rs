@@ -22,20 +22,20 @@ const KEYS: u64 = 4;
 const CLIENTS: u64 = 5;
 const TXNS: u64 = 6;
 
-type Seen = BTreeMap<Key, Option<String>>;
+type ReadValues = BTreeMap<Key, Option<String>>;
 
 /// What one transaction or snapshot read has read and written.
 #[derive(Debug)]
-struct Done {
+struct TxnHistory {
     id: TxnId,
     at: Timestamp,
-    seen: Seen,
+    seen: ReadValues,
     /// Empty for a snapshot read.
     writes: Vec<(Key, Option<String>)>,
 }
 
 struct History {
-    done: Mutex<Vec<Done>>,
+    done: Mutex<Vec<TxnHistory>>,
     conflicts: Mutex<u64>,
     resent: Mutex<u64>,
 }
@@ -73,7 +73,7 @@ impl Client {
         &self,
         home: u64,
         options: &ReadOptions,
-        seen: &mut Seen,
+        seen: &mut ReadValues,
         spans: &mut Vec<Span>,
     ) -> Result<(), KvError> {
         if self.rng.below(3) == 0 {
@@ -103,7 +103,7 @@ impl Client {
         let clock = self.world.kv.clock();
         let start_ts = clock.now().unwrap();
         let options = read(None, start_ts, start_ts);
-        let (mut seen, mut spans) = (Seen::new(), Vec::new());
+        let (mut seen, mut spans) = (ReadValues::new(), Vec::new());
         let home = if self.splits { self.rng.below(KEYS) } else { 0 };
         for _ in 0..1 + self.rng.below(3) {
             if let Err(e) = self.read(home, &options, &mut seen, &mut spans).await {
@@ -114,7 +114,7 @@ impl Client {
             }
         }
         if self.rng.below(4) == 0 {
-            self.push(Done { id, at: start_ts, seen, writes: Vec::new() });
+            self.push(TxnHistory { id, at: start_ts, seen, writes: Vec::new() });
             return;
         }
         let mut writes = BTreeMap::new();
@@ -156,7 +156,7 @@ impl Client {
                 }
                 other => panic!("{other:?}"),
             };
-            self.push(Done { id, at, seen, writes: writes.into_iter().collect() });
+            self.push(TxnHistory { id, at, seen, writes: writes.into_iter().collect() });
             // As gateways do: no later transaction may begin below the commit.
             while clock.update(at).is_err() {
                 self.world.clock.advance(Duration::from_nanos(10));
@@ -165,7 +165,7 @@ impl Client {
         }
     }
 
-    fn push(&self, done: Done) {
+    fn push(&self, done: TxnHistory) {
         self.history.done.lock().push(done);
     }
 }
@@ -224,7 +224,7 @@ fn check(history: &History) -> Result<(), String> {
     let mut done = history.done.lock();
     done.sort_by_key(|done| done.at);
     for one in done.iter() {
-        let mut expected: Seen = one.seen.keys().map(|key| (key.clone(), None)).collect();
+        let mut expected: ReadValues = one.seen.keys().map(|key| (key.clone(), None)).collect();
         for other in done.iter().filter(|other| other.id != one.id) {
             // A snapshot includes versions at its timestamp, and a commit reads what lies below its own. T2 leaves no
             // version of another transaction at it.

@@ -42,7 +42,7 @@ impl Log for Script {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum LogAction {
     /// Refused: it is in no log.
     Refuse,
     /// Committed; its commands apply as far as the chain allows.
@@ -53,12 +53,12 @@ enum What {
 
 impl Script {
     /// Decides the oldest entry. `false` if there is none.
-    fn decide(&self, what: What) -> bool {
+    fn decide(&self, what: LogAction) -> bool {
         let Some((proposal, done)) = self.entries.lock().pop_front() else { return false };
         match what {
-            What::Refuse => done(Outcome::Refused),
-            What::Lose => done(Outcome::Unknown),
-            What::Commit => {
+            LogAction::Refuse => done(Outcome::Refused),
+            LogAction::Lose => done(Outcome::Unknown),
+            LogAction::Commit => {
                 let mut verdicts = Verdicts::default();
                 {
                     let mut applied = self.applied.lock();
@@ -176,7 +176,7 @@ fn id_of(writes: &[u8]) -> u64 {
 /// Runs one schedule. Proposes commands in groups of `wave`; after each group the next of `decisions` decides one
 /// entry. At the end all remaining entries are committed. When a command is not applied, the evaluator drops the
 /// effects in flight that it sees, and continues once the chain is quiet.
-fn run(decisions: &[What], wave: u64, in_flight: usize, bugs: Bugs) -> Result<(), String> {
+fn run(decisions: &[LogAction], wave: u64, in_flight: usize, bugs: Bugs) -> Result<(), String> {
     let test = Test::new(in_flight, bugs);
     let mut over = BTreeMap::new();
     let mut seen: Vec<u64> = Vec::new();
@@ -198,7 +198,7 @@ fn run(decisions: &[What], wave: u64, in_flight: usize, bugs: Bugs) -> Result<()
         settle(&test, &mut seen);
     }
     test.proposer.hurry();
-    while test.script.decide(What::Commit) {
+    while test.script.decide(LogAction::Commit) {
         settle(&test, &mut seen);
     }
     if test.fates.lock().len() as u64 != next - 1 {
@@ -207,12 +207,12 @@ fn run(decisions: &[What], wave: u64, in_flight: usize, bugs: Bugs) -> Result<()
     test.check(&over)
 }
 
-fn schedules() -> Vec<(Vec<What>, u64, usize)> {
+fn schedules() -> Vec<(Vec<LogAction>, u64, usize)> {
     let mut out = Vec::new();
-    let choices = [What::Refuse, What::Commit, What::Lose];
+    let choices = [LogAction::Refuse, LogAction::Commit, LogAction::Lose];
     for len in 1..=5u32 {
         for code in 0..3usize.pow(len) {
-            let decisions: Vec<What> = (0..len).map(|i| choices[code / 3usize.pow(i) % 3]).collect();
+            let decisions: Vec<LogAction> = (0..len).map(|i| choices[code / 3usize.pow(i) % 3]).collect();
             for wave in 1..=2 {
                 for in_flight in 1..=3 {
                     out.push((decisions.clone(), wave, in_flight));
@@ -248,7 +248,7 @@ fn commands_share_an_entry_while_others_are_in_flight() {
         test.propose(id);
     }
     assert_eq!(test.script.waiting(), 1);
-    test.script.decide(What::Commit);
+    test.script.decide(LogAction::Commit);
     assert_eq!(test.fate(1), Some(Fate::Applied));
     let sizes: Vec<usize> = test.script.entries.lock().iter().map(|(p, _)| p.commands.len()).collect();
     assert_eq!(sizes, [4], "the other commands share one entry");
@@ -270,7 +270,7 @@ async fn a_deferrable_command_is_sent_with_the_next_one_or_after_a_pause_or_on_r
     assert_eq!(sizes(), [3, 1], "`hurry` was not called for this one");
     tokio::time::sleep(COMPANY_WAIT_MAX * 2).await;
     assert_eq!(sizes(), [3, 1, 1]);
-    while test.script.decide(What::Commit) {}
+    while test.script.decide(LogAction::Commit) {}
     assert!((1..=5).all(|id| test.fate(id) == Some(Fate::Applied)));
 }
 
@@ -281,7 +281,7 @@ fn a_refusal_fails_pending_commands_and_the_chain_continues_when_quiet() {
         test.propose(id);
     }
     // 1 and 2 are in flight, 3 and 4 are pending.
-    test.script.decide(What::Refuse);
+    test.script.decide(LogAction::Refuse);
     assert_eq!(
         [1, 2, 3, 4].map(|id| test.fate(id)),
         [Some(Fate::NotApplied), None, Some(Fate::NotApplied), Some(Fate::NotApplied)]
@@ -289,11 +289,11 @@ fn a_refusal_fails_pending_commands_and_the_chain_continues_when_quiet() {
     assert!(!*test.proposer.quiet.borrow());
     test.propose(5);
     assert_eq!(test.fate(5), Some(Fate::NotApplied), "evaluated on top of an effect that will never exist");
-    test.script.decide(What::Commit);
+    test.script.decide(LogAction::Commit);
     assert_eq!(test.fate(2), Some(Fate::NotApplied), "its predecessor is missing");
     assert!(*test.proposer.quiet.borrow());
     test.propose(6);
-    test.script.decide(What::Commit);
+    test.script.decide(LogAction::Commit);
     assert_eq!(test.fate(6), Some(Fate::Applied));
 }
 
@@ -302,7 +302,7 @@ fn an_unknown_outcome_ends_the_incarnation() {
     let test = Test::new(1, Bugs::default());
     test.propose(1);
     test.propose(2);
-    test.script.decide(What::Lose);
+    test.script.decide(LogAction::Lose);
     assert_eq!(test.fate(1), Some(Fate::Unknown));
     assert_eq!(test.fate(2), Some(Fate::NotApplied), "it was never handed to Raft");
     assert!(test.proposer.ended());
@@ -334,10 +334,10 @@ fn the_intent_resolver_is_notified_after_the_effect_can_be_read() {
         !laid.has_changed().unwrap(),
         "a resolver that looked now would find nothing, and not look again"
     );
-    assert!(test.script.decide(What::Commit));
+    assert!(test.script.decide(LogAction::Commit));
     assert!(laid.has_changed().unwrap(), "the effect can be read");
     laid.mark_unchanged();
     propose(false);
-    assert!(test.script.decide(What::Commit));
+    assert!(test.script.decide(LogAction::Commit));
     assert!(!laid.has_changed().unwrap(), "there is nothing to resolve");
 }

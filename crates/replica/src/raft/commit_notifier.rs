@@ -45,7 +45,7 @@ struct State {
 
 /// What to do with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Then {
+pub(super) enum RequestAction {
     /// Send it: it contains something new.
     Send,
     /// It is deferred, and the caller must start a task that calls [`CommitNotifier::next`].
@@ -56,7 +56,7 @@ pub(super) enum Then {
 
 impl CommitNotifier {
     /// Decides whether a request is sent now, and with which commit index.
-    pub(super) fn judge(&self, request: &mut AppendEntriesRequest<Types>) -> Then {
+    pub(super) fn judge(&self, request: &mut AppendEntriesRequest<Types>) -> RequestAction {
         let mut state = self.0.lock();
         let known = state
             .taken
@@ -72,10 +72,10 @@ impl CommitNotifier {
                 }
                 _ => state.told = Some((request.leader_commit, Instant::now())),
             }
-            return Then::Send;
+            return RequestAction::Send;
         }
         state.waiting = Some(request.clone());
-        if std::mem::replace(&mut state.timed, true) { Then::Nothing } else { Then::Defer }
+        if std::mem::replace(&mut state.timed, true) { RequestAction::Nothing } else { RequestAction::Defer }
     }
 
     /// The last entry of a request, to be handed to [`CommitNotifier::answered`].
@@ -126,30 +126,38 @@ mod tests {
         let commit_notifier = CommitNotifier::default();
         assert_eq!(
             commit_notifier.judge(&mut request(1, 4, 0, 4)),
-            Then::Send,
+            RequestAction::Send,
             "the follower's log is not known yet"
         );
         let mut entries = request(1, 4, 1, 4);
-        assert_eq!(commit_notifier.judge(&mut entries), Then::Send);
+        assert_eq!(commit_notifier.judge(&mut entries), RequestAction::Send);
         commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(commit_notifier.judge(&mut request(1, 5, 0, 5)), Then::Defer);
+        assert_eq!(commit_notifier.judge(&mut request(1, 5, 0, 5)), RequestAction::Defer);
         let mut entries = request(1, 5, 2, 5);
-        assert_eq!(commit_notifier.judge(&mut entries), Then::Send, "it replaces the deferred message");
+        assert_eq!(
+            commit_notifier.judge(&mut entries),
+            RequestAction::Send,
+            "it replaces the deferred message"
+        );
         commit_notifier.answered(CommitNotifier::last_of(&entries));
-        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 6)), Then::Nothing, "a task exists already");
-        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), Then::Nothing);
+        assert_eq!(
+            commit_notifier.judge(&mut request(1, 7, 0, 6)),
+            RequestAction::Nothing,
+            "a task exists already"
+        );
+        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), RequestAction::Nothing);
         assert_eq!(commit_notifier.next().await.and_then(|notice| notice.leader_commit), Some(id(7)));
         assert!(commit_notifier.next().await.is_none());
-        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), Then::Defer);
+        assert_eq!(commit_notifier.judge(&mut request(1, 7, 0, 7)), RequestAction::Defer);
         assert_eq!(
             commit_notifier.judge(&mut request(2, 7, 0, 7)),
-            Then::Send,
+            RequestAction::Send,
             "the follower must hear of a new leader"
         );
         commit_notifier.answered(None);
         assert_eq!(
             commit_notifier.judge(&mut request(1, 7, 0, 7)),
-            Then::Send,
+            RequestAction::Send,
             "the follower may be unreachable"
         );
     }
@@ -159,7 +167,7 @@ mod tests {
         let commit_notifier = CommitNotifier::default();
         let send = |prev, committed| {
             let mut entries = request(1, prev, 1, committed);
-            assert_eq!(commit_notifier.judge(&mut entries), Then::Send);
+            assert_eq!(commit_notifier.judge(&mut entries), RequestAction::Send);
             commit_notifier.answered(CommitNotifier::last_of(&entries));
             entries.leader_commit.map(|id| id.index)
         };

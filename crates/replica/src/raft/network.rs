@@ -26,7 +26,7 @@ use proto::wire::replication::Applied;
 use proto::{BoxFuture, RangeDescriptor};
 
 use super::codec::log_id_to;
-use super::commit_notifier::{CommitNotifier, Then};
+use super::commit_notifier::{CommitNotifier, RequestAction};
 use super::first_probe::FirstProbe;
 use super::log_retention::LogRetention;
 use super::log_store::Inherited;
@@ -562,9 +562,9 @@ impl RaftNetworkV2<Types> for Peer {
             return Ok(AppendEntriesResponse::Success);
         }
         match self.commit_notifier.judge(&mut rpc) {
-            Then::Send => {}
-            Then::Nothing => return Ok(AppendEntriesResponse::Success),
-            Then::Defer => {
+            RequestAction::Send => {}
+            RequestAction::Nothing => return Ok(AppendEntriesResponse::Success),
+            RequestAction::Defer => {
                 self.send_deferred(option.hard_ttl());
                 return Ok(AppendEntriesResponse::Success);
             }

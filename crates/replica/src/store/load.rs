@@ -6,7 +6,7 @@ use base::{Key, NodeId, RangeId, Span};
 use proto::{KvError, RangeDescriptor, RangeLoad};
 use storage::{Space, keys, split_key};
 
-use super::{Among, Store};
+use super::{RangeSelection, Store};
 use crate::load::Indivisible;
 use crate::replica::{Replica, Size};
 
@@ -22,7 +22,7 @@ impl Store {
 
     /// The same for those ranges that have had requests in the last seconds.
     pub fn active_loads(&self) -> Vec<(RangeId, RangeLoad)> {
-        let led = self.0.among(Among::Active, Replica::is_leading);
+        let led = self.0.among(RangeSelection::Active, Replica::is_leading);
         led.into_iter().map(|replica| (replica.range(), replica.load.load())).collect()
     }
 

@@ -8,7 +8,7 @@ use proto::{KvError, Merge, MergeRequest, RangeDescriptor, Request, Response};
 use storage::Space;
 use tokio::time::Instant;
 
-use super::{Among, OpenError, Store};
+use super::{OpenError, RangeSelection, Store};
 use crate::planted::Bug;
 
 /// How long a replica may need to apply what a merge expects. Requests to the frozen range wait meanwhile.
@@ -81,11 +81,11 @@ impl Store {
     /// The attempts for which ranges that are led here are frozen. If an attempt is not in progress, the caller sends
     /// [`MergeRequest::Abort`], and [`MergeRequest::Unfreeze`] if it was not committed (M3).
     pub fn frozen(&self) -> Vec<Merge> {
-        self.frozen_among(Among::All)
+        self.frozen_among(RangeSelection::All)
     }
 
     /// The same for some of the ranges.
-    pub fn frozen_among(&self, among: Among) -> Vec<Merge> {
+    pub fn frozen_among(&self, among: RangeSelection) -> Vec<Merge> {
         let frozen = self.0.among(among, |replica| replica.frozen().is_some());
         frozen.iter().filter_map(|replica| replica.frozen()).collect()
     }

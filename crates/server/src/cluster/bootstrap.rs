@@ -55,7 +55,7 @@ pub struct Founder {
 
 /// The configuration of a node with an empty disk.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct BootstrapConfig {
     /// Create a cluster when this many nodes see each other.
     pub expect: Option<u32>,
     /// The addresses of the other nodes.
@@ -63,7 +63,7 @@ pub struct Wanted {
 }
 
 /// What a node learns when it creates or joins a cluster.
-pub struct Joined {
+pub struct JoinOutcome {
     /// The identity of this node.
     pub identity: Identity,
     /// The nodes of the cluster.
@@ -120,7 +120,7 @@ impl Bootstrap {
     }
 
     /// Creates a cluster or joins one. The caller must store the result.
-    pub async fn run(&self, env: &Env, wanted: &Wanted) -> Joined {
+    pub async fn run(&self, env: &Env, wanted: &BootstrapConfig) -> JoinOutcome {
         let mut logged = Instant::now();
         let (mut refusals, mut failures) = (BTreeMap::new(), BTreeSet::new());
         loop {
@@ -133,7 +133,7 @@ impl Bootstrap {
                 match answer {
                     Ok(Answer::Member(_)) => match self.join(env, addr).await {
                         Ok(Answer::JoinedAt(identity, nodes, version)) => {
-                            return Joined { identity, nodes, version };
+                            return JoinOutcome { identity, nodes, version };
                         }
                         Ok(Answer::Refused(why)) if refusals.get(addr) != Some(&why) => {
                             tracing::info!(%addr, %why, "cannot join the cluster yet");
@@ -195,7 +195,12 @@ impl Bootstrap {
     }
 
     /// Creates a cluster, if all founders agree and this one has the smallest number.
-    async fn create_cluster(&self, env: &Env, wanted: &Wanted, mut others: Vec<Founder>) -> Option<Joined> {
+    async fn create_cluster(
+        &self,
+        env: &Env,
+        wanted: &BootstrapConfig,
+        mut others: Vec<Founder>,
+    ) -> Option<JoinOutcome> {
         others.sort_by_key(|founder| founder.number);
         others.dedup_by_key(|founder| founder.number);
         let all: BTreeSet<u64> = others.iter().map(|founder| founder.number).chain([self.number]).collect();
@@ -225,6 +230,6 @@ impl Bootstrap {
             addr: founder.addr,
             process: ProcessId(0),
         };
-        Some(Joined { identity, nodes: (2..).zip(others).map(entry).collect(), version })
+        Some(JoinOutcome { identity, nodes: (2..).zip(others).map(entry).collect(), version })
     }
 }

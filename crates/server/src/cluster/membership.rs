@@ -6,7 +6,7 @@ use proto::{RangeDescriptor, ReplicaDescriptor};
 use rpc::{NodeEntry, Versions};
 use storage::{Engines, WriteBatch};
 
-use super::bootstrap::{Bootstrap, Joined, Wanted};
+use super::bootstrap::{Bootstrap, BootstrapConfig, JoinOutcome};
 use super::identity::{self, Identity};
 use super::join_service::JoinService;
 use super::{first_use, upgrade};
@@ -38,8 +38,8 @@ pub async fn load_or_join(
     first_use::begin(env, engines).await?;
     let bootstrap = Bootstrap::new(env, advertised, upgrade::wanted(config.hold_version));
     join_service.set_bootstrap(bootstrap.clone());
-    let wanted = Wanted { expect: config.bootstrap_expect, join: config.join.clone() };
-    let Joined { identity: found, nodes, version } = bootstrap.run(env, &wanted).await;
+    let wanted = BootstrapConfig { expect: config.bootstrap_expect, join: config.join.clone() };
+    let JoinOutcome { identity: found, nodes, version } = bootstrap.run(env, &wanted).await;
     let founders = 1..=u64::from(found.founders);
     if founders.contains(&found.node.0) {
         let voter = |node| ReplicaDescriptor { node: NodeId(node), voter: true };

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use base::NodeId;
 use proto::{KvError, RangeEvent};
-use replica::{Among, Store};
+use replica::{RangeSelection, Store};
 use rpc::Network;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::placement::overview::Overview;
 use crate::placement::range_log::Action;
-use plan::{Seen, plan};
+use plan::{NodeCondition, plan};
 
 /// Interval between two passes. A pass is cheap: it asks no other node.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -64,7 +64,8 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
             tokio::time::sleep(LOOK_EVERY).await;
             let nodes = Some(look(&network, &overview, &unfit));
             let also_idle = number.is_multiple_of((IDLE_EVERY * store.idle_factor()).into());
-            let among = if !also_idle && settled == nodes { Among::Active } else { Among::All };
+            let among =
+                if !also_idle && settled == nodes { RangeSelection::Active } else { RangeSelection::All };
             let passed = pass(&store, &network, &overview, among, &mut unfit).await;
             if let Err(error) = &passed {
                 tracing::debug!(%error, "cannot check the replicas of ranges now");
@@ -76,14 +77,14 @@ pub async fn run(store: Store, network: Network, overview: Overview, stop: Cance
 }
 
 /// The state of all nodes.
-fn look(network: &Network, overview: &Overview, unfit: &BTreeMap<NodeId, Instant>) -> Vec<Seen> {
+fn look(network: &Network, overview: &Overview, unfit: &BTreeMap<NodeId, Instant>) -> Vec<NodeCondition> {
     let (nodes, summary) = (network.nodes(), overview.summary());
     let seen = |entry: &rpc::NodeEntry| {
         let known = summary.node(entry.node);
         let leaving = known.is_some_and(|known| known.leaving);
         // A node that leaves and does not respond will not come back.
         let dead_after = if leaving { GONE_AFTER } else { overview.dead_after() };
-        Seen {
+        NodeCondition {
             node: entry.node,
             live: network.is_live(entry.node),
             lost: network.silent_for(entry.node).is_some_and(|silent| silent > dead_after)
@@ -96,7 +97,11 @@ fn look(network: &Network, overview: &Overview, unfit: &BTreeMap<NodeId, Instant
     };
     // A range may have got a replica on a node just before that was removed.
     let unlisted = summary.gone().filter(|node| nodes.iter().all(|entry| entry.node != *node));
-    nodes.iter().map(seen).chain(unlisted.map(|node| Seen { node, lost: true, ..Seen::default() })).collect()
+    nodes
+        .iter()
+        .map(seen)
+        .chain(unlisted.map(|node| NodeCondition { node, lost: true, ..NodeCondition::default() }))
+        .collect()
 }
 
 /// Returns when a planned change is no longer useful: a voter that was to be replaced is back, or a new one has been
@@ -124,7 +129,7 @@ async fn pass(
     store: &Store,
     network: &Network,
     overview: &Overview,
-    among: Among,
+    among: RangeSelection,
     unfit: &mut BTreeMap<NodeId, Instant>,
 ) -> Result<bool, KvError> {
     let mut is_settled = true;

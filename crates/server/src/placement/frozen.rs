@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::{KvError, Merge, MergeRequest, Request, Response};
-use replica::{Among, Store};
+use replica::{RangeSelection, Store};
 use tokio_util::sync::CancellationToken;
 use txn::Coordinator;
 
@@ -21,9 +21,9 @@ pub async fn run(store: Store, coordinator: Arc<Coordinator>, overview: Overview
         for pass in 0_u64.. {
             tokio::time::sleep(LOOK_EVERY).await;
             let among = if pass.is_multiple_of((IDLE_EVERY * store.idle_factor()).into()) {
-                Among::All
+                RangeSelection::All
             } else {
-                Among::Active
+                RangeSelection::Active
             };
             let ending = store.frozen_among(among).into_iter().map(async |merge| {
                 // A merge in progress has the claim.

@@ -23,7 +23,7 @@ use storage::keys::{NodeState, node_state_key};
 use storage::{Engine, Engines, Error, Space, WriteBatch};
 use txn::{Coordinator, TxnOptions};
 
-pub use self::plan::{Empty, Kept, Plan, plan};
+pub use self::plan::{Empty, KeptRange, Plan, plan};
 use super::Repair;
 use crate::cluster::{Identity, identity};
 use crate::node::StartError;

@@ -13,7 +13,7 @@ use crate::session::{Failure, Outcome, Rows, Session};
 const COUNTERS: usize = 4;
 
 #[derive(Clone, Default)]
-struct Known {
+struct CounterState {
     done: i64,
     unknown: i64,
     returned: BTreeSet<String>,
@@ -21,7 +21,7 @@ struct Known {
 
 /// The workload that increments counters, and checks that no increment is lost or repeated.
 #[derive(Default)]
-pub struct Counter(RefCell<[Known; COUNTERS]>);
+pub struct Counter(RefCell<[CounterState; COUNTERS]>);
 
 impl Workload for Counter {
     fn tables(&self) -> Vec<String> {
@@ -72,7 +72,7 @@ impl Workload for Counter {
         for (k, (row, known)) in answers[1].iter().zip(&*self.0.borrow()).enumerate() {
             let n: i64 = row[0].parse().map_err(|_| format!("counter {k} is {row:?}"))?;
             if !(known.done..=known.done + known.unknown).contains(&n) {
-                let Known { done, unknown, .. } = known;
+                let CounterState { done, unknown, .. } = known;
                 return Err(format!(
                     "counter {k} is {n} after {done} acknowledged and {unknown} unknown updates"
                 ));

@@ -10,7 +10,7 @@ use proto::{Intent, TxnRef};
 
 use super::{chance, pick};
 use crate::batch::WriteBatch;
-use crate::mvcc::{Met, ReadAt, ReadError, VersionMeta, write};
+use crate::mvcc::{ReadAt, ReadError, ValidationConflict, VersionMeta, write};
 
 /// The versions and intents of all keys.
 #[derive(Clone, Default)]
@@ -75,7 +75,7 @@ impl Model {
         after: Timestamp,
         upto: Timestamp,
         own: Option<TxnId>,
-    ) -> Option<Met> {
+    ) -> Option<ValidationConflict> {
         let mut intents = Vec::new();
         for key in self.keys(span) {
             if let Some(intent) = self.intents.get(&key)
@@ -87,10 +87,10 @@ impl Model {
             let met =
                 self.versions_of(&key).find(|(v, _)| v.ts > after && v.ts <= upto && own != Some(v.txn));
             if let Some((meta, _)) = met {
-                return Some(Met::Version { key, meta });
+                return Some(ValidationConflict::Version { key, meta });
             }
         }
-        (!intents.is_empty()).then_some(Met::Intents(intents))
+        (!intents.is_empty()).then_some(ValidationConflict::Intents(intents))
     }
 
     pub fn versions_of(&self, key: &Key) -> impl Iterator<Item = (VersionMeta, &Option<Bytes>)> {

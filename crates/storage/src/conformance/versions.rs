@@ -11,7 +11,7 @@ use super::model::{Model, Scanned, random_read, random_span, random_ts, random_t
 use super::{Harness, chance, pick};
 use crate::batch::WriteBatch;
 use crate::engine::{Engine, Snapshot};
-use crate::mvcc::{Decided, Met, ReadAt, Reader, collect, write};
+use crate::mvcc::{Decided, ReadAt, Reader, ValidationConflict, collect, write};
 use crate::overlay::Pending;
 
 pub fn reads_agree_with_the_model(harness: &mut dyn Harness, rng: &Rng) {
@@ -92,12 +92,12 @@ fn compare(snapshot: &Arc<dyn Snapshot>, model: &Model, rng: &Rng, times: usize)
         while let Some(part) = left.take().filter(|_| version.is_none()) {
             let part = reader.conflict_in_part(&part, after, upto, at.own, 100, 2).expect("a part of one");
             match part.0 {
-                Some(Met::Intents(met)) => intents.extend(met),
+                Some(ValidationConflict::Intents(met)) => intents.extend(met),
                 met => version = met,
             }
             left = part.1;
         }
-        let by_parts = version.or((!intents.is_empty()).then_some(Met::Intents(intents)));
+        let by_parts = version.or((!intents.is_empty()).then_some(ValidationConflict::Intents(intents)));
         assert_eq!(met, by_parts, "two keys at a time: {span} in ({after}, {upto}]");
 
         let intents = reader.intents_in(&span, at.own, 100).expect("a read");

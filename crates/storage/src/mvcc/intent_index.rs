@@ -12,7 +12,7 @@ use crate::keys::{Beside, decode_beside, intent_marks_span, records_span};
 
 /// Intents or records of commits that began long ago.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Old<T> {
+pub struct LeftoverPage<T> {
     /// In key order.
     pub found: Vec<T>,
     /// The number of entries that were checked, recent ones included.
@@ -21,13 +21,13 @@ pub struct Old<T> {
     pub resume: Option<Key>,
 }
 
-impl<T> Default for Old<T> {
-    fn default() -> Old<T> {
-        Old { found: Vec::new(), seen: 0, resume: None }
+impl<T> Default for LeftoverPage<T> {
+    fn default() -> LeftoverPage<T> {
+        LeftoverPage { found: Vec::new(), seen: 0, resume: None }
     }
 }
 
-impl<T> Old<T> {
+impl<T> LeftoverPage<T> {
     /// Adds one more.
     fn see(&mut self, birth: Timestamp, before: Timestamp, item: impl FnOnce() -> T) {
         self.seen += 1;
@@ -89,8 +89,8 @@ impl Reader {
         before: Timestamp,
         max: usize,
         skip: &dyn Fn(TxnId) -> bool,
-    ) -> Result<Old<(Key, Intent)>> {
-        let mut old = Old::default();
+    ) -> Result<LeftoverPage<(Key, Intent)>> {
+        let mut old = LeftoverPage::default();
         self.marks(span, |key, owner| {
             if old.found.len() >= max {
                 old.resume = Some(key);
@@ -114,8 +114,8 @@ impl Reader {
         span: &Span,
         before: Timestamp,
         max: usize,
-    ) -> Result<Old<(Key, TxnId, TxnRecord)>> {
-        let mut old: Old<(Key, TxnId, TxnRecord)> = Old::default();
+    ) -> Result<LeftoverPage<(Key, TxnId, TxnRecord)>> {
+        let mut old: LeftoverPage<(Key, TxnId, TxnRecord)> = LeftoverPage::default();
         self.records(span, |anchor, txn, record| {
             if old.found.len() >= max && old.found.last().is_some_and(|(last, _, _)| *last != anchor) {
                 old.resume = Some(anchor);

@@ -54,7 +54,7 @@ pub struct History {
 
 /// What a validation has found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Met {
+pub enum ValidationConflict {
     /// A version of another transaction.
     Version {
         /// The key.
@@ -226,7 +226,7 @@ impl Reader {
         upto: Timestamp,
         own: Option<TxnId>,
         intents_max: usize,
-    ) -> Result<Option<Met>> {
+    ) -> Result<Option<ValidationConflict>> {
         Ok(self.conflict_in_part(span, after, upto, own, intents_max, usize::MAX)?.0)
     }
 
@@ -240,7 +240,7 @@ impl Reader {
         own: Option<TxnId>,
         intents_max: usize,
         keys_max: usize,
-    ) -> Result<(Option<Met>, Option<Span>)> {
+    ) -> Result<(Option<ValidationConflict>, Option<Span>)> {
         let mut intents = Vec::new();
         let (mut keys, mut rest) = (0, None);
         let decided = self.decided.clone();
@@ -272,7 +272,7 @@ impl Reader {
                 more = walk.skip_key()?;
             }
         }
-        Ok(((!intents.is_empty()).then_some(Met::Intents(intents)), rest))
+        Ok(((!intents.is_empty()).then_some(ValidationConflict::Intents(intents)), rest))
     }
 
     /// A scan of the span, in reverse order if `reverse`.
@@ -326,7 +326,11 @@ struct Look<'a> {
 
 impl Look<'_> {
     /// Checks the key at whose first entry the cursor is.
-    fn at_key(&self, walk: &mut Walk, intents: &mut Vec<(Key, Intent)>) -> Result<Option<Met>> {
+    fn at_key(
+        &self,
+        walk: &mut Walk,
+        intents: &mut Vec<(Key, Intent)>,
+    ) -> Result<Option<ValidationConflict>> {
         if walk.suffix()? == Suffix::Intent {
             let (intent, _) = walk.intent_ref()?;
             if self.own != Some(intent.txn.id) && intent.prepare_ts <= self.upto {
@@ -334,7 +338,7 @@ impl Look<'_> {
                     None => intents.push((walk.key()?, walk.intent()?)),
                     Some(Some(ts)) if self.after < ts && ts <= self.upto => {
                         let meta = VersionMeta { ts, txn: intent.txn.id };
-                        return Ok(Some(Met::Version { key: walk.key()?, meta }));
+                        return Ok(Some(ValidationConflict::Version { key: walk.key()?, meta }));
                     }
                     Some(_) => {}
                 }
@@ -350,7 +354,7 @@ impl Look<'_> {
                 break;
             }
             if self.own != Some(meta.txn) {
-                return Ok(Some(Met::Version { key: walk.key()?, meta }));
+                return Ok(Some(ValidationConflict::Version { key: walk.key()?, meta }));
             }
             found = walk.next_in_key()?;
         }

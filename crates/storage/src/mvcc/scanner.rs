@@ -66,13 +66,13 @@ enum Place {
 
 /// What a read sees of a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Seen {
+enum Visibility {
     Nothing,
     Value,
 }
 
 /// Where a move of the scan has ended.
-enum Reached {
+enum ScanStop {
     Row,
     /// After a key without a visible row, because the budget is used up.
     Pause,
@@ -117,9 +117,9 @@ impl Scanner {
     pub fn next(&mut self) -> Result<Option<Row<'_>>, ReadError> {
         loop {
             match self.step(&mut { usize::MAX })? {
-                Reached::Row => return self.row().map(Some),
-                Reached::Pause => {}
-                Reached::End => return Ok(None),
+                ScanStop::Row => return self.row().map(Some),
+                ScanStop::Pause => {}
+                ScanStop::End => return Ok(None),
             }
         }
     }
@@ -152,9 +152,9 @@ impl Scanner {
                 }
             }
             let row = match self.step(&mut budget)? {
-                Reached::Row => self.row()?,
-                Reached::Pause => return Ok(true),
-                Reached::End => return Ok(false),
+                ScanStop::Row => self.row()?,
+                ScanStop::Pause => return Ok(true),
+                ScanStop::End => return Ok(false),
             };
             if !each(row.key, row.value) || budget == 0 {
                 return Ok(true);
@@ -173,9 +173,9 @@ impl Scanner {
     }
 
     /// Like [`Scanner::advance`]. An error or the end is final, and the collected intents are the error at the end.
-    fn step(&mut self, budget: &mut usize) -> Result<Reached, ReadError> {
+    fn step(&mut self, budget: &mut usize) -> Result<ScanStop, ReadError> {
         let reached = self.advance(budget).inspect_err(|_| self.place = Place::End)?;
-        if let Reached::End = reached {
+        if let ScanStop::End = reached {
             self.place = Place::End;
             if !self.intents.is_empty() {
                 return Err(ReadError::Intents(std::mem::take(&mut self.intents)));
@@ -190,17 +190,17 @@ impl Scanner {
     }
 
     /// Moves to the next row. The keys on the way use up `budget`.
-    fn advance(&mut self, budget: &mut usize) -> Result<Reached, ReadError> {
+    fn advance(&mut self, budget: &mut usize) -> Result<ScanStop, ReadError> {
         loop {
             let more = match self.place {
-                Place::End => return Ok(Reached::End),
+                Place::End => return Ok(ScanStop::End),
                 Place::Start if self.reverse => self.walk.cursor().seek_to_last()?,
                 Place::Start => self.walk.cursor().seek_to_first()?,
                 Place::NextKey => self.walk.cursor().valid(),
                 Place::InKey => self.walk.skip_key()?,
             };
             if !more {
-                return Ok(Reached::End);
+                return Ok(ScanStop::End);
             }
             self.walk.enter()?;
             *budget = budget.saturating_sub(self.walk.weight());
@@ -210,20 +210,20 @@ impl Scanner {
             if !self.intents.is_empty() {
                 self.keys_after_intent += 1;
                 if self.intents.len() >= self.intents_max || self.keys_after_intent > KEYS_AFTER_INTENT {
-                    return Ok(Reached::End);
+                    return Ok(ScanStop::End);
                 }
-            } else if seen == Seen::Value {
+            } else if seen == Visibility::Value {
                 self.key.clear();
                 self.walk.decode_key(&mut self.key)?;
-                return Ok(Reached::Row);
+                return Ok(ScanStop::Row);
             } else if *budget == 0 {
-                return Ok(Reached::Pause);
+                return Ok(ScanStop::Pause);
             }
         }
     }
 
     /// Handles the intent at the cursor. `None`: the versions below it count.
-    fn meet_intent(&mut self) -> Result<Option<Seen>, ReadError> {
+    fn meet_intent(&mut self) -> Result<Option<Visibility>, ReadError> {
         let (intent, value) = self.walk.intent_ref()?;
         match view_intent(self.decided.as_deref(), intent, &self.at) {
             IntentView::Nothing => Ok(None),
@@ -232,7 +232,7 @@ impl Scanner {
                 self.is_held = true;
                 self.held.clear();
                 self.held.extend_from_slice(value.unwrap_or_default());
-                Ok(Some(if value.is_some() { Seen::Value } else { Seen::Nothing }))
+                Ok(Some(if value.is_some() { Visibility::Value } else { Visibility::Nothing }))
             }
             IntentView::Uncertain(ts) => self.uncertain(ts).map(Some),
             IntentView::Blocks => {
@@ -242,39 +242,39 @@ impl Scanner {
         }
     }
 
-    fn uncertain(&mut self, at: Timestamp) -> Result<Seen, ReadError> {
+    fn uncertain(&mut self, at: Timestamp) -> Result<Visibility, ReadError> {
         if self.intents.is_empty() {
             return Err(ReadError::Uncertain { key: self.walk.key()?, at });
         }
         // The scan has failed already, and continues only to collect intents.
-        Ok(Seen::Nothing)
+        Ok(Visibility::Nothing)
     }
 
     /// Moves from the first entry of a key to its visible version.
-    fn see_forward(&mut self) -> Result<Seen, ReadError> {
+    fn see_forward(&mut self) -> Result<Visibility, ReadError> {
         if self.walk.suffix()? == Suffix::Intent {
             if let Some(seen) = self.meet_intent()? {
                 return Ok(seen);
             }
             if !self.walk.next_in_key()? {
-                return Ok(Seen::Nothing);
+                return Ok(Visibility::Nothing);
             }
         }
         if !self.walk.skip_to(self.at.uncertainty_limit)? {
-            return Ok(Seen::Nothing);
+            return Ok(Visibility::Nothing);
         }
-        let Suffix::Version(ts) = self.walk.suffix()? else { return Ok(Seen::Nothing) };
+        let Suffix::Version(ts) = self.walk.suffix()? else { return Ok(Visibility::Nothing) };
         if ts > self.at.read_ts {
             return self.uncertain(ts);
         }
         let (txn, value) = decode_version(self.walk.value())?;
         self.meta = VersionMeta { ts, txn };
-        Ok(if value.is_some() { Seen::Value } else { Seen::Nothing })
+        Ok(if value.is_some() { Visibility::Value } else { Visibility::Nothing })
     }
 
     /// Moves from the last entry of a key to before its first one, and copies the visible version on the way.
-    fn see_backward(&mut self) -> Result<Seen, ReadError> {
-        let mut seen = Seen::Nothing;
+    fn see_backward(&mut self) -> Result<Visibility, ReadError> {
+        let mut seen = Visibility::Nothing;
         let mut uncertain = None;
         let mut steps = 0;
         while self.walk.in_key() {
@@ -297,12 +297,12 @@ impl Scanner {
         }
     }
 
-    fn see_backward_by_seek(&mut self) -> Result<Seen, ReadError> {
-        let mut seen = Seen::Nothing;
+    fn see_backward_by_seek(&mut self) -> Result<Visibility, ReadError> {
+        let mut seen = Visibility::Nothing;
         self.is_held = false;
         if self.walk.seek_in_key(INTENT_SUFFIX)? {
             seen = self.see_forward()?;
-            if seen == Seen::Value && !self.is_held {
+            if seen == Visibility::Value && !self.is_held {
                 let ts = self.meta.ts;
                 seen = self.hold(ts)?;
             }
@@ -313,16 +313,16 @@ impl Scanner {
     }
 
     /// Copies the version at the cursor.
-    fn hold(&mut self, ts: Timestamp) -> Result<Seen> {
+    fn hold(&mut self, ts: Timestamp) -> Result<Visibility> {
         let (txn, value) = decode_version(self.walk.value())?;
         self.meta = VersionMeta { ts, txn };
         self.held.clear();
         Ok(match value {
             Some(value) => {
                 self.held.extend_from_slice(value);
-                Seen::Value
+                Visibility::Value
             }
-            None => Seen::Nothing,
+            None => Visibility::Nothing,
         })
     }
 }

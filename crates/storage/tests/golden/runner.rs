@@ -10,7 +10,7 @@ use bytes::Bytes;
 use goldenscript::{Command, Context};
 use proto::{Decision, Intent, TxnRecord, TxnRef};
 use storage::keys::{Beside, Suffix, decode_beside, decode_mvcc_prefix, split_mvcc};
-use storage::mvcc::{Met, ReadAt, ReadError, Reader, collect, decode_version, write};
+use storage::mvcc::{ReadAt, ReadError, Reader, ValidationConflict, collect, decode_version, write};
 use storage::{CursorOptions, Engine, Space, WriteBatch};
 
 const HELP: &str = "commands:
@@ -180,10 +180,10 @@ impl<W: World> goldenscript::Runner for Runner<W> {
                 let (after, upto) = (after.ok_or("after is missing")?, upto.ok_or("upto is missing")?);
                 match reader()?.conflict_in(&span(first()?)?, after, upto, own, 100)? {
                     None => writeln!(out, "valid")?,
-                    Some(Met::Version { key, meta }) => {
+                    Some(ValidationConflict::Version { key, meta }) => {
                         writeln!(out, "conflict: {key} @{} by {}", meta.ts.wall, meta.txn.0)?;
                     }
-                    Some(Met::Intents(found)) => writeln!(out, "{}", intents(&found))?,
+                    Some(ValidationConflict::Intents(found)) => writeln!(out, "{}", intents(&found))?,
                 }
             }
             "head" => {

@@ -1,7 +1,7 @@
 //! Reads a date or time by a template under the rules of the SQL standard, for jsonpath's `.datetime()`. The text must
 //! match the template exactly, and the fields of the template decide the type.
 
-use super::{Found, Reader, out_of_range};
+use super::{DateTimeFields, Reader, out_of_range};
 use crate::Datum;
 use crate::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, is_date, is_timestamp};
 use crate::error::{Error, Result, sqlstate};
@@ -22,7 +22,7 @@ pub(crate) fn read_standard(text: &str, template: &str) -> Result<(Datum, Option
         }
     }
     let nodes = parse_format(template);
-    let mut reader = Reader { text, at: 0, fixed: true, extra: 0, found: Found::default() };
+    let mut reader = Reader { text, at: 0, fixed: true, extra: 0, found: DateTimeFields::default() };
     let (mut dated, mut timed, mut zoned) = (false, false, false);
     for (i, node) in nodes.iter().enumerate() {
         if reader.rest().is_empty() {

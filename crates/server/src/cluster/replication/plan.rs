@@ -12,7 +12,7 @@ use crate::placement::fit::{self, Misfit};
 
 /// The state of a node, as this one sees it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Seen {
+pub struct NodeCondition {
     /// The node.
     pub node: NodeId,
     /// It answers.
@@ -35,7 +35,7 @@ pub fn plan(
     range: &RangeDescriptor,
     leader: NodeId,
     zone: Option<&Zone>,
-    nodes: &[Seen],
+    nodes: &[NodeCondition],
     broken: &BTreeSet<NodeId>,
 ) -> Option<BTreeSet<NodeId>> {
     let mut voters = next_voters(range, leader, zone, nodes, broken)?;
@@ -49,7 +49,7 @@ fn next_voters(
     range: &RangeDescriptor,
     leader: NodeId,
     zone: Option<&Zone>,
-    nodes: &[Seen],
+    nodes: &[NodeCondition],
     broken: &BTreeSet<NodeId>,
 ) -> Option<BTreeSet<NodeId>> {
     let voters: BTreeSet<NodeId> = range.voters().collect();
@@ -97,21 +97,21 @@ fn next_voters(
 struct Choice<'a> {
     range: &'a RangeDescriptor,
     zone: &'a Zone,
-    nodes: &'a [Seen],
+    nodes: &'a [NodeCondition],
 }
 
 impl Choice<'_> {
-    fn among(&self, voters: &BTreeSet<NodeId>) -> impl Iterator<Item = &Seen> + Clone {
+    fn among(&self, voters: &BTreeSet<NodeId>) -> impl Iterator<Item = &NodeCondition> + Clone {
         self.nodes.iter().filter(|seen| voters.contains(&seen.node))
     }
 
     /// The nodes that can get a replica.
-    fn free(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> impl Iterator<Item = &Seen> {
+    fn free(&self, voters: &BTreeSet<NodeId>, also_unfit: bool) -> impl Iterator<Item = &NodeCondition> {
         let usable = self.nodes.iter().filter(|seen| seen.live && !seen.lost && !seen.leaving);
         usable.filter(move |seen| !voters.contains(&seen.node) && (also_unfit || !seen.unfit))
     }
 
-    fn misfit<'s>(&self, replicas: impl Iterator<Item = &'s Seen> + Clone) -> Misfit {
+    fn misfit<'s>(&self, replicas: impl Iterator<Item = &'s NodeCondition> + Clone) -> Misfit {
         Misfit::of(self.zone, replicas.map(|seen| &seen.locality))
     }
 
@@ -161,20 +161,31 @@ mod tests {
     }
 
     /// One node per character: `+` is live, `~` is live but unfit, `>` is live and leaving, `-` is silent, `x` is lost.
-    fn nodes(states: &str) -> Vec<Seen> {
+    fn nodes(states: &str) -> Vec<NodeCondition> {
         let seen = |(node, state)| {
             let (live, lost, unfit) = (matches!(state, '+' | '~' | '>'), state == 'x', state == '~');
-            Seen { node: NodeId(node), live, lost, unfit, leaving: state == '>', ..Seen::default() }
+            NodeCondition {
+                node: NodeId(node),
+                live,
+                lost,
+                unfit,
+                leaving: state == '>',
+                ..NodeCondition::default()
+            }
         };
         (1..).zip(states.chars()).map(seen).collect()
     }
 
     /// The first voter leads, and the zone is not known.
-    fn plan(range: &RangeDescriptor, nodes: &[Seen], broken: &BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+    fn plan(
+        range: &RangeDescriptor,
+        nodes: &[NodeCondition],
+        broken: &BTreeSet<NodeId>,
+    ) -> Option<BTreeSet<NodeId>> {
         super::plan(range, range.replicas[0].node, None, nodes, broken)
     }
 
-    fn planned_for(zone: &[(&str, &str)], voters: &[u64], nodes: &[Seen]) -> Option<Vec<u64>> {
+    fn planned_for(zone: &[(&str, &str)], voters: &[u64], nodes: &[NodeCondition]) -> Option<Vec<u64>> {
         let planned =
             super::plan(&range(voters), NodeId(voters[0]), Some(&fit::zone(zone)), nodes, &BTreeSet::new());
         planned.map(|voters| voters.into_iter().map(|node| node.0).collect())
@@ -297,7 +308,8 @@ mod tests {
         let replicas = (1..=3).map(|n| proto::ReplicaDescriptor { node: NodeId(n), voter: n != 1 }).collect();
         let range =
             RangeDescriptor { id: base::RangeId(1), span: base::Span::all(), replicas, generation: 1 };
-        let nodes = [1, 2, 3].map(|n| Seen { node: NodeId(n), live: true, ..Seen::default() });
+        let nodes =
+            [1, 2, 3].map(|n| NodeCondition { node: NodeId(n), live: true, ..NodeCondition::default() });
         let planned = super::plan(&range, NodeId(2), None, &nodes, &[NodeId(1)].into());
         assert_eq!(planned, Some([NodeId(2), NodeId(3)].into()));
     }

@@ -25,7 +25,7 @@ pub type Survivors = BTreeMap<NodeId, Vec<Survivor>>;
 #[derive(Debug)]
 pub struct Plan {
     /// The ranges that continue on a survivor, in key order.
-    pub kept: Vec<Kept>,
+    pub kept: Vec<KeptRange>,
     /// The keys without a survivor, in key order.
     pub empty: Vec<Empty>,
     /// The number of ranges that have a quorum.
@@ -38,7 +38,7 @@ pub struct Plan {
 
 /// A range that continues on one survivor.
 #[derive(Debug)]
-pub struct Kept {
+pub struct KeptRange {
     /// The node.
     pub node: NodeId,
     /// Its replica.
@@ -63,7 +63,7 @@ pub struct Empty {
 type Replicas<'a> = Vec<(NodeId, &'a Survivor)>;
 
 /// A range that has survivors.
-struct Found<'a> {
+struct SurvivingRange<'a> {
     descriptor: &'a RangeDescriptor,
     replicas: Replicas<'a>,
     /// `None` if it has a quorum.
@@ -97,7 +97,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
                 let others = range.replicas.iter().filter(|(other, _)| *other != node);
                 let others = others.map(|(other, replica)| (*other, (*replica).clone())).collect();
                 let span = Span::new(range.descriptor.span.start.clone(), end.clone());
-                plan.kept.push(Kept { node, replica: replica.clone(), span, others });
+                plan.kept.push(KeptRange { node, replica: replica.clone(), span, others });
             }
         }
         if end < next {
@@ -116,7 +116,7 @@ pub fn plan(survivors: &Survivors) -> Result<Plan, String> {
 }
 
 /// The ranges with survivors, in key order.
-fn choose(survivors: &Survivors) -> Vec<Found<'_>> {
+fn choose(survivors: &Survivors) -> Vec<SurvivingRange<'_>> {
     let mut by_range: BTreeMap<(&Key, RangeId), Replicas<'_>> = BTreeMap::new();
     for (node, replicas) in survivors {
         for replica in replicas {
@@ -126,7 +126,7 @@ fn choose(survivors: &Survivors) -> Vec<Found<'_>> {
                 .push((*node, replica));
         }
     }
-    let (mut ranges, mut kept_at) = (Vec::<Found<'_>>::new(), BTreeMap::new());
+    let (mut ranges, mut kept_at) = (Vec::<SurvivingRange<'_>>::new(), BTreeMap::new());
     let mut by_range: Vec<_> = by_range.into_iter().collect();
     by_range.sort_by_key(|((start, _), replicas)| {
         (*start, Reverse(replicas.iter().map(|(_, replica)| replica.applied.generation).max()))
@@ -155,7 +155,7 @@ fn choose(survivors: &Survivors) -> Vec<Found<'_>> {
             continue;
         }
         kept_at.extend(chosen.map(|(node, _)| (id, node)));
-        ranges.push(Found { descriptor, replicas, chosen });
+        ranges.push(SurvivingRange { descriptor, replicas, chosen });
     }
     ranges
 }
@@ -172,7 +172,7 @@ fn can_elect(replicas: &Replicas<'_>) -> bool {
 }
 
 /// A survivor on which no replica will have any of these keys. The deletion of such a replica would delete them too.
-fn free_node(survivors: &Survivors, ranges: &[Found<'_>], span: &Span) -> Option<NodeId> {
+fn free_node(survivors: &Survivors, ranges: &[SurvivingRange<'_>], span: &Span) -> Option<NodeId> {
     let is_kept = |node: NodeId, id: RangeId| {
         ranges.iter().any(|range| range.descriptor.id == id && range.chosen.is_some_and(|(at, _)| at == node))
     };

@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 use txn::{Coordinator, Error, GetOptions, Liveness, Peers, ScanOptions, Settings, TxnOptions};
 
 use super::Op::*;
-use super::serial::{Outcome, Seen, is_serial};
+use super::serial::{Outcome, TxnHistory, is_serial};
 use super::{Program, Scenario};
 use crate::support::coordinator;
 
@@ -142,7 +142,7 @@ fn text(value: Bytes) -> String {
 struct World {
     kv: LocalKv,
     wire: Arc<Mutex<Wire>>,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    seen: Arc<Mutex<Vec<TxnHistory>>>,
     /// Orders the beginnings and ends of transactions.
     steps: Arc<Mutex<usize>>,
     violations: Arc<Mutex<Vec<String>>>,
@@ -461,7 +461,7 @@ async fn run_once(scenario: &Scenario, choices: &mut Choices, told: Told) -> Res
     let world = World {
         kv: kv.clone(),
         wire: Arc::new(Mutex::new(wire)),
-        seen: Arc::new(Mutex::new(vec![Seen::default(); count])),
+        seen: Arc::new(Mutex::new(vec![TxnHistory::default(); count])),
         steps: Arc::default(),
         violations: Arc::default(),
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 /// What a transaction has read and written.
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct TxnHistory {
     pub reads: Vec<(String, Option<String>)>,
     pub writes: Vec<(String, String)>,
     pub began: usize,
@@ -21,7 +21,7 @@ pub enum Outcome {
 
 /// Whether some serial order of the committed transactions explains every read and the final state, and is consistent
 /// with real time. A transaction with an unknown outcome may be part of it or not.
-pub fn is_serial(seen: &[Seen], last: &BTreeMap<String, Option<String>>) -> bool {
+pub fn is_serial(seen: &[TxnHistory], last: &BTreeMap<String, Option<String>>) -> bool {
     let unknown: Vec<usize> = (0..seen.len())
         .filter(|i| !matches!(seen[*i].outcome, Some(Outcome::Committed | Outcome::Refused)))
         .collect();
@@ -52,7 +52,7 @@ fn orders(items: &[usize]) -> Vec<Vec<usize>> {
     out
 }
 
-fn explains(seen: &[Seen], order: &[usize], last: &BTreeMap<String, Option<String>>) -> bool {
+fn explains(seen: &[TxnHistory], order: &[usize], last: &BTreeMap<String, Option<String>>) -> bool {
     let in_time = order.iter().enumerate().all(|(at, later)| {
         order[..at].iter().all(|earlier| seen[*later].ended.is_none_or(|ended| ended >= seen[*earlier].began))
     });
