@@ -19,7 +19,7 @@ use std::sync::{Arc, Weak};
 use base::map::HashMap;
 use base::{Key, RangeId, Timestamp, TxnId};
 use parking_lot::Mutex;
-use proto::wire::replication::{HandOver, HeldLock};
+use proto::wire::replication::{HeldLock, TransferState};
 use proto::{LockStrength, TxnRef};
 
 use crate::lock_table::LockTable;
@@ -42,7 +42,7 @@ impl HandoffState {
     }
 
     /// The state that an earlier leaseholder of the same range has written into the log.
-    pub fn handed_over(state: &HandOver) -> HandoffState {
+    pub fn from_transfer(state: &TransferState) -> HandoffState {
         let lock = |lock: &HeldLock| (lock.key.clone(), vec![(lock.txn.clone(), lock.strength)]);
         HandoffState { parent: None, mark: state.mark, locks: state.locks.iter().map(lock).collect() }
     }

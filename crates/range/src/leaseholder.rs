@@ -87,7 +87,7 @@ pub(crate) struct Core {
 }
 
 /// At most this many row locks go to the next leaseholder. Losing the rest costs conflicts only.
-const HANDED_OVER_MAX: usize = 10_000;
+const TRANSFER_LOCKS_MAX: usize = 10_000;
 
 impl Leaseholder {
     /// Begins an incarnation. Reads the range's thresholds from the engine.
@@ -213,7 +213,7 @@ impl Leaseholder {
 
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].
     pub fn held_locks(&self) -> Vec<HeldLock> {
-        self.0.locks.all(HANDED_OVER_MAX)
+        self.0.locks.all(TRANSFER_LOCKS_MAX)
     }
 
     /// Takes back all read leases, and grants none from now on. Needed before a hand-off, whose mark must not lie in

@@ -52,7 +52,7 @@ mod tests {
                 merge: None,
             })
             .collect();
-        Proposal { term, node: NodeId(1), commands, hand_over: None, check: None }
+        Proposal { term, node: NodeId(1), commands, transfer: None, check: None }
     }
 
     fn judged(head: &mut ChainHead, entry_term: u64, p: &Proposal) -> Vec<bool> {

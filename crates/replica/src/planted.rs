@@ -25,7 +25,7 @@ pub enum Bug {
     /// (T7).
     InheritAfterOthers,
     /// Keep serving after a leadership transfer, in the same term (T7).
-    ServeAfterHandOver,
+    ServeAfterTransfer,
     /// Delete the log and the vote of a new range when its split is applied.
     SplitResetsLog,
     /// Close a timestamp that no lease covers (T7a).

@@ -239,7 +239,7 @@ impl RaftProposer {
         }
         queue.hurried &= !queue.pending.is_empty();
         let proposal =
-            Proposal { term: self.parts.term, node: self.parts.node, commands, hand_over: None, check: None };
+            Proposal { term: self.parts.term, node: self.parts.node, commands, transfer: None, check: None };
         let proposer = self.this.upgrade().expect("a caller holds it");
         let trace = (!spans.is_empty()).then(|| Arc::new(EntryTrace::new(spans)));
         (proposal, InFlight { proposer, waiting, sent: Instant::now(), trace })

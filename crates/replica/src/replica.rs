@@ -21,7 +21,7 @@ use base::{NodeId, RangeId, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::Mutex;
 use proto::wire::Durable;
-use proto::wire::replication::{HandOver, LogId};
+use proto::wire::replication::{LogId, TransferState};
 use proto::{KvError, Merge, RangeDescriptor, Request, Response};
 use storage::keys::{RangeState, range_state_key};
 use storage::{Health, Space};
@@ -349,7 +349,7 @@ impl Replica {
 
     /// Begins an incarnation. `last` is the last applied entry, `logged_handoff` the handoff state that the previous
     /// leader logged.
-    fn begin(self: &Arc<Self>, term: u64, last: LogId, logged_handoff: Option<Arc<HandOver>>) {
+    fn begin(self: &Arc<Self>, term: u64, last: LogId, logged_handoff: Option<Arc<TransferState>>) {
         let shared = &self.shared;
         self.quiescence.begin();
         self.quorum.reset();
@@ -360,7 +360,7 @@ impl Replica {
         // entry follows the split. An earlier leader would have had an entry applied there.
         let first = last == LogId { term, index: 1 } || shared.bugs.has(Bug::InheritAfterOthers);
         let inherited = shared.evaluators.inherit(self.range).filter(|_| first);
-        let handoff = inherited.or_else(|| logged_handoff.as_deref().map(range::HandoffState::handed_over));
+        let handoff = inherited.or_else(|| logged_handoff.as_deref().map(range::HandoffState::from_transfer));
         let left = handoff.as_ref().map(range::HandoffState::mark);
         let at_once = left.is_some();
         let low_water_mark = left.unwrap_or_else(|| self.low_water_mark());

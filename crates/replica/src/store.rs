@@ -719,7 +719,7 @@ impl Store {
 
     /// Transfers the leadership of every range that is led here to another voter, which `to` chooses. It is first
     /// shown the voters that keep up, and then all that have not lost their log. Returns once the ranges have leaders again.
-    pub async fn hand_over(&self, to: impl Fn(&RangeDescriptor) -> Option<NodeId>) {
+    pub async fn transfer_leaderships(&self, to: impl Fn(&RangeDescriptor) -> Option<NodeId>) {
         let led = self.0.all().into_iter().filter(|replica| replica.is_leading());
         let chosen = led.filter_map(|replica| {
             let range = replica.descriptor().ok()?;

@@ -225,8 +225,8 @@ impl Node {
         // it later.
         let _ = tokio::time::timeout(END_TIMEOUT, self.coordinator.settled()).await;
         // The second time for leaderships that were on their way here.
-        if self.hand_over().await {
-            self.hand_over().await;
+        if self.transfer_leaderships().await {
+            self.transfer_leaderships().await;
         }
         self.join_service.close();
         self.running.stop.cancel();
@@ -257,7 +257,7 @@ impl Node {
 impl Node {
     /// Transfers the leadership of all ranges to other nodes, so that clients need not wait for leases to expire. The
     /// node itself continues to run. Returns whether that was done in time.
-    pub async fn hand_over(&self) -> bool {
+    pub async fn transfer_leaderships(&self) -> bool {
         let next_leader = |range: &RangeDescriptor| {
             let live = |node: &NodeId| *node != self.identity.node && self.network.is_live(*node);
             let mut live: Vec<NodeId> = range.voters().filter(live).collect();
@@ -265,7 +265,8 @@ impl Node {
             let chosen = range.id.0 as usize % live.len().max(1);
             (!live.is_empty()).then(|| live.swap_remove(chosen))
         };
-        let is_done = tokio::time::timeout(END_TIMEOUT, self.store.hand_over(next_leader)).await.is_ok();
+        let is_done =
+            tokio::time::timeout(END_TIMEOUT, self.store.transfer_leaderships(next_leader)).await.is_ok();
         if !is_done {
             tracing::warn!("the leadership of some ranges has not moved to another node in time");
         }

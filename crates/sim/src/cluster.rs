@@ -180,7 +180,7 @@ impl Cluster {
                     let transferring = async {
                         loop {
                             transfer.notified().await;
-                            running.hand_over().await;
+                            running.transfer_leaderships().await;
                         }
                     };
                     let departing = async {
@@ -244,7 +244,7 @@ impl Cluster {
     }
 
     /// Makes a node transfer all of its leaderships.
-    pub fn hand_over(&mut self, node: Host) {
+    pub fn transfer_leaderships(&mut self, node: Host) {
         self.note(node, "transfers its leaderships");
         self.machines[node].transfer.notify_one();
     }

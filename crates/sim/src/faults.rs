@@ -10,7 +10,6 @@ mod broken_disk;
 pub mod clock_jump;
 mod departure;
 mod full_disk;
-mod hand_over;
 mod held;
 mod isolation;
 mod kill;
@@ -23,6 +22,7 @@ mod set_back;
 mod slow_apply;
 mod slow_disk;
 mod torn_log;
+mod transfer;
 mod understudy;
 mod unruly;
 mod usurper;
@@ -77,7 +77,7 @@ const KINDS: &[(&str, Draw)] = &[
     ("restart", restart::draw),
     ("usurper", usurper::draw),
     ("understudy", understudy::draw),
-    ("hand-over", hand_over::draw),
+    ("hand-over", transfer::draw),
     ("departure", departure::draw),
     ("pause", pause::draw),
     ("isolation", isolation::draw),

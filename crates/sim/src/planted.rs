@@ -18,7 +18,7 @@ const BUGS: &[(&str, &str, fn())] = &[
         replica::plant(replica::Bug::ForgetLowWaterMark)
     }),
     ("serve-after-hand-over", "--faults hand-over,held --workloads register,bank", || {
-        replica::plant(replica::Bug::ServeAfterHandOver)
+        replica::plant(replica::Bug::ServeAfterTransfer)
     }),
     ("acknowledge-before-sync", "--faults power --workloads counter", || {
         replica::plant(replica::Bug::AcknowledgeBeforeSync)

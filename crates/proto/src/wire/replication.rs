@@ -90,14 +90,14 @@ pub struct Proposal {
     /// Its commands.
     pub commands: Vec<Command>,
     /// Set if the leader transfers the range.
-    pub hand_over: Option<Arc<HandOver>>,
+    pub transfer: Option<Arc<TransferState>>,
     /// Set if the replicas are compared as they are after this entry: the id of the check.
     pub check: Option<NonZeroU64>,
 }
 
 /// The state that a leader passes on to the next one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HandOver {
+pub struct TransferState {
     /// No read was served above this timestamp, and none above it was closed (T7).
     pub mark: Timestamp,
     /// The row locks that are held. They only prevent conflicts, so a missing one does no harm.
@@ -275,9 +275,9 @@ impl Proposal {
                 merge: c.merge.as_deref().map(Merge::to_message),
             })
             .collect();
-        let hand_over = self.hand_over.as_ref().map(|hand_over| hand_over.to_message());
+        let transfer = self.transfer.as_ref().map(|transfer| transfer.to_message());
         let check = self.check.map_or(0, NonZeroU64::get);
-        pb::Proposal { term: self.term, node: self.node.0, commands, hand_over, check }
+        pb::Proposal { term: self.term, node: self.node.0, commands, transfer, check }
     }
 
     fn from_message(m: pb::Proposal) -> Result<Proposal, &'static str> {
@@ -291,12 +291,12 @@ impl Proposal {
             let (number, predecessor, writes) = (c.number, c.predecessor, c.writes);
             commands.push(Command { number, predecessor, writes, split, merge });
         }
-        let hand_over = m.hand_over.map(HandOver::from_message).transpose()?.map(Arc::new);
+        let transfer = m.transfer.map(TransferState::from_message).transpose()?.map(Arc::new);
         Ok(Proposal {
             term: m.term,
             node: NodeId(m.node),
             commands,
-            hand_over,
+            transfer,
             check: NonZeroU64::new(m.check),
         })
     }
@@ -306,8 +306,8 @@ impl Proposal {
 const STRENGTHS: [LockStrength; 4] =
     [LockStrength::KeyShare, LockStrength::Share, LockStrength::NoKeyUpdate, LockStrength::Update];
 
-impl HandOver {
-    fn to_message(&self) -> pb::HandOver {
+impl TransferState {
+    fn to_message(&self) -> pb::TransferState {
         let lock = |lock: &HeldLock| pb::HeldLock {
             key: Bytes::copy_from_slice(lock.key.as_bytes()),
             txn: lock.txn.encode().into(),
@@ -317,10 +317,10 @@ impl HandOver {
                 .map_or(0, |at| at as u32 + 1),
         };
         let locks = self.locks.iter().map(lock).collect();
-        pb::HandOver { wall: self.mark.wall, logical: self.mark.logical, locks }
+        pb::TransferState { wall: self.mark.wall, logical: self.mark.logical, locks }
     }
 
-    fn from_message(m: pb::HandOver) -> Result<HandOver, &'static str> {
+    fn from_message(m: pb::TransferState) -> Result<TransferState, &'static str> {
         let lock = |lock: pb::HeldLock| -> Result<HeldLock, &'static str> {
             let strength = (lock.strength as usize).checked_sub(1).and_then(|at| STRENGTHS.get(at));
             Ok(HeldLock {
@@ -330,7 +330,7 @@ impl HandOver {
             })
         };
         let locks = m.locks.into_iter().map(lock).collect::<Result<_, &'static str>>()?;
-        Ok(HandOver { mark: Timestamp::new(m.wall, m.logical), locks })
+        Ok(TransferState { mark: Timestamp::new(m.wall, m.logical), locks })
     }
 }
 
@@ -415,8 +415,8 @@ mod tests {
             Command { split: Some(split()), ..command(4, 1, b"abc") },
             Command { merge, ..command(5, 4, b"d") },
         ];
-        let proposal = |commands, hand_over| {
-            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over, check: None })
+        let proposal = |commands, transfer| {
+            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, transfer, check: None })
         };
         let locks = STRENGTHS.map(|strength| HeldLock {
             key: Key::from(&b"row"[..]),
@@ -428,12 +428,12 @@ mod tests {
             },
             strength,
         });
-        let hand_over = HandOver { mark: Timestamp::new(1 << 60, 3), locks: locks.into() };
+        let transfer = TransferState { mark: Timestamp::new(1 << 60, 3), locks: locks.into() };
         vec![
             Entry { id, payload: EntryPayload::Blank },
             Entry { id: LogId::default(), payload: EntryPayload::Membership(membership) },
             Entry { id, payload: proposal(commands, None) },
-            Entry { id, payload: proposal(Vec::new(), Some(Arc::new(hand_over))) },
+            Entry { id, payload: proposal(Vec::new(), Some(Arc::new(transfer))) },
         ]
     }
 
@@ -450,8 +450,7 @@ mod tests {
     #[test]
     fn a_check_is_one_more_field_in_the_same_version() {
         let entry = |check| {
-            let proposal =
-                Proposal { term: 3, node: NodeId(9), commands: Vec::new(), hand_over: None, check };
+            let proposal = Proposal { term: 3, node: NodeId(9), commands: Vec::new(), transfer: None, check };
             Entry { id: LogId { term: 3, index: 7 }, payload: EntryPayload::Proposal(proposal) }
         };
         let marked = entry(NonZeroU64::new(5));

@@ -7,8 +7,8 @@ use base::{Key, NodeId, ProcessId, RangeId, Span, Timestamp, TxnId};
 use bytes::Bytes;
 
 use super::replication::{
-    Applied, ChainHead, Command, Entry, EntryPayload, HandOver, HeldLock, LogId, Membership, Proposal, Split,
-    Vote,
+    Applied, ChainHead, Command, Entry, EntryPayload, HeldLock, LogId, Membership, Proposal, Split,
+    TransferState, Vote,
 };
 use super::*;
 use crate::records::{Evidence, Intent, RangeDescriptor, ReplicaDescriptor, Staged, TxnRecord, TxnRef};
@@ -168,10 +168,10 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
     let strengths =
         [LockStrength::KeyShare, LockStrength::Share, LockStrength::NoKeyUpdate, LockStrength::Update];
     let lock = |strength| HeldLock { key: Key::from(&b"row"[..]), txn: txn.clone(), strength };
-    let hand_over = HandOver { mark: ts, locks: strengths.map(lock).into() };
-    let proposal = |commands, hand_over| {
+    let transfer = TransferState { mark: ts, locks: strengths.map(lock).into() };
+    let proposal = |commands, transfer| {
         let payload =
-            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, hand_over, check: None });
+            EntryPayload::Proposal(Proposal { term: 3, node: NodeId(9), commands, transfer, check: None });
         Entry { id, payload }.encode()
     };
     let applied = Applied {
@@ -191,7 +191,7 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         ("blank entry", Entry { id, payload: EntryPayload::Blank }.encode()),
         ("membership entry", Entry { id, payload: EntryPayload::Membership(membership) }.encode()),
         ("commands entry", proposal(vec![command(1, None), command(2, Some(split))], None)),
-        ("hand-over entry", proposal(vec![], Some(Arc::new(hand_over)))),
+        ("hand-over entry", proposal(vec![], Some(Arc::new(transfer)))),
     ];
     let names = [
         "open record",

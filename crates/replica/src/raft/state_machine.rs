@@ -17,7 +17,7 @@ use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::type_config::alias::SnapshotOf;
 use proto::wire::Durable;
-use proto::wire::replication::{Applied, ChainHead, HandOver, LogId, Membership, Proposal, Split};
+use proto::wire::replication::{Applied, ChainHead, LogId, Membership, Proposal, Split, TransferState};
 use proto::{Merge, RangeDescriptor, ReplicaDescriptor};
 use range::put_split;
 use storage::keys::{self, RangeState};
@@ -53,7 +53,7 @@ pub(crate) struct Changes {
     pub(crate) replicas: watch::Receiver<Option<RangeDescriptor>>,
     /// T7: the handoff state that the previous leader has logged, and the term of the next leader, for whom it is
     /// valid.
-    pub(crate) handoffs: watch::Receiver<Option<(u64, Arc<HandOver>)>>,
+    pub(crate) handoffs: watch::Receiver<Option<(u64, Arc<TransferState>)>>,
 }
 
 /// Wakes the task that truncates logs, once a log is too long.
@@ -104,9 +104,9 @@ pub(crate) struct StateMachine {
     descriptor: Option<RangeDescriptor>,
     applied_tx: watch::Sender<Option<LogId>>,
     replicas_tx: watch::Sender<Option<RangeDescriptor>>,
-    handoffs_tx: watch::Sender<Option<(u64, Arc<HandOver>)>>,
+    handoffs_tx: watch::Sender<Option<(u64, Arc<TransferState>)>>,
     /// The handoff state in the last applied entry, if that entry has one.
-    pending_handoff: Option<Arc<HandOver>>,
+    pending_handoff: Option<Arc<TransferState>>,
     /// A snapshot has been built or installed since this was opened.
     has_snapshot: bool,
     log_grown: Arc<LogGrown>,
@@ -194,7 +194,7 @@ impl StateMachine {
             openraft::EntryPayload::Blank => {}
             openraft::EntryPayload::Normal(proposal) => {
                 verdicts = self.step_commands(id.term, &proposal.0, batch)?;
-                self.pending_handoff = proposal.0.hand_over.clone().filter(|_| proposal.0.term == id.term);
+                self.pending_handoff = proposal.0.transfer.clone().filter(|_| proposal.0.term == id.term);
             }
             openraft::EntryPayload::Membership(membership) => {
                 self.applied.membership = membership_from(membership);

@@ -37,7 +37,7 @@ impl Replica {
         let incarnation = self.incarnation().filter(|_| has_quorum);
         let term = incarnation.ok_or_else(|| self.unavailable("this node does not have its lease"))?.term;
         let proposal =
-            Proposal { term, node: self.shared.node, commands: Vec::new(), hand_over: None, check: Some(id) };
+            Proposal { term, node: self.shared.node, commands: Vec::new(), transfer: None, check: Some(id) };
         let (done, outcome) = tokio::sync::oneshot::channel();
         self.group.propose(term, proposal, move |outcome| drop(done.send(outcome)));
         Ok(outcome.await.unwrap_or(Outcome::Unknown))

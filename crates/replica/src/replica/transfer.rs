@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
-use proto::wire::replication::{HandOver, HeldLock, Proposal};
+use proto::wire::replication::{HeldLock, Proposal, TransferState};
 
 use super::{Incarnation, Replica, Status};
 use crate::planted::Bug;
@@ -56,7 +56,7 @@ impl Replica {
         let mut locks = Vec::new();
         // T7: from here on this replica serves nothing in this term, even if the transfer fails. New requests wait for
         // the next leader.
-        if !self.shared.bugs.has(Bug::ServeAfterHandOver) {
+        if !self.shared.bugs.has(Bug::ServeAfterTransfer) {
             self.transferred_term.fetch_max(term, Ordering::AcqRel);
             if !self.stop_serving(term) {
                 // During the wait, the term has ended, the replica was closed, or another transfer has begun.
@@ -111,7 +111,7 @@ impl Replica {
             term,
             node,
             commands: Vec::new(),
-            hand_over: Some(Arc::new(HandOver { mark, locks })),
+            transfer: Some(Arc::new(TransferState { mark, locks })),
             check: None,
         };
         self.group.propose(term, proposal, move |_| {

@@ -141,7 +141,7 @@ async fn a_hibernating_range_replaces_a_lost_leader_and_transfers_its_leadership
     cluster.all_hibernate().await;
     assert!(!old.replica(R1).unwrap().is_leading());
     let begun = tokio::time::Instant::now();
-    new.hand_over(|_| Some(old.node())).await;
+    new.transfer_leaderships(|_| Some(old.node())).await;
     assert_eq!(cluster.leader().await.node(), old.node());
     assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
     cluster.all_hibernate().await;

@@ -124,8 +124,9 @@ async fn a_transfer_goes_on_when_its_caller_stops_waiting() {
     let target = NODES.into_iter().find(|node| *node != leader).expect("a follower");
     let store = cluster.store(leader);
     cluster.network.delay(Duration::from_millis(15));
-    let handing_over = tokio::time::timeout(Duration::from_millis(5), store.hand_over(|_| Some(target)));
-    assert!(handing_over.await.is_err());
+    let transferring =
+        tokio::time::timeout(Duration::from_millis(5), store.transfer_leaderships(|_| Some(target)));
+    assert!(transferring.await.is_err());
     assert!(!store.is_leading(R1));
     let writing = tokio::time::timeout(Duration::from_secs(10), cluster.send(R1, commit(&["b"])));
     assert_eq!(writing.await.expect("the range has a leaseholder again").0, target);

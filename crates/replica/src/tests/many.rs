@@ -66,7 +66,7 @@ async fn the_ranges_of_a_lost_node_elect_leaders_a_few_at_a_time_and_become_quie
     network.until("first elections", || network.led() == all).await;
     let lost = NodeId(1);
     for (_, store) in network.all().iter().filter(|(node, _)| *node != lost) {
-        store.hand_over(|_| Some(lost)).await;
+        store.transfer_leaderships(|_| Some(lost)).await;
     }
     network.until("leadership transfers", || network.led_by(lost) == all).await;
     tokio::time::sleep(IDLE).await;

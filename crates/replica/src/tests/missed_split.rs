@@ -88,7 +88,9 @@ async fn a_drain_prefers_a_follower_that_has_the_log() {
     let begun = tokio::time::Instant::now();
     let followers = [late.node(), third.node()];
     leader
-        .hand_over(|range| followers.into_iter().find(|node| range.id == R2 && range.has_voter(*node)))
+        .transfer_leaderships(|range| {
+            followers.into_iter().find(|node| range.id == R2 && range.has_voter(*node))
+        })
         .await;
     assert_eq!(cluster.send(R2, commit(&["z"])).await.0, third.node());
     assert!(begun.elapsed() < Config::default().lease / 2, "{:?}", begun.elapsed());

@@ -83,7 +83,9 @@ async fn a_replica_that_lost_acknowledged_log_gets_no_leadership() {
     assert!(leader.is_leading(R1) && leadership() == before);
     let begun = tokio::time::Instant::now();
     leader
-        .hand_over(|range| [old.node(), third.node()].into_iter().find(|node| range.has_voter(*node)))
+        .transfer_leaderships(|range| {
+            [old.node(), third.node()].into_iter().find(|node| range.has_voter(*node))
+        })
         .await;
     until("the third node leads", || third.is_leading(R1)).await;
     assert!(begun.elapsed() < Config::default().lease / 2, "{:?}", begun.elapsed());

@@ -270,7 +270,7 @@ async fn row_locks_survive_a_leadership_transfer() {
     };
     let (leader, _) = cluster.send(R1, lock(1)).await;
     let target = NODES.into_iter().find(|node| *node != leader).unwrap();
-    cluster.store(leader).hand_over(|_| Some(target)).await;
+    cluster.store(leader).transfer_leaderships(|_| Some(target)).await;
     assert_eq!(cluster.send(R1, get("a")).await.0, target);
     let refused = cluster.store(target).send(R1, lock(2)).await;
     assert!(matches!(refused, Err(KvError::LockNotAvailable { holder: TxnId(1), .. })), "{refused:?}");

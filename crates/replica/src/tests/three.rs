@@ -306,7 +306,7 @@ async fn a_new_leader_sends_only_the_entries_that_a_follower_lacks() {
     }
     cluster.converge(100).await;
     let before = cluster.network.0.lock().sent_bytes;
-    store(old).hand_over(|_| Some(new)).await;
+    store(old).transfer_leaderships(|_| Some(new)).await;
     cluster.converge(101).await;
     let sent = cluster.network.0.lock().sent_bytes - before;
     assert!(sent < 100_000, "{sent} bytes");
@@ -316,7 +316,7 @@ async fn a_new_leader_sends_only_the_entries_that_a_follower_lacks() {
     for _ in 0..50 {
         commit_large(&store(new)).await;
     }
-    store(new).hand_over(|_| Some(old)).await;
+    store(new).transfer_leaderships(|_| Some(old)).await;
     cluster.network.heal();
     cluster.converge(150).await;
     cluster.network.shutdown().await;
@@ -592,7 +592,7 @@ async fn after_transfer(bugs: Bugs) -> (Result<Response, KvError>, Duration) {
     cluster.network.0.lock().no_requests = Some(old);
     let begun = tokio::time::Instant::now();
     let source = old_store.clone();
-    let transfer = tokio::spawn(async move { source.hand_over(|_| Some(target)).await });
+    let transfer = tokio::spawn(async move { source.transfer_leaderships(|_| Some(target)).await });
     while target_store.replica(R1).expect("a replica").incarnation().is_none() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -619,7 +619,7 @@ async fn after_a_transfer_the_target_writes_at_once_and_the_old_leader_serves_no
 
 #[tokio::test(start_paused = true)]
 async fn planted_reads_after_a_transfer_are_found() {
-    assert!(after_transfer(Bugs::planted(Bug::ServeAfterHandOver)).await.0.is_ok());
+    assert!(after_transfer(Bugs::planted(Bug::ServeAfterTransfer)).await.0.is_ok());
 }
 
 #[tokio::test(start_paused = true)]

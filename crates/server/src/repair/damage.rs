@@ -70,7 +70,7 @@ impl Repair {
             // Requests to the other replicas do not fail.
             let usable = self.usable_nodes().await;
             let intact = |node: &NodeId| usable.iter().any(|(other, damaged)| other == node && !damaged);
-            let moving = self.ranges.store.hand_over(|range| range.voters().find(intact));
+            let moving = self.ranges.store.transfer_leaderships(|range| range.voters().find(intact));
             let _timeout = tokio::time::timeout(REPORT_WITHIN, moving).await;
             tokio::time::sleep(REPORT_WITHIN).await;
             let usable = self.usable_nodes().await;

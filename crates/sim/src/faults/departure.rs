@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base::env::Rng;
 
-use super::{Dice, Fault, Part, hand_over};
+use super::{Dice, Fault, Part, transfer};
 use crate::cluster::Cluster;
 use crate::net::Host;
 
@@ -12,7 +12,7 @@ struct Departure(Host);
 
 /// With three nodes, none can leave. Then a node transfers its leaderships instead.
 pub fn draw(dice: &Dice) -> Box<dyn Fault> {
-    if dice.count < 4 { hand_over::draw(dice) } else { Box::new(Departure(dice.node())) }
+    if dice.count < 4 { transfer::draw(dice) } else { Box::new(Departure(dice.node())) }
 }
 
 impl Fault for Departure {

@@ -38,7 +38,7 @@ impl Fault for Understudy {
 
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.kill(self.others[0]);
-        cluster.hand_over(self.others[1]);
+        cluster.transfer_leaderships(self.others[1]);
         cluster.note(self.learner, "has a slow disk");
         cluster.disk(self.learner).pace.sync_ms.store(1500, Relaxed);
     }

@@ -39,7 +39,7 @@ impl Fault for Usurper {
 
     fn tick(&mut self, cluster: &mut Cluster) {
         if self.transfer_at.pop_if(|at| *at <= time::now()).is_some() {
-            cluster.hand_over(self.others[self.transfer_at.len()]);
+            cluster.transfer_leaderships(self.others[self.transfer_at.len()]);
         }
         if self.restart_at.take_if(|at| *at <= time::now()).is_some() {
             cluster.isolate(self.leader);

@@ -4,19 +4,19 @@ use super::{Dice, Fault, Part};
 use crate::cluster::Cluster;
 use crate::net::Host;
 
-struct HandOver(Host);
+struct Transfer(Host);
 
 pub fn draw(dice: &Dice) -> Box<dyn Fault> {
-    Box::new(HandOver(dice.node()))
+    Box::new(Transfer(dice.node()))
 }
 
-impl Fault for HandOver {
+impl Fault for Transfer {
     fn parts(&self) -> Vec<(Host, Part)> {
         vec![(self.0, Part::Process)]
     }
 
     fn begin(&mut self, cluster: &mut Cluster) {
-        cluster.hand_over(self.0);
+        cluster.transfer_leaderships(self.0);
     }
 
     fn end(&mut self, _cluster: &mut Cluster) {}
