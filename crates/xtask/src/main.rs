@@ -9,6 +9,7 @@ mod demo;
 mod fuzz;
 mod golden;
 mod lint;
+mod long_functions;
 mod rocksdb;
 mod setup;
 mod shell;

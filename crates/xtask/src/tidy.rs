@@ -9,6 +9,7 @@
 //! 7. No `todo!`, no ignored test, no sleeping test, no unwrap in what ships beyond the lints.
 //! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why.
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
+//! 10. A function has fewer than 300 lines.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -172,6 +173,7 @@ fn sources(broken: &mut Vec<String>) -> Result<()> {
                 broken.push(format!("{shown}: `{head}{tail}`: {why}"));
             }
         }
+        broken.extend(crate::long_functions::check(&shown.to_string(), &text));
         if golden::stray(path.strip_prefix(root()).unwrap_or(&path), &text) {
             broken.push(format!("{shown}: golden files run in the crate's `tests/golden.rs`"));
         }
