@@ -10,24 +10,20 @@
 //!                       ▼                                                      ▼
 //!                     Statement: a description of what to do, with the plan of its query if it has one
 //! ```
-//! A session calls [`parse`] once for a text, and [`bind()`], which includes the optimiser, when it needs a plan. Plans
+//! A session calls [`parse()`] once for a text, and [`bind()`], which includes the optimiser, when it needs a plan. Plans
 //! hold no values of parameters, so one plan serves many executions, as long as the versions in
 //! [`plan::Query::depends_on`] stand. `exec` runs them.
 //!
-//! Everything here is synchronous and pure: the catalog is a value, the clock is elsewhere. `bind` and `optimize` do not
-//! know each other; what both need is in `logical`.
+//! Everything here is synchronous and pure: the catalog is a value, the clock is elsewhere.
+//!
+//! This crate has the binder, [`deparse`], [`explain`] and the compiler of [`plpgsql`]. It calls the crates `sql-parser`
+//! and `sql-optimizer`, and re-exports what its users need of them. Neither of the two depends on the binder.
 
 pub mod bind;
 pub mod deparse;
 pub mod explain;
-pub(crate) mod logical;
-pub mod optimize;
-pub mod parse;
-pub mod plan;
 pub mod plpgsql;
-mod stack;
 pub mod statement;
-mod term_search;
 
 use std::sync::Arc;
 
@@ -35,6 +31,11 @@ use catalog::CatalogView;
 use datum::error::sqlstate;
 use datum::expr::Session;
 use datum::{Error, Expr, FormatSettings, Result, Type};
+pub use sql_optimizer::{TermSearch, plan};
+use sql_optimizer::{logical, optimize};
+pub use sql_parser as parse;
+pub use sql_parser::{Parsed, comments, is_sensitive, parse, redact, without_constants};
+use sql_parser::{stack, to_characters};
 
 pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::exclusion_operator;
@@ -57,11 +58,8 @@ pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
 pub use crate::logical::is_leakproof;
-use crate::parse::to_characters;
-pub use crate::parse::{Parsed, comments, is_sensitive, parse, redact, without_constants};
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};
-pub use term_search::TermSearch;
 
 /// What binding depends on besides text and catalog.
 #[derive(Clone, Copy)]

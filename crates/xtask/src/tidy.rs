@@ -34,6 +34,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("proto", 3),
     ("storage", 4),
     ("rpc", 4),
+    ("sql-parser", 4),
+    ("sql-optimizer", 5),
     ("storage-rocks", 5),
     ("range", 5),
     ("router", 5),
@@ -71,7 +73,8 @@ const TOP: &[&str] = &[
 /// Crates that are compiled alone.
 const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 
-const SQL_LAYER: &[&str] = &["gateway", "exec", "sql", "catalog", "txn", "router"];
+const SQL_LAYER: &[&str] =
+    &["gateway", "exec", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router"];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 
 const HOMES: &[(&str, &[&str])] = &[

@@ -12,7 +12,6 @@ use super::Binder;
 use super::writable::Writable;
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::Name;
-use crate::plan::{Column, Plan};
 use crate::stack::with_stack;
 
 /// The name under which the session is asked for a key column of a cursor's current row. The arguments are the name of
@@ -32,14 +31,6 @@ static CURSOR_KEY: Function = Function {
     comparison: None,
     operator: None,
 };
-
-impl Plan {
-    /// The last columns of a cursor's query, which hold primary keys and are not shown.
-    pub fn cursor_keys(&self) -> &[Column] {
-        let count = self.columns.iter().rev().take_while(|c| c.name.is_empty() && c.origin.is_some()).count();
-        &self.columns[self.columns.len() - count..]
-    }
-}
 
 impl Binder<'_> {
     /// Adds the primary keys of the tables whose rows a cursor returns one by one.

@@ -6,9 +6,10 @@ use catalog::OnCommit;
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result, Type};
 
+use super::table::{bind_index, bind_table_expr};
 use super::{Binder, Bound};
 use crate::ExecuteArgs;
-use crate::logical::{BoundQuery, Rel};
+use crate::logical::{BindStored, BoundQuery, Rel};
 use crate::parse::ast::{self, Name, Statement as Ast};
 use crate::parse::{Parsed, leftmost};
 use crate::plan::LockWaitPolicy;
@@ -277,6 +278,7 @@ impl Binder<'_> {
             reads,
             special_indexes,
             writes: self.writes,
+            bind_stored: BindStored { expr: bind_table_expr, index: bind_index },
         })
     }
 }

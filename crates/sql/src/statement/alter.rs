@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use catalog::{DescriptorId, TableDescriptor};
+use catalog::TableDescriptor;
 use datum::{ColumnType, Expr};
 
-use super::{BoundText, ColumnSpec, ConstraintSpec, SequenceOptions};
+use super::{BoundText, ColumnSpec, ConstraintSpec, NameChange, SequenceOptions};
 
 /// ALTER TABLE.
 #[derive(Clone, Debug)]
@@ -146,17 +146,6 @@ pub enum AlterAction {
     Nothing,
 }
 
-/// A change of name, schema or owner.
-#[derive(Clone, Debug, PartialEq)]
-pub enum NameChange {
-    /// RENAME TO
-    Rename(String),
-    /// SET SCHEMA
-    Schema(DescriptorId),
-    /// OWNER TO
-    Owner(String),
-}
-
 /// ALTER TYPE and ALTER DOMAIN.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AlterType {
@@ -204,15 +193,4 @@ pub enum AlterDomain {
     RenameConstraint(String, String),
     /// VALIDATE CONSTRAINT.
     Validate(String),
-}
-
-/// ALTER DATABASE.
-#[derive(Clone, Debug, PartialEq)]
-pub enum AlterDatabase {
-    /// RENAME TO, OWNER TO.
-    Name(NameChange),
-    /// SET, RESET (`None`) of a setting; the setting `None` = RESET ALL.
-    Set(Option<String>, Option<Vec<String>>),
-    /// Options: accepted.
-    Options(Vec<(String, String)>),
 }

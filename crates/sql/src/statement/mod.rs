@@ -6,25 +6,25 @@
 
 mod alter;
 mod copy;
-mod extension;
 mod inheritance;
-mod kind;
 mod objects;
 mod role;
 mod routine;
-mod session;
 mod table;
 mod trigger;
 
 pub use alter::*;
 pub use copy::*;
-pub use extension::ExtensionChange;
 pub use inheritance::*;
-pub use kind::*;
 pub use objects::*;
 pub use role::*;
 pub use routine::*;
-pub use session::*;
+pub use sql_parser::StatementKind;
+pub use sql_parser::clause::{
+    AlterDatabase, Discard, ExtensionChange, FetchDirection, GrantChange, IsolationLevel, NameChange,
+    PolicyAction, REQUESTED_ISOLATION, RoleOptions, TableLockMode, TransactionModes, TriggerAction, Triggers,
+    ZoneChange,
+};
 pub use table::*;
 pub use trigger::*;
 
@@ -395,15 +395,6 @@ pub enum ZoneOf {
     Object(DescriptorId),
     /// A database. It may not exist.
     Database(String),
-}
-
-/// What CONFIGURE ZONE changes.
-#[derive(Clone, Debug)]
-pub enum ZoneChange {
-    /// The object inherits all settings.
-    Discard,
-    /// Names and values. A setting without a value is inherited.
-    Set(Vec<(String, Option<String>)>),
 }
 
 /// The name of a new object. Its schema exists, or is [`SESSION_SCHEMA`]. The name may already be taken.

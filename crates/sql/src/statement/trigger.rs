@@ -2,6 +2,8 @@
 
 use catalog::{DescriptorId, TriggerDescriptor};
 
+use super::TriggerAction;
+
 /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
 #[derive(Clone, Debug)]
 pub struct TriggerChange {
@@ -11,48 +13,4 @@ pub struct TriggerChange {
     pub name: String,
     /// What is done. A new trigger has no ids yet.
     pub action: TriggerAction<TriggerDescriptor>,
-}
-
-/// What a statement does with a trigger.
-#[derive(Clone, Debug)]
-pub enum TriggerAction<Definition> {
-    /// CREATE TRIGGER.
-    Create {
-        /// The trigger.
-        definition: Definition,
-        /// OR REPLACE.
-        or_replace: bool,
-    },
-    /// ALTER TRIGGER … RENAME TO.
-    Rename(String),
-    /// DROP TRIGGER.
-    Drop {
-        /// IF EXISTS.
-        if_exists: bool,
-    },
-    /// COMMENT ON TRIGGER.
-    Comment(Option<String>),
-}
-
-impl<Definition> TriggerAction<Definition> {
-    /// The command tag.
-    pub fn tag(&self) -> &'static str {
-        match self {
-            TriggerAction::Create { .. } => "CREATE TRIGGER",
-            TriggerAction::Rename(_) => "ALTER TRIGGER",
-            TriggerAction::Drop { .. } => "DROP TRIGGER",
-            TriggerAction::Comment(_) => "COMMENT",
-        }
-    }
-}
-
-/// The triggers that ENABLE TRIGGER or DISABLE TRIGGER names.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Triggers {
-    /// ALL: also the checks and actions of foreign keys.
-    All,
-    /// USER.
-    User,
-    /// One trigger.
-    Named(String),
 }

@@ -1,0 +1,115 @@
+//! Helpers for bound expressions, for binder and optimiser.
+
+use datum::function::{Comparison, Volatility};
+use datum::{Datum, Expr};
+use sql_parser::stack::with_stack;
+
+use super::ColId;
+
+/// The columns that an expression reads, sorted.
+pub fn expr_cols(expr: &Expr) -> Vec<ColId> {
+    let mut out = Vec::new();
+    expr.walk(&mut |e| {
+        if let Expr::Column(id, _) = e {
+            out.push(*id);
+        }
+    });
+    out.sort_unstable();
+    out.dedup();
+    out
+}
+
+/// Whether two expressions are the same tree.
+pub fn same_expr(a: &Expr, b: &Expr) -> bool {
+    let head = match (a, b) {
+        (Expr::Column(i, _), Expr::Column(j, _)) => return i == j,
+        (Expr::Param(i, s), Expr::Param(j, t)) | (Expr::Register(i, s), Expr::Register(j, t)) => {
+            return i == j && s == t;
+        }
+        (Expr::Const(x, s), Expr::Const(y, t)) => return s == t && format!("{x:?}") == format!("{y:?}"),
+        (Expr::Call { function: f, .. }, Expr::Call { function: g, .. }) => std::ptr::eq(*f, *g),
+        (Expr::AnyAll { function: f, all: x, .. }, Expr::AnyAll { function: g, all: y, .. }) => {
+            std::ptr::eq(*f, *g) && x == y
+        }
+        // Only an explicit cast cuts a value to the length of a modifier.
+        (Expr::Cast { to: s, explicit: x, .. }, Expr::Cast { to: t, explicit: y, .. }) => {
+            s == t && (x == y || s.typmod < 0)
+        }
+        (Expr::MinMax { greatest: x, .. }, Expr::MinMax { greatest: y, .. }) => x == y,
+        (Expr::IsDistinct { negated: x, .. }, Expr::IsDistinct { negated: y, .. }) => x == y,
+        (Expr::Field(_, i, _), Expr::Field(_, j, _)) => i == j,
+        (Expr::Case { whens: x, .. }, Expr::Case { whens: y, .. }) => x.len() == y.len(),
+        (Expr::Slice { lower: x, upper: u, .. }, Expr::Slice { lower: y, upper: v, .. }) => {
+            x.is_some() == y.is_some() && u.is_some() == v.is_some()
+        }
+        _ => std::mem::discriminant(a) == std::mem::discriminant(b),
+    };
+    if !head {
+        return false;
+    }
+    let (x, y) = (a.children(), b.children());
+    x.len() == y.len() && x.iter().zip(&y).all(|(a, b)| with_stack(|| same_expr(a, b)))
+}
+
+/// Whether it can give another value, or has a side effect, each time it is evaluated.
+pub fn volatile(expr: &Expr) -> bool {
+    expr.volatility() == Volatility::Volatile
+}
+
+/// Whether an expression cannot fail: it only compares columns, constants and parameters. So it tells nothing about a
+/// row except by its result. Even the error of `1 / $1` would tell that a hidden row has met the conditions before it.
+pub fn is_leakproof(expr: &Expr) -> bool {
+    !expr.any(&|part| match strip(part) {
+        Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
+            function.comparison.is_none() && !matches!(function.name, "current_user" | "session_user" | "now")
+        }
+        Expr::Cast { expr, to, .. } => {
+            use datum::Type::{Int2, Int4, Int8, Name, Numeric, Text};
+            to.typmod != -1
+                || !matches!(
+                    (expr.ty(), to.ty),
+                    (Int2, Int4) | (Int2 | Int4, Int8) | (Int2 | Int4 | Int8, Numeric) | (Name, Text)
+                )
+        }
+        Expr::Subscript { .. } | Expr::Slice { .. } | Expr::Field(..) => true,
+        _ => false,
+    })
+}
+
+/// Cuts nested ANDs into their parts.
+pub(crate) fn conjuncts(expr: Expr, out: &mut Vec<Expr>) {
+    match expr {
+        Expr::And(parts) => parts.into_iter().for_each(|part| conjuncts(part, out)),
+        Expr::Const(datum::Datum::Bool(true), _) => {}
+        other => out.push(other),
+    }
+}
+
+/// The same of a borrowed expression.
+pub fn split_and(expr: &Expr, out: &mut Vec<Expr>) {
+    conjuncts(expr.clone(), out);
+}
+
+/// The expression without casts that change no value: varchar to text.
+pub(crate) fn strip(expr: &Expr) -> &Expr {
+    use datum::Type::{Text, Varchar};
+    match expr {
+        Expr::Cast { expr: inner, to, .. }
+            if to.typmod == -1 && matches!(to.ty, Text | Varchar) && matches!(inner.ty(), Text | Varchar) =>
+        {
+            strip(inner)
+        }
+        other => other,
+    }
+}
+
+/// A normal form: removes casts and comparisons that change nothing, so that most equivalent expressions become equal.
+pub fn plain(expr: &Expr) -> Expr {
+    let expr = strip(expr).map_children(&mut |child| plain(child));
+    let Expr::Call { function, args, .. } = &expr else { return expr };
+    match (function.comparison, &args[..]) {
+        (Some(Comparison::Eq), [x, Expr::Const(Datum::Bool(true), _)]) => x.clone(),
+        (Some(Comparison::Eq), [x, Expr::Const(Datum::Bool(false), _)]) => Expr::Not(Box::new(x.clone())),
+        _ => expr,
+    }
+}

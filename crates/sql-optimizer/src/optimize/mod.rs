@@ -1,0 +1,226 @@
+//! From the binder's tree to a physical plan.
+//!
+//! ```text
+//!   Rel ── inline (CTEs read once) ── pull_up (views) ── rewrite (filters down, subqueries to joins) ── join_order
+//!                                                                                                          │
+//!   plan::Query ◄── lower: columns pruned, ids to positions, outer columns to registers ◄──────────────────┘
+//!                     ├─ lower_order: the order and the number of rows that a node is asked for
+//!                     └─ access: which index of a table; key_ranges: which parts of it; alternatives: several indexes
+//! ```
+//! No rule changes the result. Trees that no rule applies to are executed as the binder made them. `estimate`
+//! estimates rows from statistics. A wrong estimate makes a query slower, not wrong.
+
+mod access;
+mod alternatives;
+mod custom;
+mod distribution;
+mod equalities;
+mod estimate;
+mod implication;
+mod inline;
+mod inverted;
+mod join_order;
+mod key_ranges;
+mod lower;
+mod lower_dml;
+mod lower_group;
+mod lower_join;
+mod lower_order;
+mod postpone;
+mod prefix;
+mod pruning;
+mod pull_up;
+mod rescan;
+mod rewrite;
+mod sargs;
+mod special_indexes;
+mod subquery;
+mod tree_scan;
+
+use base::map::{HashMap, HashSet};
+use catalog::CatalogView;
+use datum::expr::Session;
+use datum::{EvalContext, Expr, Result, Type};
+use sql_parser::stack::with_stack;
+
+pub(crate) use self::sargs::as_key;
+use crate::logical::{BindStored, BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
+use crate::plan::Query;
+
+/// State that all rules share.
+pub(crate) struct Planner<'a> {
+    pub(crate) catalog: &'a dyn CatalogView,
+    /// For the present time and the time zone in estimates.
+    session: &'a dyn Session,
+    bind_stored: BindStored,
+    pub(crate) cols: Vec<ColMeta>,
+    pub(crate) special_indexes: Vec<SpecialIndex>,
+    /// How often each column is read anywhere in the statement.
+    pub(crate) uses: HashMap<ColId, u32>,
+    /// Columns of a projection's input that conditions read after they were moved below the projection. The projection
+    /// reads them too, but `uses` counts only one of the two.
+    pub(crate) read_through: HashSet<ColId>,
+    /// Columns of joins that [`equalities`] has found to have one value.
+    fixed: HashSet<ColId>,
+    /// Estimated rows of each common table expression.
+    pub(crate) cte_rows: Vec<f64>,
+    /// See [`Planner::new_cte`].
+    pub(crate) next_cte: usize,
+    /// The statement has had a [`Rel::Barrier`], so filters may hide rows.
+    pub(crate) has_barriers: bool,
+    /// The columns of the partitions and children that scans may read.
+    members: tree_scan::Members,
+}
+
+impl Planner<'_> {
+    /// A new column like another one.
+    pub(crate) fn copy_col(&mut self, id: ColId) -> ColId {
+        let meta = self.cols[id as usize].clone();
+        self.cols.push(meta);
+        (self.cols.len() - 1) as ColId
+    }
+
+    /// A new column of this type.
+    pub(crate) fn new_col(&mut self, name: &str, ty: Type) -> ColId {
+        self.cols.push(ColMeta { name: name.to_owned(), ty: ty.into(), origin: None, fields: None });
+        (self.cols.len() - 1) as ColId
+    }
+
+    /// A new number for a common table expression.
+    pub(crate) fn new_cte(&mut self) -> usize {
+        self.next_cte += 1;
+        self.next_cte - 1
+    }
+
+    /// A column as an expression.
+    pub(crate) fn col(&self, id: ColId) -> Expr {
+        Expr::Column(id, self.cols[id as usize].ty.ty)
+    }
+
+    fn count_uses(&mut self, rel: &Rel) {
+        with_stack(|| {
+            for expr in rel.exprs() {
+                expr.walk(&mut |e| {
+                    if let Expr::Column(id, _) = e {
+                        *self.uses.entry(*id).or_default() += 1;
+                    }
+                });
+            }
+            for input in rel.inputs() {
+                self.count_uses(input);
+            }
+        });
+    }
+}
+
+/// Plans what was bound. Constants are folded with functions of `session`.
+///
+/// # Errors
+/// XX000 for a column that is read and made nowhere: a bug of the binder.
+pub fn plan(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session) -> Result<Query> {
+    let template = custom::template(&query);
+    Ok(plan_once(query, catalog, session)?.with_template(template))
+}
+
+fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session) -> Result<Query> {
+    let BoundQuery {
+        cols,
+        mut ctes,
+        rel: mut root,
+        params,
+        depends,
+        reads,
+        special_indexes,
+        writes,
+        bind_stored,
+    } = query;
+    let mut planner = Planner {
+        catalog,
+        session,
+        bind_stored,
+        cols,
+        special_indexes,
+        uses: HashMap::default(),
+        read_through: HashSet::default(),
+        fixed: HashSet::default(),
+        cte_rows: Vec::new(),
+        next_cte: 0,
+        has_barriers: false,
+        members: HashMap::default(),
+    };
+    let eval = EvalContext::of(session);
+    root.map_exprs(&mut |e| e.fold(&eval));
+    for cte in &mut ctes {
+        cte.rel.map_exprs(&mut |e| e.fold(&eval));
+    }
+    inline::ctes(&mut planner, &mut root, &mut ctes)?;
+    for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
+        pull_up::projections(&planner, rel);
+    }
+    planner.count_uses(&root);
+    for id in root.cols() {
+        *planner.uses.entry(id).or_default() += 1;
+    }
+    for cte in &ctes {
+        planner.count_uses(&cte.rel);
+    }
+    let cte_cols: Vec<Vec<ColId>> = ctes.iter().map(|cte| cte.rel.cols()).collect();
+    for cte in &mut ctes {
+        cte.rel = rewrite::rewrite(&mut planner, cte.rel.take());
+        let rows = planner.rows(&cte.rel);
+        planner.cte_rows.push(rows);
+    }
+    let outputs = root.cols();
+    let root = rewrite::rewrite(&mut planner, root);
+    if depends
+        .iter()
+        .any(|(id, _)| catalog.table_by_id(*id).is_some_and(|table| !table.inheritance.children.is_empty()))
+    {
+        ctes.iter().map(|cte| &cte.rel).chain([&root]).for_each(|rel| planner.add_members(rel));
+    }
+    let mut lowering = lower::Lowering::new(&mut planner);
+    let mut lowered = Vec::with_capacity(ctes.len());
+    for (cte, cols) in ctes.into_iter().zip(cte_cols) {
+        // Readers expect the columns in the order in which they were bound.
+        let plan = lowering.exactly(&cte.rel, &cols)?;
+        lowered.push(crate::plan::Cte { name: cte.name, plan });
+    }
+    let root = lowering.exactly(&root, &outputs)?;
+    Ok(Query {
+        root,
+        registers: lowering.registers(),
+        params,
+        ctes: lowered,
+        depends_on: depends,
+        reads,
+        writes,
+        template: None,
+    })
+}
+
+/// Most nodes of an expression after its columns are replaced by the expressions that define them. An expression that
+/// reads a column twice gets two copies, so nested replacements can grow exponentially.
+const REPLACED_NODES_MAX: usize = 1000;
+
+fn nodes(expr: &Expr) -> usize {
+    let mut count = 0;
+    expr.walk(&mut |_| count += 1);
+    count
+}
+
+/// Whether an expression stays small enough when its columns are replaced by expressions of these sizes.
+fn stays_small(expr: &Expr, sizes: &HashMap<ColId, usize>) -> bool {
+    let mut replaced = 0usize;
+    expr.walk(&mut |e| {
+        replaced += match e {
+            Expr::Column(id, _) => sizes.get(id).copied().unwrap_or(1),
+            _ => 1,
+        }
+    });
+    replaced <= REPLACED_NODES_MAX || replaced <= nodes(expr)
+}
+
+/// Adds a filter, if there are conditions.
+pub(crate) fn filtered(input: Rel, conds: Vec<Expr>) -> Rel {
+    if conds.is_empty() { input } else { Rel::Filter { input: Box::new(input), conds } }
+}

@@ -1,0 +1,158 @@
+//! Joins that run their inner input once for each outer row, with the conditions of the join moved into it.
+//!
+//! A lookup join needs one table as its inner input. This works for any: partitions, joins, groups, a UNION.
+
+use datum::{Expr, Result, Type};
+use sql_parser::stack::with_stack;
+
+use super::estimate::join_cost;
+use super::lower::{Lowered, Lowering, Needed};
+use super::lower_order::Request;
+use super::tree_scan::{is_tree_scan, scan_and_filter};
+use super::{Planner, filtered, rewrite};
+use crate::logical::{ApplyUse, ColId, Rel, expr_cols, is_leakproof, varies, volatile};
+use crate::plan::{JoinKind, PlanKind};
+
+/// Cost of starting the operators of the inner input, in rows scanned.
+const START: f64 = 20.0;
+/// One run must cost at most this, and this part of the whole input: there may be far more outer rows than estimated.
+const RUN_MAX: f64 = 1000.0;
+const RUN_PART_MAX: f64 = 0.1;
+/// A table with partitions or children is always scanned again for so few outer rows, if that narrows the scan.
+const FEW_ROWS: f64 = 200.0;
+
+/// The inner input of a join, for one outer row.
+pub(super) struct Rescan {
+    inner: Rel,
+    kind: ApplyUse,
+    /// What the result of EXISTS must satisfy.
+    conds: Vec<Expr>,
+    /// The cost of one run.
+    pub(super) each: f64,
+    /// The cost of the input without the conditions of the join.
+    whole: f64,
+}
+
+impl Rescan {
+    fn after(&self, outer: Rel) -> Rel {
+        let (inner, kind) = (Box::new(self.inner.clone()), self.kind.clone());
+        Rel::Apply { input: Box::new(outer), inner, kind }
+    }
+}
+
+impl Lowering<'_, '_> {
+    /// The join with rescans, if that costs less than a hash join (with `has_equality`) or nested loops.
+    pub(super) fn join_by_rescans(
+        &mut self,
+        (left, right): (&Rel, &Rel),
+        kind: JoinKind,
+        on: &[Expr],
+        needed: &Needed,
+        has_equality: bool,
+    ) -> Result<Option<Lowered>> {
+        let joining = join_cost(self.planner.rows(left), self.planner.rows(right), has_equality);
+        // The order of inner joins is chosen already.
+        let may_turn = kind == JoinKind::Inner && !matches!(left, Rel::Join { kind: JoinKind::Inner, .. });
+        for (outer, inner) in [(left, right)].into_iter().chain(may_turn.then_some((right, left))) {
+            // For an equality, a lookup join has been tried.
+            if has_equality && matches!(scan_and_filter(inner).0, Rel::Scan { table, .. } if !table.is_tree())
+            {
+                continue;
+            }
+            let rows = self.planner.rows(outer);
+            let is_few = is_tree_scan(inner) && rows <= FEW_ROWS;
+            if (is_few || rows * START < stored_rows(self.planner, inner) + joining)
+                && let Some(rescan) = self.rescan(outer, inner, kind, on, needed)?
+                && (is_few || rows * rescan.each < rescan.whole + joining)
+            {
+                return self.rescan_join(outer, &rescan, needed, Request::default()).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` unless the conditions make the inner input much cheaper.
+    pub(super) fn rescan(
+        &mut self,
+        outer: &Rel,
+        inner: &Rel,
+        kind: JoinKind,
+        on: &[Expr],
+        needed: &Needed,
+    ) -> Result<Option<Rescan>> {
+        let is_table = matches!(scan_and_filter(inner).0, Rel::Scan { .. });
+        // The barriers around conditions that hide rows are gone by now. So nothing may move that could show a row.
+        let leaks = self.planner.has_barriers && !(is_table && on.iter().all(is_leakproof));
+        let is_possible = matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti);
+        if leaks || !is_possible || on.iter().any(volatile) || varies(inner) {
+            return Ok(None);
+        }
+        // A condition that can fail must not see the rows that a join inside of the input removes.
+        let mut risky = Vec::new();
+        risky_columns(inner, &mut risky);
+        let is_safe =
+            |cond: &Expr| is_leakproof(cond) && !expr_cols(cond).iter().any(|id| risky.contains(id));
+        let (moved, kept): (Vec<Expr>, Vec<Expr>) =
+            on.iter().cloned().partition(|cond| is_table || is_safe(cond));
+        if moved.is_empty() || stored_rows(self.planner, inner) == 0.0 || !self.may_try(inner) {
+            return Ok(None);
+        }
+        let whole = self.lower(inner, needed)?.plan.cost;
+        let narrowed = filtered(rewrite::push(self.planner, inner.clone(), moved), kept);
+        // A semi-join also reads all of these rows, if none matches.
+        let all_rows = ApplyUse::Lateral { outer: kind == JoinKind::Left, on: None };
+        let mut rescan = Rescan { inner: narrowed, kind: all_rows, conds: Vec::new(), each: 0.0, whole };
+        let trial =
+            self.lower(&rescan.after(Rel::Values { cols: outer.cols(), rows: Vec::new() }), needed)?;
+        let PlanKind::Apply { inner: one_run, .. } = &trial.plan.kind else { return Ok(None) };
+        rescan.each = START + one_run.cost;
+        if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
+            let out = self.planner.new_col("exists", Type::Bool);
+            let exists = self.planner.col(out);
+            rescan.kind = ApplyUse::Exists(out);
+            rescan.conds.push(if kind == JoinKind::Semi { exists } else { Expr::Not(Box::new(exists)) });
+        }
+        let run_max = if is_tree_scan(inner) { whole } else { RUN_MAX.min(whole * RUN_PART_MAX) };
+        Ok((one_run.cost < run_max).then_some(rescan))
+    }
+
+    pub(super) fn rescan_join(
+        &mut self,
+        outer: &Rel,
+        rescan: &Rescan,
+        needed: &Needed,
+        request: Request<'_>,
+    ) -> Result<Lowered> {
+        self.lower_for(&filtered(rescan.after(outer.clone()), rescan.conds.clone()), needed, request)
+    }
+}
+
+/// Adds the columns of a tree whose computation can fail.
+fn risky_columns(rel: &Rel, out: &mut Vec<ColId>) {
+    with_stack(|| rel.inputs().into_iter().for_each(|input| risky_columns(input, out)));
+    match rel {
+        Rel::Project { exprs, .. } | Rel::Aggregate { group: exprs, .. } => {
+            for (id, expr) in exprs {
+                if !is_leakproof(expr) || expr_cols(expr).iter().any(|read| out.contains(read)) {
+                    out.push(*id);
+                }
+            }
+        }
+        Rel::Append { inputs, cols } => {
+            for (own, id) in inputs.iter().flat_map(|input| input.cols().into_iter().zip(cols)) {
+                if out.contains(&own) {
+                    out.push(*id);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// The rows of all tables that a tree reads.
+pub(super) fn stored_rows(planner: &Planner<'_>, rel: &Rel) -> f64 {
+    match rel {
+        Rel::Scan { table, .. } => planner.table_rows(table),
+        _ => with_stack(|| rel.inputs().into_iter().map(|input| stored_rows(planner, input)).sum()),
+    }
+}

@@ -1,0 +1,497 @@
+//! Moves filters down to the nodes that produce their columns. Outer joins whose unmatched rows are filtered out
+//! become inner joins.
+//!
+//! A condition is moved only if it is not volatile. It does not move into the nullable side of an outer join, because
+//! that would change which rows are matched. No condition moves below a limit, a set-returning projection or a lock.
+
+use base::map::{HashMap, HashSet};
+use datum::function::Comparison;
+use datum::{Datum, Expr};
+use sql_parser::stack::with_stack;
+
+use super::{Planner, equalities, filtered, join_order, nodes, postpone, pull_up, stays_small, subquery};
+use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
+use crate::plan::JoinKind;
+
+/// Rewrites a tree.
+pub(super) fn rewrite(planner: &mut Planner<'_>, rel: Rel) -> Rel {
+    push(planner, rel, Vec::new())
+}
+
+/// The columns of a tree, as a set.
+pub(super) struct Columns(HashSet<ColId>);
+
+impl Columns {
+    pub(super) fn of(rel: &Rel) -> Columns {
+        Columns(rel.cols().into_iter().collect())
+    }
+
+    /// Whether the expression reads any of them.
+    pub(super) fn touches(&self, expr: &Expr) -> bool {
+        expr_cols(expr).iter().any(|id| self.0.contains(id))
+    }
+
+    /// Whether the expression reads some of them, and no others.
+    pub(super) fn has_all(&self, expr: &Expr) -> bool {
+        let read = expr_cols(expr);
+        !read.is_empty() && read.iter().all(|id| self.0.contains(id))
+    }
+
+    pub(super) fn contains(&self, id: ColId) -> bool {
+        self.0.contains(&id)
+    }
+}
+
+/// Rewrites `rel`, with `conds` (which hold for its output) moved as far down as they may go.
+pub(super) fn push(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
+    with_stack(|| push_into(planner, rel, conds))
+}
+
+fn boxed(planner: &mut Planner<'_>, rel: Box<Rel>, conds: Vec<Expr>) -> Box<Rel> {
+    Box::new(push(planner, *rel, conds))
+}
+
+fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
+    match rel {
+        Rel::Filter { input, conds: own } => {
+            let mut all = Vec::new();
+            own.into_iter().chain(conds).flat_map(common_parts).for_each(|c| conjuncts(c, &mut all));
+            push(planner, *input, all)
+        }
+        Rel::Project { input, exprs } => {
+            let read_through = |id: ColId| exprs.iter().find(|(to, _)| *to == id).map(|(_, e)| e.clone());
+            let sizes = sizes(&conds, &exprs);
+            let (down, up) = split(conds, |c| {
+                stays_small(c, &sizes)
+                    && !expr_cols(c).iter().any(|id| read_through(*id).is_some_and(|e| volatile(&e)))
+            });
+            for id in down.iter().flat_map(expr_cols) {
+                planner.read_through.extend(read_through(id).iter().flat_map(expr_cols));
+            }
+            let down = down.iter().map(|c| c.replace_columns(&read_through)).collect();
+            let input = boxed(planner, input, down);
+            filtered(Rel::Project { input, exprs }, up)
+        }
+        Rel::Apply { input, inner, kind } => apply(planner, *input, *inner, kind, conds),
+        Rel::Join { left, right, kind, on } => join(planner, *left, *right, kind, on, conds),
+        Rel::Aggregate { input, group, sets, aggs, grouping } => {
+            let plain = sets.len() <= 1 && !group.is_empty();
+            let group_of = |id: ColId| group.iter().find(|(to, _)| *to == id).map(|(_, e)| e.clone());
+            let made = |id: &ColId| aggs.iter().any(|a| a.0 == *id) || grouping.iter().any(|g| g.0 == *id);
+            let sizes = sizes(&conds, &group);
+            let (down, up) = split(conds, |c| {
+                let columns = expr_cols(c);
+                plain
+                    && !columns.is_empty()
+                    && stays_small(c, &sizes)
+                    && !columns.iter().any(made)
+                    && columns.iter().all(|id| group_of(*id).is_none_or(|e| !volatile(&e)))
+            });
+            let down = down.iter().map(|c| c.replace_columns(&group_of)).collect();
+            let input = boxed(planner, input, down);
+            filtered(Rel::Aggregate { input, group, sets, aggs, grouping }, up)
+        }
+        Rel::Window { input, partition, order, calls } => {
+            // A condition that reads only PARTITION BY columns keeps or drops whole partitions.
+            let parts: Vec<ColId> = partition
+                .iter()
+                .filter_map(|e| match e {
+                    Expr::Column(id, _) => Some(*id),
+                    _ => None,
+                })
+                .collect();
+            let own = Columns::of(&input);
+            let (down, up) = split(conds, |c| {
+                let columns = expr_cols(c);
+                !columns.is_empty()
+                    && columns.iter().all(|id| {
+                        parts.contains(id) || (!own.contains(*id) && !calls.iter().any(|k| k.0 == *id))
+                    })
+            });
+            let input = boxed(planner, input, down);
+            filtered(Rel::Window { input, partition, order, calls }, up)
+        }
+        Rel::Sort { input, keys } => {
+            let (down, up) = split(conds, |_| true);
+            let input = boxed(planner, input, down);
+            filtered(Rel::Sort { input, keys }, up)
+        }
+        Rel::Distinct { input } => {
+            let (down, up) = split(conds, |_| true);
+            let input = boxed(planner, input, down);
+            filtered(Rel::Distinct { input }, up)
+        }
+        Rel::DistinctOn { input, on } => {
+            // A condition that reads only these columns keeps or drops whole groups.
+            let own = Columns::of(&input);
+            let is_key = |id: &ColId| on.iter().any(|key| matches!(key, Expr::Column(own, _) if own == id));
+            let (down, up) = split(conds, |c| {
+                is_leakproof(c) && expr_cols(c).iter().all(|id| is_key(id) || !own.contains(*id))
+            });
+            let input = boxed(planner, input, down);
+            filtered(Rel::DistinctOn { input, on }, up)
+        }
+        Rel::Barrier { input } => {
+            planner.has_barriers = true;
+            let (down, up) = split(conds, is_leakproof);
+            let input = boxed(planner, input, down);
+            // Without a condition above it, nothing has to be kept apart: joins can look up rows in the input.
+            if up.is_empty() { *input } else { filtered(Rel::Barrier { input }, up) }
+        }
+        Rel::Append { inputs, cols } => {
+            let (down, up) = split(conds, |_| true);
+            let inputs = inputs
+                .into_iter()
+                .map(|input| {
+                    let own = input.cols();
+                    let of_input = |id: ColId| {
+                        let at = cols.iter().position(|c| *c == id)?;
+                        Some(planner.col(*own.get(at)?))
+                    };
+                    let down = down.iter().map(|c| c.replace_columns(&of_input)).collect();
+                    push(planner, input, down)
+                })
+                .collect();
+            filtered(Rel::Append { inputs, cols }, up)
+        }
+        mut other => {
+            for input in other.inputs_mut() {
+                let taken = input.take();
+                *input = push(planner, taken, Vec::new());
+            }
+            filtered(other, conds)
+        }
+    }
+}
+
+/// The sizes of the expressions that define columns. Empty if there are no conditions to move.
+fn sizes(conds: &[Expr], exprs: &[(ColId, Expr)]) -> HashMap<ColId, usize> {
+    if conds.is_empty() {
+        return HashMap::default();
+    }
+    exprs.iter().map(|(id, expr)| (*id, nodes(expr))).collect()
+}
+
+/// Splits conditions into those that may move down (not volatile, and `may` is true) and those that stay.
+fn split(conds: Vec<Expr>, may: impl Fn(&Expr) -> bool) -> (Vec<Expr>, Vec<Expr>) {
+    conds.into_iter().partition(|c| !volatile(c) && may(c))
+}
+
+fn apply(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
+    let own = Columns::of(&input);
+    let appended: Vec<ColId> = match &kind {
+        ApplyUse::Scalar(id)
+        | ApplyUse::Exists(id)
+        | ApplyUse::Any { out: id, .. }
+        | ApplyUse::Lazy { out: id, .. }
+        | ApplyUse::Array(id, _) => vec![*id],
+        ApplyUse::Lateral { .. } => inner.cols(),
+    };
+    let (down, mut up) = split(conds, |c| !expr_cols(c).iter().any(|id| appended.contains(id)));
+    match kind {
+        ApplyUse::Exists(_) | ApplyUse::Any { .. } => {
+            match subquery::semi_join(planner, &mut up, inner, kind, &own) {
+                Ok((mut inner, kind, mut on)) => {
+                    if kind != JoinKind::NullAwareAnti {
+                        pull_up::out_of_subquery(&mut inner, &mut on);
+                    }
+                    // The join has every column that the conditions read, so they can still move to its left side.
+                    let mut exprs: Vec<(ColId, Expr)> =
+                        input.cols().into_iter().map(|id| (id, planner.col(id))).collect();
+                    let mut joined = Rel::Join { left: Box::new(input), right: Box::new(inner), kind, on };
+                    if let [out] = appended.as_slice()
+                        && planner.read_through.contains(out)
+                    {
+                        // A projection above reads the result too. It is constant for the remaining rows.
+                        exprs.push((*out, Expr::bool(kind == JoinKind::Semi)));
+                        joined = Rel::Project { input: Box::new(joined), exprs };
+                    }
+                    up.extend(down);
+                    push(planner, joined, up)
+                }
+                Err((inner, kind)) => {
+                    let input = Box::new(push(planner, input, down));
+                    let inner = Box::new(push(planner, inner, Vec::new()));
+                    filtered(Rel::Apply { input, inner, kind }, up)
+                }
+            }
+        }
+        ApplyUse::Lateral { outer, on } => {
+            let free = inner.free_cols().iter().any(|id| own.contains(*id));
+            let kind = if outer { JoinKind::Left } else { JoinKind::Inner };
+            if !free {
+                let mut parts = Vec::new();
+                on.into_iter().for_each(|c| conjuncts(c, &mut parts));
+                up.extend(down);
+                let joined = Rel::Join { left: Box::new(input), right: Box::new(inner), kind, on: parts };
+                return push(planner, joined, up);
+            }
+            let (into, up) = if outer { (Vec::new(), up) } else { split(up, |_| true) };
+            let input = Box::new(push(planner, input, down));
+            let inner = Box::new(push(planner, inner, into));
+            filtered(Rel::Apply { input, inner, kind: ApplyUse::Lateral { outer, on } }, up)
+        }
+        ApplyUse::Scalar(out) => match subquery::grouped_join(planner, input, inner, out, &own) {
+            Ok(joined) => {
+                up.extend(down);
+                push(planner, joined, up)
+            }
+            Err((input, inner)) if finds_rows(&inner, out, &own, &up) => {
+                // `WHERE id = (SELECT …)`: the subquery gives one row. Joined with the table, it allows an index
+                // lookup.
+                let row = Rel::Apply {
+                    input: Box::new(Rel::unit()),
+                    inner: Box::new(inner),
+                    kind: ApplyUse::Scalar(out),
+                };
+                up.extend(down);
+                join(planner, row, input, JoinKind::Inner, Vec::new(), up)
+            }
+            Err((input, inner)) if limits_rows(&inner, out, &own, &up) => {
+                up.extend(down);
+                result_first(planner, input, inner, ApplyUse::Scalar(out), up)
+            }
+            Err((input, inner)) => {
+                let input = Box::new(push(planner, input, down));
+                let inner = Box::new(push(planner, inner, Vec::new()));
+                filtered(Rel::Apply { input, inner, kind: ApplyUse::Scalar(out) }, up)
+            }
+        },
+        kind @ ApplyUse::Array(out, _) if limits_rows(&inner, out, &own, &up) => {
+            up.extend(down);
+            result_first(planner, input, inner, kind, up)
+        }
+        kind @ (ApplyUse::Array(..) | ApplyUse::Lazy { .. }) => {
+            let input = Box::new(push(planner, input, down));
+            let inner = Box::new(push(planner, inner, Vec::new()));
+            filtered(Rel::Apply { input, inner, kind }, up)
+        }
+    }
+}
+
+/// Whether an uncorrelated subquery is compared by `=` with a column of the rows.
+fn finds_rows(inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+    is_compared(inner, out, own, conds, |comparison, array| comparison == Comparison::Eq && !array)
+}
+
+/// The same for any comparison that can bound an index scan.
+fn limits_rows(inner: &Rel, out: ColId, own: &Columns, conds: &[Expr]) -> bool {
+    is_compared(inner, out, own, conds, |comparison, _| comparison != Comparison::Ne)
+}
+
+fn is_compared(
+    inner: &Rel,
+    out: ColId,
+    own: &Columns,
+    conds: &[Expr],
+    how: impl Fn(Comparison, bool) -> bool,
+) -> bool {
+    let is_result = |e: &Expr| matches!(strip(e), Expr::Column(id, _) if *id == out);
+    let compares = |cond: &Expr| {
+        let (function, a, b, array) = match cond {
+            Expr::Call { function, args, .. } => match &args[..] {
+                [a, b] => (function, a, b, false),
+                _ => return false,
+            },
+            Expr::AnyAll { left, function, array, all: false } => (function, &**left, &**array, true),
+            _ => return false,
+        };
+        function.comparison.is_some_and(|comparison| how(comparison, array))
+            && (is_result(a) && own.touches(b) || is_result(b) && own.touches(a))
+    };
+    conds.iter().any(compares) && !inner.free_cols().iter().any(|id| own.contains(*id))
+}
+
+/// `WHERE at > (SELECT …)`: the subquery runs first, so that its result can bound the scan.
+fn result_first(planner: &mut Planner<'_>, input: Rel, inner: Rel, kind: ApplyUse, conds: Vec<Expr>) -> Rel {
+    let result = Rel::Apply { input: Box::new(Rel::unit()), inner: Box::new(inner), kind };
+    let (into, up) = split(conds, |_| true);
+    let result = Box::new(push(planner, result, Vec::new()));
+    let inner = Box::new(push(planner, input, into));
+    let kind = ApplyUse::Lateral { outer: false, on: None };
+    filtered(Rel::Apply { input: result, inner, kind }, up)
+}
+
+fn join(
+    planner: &mut Planner<'_>,
+    left: Rel,
+    right: Rel,
+    kind: JoinKind,
+    on: Vec<Expr>,
+    conds: Vec<Expr>,
+) -> Rel {
+    let mut parts = Vec::new();
+    on.into_iter().for_each(|c| conjuncts(c, &mut parts));
+    let on = parts;
+    match kind {
+        JoinKind::Inner => {
+            let (mut leaves, mut all) = (Vec::new(), Vec::new());
+            flatten(left, &mut leaves, &mut all);
+            flatten(right, &mut leaves, &mut all);
+            all.extend(on);
+            all.extend(conds);
+            match postpone::subqueries(planner, &mut leaves, &all) {
+                Some(moved) => push(planner, moved, Vec::new()),
+                None => inner(planner, leaves, all),
+            }
+        }
+        // Columns have ids, so the sides can be swapped.
+        JoinKind::Right => join(planner, right, left, JoinKind::Left, on, conds),
+        JoinKind::Left => {
+            let (l, r) = (Columns::of(&left), Columns::of(&right));
+            if conds.iter().any(|c| rejects_nulls(c, &r)) {
+                return join(planner, left, right, JoinKind::Inner, on, conds);
+            }
+            let (down, up) = split(conds, |c| !r.touches(c));
+            let (mut into_right, on) = split(on, |c| !l.touches(c));
+            into_right.extend(implied_on_right(planner, &on, &down, &l, &r));
+            let left = Box::new(push(planner, left, down));
+            let right = Box::new(push(planner, right, into_right));
+            filtered(Rel::Join { left, right, kind, on }, up)
+        }
+        JoinKind::Full => {
+            let left = Box::new(push(planner, left, Vec::new()));
+            let right = Box::new(push(planner, right, Vec::new()));
+            filtered(Rel::Join { left, right, kind, on }, conds)
+        }
+        JoinKind::Semi | JoinKind::Anti | JoinKind::NullAwareAnti => {
+            let l = Columns::of(&left);
+            let (down, up) = split(conds, |_| true);
+            let (into_right, on) = if kind == JoinKind::NullAwareAnti {
+                (Vec::new(), on)
+            } else {
+                let (mut into_right, on) = split(on, |c| !l.touches(c));
+                into_right.extend(implied_on_right(planner, &on, &down, &l, &Columns::of(&right)));
+                (into_right, on)
+            };
+            let left = Box::new(push(planner, left, down));
+            let right = Box::new(push(planner, right, into_right));
+            filtered(Rel::Join { left, right, kind, on }, up)
+        }
+    }
+}
+
+/// What the matching right rows satisfy, if all left rows satisfy `known`.
+fn implied_on_right(
+    planner: &mut Planner<'_>,
+    on: &[Expr],
+    known: &[Expr],
+    l: &Columns,
+    r: &Columns,
+) -> Vec<Expr> {
+    let mut implied = equalities::implied(planner, on, known, &|id| l.contains(id) || r.contains(id));
+    implied.retain(|cond| !l.touches(cond));
+    implied
+}
+
+/// Flattens a tree of inner joins, and filters between them, into leaves and conditions.
+pub(super) fn flatten(rel: Rel, leaves: &mut Vec<Rel>, conds: &mut Vec<Expr>) {
+    with_stack(|| match rel {
+        Rel::Join { left, right, kind: JoinKind::Inner, on } => {
+            flatten(*left, leaves, conds);
+            flatten(*right, leaves, conds);
+            on.into_iter().for_each(|c| conjuncts(c, conds));
+        }
+        Rel::Filter { input, conds: own } if matches!(*input, Rel::Join { kind: JoinKind::Inner, .. }) => {
+            flatten(*input, leaves, conds);
+            own.into_iter().for_each(|c| conjuncts(c, conds));
+        }
+        other => leaves.push(other),
+    });
+}
+
+fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
+    let columns: Vec<Columns> = leaves.iter().map(Columns::of).collect();
+    let mut own: Vec<Vec<Expr>> = leaves.iter().map(|_| Vec::new()).collect();
+    let (mut between, mut up) = (Vec::new(), Vec::new());
+    let mut conds: Vec<Expr> = conds.into_iter().flat_map(common_parts).collect();
+    let is_input = |id: ColId| columns.iter().any(|leaf| leaf.contains(id));
+    conds.extend(equalities::implied(planner, &conds, &conds, &is_input));
+    for cond in conds {
+        if volatile(&cond) {
+            up.push(cond);
+            continue;
+        }
+        let touched: Vec<usize> = (0..columns.len()).filter(|i| columns[*i].touches(&cond)).collect();
+        match &touched[..] {
+            [one] => own[*one].push(cond),
+            // A condition on outer columns and constants only is checked once, at the first leaf.
+            [] => own[0].push(cond),
+            several => {
+                for leaf in several {
+                    let is_own =
+                        |part: &Expr| several.iter().all(|i| columns[*i].touches(part) == (i == leaf));
+                    own[*leaf].extend(own_branches(&cond, &is_own));
+                }
+                between.push(cond);
+            }
+        }
+    }
+    let leaves: Vec<Rel> =
+        leaves.into_iter().zip(own).map(|(leaf, conds)| push(planner, leaf, conds)).collect();
+    filtered(join_order::order(planner, leaves, between), up)
+}
+
+/// `(a.x = 1 AND b.y = 2) OR (a.x = 3 AND b.y = 4)` implies `a.x = 1 OR a.x = 3`.
+fn own_branches(cond: &Expr, is_own: &dyn Fn(&Expr) -> bool) -> Option<Expr> {
+    let Expr::Or(branches) = cond else { return None };
+    let own_part = |branch: &Expr| {
+        let mut parts = Vec::new();
+        conjuncts(branch.clone(), &mut parts);
+        // Another part may be what keeps one from failing.
+        parts.retain(|part| is_own(part) && is_leakproof(part));
+        super::lower_join::conjunction(parts)
+    };
+    branches.iter().map(own_part).collect::<Option<_>>().map(Expr::Or)
+}
+
+/// `(a AND b) OR (a AND c)` implies `a`: gives the conditions that all branches share, then the OR itself.
+fn common_parts(cond: Expr) -> Vec<Expr> {
+    let Expr::Or(branches) = &cond else { return vec![cond] };
+    if volatile(&cond) {
+        return vec![cond];
+    }
+    let parts: Vec<Vec<Expr>> = branches
+        .iter()
+        .map(|b| {
+            let mut out = Vec::new();
+            conjuncts(b.clone(), &mut out);
+            out
+        })
+        .collect();
+    let Some((first, rest)) = parts.split_first() else { return vec![cond] };
+    let mut common: Vec<Expr> = first
+        .iter()
+        .filter(|part| rest.iter().all(|other| other.iter().any(|o| crate::logical::same_expr(o, part))))
+        .cloned()
+        .collect();
+    common.push(cond);
+    common
+}
+
+/// Whether the condition cannot be true for a row whose columns of that side are all NULL.
+fn rejects_nulls(cond: &Expr, side: &Columns) -> bool {
+    match cond {
+        Expr::And(parts) => parts.iter().any(|p| rejects_nulls(p, side)),
+        Expr::Or(parts) => !parts.is_empty() && parts.iter().all(|p| rejects_nulls(p, side)),
+        Expr::Not(inner) => match &**inner {
+            Expr::IsNull(e) => null_with(e, side),
+            other => null_with(other, side),
+        },
+        Expr::Const(Datum::Bool(false) | Datum::Null, _) => true,
+        // For an empty array the result is false.
+        Expr::AnyAll { left, all: false, .. } => null_with(left, side),
+        other => null_with(other, side),
+    }
+}
+
+/// Whether the expression is NULL for such a row.
+fn null_with(expr: &Expr, side: &Columns) -> bool {
+    match expr {
+        Expr::Column(id, _) => side.contains(*id),
+        Expr::Call { function, args, .. } => function.strict && args.iter().any(|a| null_with(a, side)),
+        Expr::Cast { expr, .. } => null_with(expr, side),
+        Expr::In { left, .. } => null_with(left, side),
+        _ => false,
+    }
+}

@@ -1,0 +1,179 @@
+//! Scans of a table with its partitions or children ([`TableDescriptor::tree`]).
+//!
+//! Until the last step, such a scan is one node, so that all rules treat it like a table. Then it becomes one scan for
+//! each table that may have matching rows. Each of them chooses its own index.
+
+use std::sync::Arc;
+
+use base::map::HashMap;
+use catalog::{DescriptorId, IndexKeyKind, TREE_COLUMNS, TableDescriptor, layout};
+use datum::{Datum, Error, EvalContext, Expr, Result, Type};
+use sql_parser::stack::with_stack;
+
+use super::Planner;
+use super::lower::{Lowered, Lowering, Needed};
+use super::lower_order::Request;
+use super::pruning::{Pruner, all, known};
+use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
+use crate::plan::{PlanKind, SortKey};
+
+/// The ids of the columns of the tables that each scan may read: by the scan's first column, and the table.
+pub(super) type Members = HashMap<(ColId, DescriptorId), Vec<ColId>>;
+
+impl Planner<'_> {
+    /// Makes columns for the tables that the scans of a tree may read.
+    pub(super) fn add_members(&mut self, rel: &Rel) {
+        let (scan, conds) = scan_and_filter(rel);
+        let Rel::Scan { table, cols, .. } = scan else {
+            return with_stack(|| rel.inputs().into_iter().for_each(|input| self.add_members(input)));
+        };
+        let Some(first) = cols.first().filter(|_| table.is_tree()) else { return };
+        for (member, _) in self.tables_to_read(table, cols, conds) {
+            let start = self.cols.len() as ColId;
+            for column in &member.columns {
+                let origin = Some((member.id, column.id));
+                self.cols.push(ColMeta { name: column.name.clone(), ty: column.ty, origin, fields: None });
+            }
+            self.members.insert((*first, member.id), (start..self.cols.len() as ColId).collect());
+            if self.special_indexes.iter().any(|known| known.table == member.id) {
+                continue;
+            }
+            for index in &member.indexes {
+                let has_expressions =
+                    index.keys.iter().any(|key| matches!(key.what, IndexKeyKind::Expression(..)));
+                if (has_expressions || index.predicate.is_some())
+                    && let Ok(exprs) = (self.bind_stored.index)(&member, index, self.catalog)
+                {
+                    self.special_indexes.push(SpecialIndex { table: member.id, index: index.id, exprs });
+                }
+            }
+        }
+    }
+
+    /// The tables that store the rows of a tree.
+    pub(super) fn stored_members(&self, tree: &TableDescriptor) -> Vec<Arc<TableDescriptor>> {
+        let mut all = catalog::with_descendants(tree.id, |id| self.catalog.table_by_id(id));
+        all.retain(|table| !table.is_partitioned());
+        all
+    }
+
+    /// The tables that may have rows that satisfy the conditions, each with a condition that decides it at run time.
+    fn tables_to_read(
+        &self,
+        tree: &Arc<TableDescriptor>,
+        cols: &[ColId],
+        conds: &[Expr],
+    ) -> Vec<(Arc<TableDescriptor>, Expr)> {
+        if !tree.is_partitioned() {
+            return self.stored_members(tree).into_iter().map(|table| (table, Expr::bool(true))).collect();
+        }
+        let (mut out, mut pending) = (Vec::new(), vec![(tree.clone(), Expr::bool(true))]);
+        while let Some((table, guard)) = pending.pop() {
+            if !table.is_partitioned() {
+                out.push((table, guard));
+                continue;
+            }
+            let pruner = Pruner::new(&table, (tree, cols), self.catalog, self.bind_stored);
+            let bounds =
+                pruner.partitions.iter().filter_map(|table| Some((table, table.partition_values()?)));
+            let guarded = bounds.map(|(table, bound)| {
+                (table, bound, all(vec![guard.clone(), pruner.may_match(bound, conds)]))
+            });
+            let mut kept: Vec<_> = guarded.filter(|(.., guard)| known(guard) != Some(false)).collect();
+            kept.sort_by(|a, b| b.1.order(a.1));
+            pending.extend(kept.into_iter().map(|(table, _, guard)| (table.clone(), guard)));
+        }
+        out
+    }
+}
+
+impl Lowering<'_, '_> {
+    /// The scan of a tree, with the conditions right above it. It gives the order that is asked for, with a sort if needed.
+    pub(super) fn tree_scan(
+        &mut self,
+        rel: &Rel,
+        conds: &[Expr],
+        needed: &Needed,
+        request: Request<'_>,
+    ) -> Result<Lowered> {
+        let Rel::Scan { table: tree, cols, skips_locked } = rel else {
+            return Err(Error::internal("not a scan"));
+        };
+        let out: Vec<ColId> = cols.iter().copied().filter(|id| needed.contains(id)).collect();
+        // A sort key that can fail must not see the rows that a node above removes.
+        let is_safe = request.limit.is_some() || request.order.iter().all(|key| is_leakproof(&key.expr));
+        let request = if is_safe { request } else { Request::default() };
+        let mut found = Vec::new();
+        let tables = self.planner.tables_to_read(tree, cols, conds);
+        // A sort of several tables reads all that they give.
+        let is_read_whole = tables.len() > 1 && !request.order.is_empty() && request.limit.is_none();
+        for (table, guard) in tables {
+            // More conditions only remove tables. One without columns was excluded by those that the scan had before.
+            let Some(own) = cols.first().and_then(|first| self.planner.members.get(&(*first, table.id)))
+            else {
+                continue;
+            };
+            let value =
+                |id: ColId| Some(member_value(tree, cols.iter().position(|col| *col == id)?, &table, own));
+            let mut conds: Vec<Expr> =
+                conds.iter().map(|cond| cond.replace_columns(&value).fold(&EvalContext::none())).collect();
+            conds.push(guard);
+            let exprs: Vec<(ColId, Expr)> = out.iter().filter_map(|id| Some((*id, value(*id)?))).collect();
+            let below: Needed = exprs.iter().flat_map(|(_, value)| expr_cols(value)).collect();
+            let key = |key: &SortKey| SortKey { expr: key.expr.replace_columns(&value), ..key.clone() };
+            let order: Vec<SortKey> = request.order.iter().map(key).collect();
+            let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
+            let scan = Rel::Scan { table: table.clone(), cols: own.clone(), skips_locked: *skips_locked };
+            let mut lowered = self.scan(&scan, &conds, &below, asked)?;
+            if let Some(limit) = asked.limit.filter(|_| (1..order.len()).contains(&lowered.sorted)) {
+                lowered = self.cut(self.finish_order(lowered, asked)?, limit)?;
+            }
+            let rows = lowered.plan.rows;
+            found.push(self.project(lowered, &exprs.iter().collect::<Vec<_>>(), rows)?);
+        }
+        let rows = found.iter().map(|one| one.plan.rows).sum();
+        let cost = found.iter().map(|one| one.plan.cost).sum();
+        let all = match <[Lowered; 1]>::try_from(found) {
+            Ok([one]) => one,
+            Err(found) if found.is_empty() => self.done(PlanKind::Values(Vec::new()), out, 1.0, 0.0),
+            Err(found) => {
+                self.done(PlanKind::Append(found.into_iter().map(|one| one.plan).collect()), out, rows, cost)
+            }
+        };
+        // Each table gives its first rows, and a sort chooses among them.
+        self.finish_order(all, request)
+    }
+}
+
+/// Whether it is the scan of a tree, with or without a filter.
+pub(super) fn is_tree_scan(rel: &Rel) -> bool {
+    matches!(scan_and_filter(rel).0, Rel::Scan { table, .. } if table.is_tree())
+}
+
+/// The input of a filter, and its conditions.
+pub(super) fn scan_and_filter(rel: &Rel) -> (&Rel, &[Expr]) {
+    match rel {
+        Rel::Filter { input, conds } => (input, conds),
+        other => (other, &[]),
+    }
+}
+
+/// The column of a tree at this position, over the columns `cols` of one of its tables.
+fn member_value(tree: &TableDescriptor, at: usize, table: &TableDescriptor, cols: &[ColId]) -> Expr {
+    let column = |at: usize| Some(Expr::Column(*cols.get(at)?, table.columns.get(at)?.ty.ty));
+    let Some(wanted) = tree.columns.get(at) else { return Expr::Const(Datum::Null, Type::Unknown) };
+    match (at + TREE_COLUMNS).checked_sub(tree.columns.len()) {
+        Some(0) => Expr::Const(Datum::Oid(table.id.0), Type::Oid),
+        Some(1) => {
+            Expr::Row(layout::primary_key_ordinals(table).into_iter().filter_map(column).collect(), None)
+        }
+        Some(_) => Expr::Row((0..cols.len()).filter_map(column).collect(), None),
+        // Outer joins need a key that is not NULL, but the row id of the parent means nothing.
+        None if wanted.hidden => Expr::Const(Datum::Int8(0), Type::Int8),
+        // A column is missing only while ALTER TABLE checks views between the steps of its recursion.
+        None => table
+            .column_named(&wanted.name)
+            .and_then(column)
+            .unwrap_or(Expr::Const(Datum::Null, wanted.ty.ty)),
+    }
+}

@@ -1,0 +1,17 @@
+//! Parts of statements that binding does not change. The syntax tree, bound statements and plans share these types.
+
+mod alter;
+mod extension;
+mod locking;
+mod role;
+mod session;
+mod trigger;
+
+pub use alter::{AlterDatabase, NameChange, ZoneChange};
+pub use extension::ExtensionChange;
+pub use locking::{LockWaitPolicy, RowLock};
+pub use role::{GrantChange, PolicyAction, RoleOptions};
+pub use session::{
+    Discard, FetchDirection, IsolationLevel, REQUESTED_ISOLATION, TableLockMode, TransactionModes,
+};
+pub use trigger::{TriggerAction, Triggers};

@@ -1,0 +1,78 @@
+//! DROP, of any kind of object.
+
+use datum::Result;
+
+use crate::ast::*;
+use crate::keywords::K;
+use crate::parser::Parser;
+
+impl Parser<'_> {
+    pub(crate) fn drop_statement(&mut self) -> Result<Statement> {
+        self.expect(K::DROP)?;
+        let t = self.peek();
+        let kind = match t.kw {
+            K::TABLE => ObjectKind::Table,
+            K::VIEW => ObjectKind::View,
+            K::INDEX => ObjectKind::Index,
+            K::SEQUENCE => ObjectKind::Sequence,
+            K::SCHEMA => ObjectKind::Schema,
+            K::DATABASE => ObjectKind::Database,
+            K::ROLE | K::USER | K::GROUP => ObjectKind::Role,
+            K::MATERIALIZED if self.kw_at(1) == K::VIEW => {
+                self.next();
+                ObjectKind::MaterializedView
+            }
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.drop_routines(),
+            K::TYPE => ObjectKind::Type,
+            K::DOMAIN => ObjectKind::Domain,
+            K::TRIGGER => {
+                self.next();
+                return self.drop_trigger();
+            }
+            K::EXTENSION => {
+                self.next();
+                return self.drop_extension();
+            }
+            K::POLICY => {
+                self.next();
+                return self.drop_policy();
+            }
+            K::OWNED => return self.owned(false),
+            K::RULE
+            | K::CAST
+            | K::COLLATION
+            | K::OPERATOR
+            | K::PUBLICATION
+            | K::SUBSCRIPTION
+            | K::STATISTICS
+            | K::TABLESPACE
+            | K::FOREIGN
+            | K::SERVER
+            | K::LANGUAGE
+            | K::TEXT
+            | K::EVENT => {
+                return self.refuse("this kind of DROP");
+            }
+            _ => {
+                return Err(self.error());
+            }
+        };
+        self.next();
+        if kind == ObjectKind::Index {
+            self.eat(K::CONCURRENTLY);
+        }
+        let if_exists = self.if_exists();
+        let names =
+            if kind == ObjectKind::Role { self.list(|p| Ok(vec![p.role()?]))? } else { self.qname_list()? };
+        let (mut cascade, mut force) = (false, false);
+        match kind {
+            ObjectKind::Database if self.eat(K::WITH) || self.is_punct(b'(') => {
+                self.paren_list(|p| p.expect(K::FORCE))?;
+                force = true;
+            }
+            ObjectKind::Database | ObjectKind::Role => {}
+            _ => cascade = self.cascade(),
+        }
+        Ok(Statement::Drop { kind, names, if_exists, cascade, force })
+    }
+}

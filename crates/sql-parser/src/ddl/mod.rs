@@ -1,0 +1,291 @@
+//! CREATE and ALTER: which kind of object is meant, and options that several kinds share.
+//! Each kind of object has a file of its own, named as in `bind::ddl`.
+
+mod aggregate;
+mod alter_table;
+mod column;
+mod comment;
+mod constraint;
+mod create_table;
+mod database;
+mod domain;
+mod drop;
+mod extension;
+mod grant;
+mod index;
+mod inheritance;
+mod materialized;
+mod policy;
+mod role;
+mod routine;
+mod schema;
+mod sequence;
+mod trigger;
+mod truncate;
+mod types;
+mod view;
+
+use datum::Result;
+
+use super::ast::*;
+use super::keywords::K;
+use super::lexer::Tok;
+use super::parser::Parser;
+use crate::clause::{AlterDatabase, NameChange};
+
+impl Parser<'_> {
+    pub(crate) fn create(&mut self) -> Result<Statement> {
+        self.expect(K::CREATE)?;
+        let or_replace = self.eat_all(&[K::OR, K::REPLACE]);
+        let mut temporary = false;
+        if matches!(self.kw(), K::GLOBAL | K::LOCAL) && matches!(self.kw_at(1), K::TEMP | K::TEMPORARY) {
+            self.next();
+        }
+        if self.eat(K::TEMP) || self.eat(K::TEMPORARY) {
+            temporary = true;
+        } else {
+            self.eat(K::UNLOGGED);
+        }
+        let t = self.peek();
+        match t.kw {
+            K::VIEW | K::RECURSIVE => self.create_view(or_replace, temporary),
+            K::FUNCTION | K::PROCEDURE => self.create_routine(or_replace),
+            K::TRIGGER | K::CONSTRAINT => self.create_trigger(or_replace),
+            K::RULE => self.refuse("CREATE RULE"),
+            K::AGGREGATE => self.create_aggregate(or_replace),
+            _ if or_replace => Err(self.error()),
+            K::TABLE => {
+                self.next();
+                self.create_table(temporary)
+            }
+            K::SEQUENCE => {
+                self.next();
+                let if_not_exists = self.if_not_exists();
+                let name = self.qname()?;
+                let options = self.sequence_options()?;
+                Ok(Statement::CreateSequence { name, if_not_exists, temporary, options })
+            }
+            K::UNIQUE | K::INDEX => self.create_index(),
+            K::SCHEMA => {
+                self.next();
+                self.create_schema()
+            }
+            K::DATABASE => {
+                self.next();
+                let name = self.col_id()?;
+                self.eat(K::WITH);
+                let options = self.database_options()?;
+                Ok(Statement::CreateDatabase { name, options })
+            }
+            K::ROLE | K::USER | K::GROUP => {
+                self.next();
+                self.create_role(t.kw)
+            }
+            K::MATERIALIZED => self.create_materialized_view(),
+            K::TYPE => {
+                self.next();
+                self.create_type()
+            }
+            K::DOMAIN => self.create_domain(),
+            K::EXTENSION => {
+                self.next();
+                self.create_extension()
+            }
+            K::CAST => self.refuse("CREATE CAST"),
+            K::COLLATION => self.refuse("CREATE COLLATION"),
+            K::OPERATOR => self.refuse("CREATE OPERATOR"),
+            K::POLICY => {
+                self.next();
+                self.create_policy()
+            }
+            K::PUBLICATION => self.refuse("CREATE PUBLICATION"),
+            K::SUBSCRIPTION => self.refuse("CREATE SUBSCRIPTION"),
+            K::STATISTICS => self.refuse("CREATE STATISTICS"),
+            K::TABLESPACE => self.refuse("CREATE TABLESPACE"),
+            K::FOREIGN => self.refuse("CREATE FOREIGN TABLE"),
+            K::SERVER => self.refuse("CREATE SERVER"),
+            K::LANGUAGE | K::TRUSTED | K::PROCEDURAL => self.refuse("CREATE LANGUAGE"),
+            K::EVENT => self.refuse("CREATE EVENT TRIGGER"),
+            K::TEXT => self.refuse("CREATE TEXT SEARCH"),
+            K::CONVERSION | K::DEFAULT => self.refuse("CREATE CONVERSION"),
+            K::ACCESS => self.refuse("CREATE ACCESS METHOD"),
+            K::TRANSFORM => self.refuse("CREATE TRANSFORM"),
+            _ => Err(self.error()),
+        }
+    }
+
+    pub(crate) fn alter(&mut self) -> Result<Statement> {
+        self.expect(K::ALTER)?;
+        let t = self.next();
+        match t.kw {
+            K::TABLE | K::INDEX | K::VIEW | K::MATERIALIZED => {
+                let kind = match t.kw {
+                    K::TABLE => ObjectKind::Table,
+                    K::INDEX => ObjectKind::Index,
+                    K::MATERIALIZED => self.expect(K::VIEW).map(|_| ObjectKind::MaterializedView)?,
+                    _ => ObjectKind::View,
+                };
+                if self.is(K::ALL) {
+                    return self.refuse("ALTER … ALL IN TABLESPACE");
+                }
+                let if_exists = self.if_exists();
+                let (name, only) = self.relation_name()?;
+                if kind != ObjectKind::View
+                    && !if_exists
+                    && let Some(statement) = self.alter_ranges(kind == ObjectKind::Index, &name)?
+                {
+                    return Ok(statement);
+                }
+                let actions = self.alter_actions()?;
+                Ok(Statement::AlterTable { kind, name, if_exists, actions, only })
+            }
+            K::SEQUENCE => {
+                let if_exists = self.if_exists();
+                let name = self.qname()?;
+                let is_name_change = matches!(self.kw(), K::RENAME | K::OWNER)
+                    || (self.is(K::SET) && matches!(self.kw_at(1), K::SCHEMA | K::LOGGED | K::UNLOGGED));
+                if is_name_change {
+                    let actions = self.alter_actions()?;
+                    return Ok(Statement::AlterTable {
+                        kind: ObjectKind::Sequence,
+                        name,
+                        if_exists,
+                        actions,
+                        only: false,
+                    });
+                }
+                let options = self.sequence_options()?;
+                if options.is_empty() {
+                    return Err(self.error());
+                }
+                Ok(Statement::AlterSequence { name, if_exists, options })
+            }
+            K::SCHEMA => {
+                let name = self.col_id()?;
+                let change = self.simple_alter()?;
+                Ok(Statement::AlterSchema { name, change })
+            }
+            K::RANGE => {
+                let of = self.named_zone()?;
+                self.configure_zone(of)
+            }
+            K::DATABASE => {
+                let name = self.col_id()?;
+                if self.is_configure_zone() {
+                    return self.configure_zone(ZoneOf::Database(name));
+                }
+                let change = match self.kw() {
+                    K::RENAME => {
+                        self.next();
+                        self.expect(K::TO)?;
+                        AlterDatabase::Name(NameChange::Rename(self.col_id()?.text.to_string()))
+                    }
+                    K::OWNER => {
+                        self.next();
+                        self.expect(K::TO)?;
+                        AlterDatabase::Name(NameChange::Owner(self.role()?.text.to_string()))
+                    }
+                    K::SET if self.kw_at(1) != K::TABLESPACE => {
+                        self.next();
+                        let (setting, value) = self.setting_assignment()?;
+                        AlterDatabase::Set(Some(setting), value)
+                    }
+                    K::RESET => {
+                        self.next();
+                        let setting = if self.eat(K::ALL) { None } else { Some(self.setting_name()?) };
+                        AlterDatabase::Set(setting, None)
+                    }
+                    _ => {
+                        self.eat(K::WITH);
+                        AlterDatabase::Options(self.database_options()?)
+                    }
+                };
+                Ok(Statement::AlterDatabase { name, change })
+            }
+            K::ROLE | K::USER | K::GROUP => self.alter_role(),
+            K::DEFAULT => self.default_privileges(),
+            K::POLICY => self.alter_policy(),
+            K::TRIGGER => self.alter_trigger(),
+            K::EXTENSION => self.alter_extension(),
+            K::SYSTEM => self.refuse("ALTER SYSTEM"),
+            K::TYPE => self.alter_enum(),
+            K::DOMAIN => self.alter_domain(),
+            K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => self.alter_routine(t.kw),
+            K::OPERATOR
+            | K::COLLATION
+            | K::CONVERSION
+            | K::LANGUAGE
+            | K::LARGE
+            | K::PUBLICATION
+            | K::RULE
+            | K::SERVER
+            | K::STATISTICS
+            | K::SUBSCRIPTION
+            | K::TABLESPACE
+            | K::TEXT
+            | K::EVENT
+            | K::FOREIGN => self.refuse("this kind of ALTER"),
+            _ => Err(self.error_at(t)),
+        }
+    }
+
+    /// RENAME TO, OWNER TO.
+    fn simple_alter(&mut self) -> Result<AlterAction> {
+        if self.eat_all(&[K::RENAME, K::TO]) {
+            return Ok(AlterAction::RenameTo(self.col_id()?));
+        }
+        self.expect(K::OWNER)?;
+        self.expect(K::TO)?;
+        Ok(AlterAction::OwnerTo(self.role()?))
+    }
+
+    /// Skips to the end of a statement that is known but not supported.
+    pub(crate) fn refuse(&mut self, what: &'static str) -> Result<Statement> {
+        while !matches!(self.peek().tok, Tok::End | Tok::Punct(b';')) {
+            self.next();
+        }
+        Ok(Statement::Unsupported(what))
+    }
+
+    /// `(name = value, …)`
+    pub(crate) fn relation_options(&mut self) -> Result<Vec<(String, String)>> {
+        self.paren_list(|p| {
+            let name = p.option_name()?;
+            let value = if p.eat_op("=") { p.option_value()? } else { "true".to_owned() };
+            Ok((name, value))
+        })
+    }
+
+    /// Words with dots between them.
+    pub(crate) fn option_name(&mut self) -> Result<String> {
+        let mut name = self.col_label()?.text.to_string();
+        while self.eat_punct(b'.') {
+            name.push('.');
+            name.push_str(&self.col_label()?);
+        }
+        Ok(name)
+    }
+
+    /// A word, a number or a string.
+    pub(crate) fn option_value(&mut self) -> Result<String> {
+        if self.is_string() {
+            return self.string();
+        }
+        let mut out = String::new();
+        if self.eat_op("-") {
+            out.push('-');
+        } else {
+            self.eat_op("+");
+        }
+        let t = self.peek();
+        match t.tok {
+            Tok::Integer | Tok::Decimal => {
+                self.next();
+                out.push_str(self.text(t));
+                Ok(out)
+            }
+            _ if out.is_empty() => Ok(self.col_label()?.text.to_string()),
+            _ => Err(self.error()),
+        }
+    }
+}

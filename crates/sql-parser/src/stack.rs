@@ -1,0 +1,18 @@
+//! Recursion over trees: the stack that it needs, and the limit on nesting that keeps it finite.
+
+use datum::Error;
+use datum::error::sqlstate;
+
+/// Most levels of nested constructs. More give 54001.
+pub const DEPTH_MAX: u32 = 2500;
+
+/// Calls `f` with enough stack for one more level of a recursive walk.
+pub fn with_stack<T>(f: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(128 << 10, 2 << 20, f)
+}
+
+/// The error for nesting that is too deep.
+pub fn too_deep() -> Error {
+    Error::new(sqlstate::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+        .hint("Nest the statement less deeply: the limit is a fixed number of levels.")
+}
