@@ -145,7 +145,7 @@ impl Binder<'_> {
     ) -> Result<Option<Expr>> {
         let is_checked = match &expr {
             // The client's values have not been checked.
-            Expr::Param(..) if self.variables.is_none() => false,
+            Expr::Param(..) if self.routine.variables.is_none() => false,
             _ if to.named_domain().is_none() => expr.ty() == to.ty,
             Expr::Column(..) | Expr::Field(..) => self.column_type(&expr) == to,
             other => as_check_call(other).is_some_and(|call| call.to == to),

@@ -75,7 +75,7 @@ impl Binder<'_> {
         self.depends.push((DescriptorId(PG_CURSORS.oid), 0));
         // In a routine, a variable holds the name of the cursor.
         let variable =
-            self.variables.map(|variables| variables.lookup(&[&cursor.text])).transpose()?.flatten();
+            self.routine.variables.map(|variables| variables.lookup(&[&cursor.text])).transpose()?.flatten();
         let name = variable.filter(|value| value.ty() == Type::RefCursor);
         let name = name.unwrap_or_else(|| Expr::Const(Datum::text(&cursor.text), Type::Text));
         let oid = |id: u32| Expr::Const(Datum::Oid(id), Type::Oid);

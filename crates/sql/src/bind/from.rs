@@ -158,8 +158,8 @@ impl Binder<'_> {
         let (mut rel, cols) = self.scan(table);
         self.note_read(table, &cols);
         let Some(&first) = cols.first() else { return Ok((rel, cols)) };
-        self.scan_owners.extend(self.view_owner.map(|owner| (first, owner)));
-        if let Some(policies) = self.policies(table, self.view_owner)? {
+        self.policies.scan_owners.extend(self.policies.view_owner.map(|owner| (first, owner)));
+        if let Some(policies) = self.policies(table, self.policies.view_owner)? {
             self.hide_rows(&mut rel, first, &policies, Privileges::SELECT)?;
         }
         Ok((rel, cols))
@@ -220,15 +220,15 @@ impl Binder<'_> {
         text: &str,
         path: &[String],
     ) -> Result<(Rel, Vec<ColId>)> {
-        if self.view_depth >= VIEW_DEPTH_MAX {
+        if self.views.depth >= VIEW_DEPTH_MAX {
             return Err(Error::new(
                 sqlstate::INVALID_OBJECT_DEFINITION,
                 format!("infinite recursion detected in rules for relation \"{}\"", table.name),
             ));
         }
-        self.views += 1;
+        self.views.count += 1;
         let (query, levels) = crate::parse::parse_view(text).map_err(without_position)?;
-        if self.views > VIEWS_MAX || self.view_levels + levels > DEPTH_MAX {
+        if self.views.count > VIEWS_MAX || self.views.levels + levels > DEPTH_MAX {
             return Err(too_deep());
         }
         let schemas = path.iter().filter_map(|name| self.catalog.schema(name)).collect();
@@ -236,9 +236,9 @@ impl Binder<'_> {
         let before_ctes = std::mem::take(&mut self.cte_scope);
         let before_lateral = std::mem::replace(&mut self.lateral, false);
         let owner = self.owner_inside(table);
-        let before_owner = std::mem::replace(&mut self.view_owner, owner);
-        self.view_depth += 1;
-        self.view_levels += levels;
+        let before_owner = std::mem::replace(&mut self.policies.view_owner, owner);
+        self.views.depth += 1;
+        self.views.levels += levels;
         // This level hides all outer levels.
         let mut wall = Level::new();
         wall.opaque = true;
@@ -248,10 +248,10 @@ impl Binder<'_> {
             Ok(rel)
         });
         self.levels.pop();
-        self.view_depth -= 1;
-        self.view_levels -= levels;
+        self.views.depth -= 1;
+        self.views.levels -= levels;
         self.lateral = before_lateral;
-        self.view_owner = before_owner;
+        self.policies.view_owner = before_owner;
         self.cte_scope = before_ctes;
         self.path = before_path;
         let mut rel = bound.map_err(without_position)?;

@@ -69,7 +69,12 @@ impl Binder<'_> {
                         format!("cannot lock rows in materialized view \"{}\"", table.name),
                     ));
                 }
-                let owner = self.scan_owners.iter().find(|(scan, _)| *scan == first).map(|(_, owner)| *owner);
+                let owner = self
+                    .policies
+                    .scan_owners
+                    .iter()
+                    .find(|(scan, _)| *scan == first)
+                    .map(|(_, owner)| *owner);
                 if let Some(policies) = self.policies(&table, owner)? {
                     self.hide_rows(rel, first, &policies, Privileges::UPDATE)?;
                 }

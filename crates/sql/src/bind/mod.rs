@@ -101,8 +101,6 @@ pub(crate) struct Binder<'a> {
     pub(crate) ctx: &'a BindContext<'a>,
     pub(crate) cols: Vec<ColMeta>,
     pub(crate) params: Vec<Option<Type>>,
-    /// The variables of the routine that the statement is part of.
-    pub(crate) variables: Option<&'a dyn variables::Variables>,
     /// Parameters that are text only because they are fields of ROW(…).
     pub(crate) row_params: Vec<u32>,
     /// See [`Parsed::declare_param`].
@@ -123,11 +121,6 @@ pub(crate) struct Binder<'a> {
     pub(crate) scans: Vec<(ColId, Arc<TableDescriptor>)>,
     /// The search path while a view is bound; else `None`, and the session's applies.
     pub(crate) path: Option<Vec<Arc<SchemaDescriptor>>>,
-    pub(crate) view_depth: u32,
-    /// The depth of the syntax trees of all views that are being bound, added up.
-    pub(crate) view_levels: u32,
-    /// How many views have been replaced by their queries.
-    pub(crate) views: u32,
     /// The statement's text.
     pub(crate) source: Arc<str>,
     /// The next SELECT may have an INTO.
@@ -138,16 +131,42 @@ pub(crate) struct Binder<'a> {
     pub(crate) mentions: Option<Box<view_text::Mentions>>,
     /// What the statement needs privileges for.
     pub(crate) uses: uses::Uses,
-    /// The owner of the view that is being bound. Its rights apply instead of the current user's.
-    pub(crate) view_owner: Option<DescriptorId>,
-    /// The tables whose policies are being bound.
-    pub(crate) in_policies: Vec<DescriptorId>,
-    /// For scans inside of views: the first column, and the owner of the view.
-    pub(crate) scan_owners: Vec<(ColId, DescriptorId)>,
+    pub(crate) views: ViewState,
+    pub(crate) policies: PolicyState,
+    pub(crate) routine: RoutineState<'a>,
+}
+
+/// The views that the statement reads or writes.
+#[derive(Default)]
+pub(crate) struct ViewState {
+    /// How many views are being bound, one inside the other.
+    depth: u32,
+    /// The depth of their syntax trees, added up.
+    levels: u32,
+    /// How many views have been replaced by their queries.
+    count: u32,
     /// Columns of written views that stand for expressions.
-    pub(crate) computed: Vec<writable::Computed>,
+    computed: Vec<writable::Computed>,
+}
+
+/// Whose policies and privileges apply, and which policies are being bound.
+#[derive(Default)]
+pub(crate) struct PolicyState {
+    /// The owner of the view that is being bound. Its rights apply instead of the current user's.
+    view_owner: Option<DescriptorId>,
+    /// For scans inside of views: the first column, and the owner of the view.
+    scan_owners: Vec<(ColId, DescriptorId)>,
+    /// The tables whose policies are being bound.
+    tables: Vec<DescriptorId>,
+}
+
+/// What a routine or a trigger gives to the text that is bound.
+#[derive(Default)]
+pub(crate) struct RoutineState<'a> {
+    /// The variables of the routine that the statement is part of.
+    variables: Option<&'a dyn variables::Variables>,
     /// In the WHEN of a trigger: the first column of OLD and of NEW, each with the column for the whole row.
-    pub(crate) whole_rows: Vec<(ColId, ColId)>,
+    whole_rows: Vec<(ColId, ColId)>,
 }
 
 impl<'a> Binder<'a> {
@@ -161,7 +180,6 @@ impl<'a> Binder<'a> {
             ctx,
             cols: Vec::new(),
             params: ctx.params.to_vec(),
-            variables: None,
             row_params: Vec::new(),
             param_domains: Vec::new(),
             levels: Vec::new(),
@@ -175,19 +193,14 @@ impl<'a> Binder<'a> {
             writes: false,
             scans: Vec::new(),
             path: None,
-            view_depth: 0,
-            view_levels: 0,
-            views: 0,
             source,
             allow_into: false,
             stored_text: false,
             mentions: None,
             uses: uses::Uses::default(),
-            view_owner: None,
-            in_policies: Vec::new(),
-            scan_owners: Vec::new(),
-            computed: Vec::new(),
-            whole_rows: Vec::new(),
+            views: ViewState::default(),
+            policies: PolicyState::default(),
+            routine: RoutineState::default(),
         }
     }
 
@@ -397,7 +410,7 @@ pub(crate) fn statement(
     variables: Option<&dyn variables::Variables>,
 ) -> Result<(Bound, uses::Uses)> {
     let mut binder = Binder::new(catalog, ctx, parsed.source.clone());
-    binder.variables = variables;
+    binder.routine.variables = variables;
     binder.param_domains.clone_from(&parsed.param_domains);
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;

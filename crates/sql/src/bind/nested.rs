@@ -38,7 +38,7 @@ pub fn bind_in_routine(
     let mut binder = Binder::new(catalog, context, parsed.source.clone());
     binder.param_domains.clone_from(&parsed.param_domains);
     if let Some(variables) = names.variables {
-        binder.variables = Some(variables);
+        binder.routine.variables = Some(variables);
     }
     if names.is_qualified {
         binder.path = Some(binder.policy_path());

@@ -55,7 +55,7 @@ pub fn columns_in_body(
     let mut found = BodyColumns::default();
     for parsed in &parse_body(routine)? {
         let mut binder = Binder::new(catalog, &context, Arc::from(routine.body.as_str()));
-        binder.variables = Some(&parameters);
+        binder.routine.variables = Some(&parameters);
         binder.mentions = Some(Box::default());
         if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
             found.used.extend(query.reads.iter().copied());
@@ -232,7 +232,7 @@ impl Binder<'_> {
                 return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
             }
             let mut binder = Binder::new(self.catalog, &context, self.source.clone());
-            binder.variables = Some(&parameters);
+            binder.routine.variables = Some(&parameters);
             binder.mentions = Some(Box::default());
             if let super::Bound::Query(query, _) = binder.bind_statement(&parsed.statement, parsed)? {
                 depends_on.extend(query.depends.iter().map(|(id, _)| *id));

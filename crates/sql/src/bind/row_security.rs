@@ -222,7 +222,7 @@ impl Binder<'_> {
         let table = &policies.table;
         let has_subquery =
             lexer::tokens(text)?.iter().any(|token| matches!(token.kw, K::SELECT | K::TABLE | K::VALUES));
-        if has_subquery && self.in_policies.contains(&table.id) {
+        if has_subquery && self.policies.tables.contains(&table.id) {
             let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
@@ -232,12 +232,12 @@ impl Binder<'_> {
                 format!("a read of the past of table \"{}\", whose policy has a subquery,", table.name);
             return Err(Error::unsupported(what));
         }
-        let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.view_owner));
-        (self.path, self.view_owner) = (Some(self.policy_path()), policies.role);
-        self.in_policies.push(table.id);
+        let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.policies.view_owner));
+        (self.path, self.policies.view_owner) = (Some(self.policy_path()), policies.role);
+        self.policies.tables.push(table.id);
         let bound = self.over_policy_row(table, &parsed);
-        self.in_policies.pop();
-        (self.path, self.view_owner) = outer;
+        self.policies.tables.pop();
+        (self.path, self.policies.view_owner) = outer;
         let OverRow { first, condition, subqueries: own } = bound?;
         let replaced =
             |expr: &Expr| expr.replace_columns(&|id| row.get(id.checked_sub(first)? as usize).cloned());

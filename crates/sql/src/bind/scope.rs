@@ -547,7 +547,7 @@ impl Binder<'_> {
     /// A whole row as a value, with the names of its columns.
     pub(crate) fn row_value(&self, row: &WholeRow) -> Expr {
         let first = row.cols.first().map(|col| col.id);
-        if let Some((_, whole)) = self.whole_rows.iter().find(|(id, _)| Some(*id) == first) {
+        if let Some((_, whole)) = self.routine.whole_rows.iter().find(|(id, _)| Some(*id) == first) {
             return self.column(*whole);
         }
         let fields = row.cols.iter().map(|c| self.column(c.id)).collect();
@@ -610,7 +610,7 @@ impl Binder<'_> {
 
     /// Reads a column.
     pub(crate) fn column(&self, id: ColId) -> Expr {
-        if let Some(value) = self.computed.iter().find(|c| c.id == id).and_then(|c| c.value.as_ref()) {
+        if let Some(value) = self.views.computed.iter().find(|c| c.id == id).and_then(|c| c.value.as_ref()) {
             return value.clone();
         }
         Expr::Column(id, self.cols.get(id as usize).map_or(Type::Unknown, |c| c.ty.ty))

@@ -33,7 +33,7 @@ impl Binder<'_> {
                 | Ast::Execute { .. }
         ) || matches!(statement, Ast::Routine(routine) if matches!(**routine, ast::RoutineStatement::Call(..)));
         if !takes_params || matches!(statement, Ast::Copy(_) | Ast::Prepare { .. }) {
-            self.variables = None;
+            self.routine.variables = None;
         }
         if !takes_params && let Some(error) = parsed.first_param() {
             return Err(error);

@@ -74,12 +74,12 @@ impl Binder<'_> {
             let whole = self.new_col("row", ColumnType::plain(Type::Record));
             let fields = item.cols.iter().map(|col| (col.name.clone(), self.column(col.id).ty())).collect();
             self.cols[whole as usize].fields = Some(fields);
-            self.whole_rows.extend(item.cols.first().map(|col| (col.id, whole)));
+            self.routine.whole_rows.extend(item.cols.first().map(|col| (col.id, whole)));
         }
         self.levels.push(Level { clause: Clause::TriggerWhen, opaque: true, items, ..Level::new() });
         let bound = self.expr(condition).and_then(|bound| self.coerce_bool(bound, condition.pos, "WHEN"));
         self.levels.pop();
-        self.whole_rows.clear();
+        self.routine.whole_rows.clear();
         Ok(bound?.remap_columns(&|id| id.wrapping_sub(first)))
     }
 }

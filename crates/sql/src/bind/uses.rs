@@ -87,7 +87,7 @@ impl Binder<'_> {
     /// Records a use of a relation, for which this privilege is needed on some column.
     pub(super) fn note_use(&mut self, table: DescriptorId, privilege: Privileges) -> &mut TableUse {
         let on_columns = if privilege.is_empty() { Vec::new() } else { vec![(privilege, Vec::new())] };
-        let (role, at) = (self.view_owner, self.uses.tables.len());
+        let (role, at) = (self.policies.view_owner, self.uses.tables.len());
         self.uses.tables.push(TableUse {
             table,
             role,

@@ -38,7 +38,7 @@ pub trait Variables {
 
 impl<'a> Binder<'a> {
     fn visible_variables(&self) -> Option<&'a dyn Variables> {
-        self.variables.filter(|_| !self.levels.iter().any(|level| level.opaque))
+        self.routine.variables.filter(|_| !self.levels.iter().any(|level| level.opaque))
     }
 
     /// The variable of this name, in a place where no column can be meant.
@@ -129,7 +129,7 @@ impl<'a> Binder<'a> {
 
     /// One reference for each field, if the expression is `name.*` or `(name).*` of a record variable.
     pub(crate) fn variable_fields(&mut self, e: &ast::Expr) -> Result<Option<Vec<ast::Expr>>> {
-        if self.variables.is_none() {
+        if self.routine.variables.is_none() {
             return Ok(None);
         }
         let record = match &e.kind {
@@ -151,7 +151,7 @@ impl<'a> Binder<'a> {
 
     /// A list of expressions, with the fields of record variables in place of `name.*`.
     pub(crate) fn with_variable_fields<'e>(&mut self, list: &'e [ast::Expr]) -> Result<Cow<'e, [ast::Expr]>> {
-        if self.variables.is_none() {
+        if self.routine.variables.is_none() {
             return Ok(Cow::Borrowed(list));
         }
         let mut out = Vec::with_capacity(list.len());
@@ -169,7 +169,7 @@ impl<'a> Binder<'a> {
         &mut self,
         rows: &'e [Vec<ast::Expr>],
     ) -> Result<Cow<'e, [Vec<ast::Expr>]>> {
-        if self.variables.is_none() {
+        if self.routine.variables.is_none() {
             return Ok(Cow::Borrowed(rows));
         }
         let rows = rows.iter().map(|row| self.with_variable_fields(row).map(Cow::into_owned));

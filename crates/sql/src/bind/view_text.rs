@@ -423,7 +423,7 @@ impl<'t> PolicyText<'t> {
 impl Binder<'_> {
     /// The record of names. `None` while a view in the text is bound.
     fn noted(&mut self) -> Option<&mut Mentions> {
-        if self.view_depth > 0 || self.stored_text { None } else { self.mentions.as_deref_mut() }
+        if self.views.depth > 0 || self.stored_text { None } else { self.mentions.as_deref_mut() }
     }
 
     /// A member of an extension, and the first and last part of its name.

@@ -151,7 +151,7 @@ impl Binder<'_> {
                 let schema = self.schema_name(&table);
                 let uses = vec![(self.uses.tables.len(), table.columns.iter().map(|c| Some(c.id)).collect())];
                 self.note_use(table.id, Privileges::NONE);
-                let policies = self.policies(&table, self.view_owner)?;
+                let policies = self.policies(&table, self.policies.view_owner)?;
                 let members = match table.is_tree() {
                     true => catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id)),
                     false => Vec::new(),
@@ -192,10 +192,10 @@ impl Binder<'_> {
         self.depend(&base);
         let (used, owner) = (self.uses.tables.len(), self.owner_inside(view));
         self.note_use(view.id, Privileges::NONE);
-        let before = std::mem::replace(&mut self.view_owner, owner);
+        let before = std::mem::replace(&mut self.policies.view_owner, owner);
         let only = matches!(select.from.as_slice(), [TableRef::Relation { only: true, .. }]);
         let target = self.writable(base, verb, only);
-        self.view_owner = before;
+        self.policies.view_owner = before;
         let mut target = target?;
         let columns: Vec<(SmolStr, usize)> =
             target.order.iter().map(|at| (SmolStr::new(&target.shown.columns[*at].name), *at)).collect();
@@ -278,9 +278,9 @@ impl Binder<'_> {
                 self.uses.tables[*at].readable.extend(read.filter_map(|(_, column)| Some((id, (*column)?))));
             }
             let is_plain =
-                level.pending.is_empty() && !self.computed.iter().any(|other| read.contains(&other.id));
+                level.pending.is_empty() && !self.views.computed.iter().any(|other| read.contains(&other.id));
             let first = ids.first().copied().unwrap_or(id);
-            self.computed.push(Computed { first, id, value: is_plain.then_some(value) });
+            self.views.computed.push(Computed { first, id, value: is_plain.then_some(value) });
             all.push(id);
         }
         let stored = target.order.iter().any(|at| *at < ids.len());
@@ -297,13 +297,13 @@ impl Binder<'_> {
 
     /// These ids of a table's columns, and those of the computed columns for them.
     pub(super) fn with_computed(&self, ids: &[ColId]) -> Vec<ColId> {
-        let computed = self.computed.iter().filter(|column| ids.first() == Some(&column.first));
+        let computed = self.views.computed.iter().filter(|column| ids.first() == Some(&column.first));
         ids.iter().copied().chain(computed.map(|column| column.id)).collect()
     }
 
     /// Returns 0A000 if a statement reads a computed column that has a subquery.
     pub(super) fn refuse_computed_subqueries(&self, rel: &Rel) -> Result<()> {
-        let mut lacking = self.computed.iter().filter(|column| column.value.is_none()).peekable();
+        let mut lacking = self.views.computed.iter().filter(|column| column.value.is_none()).peekable();
         let free = if lacking.peek().is_some() { rel.free_cols() } else { Vec::new() };
         match lacking.find(|column| free.contains(&column.id)) {
             Some(column) => Err(Error::unsupported(format!(
@@ -383,14 +383,14 @@ impl Binder<'_> {
         item.cols = of.columns.iter().map(col).collect();
         let before_path = self.path.replace(of.path.clone());
         let before_ctes = std::mem::take(&mut self.cte_scope);
-        let before_owner = std::mem::replace(&mut self.view_owner, of.owner);
+        let before_owner = std::mem::replace(&mut self.policies.view_owner, of.owner);
         let named = self.seen.len();
-        self.view_depth += 1;
+        self.views.depth += 1;
         self.levels.push(Level { clause, opaque: true, items: vec![item], ..Level::new() });
         let bound = self.expr(&of.expr);
         let level = self.levels.pop().unwrap_or_else(Level::new);
-        self.view_depth -= 1;
-        self.view_owner = before_owner;
+        self.views.depth -= 1;
+        self.policies.view_owner = before_owner;
         // The view names these columns, not the statement.
         let inside = self.seen.split_off(named);
         self.seen.extend(inside.into_iter().filter(|(id, _)| !ids.contains(id)));

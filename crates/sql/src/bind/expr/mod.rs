@@ -25,7 +25,7 @@ impl Binder<'_> {
 
     fn expr_inner(&mut self, e: &ast::Expr) -> Result<Expr> {
         let pos = e.pos;
-        if self.variables.is_some()
+        if self.routine.variables.is_some()
             && let Some(value) = self.variable_value(e)?
         {
             return Ok(value);

@@ -48,7 +48,7 @@ impl Binder<'_> {
                 rel
             }
             body => {
-                if self.levels.iter().any(|l| !l.items.is_empty()) || self.view_depth > 0 {
+                if self.levels.iter().any(|l| !l.items.is_empty()) || self.views.depth > 0 {
                     return Err(Error::new(
                         sqlstate::FEATURE_NOT_SUPPORTED,
                         "WITH clause containing a data-modifying statement must be at the top level",
