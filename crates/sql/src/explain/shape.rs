@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use catalog::{DescriptorId, IndexKeyKind, TableDescriptor};
-use datum::Expr;
 use datum::aggregate::AggregateCall;
+use datum::{Expr, Type};
 
 use crate::deparse::{Names, direction, explained, quote_identifier};
 use crate::plan::*;
@@ -288,15 +288,7 @@ impl<'p> Shape<'p> {
 
     fn node_here(&mut self, plan: &'p Plan) -> Shown<'p> {
         match &plan.kind {
-            PlanKind::Values(rows) => {
-                if rows.len() <= 1 {
-                    return self.shown(plan, "Result");
-                }
-                let mut shown = self.shown(plan, "Values Scan");
-                shown.title = "Values Scan on \"*VALUES*\"".to_owned();
-                shown.facts.push(("Alias", "*VALUES*".to_owned()));
-                shown
-            }
+            PlanKind::Values(rows) => self.values(plan, rows),
             PlanKind::Scan(scan) => self.scan(plan, scan),
             PlanKind::VirtualScan(table) => {
                 let mut shown = self.shown(plan, "Function Scan");
@@ -304,59 +296,13 @@ impl<'p> Shape<'p> {
                 shown.facts.push(("Relation Name", table.name.clone()));
                 shown
             }
-            PlanKind::FunctionScan { calls, .. } => {
-                let mut shown = self.shown(plan, "Function Scan");
-                let names: Vec<&str> =
-                    calls.iter().map(|(name, args, _)| datum::routine::shown(name, args).0).collect();
-                shown.title = format!("Function Scan on {}", names.join(", "));
-                shown.facts.push(("Function Name", names.join(", ")));
-                if self.verbose {
-                    let calls = calls.iter().map(|(name, args, _)| {
-                        let (name, args) = datum::routine::shown(name, args);
-                        format!(
-                            "{name}({})",
-                            args.iter().map(|arg| self.over(arg, &[])).collect::<Vec<_>>().join(", ")
-                        )
-                    });
-                    let calls: Vec<String> = calls.collect();
-                    shown.properties.push(("Function Call", text(calls.join(", "))));
-                }
-                shown
-            }
-            PlanKind::Filter { input, condition } => {
-                let condition = self.show(condition, &[input]);
-                let mut shown = self.node(input);
-                shown.properties.push(("Filter", text(condition)));
-                shown.plans.insert(0, plan);
-                shown.filtered = true;
-                shown
-            }
-            PlanKind::Project { input, exprs } => {
-                // It is not shown: the node below shows its output.
-                let output = if self.verbose { self.list(exprs, input) } else { Vec::new() };
-                let mut shown = self.node(input);
-                shown.width = width(plan);
-                if self.verbose && !output.is_empty() {
-                    shown.properties.retain(|(name, _)| *name != "Output");
-                    shown.properties.insert(0, ("Output", Value::List(output)));
-                }
-                shown
-            }
+            PlanKind::FunctionScan { calls, .. } => self.function_scan(plan, calls),
+            PlanKind::Filter { input, condition } => self.filter(plan, input, condition),
+            PlanKind::Project { input, exprs } => self.project(plan, input, exprs),
             PlanKind::ProjectSet { input, .. } => self.unary(plan, "ProjectSet", input),
             PlanKind::Limit { input, .. } => self.unary(plan, "Limit", input),
             PlanKind::Sort { input, keys, presorted, limit } => {
-                let mut shown =
-                    self.unary(plan, if *presorted > 0 { "Incremental Sort" } else { "Sort" }, input);
-                shown.startup_cost = input.cost;
-                shown.properties.push(("Sort Key", Value::List(self.sort_keys(keys, input))));
-                if *presorted > 0 {
-                    shown
-                        .properties
-                        .push(("Presorted Key", Value::List(self.sort_keys(&keys[..*presorted], input))));
-                } else if limit.is_some() {
-                    shown.properties.push(("Sort Method", text("top-N heapsort".to_owned())));
-                }
-                shown
+                self.sort(plan, input, keys, *presorted, limit.as_ref())
             }
             PlanKind::Distinct { input } => {
                 let mut shown = self.unary(plan, "Aggregate", input);
@@ -374,44 +320,10 @@ impl<'p> Shape<'p> {
                 shown
             }
             PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, presorted, .. } => {
-                let mut shown = self.unary(plan, "Aggregate", input);
-                shown.startup_cost = input.cost;
-                let keys = self.list(group_by, input);
-                let hashed = !group_by.is_empty();
-                let (strategy, title) = match (hashed, presorted.is_empty()) {
-                    (false, _) => ("Plain", "Aggregate"),
-                    (true, true) => ("Hashed", "HashAggregate"),
-                    (true, false) => ("Sorted", "GroupAggregate"),
-                };
-                shown.facts.push(("Strategy", strategy.to_owned()));
-                shown.facts.push(("Partial Mode", "Simple".to_owned()));
-                shown.title = title.to_owned();
-                if grouping_sets.len() > 1 {
-                    for set in grouping_sets {
-                        let keys: Vec<String> = set.iter().filter_map(|i| keys.get(*i).cloned()).collect();
-                        let keys = if keys.is_empty() { vec!["()".to_owned()] } else { keys };
-                        shown.properties.push(("Group Key", Value::List(keys)));
-                    }
-                } else if hashed {
-                    shown.properties.push(("Group Key", Value::List(keys.clone())));
-                }
-                if self.verbose {
-                    let labels = self.labels(input);
-                    let calls = aggregates.iter().map(|call| self.aggregate(call, &labels));
-                    let output = keys.into_iter().chain(calls).collect();
-                    shown.properties.insert(0, ("Output", Value::List(output)));
-                }
-                shown
+                self.aggregation(plan, input, group_by, grouping_sets, aggregates, presorted)
             }
             PlanKind::Window { input, partition_by, order_by, .. } => {
-                let mut shown = self.unary(plan, "WindowAgg", input);
-                if !partition_by.is_empty() {
-                    shown.properties.push(("Partition Key", Value::List(self.list(partition_by, input))));
-                }
-                if !order_by.is_empty() {
-                    shown.properties.push(("Sort Key", Value::List(self.sort_keys(order_by, input))));
-                }
-                shown
+                self.window(plan, input, partition_by, order_by)
             }
             PlanKind::NestedLoopJoin { left, right, kind, on } => {
                 let mut shown = self.join(plan, "Nested Loop", *kind, left, right);
@@ -422,18 +334,7 @@ impl<'p> Shape<'p> {
                 shown
             }
             PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
-                let mut shown = self.join(plan, "Hash Join", *kind, left, right);
-                shown.startup_cost = right.cost;
-                let pairs = left_keys
-                    .iter()
-                    .zip(right_keys)
-                    .map(|(l, r)| format!("({} = {})", self.show(l, &[left]), self.show(r, &[right])));
-                shown.properties.push(("Hash Cond", text(and(pairs.collect()))));
-                if let Some(residual) = residual {
-                    let condition = self.show(residual, &[left, right]);
-                    shown.properties.push(("Join Filter", text(condition)));
-                }
-                shown
+                self.hash_join(plan, left, right, *kind, (left_keys, right_keys), residual.as_ref())
             }
             PlanKind::LookupJoin { left, right, kind, keys, residual } => {
                 self.lookup(plan, left, right, *kind, keys, residual.as_ref())
@@ -447,20 +348,7 @@ impl<'p> Shape<'p> {
                 }
                 shown
             }
-            PlanKind::SetOp { left, right, kind } => {
-                let mut shown = self.unary(plan, "SetOp", left);
-                let command = match kind {
-                    SetOpKind::Intersect => "Intersect",
-                    SetOpKind::IntersectAll => "Intersect All",
-                    SetOpKind::Except => "Except",
-                    SetOpKind::ExceptAll => "Except All",
-                };
-                shown.title = format!("HashSetOp {command}");
-                shown.facts.extend([("Strategy", "Hashed".to_owned()), ("Command", command.to_owned())]);
-                let node = self.node(right);
-                shown.children.push(Child { relationship: "Inner", subplan: None, node });
-                shown
-            }
+            PlanKind::SetOp { left, right, kind } => self.set_op(plan, left, right, *kind),
             PlanKind::Recursive { start, step, .. } => {
                 let mut shown = self.unary(plan, "Recursive Union", start);
                 let node = self.node(step);
@@ -483,50 +371,224 @@ impl<'p> Shape<'p> {
             }
             PlanKind::LockRows { input, .. } => self.unary(plan, "LockRows", input),
             PlanKind::Insert { table, input, on_conflict, .. } => {
-                let mut shown = self.modify(plan, "Insert", table, input);
-                match on_conflict {
-                    None => {}
-                    Some(OnConflict::Nothing(index)) => {
-                        shown.properties.push(("Conflict Resolution", text("NOTHING".to_owned())));
-                        if let Some(index) = index.and_then(|id| table.index(id)) {
-                            let name = quote_identifier(&index.name);
-                            shown.properties.push(("Conflict Arbiter Indexes", Value::List(vec![name])));
-                        }
-                    }
-                    Some(OnConflict::Update { index, filter, .. }) => {
-                        shown.properties.push(("Conflict Resolution", text("UPDATE".to_owned())));
-                        if let Some(index) = table.index(*index) {
-                            let name = quote_identifier(&index.name);
-                            shown.properties.push(("Conflict Arbiter Indexes", Value::List(vec![name])));
-                        }
-                        if let Some(filter) = filter {
-                            let excluded = |i: u32| {
-                                let i = i as usize;
-                                let columns = &table.columns;
-                                match columns.get(i) {
-                                    Some(column) => format!(
-                                        "{}.{}",
-                                        quote_identifier(&table.name),
-                                        quote_identifier(&column.name)
-                                    ),
-                                    None => columns.get(i - columns.len()).map_or_else(
-                                        || format!("#{i}"),
-                                        |column| format!("excluded.{}", quote_identifier(&column.name)),
-                                    ),
-                                }
-                            };
-                            let filter = explained(filter, Names { column: &excluded, object: &|_, _| None });
-                            shown.properties.push(("Conflict Filter", text(filter)));
-                        }
-                    }
-                }
-                shown
+                self.insert(plan, table, input, on_conflict.as_ref())
             }
             PlanKind::ByRow { write, .. } => Shown { plans: vec![plan], ..self.node(write) },
             PlanKind::Update { table, input, .. } => self.modify(plan, "Update", table, input),
             PlanKind::Merge { table, input, .. } => self.modify(plan, "Merge", table, input),
             PlanKind::Delete { table, input, .. } => self.modify(plan, "Delete", table, input),
         }
+    }
+
+    fn values(&self, plan: &'p Plan, rows: &[Vec<Expr>]) -> Shown<'p> {
+        if rows.len() <= 1 {
+            return self.shown(plan, "Result");
+        }
+        let mut shown = self.shown(plan, "Values Scan");
+        shown.title = "Values Scan on \"*VALUES*\"".to_owned();
+        shown.facts.push(("Alias", "*VALUES*".to_owned()));
+        shown
+    }
+
+    fn function_scan(&self, plan: &'p Plan, calls: &[(&'static str, Vec<Expr>, Vec<Type>)]) -> Shown<'p> {
+        let mut shown = self.shown(plan, "Function Scan");
+        let names: Vec<&str> =
+            calls.iter().map(|(name, args, _)| datum::routine::shown(name, args).0).collect();
+        shown.title = format!("Function Scan on {}", names.join(", "));
+        shown.facts.push(("Function Name", names.join(", ")));
+        if self.verbose {
+            let calls = calls.iter().map(|(name, args, _)| {
+                let (name, args) = datum::routine::shown(name, args);
+                format!(
+                    "{name}({})",
+                    args.iter().map(|arg| self.over(arg, &[])).collect::<Vec<_>>().join(", ")
+                )
+            });
+            let calls: Vec<String> = calls.collect();
+            shown.properties.push(("Function Call", text(calls.join(", "))));
+        }
+        shown
+    }
+
+    fn filter(&mut self, plan: &'p Plan, input: &'p Plan, condition: &Expr) -> Shown<'p> {
+        let condition = self.show(condition, &[input]);
+        let mut shown = self.node(input);
+        shown.properties.push(("Filter", text(condition)));
+        shown.plans.insert(0, plan);
+        shown.filtered = true;
+        shown
+    }
+
+    fn project(&mut self, plan: &'p Plan, input: &'p Plan, exprs: &[Expr]) -> Shown<'p> {
+        // It is not shown: the node below shows its output.
+        let output = if self.verbose { self.list(exprs, input) } else { Vec::new() };
+        let mut shown = self.node(input);
+        shown.width = width(plan);
+        if self.verbose && !output.is_empty() {
+            shown.properties.retain(|(name, _)| *name != "Output");
+            shown.properties.insert(0, ("Output", Value::List(output)));
+        }
+        shown
+    }
+
+    fn sort(
+        &mut self,
+        plan: &'p Plan,
+        input: &'p Plan,
+        keys: &[SortKey],
+        presorted: usize,
+        limit: Option<&Expr>,
+    ) -> Shown<'p> {
+        let mut shown = self.unary(plan, if presorted > 0 { "Incremental Sort" } else { "Sort" }, input);
+        shown.startup_cost = input.cost;
+        shown.properties.push(("Sort Key", Value::List(self.sort_keys(keys, input))));
+        if presorted > 0 {
+            shown.properties.push(("Presorted Key", Value::List(self.sort_keys(&keys[..presorted], input))));
+        } else if limit.is_some() {
+            shown.properties.push(("Sort Method", text("top-N heapsort".to_owned())));
+        }
+        shown
+    }
+
+    fn aggregation(
+        &mut self,
+        plan: &'p Plan,
+        input: &'p Plan,
+        group_by: &[Expr],
+        grouping_sets: &[Vec<usize>],
+        aggregates: &[AggregateCall],
+        presorted: &[SortKey],
+    ) -> Shown<'p> {
+        let mut shown = self.unary(plan, "Aggregate", input);
+        shown.startup_cost = input.cost;
+        let keys = self.list(group_by, input);
+        let hashed = !group_by.is_empty();
+        let (strategy, title) = match (hashed, presorted.is_empty()) {
+            (false, _) => ("Plain", "Aggregate"),
+            (true, true) => ("Hashed", "HashAggregate"),
+            (true, false) => ("Sorted", "GroupAggregate"),
+        };
+        shown.facts.push(("Strategy", strategy.to_owned()));
+        shown.facts.push(("Partial Mode", "Simple".to_owned()));
+        shown.title = title.to_owned();
+        if grouping_sets.len() > 1 {
+            for set in grouping_sets {
+                let keys: Vec<String> = set.iter().filter_map(|i| keys.get(*i).cloned()).collect();
+                let keys = if keys.is_empty() { vec!["()".to_owned()] } else { keys };
+                shown.properties.push(("Group Key", Value::List(keys)));
+            }
+        } else if hashed {
+            shown.properties.push(("Group Key", Value::List(keys.clone())));
+        }
+        if self.verbose {
+            let labels = self.labels(input);
+            let calls = aggregates.iter().map(|call| self.aggregate(call, &labels));
+            let output = keys.into_iter().chain(calls).collect();
+            shown.properties.insert(0, ("Output", Value::List(output)));
+        }
+        shown
+    }
+
+    fn window(
+        &mut self,
+        plan: &'p Plan,
+        input: &'p Plan,
+        partition_by: &[Expr],
+        order_by: &[SortKey],
+    ) -> Shown<'p> {
+        let mut shown = self.unary(plan, "WindowAgg", input);
+        if !partition_by.is_empty() {
+            shown.properties.push(("Partition Key", Value::List(self.list(partition_by, input))));
+        }
+        if !order_by.is_empty() {
+            shown.properties.push(("Sort Key", Value::List(self.sort_keys(order_by, input))));
+        }
+        shown
+    }
+
+    fn hash_join(
+        &mut self,
+        plan: &'p Plan,
+        left: &'p Plan,
+        right: &'p Plan,
+        kind: JoinKind,
+        (left_keys, right_keys): (&[Expr], &[Expr]),
+        residual: Option<&Expr>,
+    ) -> Shown<'p> {
+        let mut shown = self.join(plan, "Hash Join", kind, left, right);
+        shown.startup_cost = right.cost;
+        let pairs = left_keys
+            .iter()
+            .zip(right_keys)
+            .map(|(l, r)| format!("({} = {})", self.show(l, &[left]), self.show(r, &[right])));
+        shown.properties.push(("Hash Cond", text(and(pairs.collect()))));
+        if let Some(residual) = residual {
+            let condition = self.show(residual, &[left, right]);
+            shown.properties.push(("Join Filter", text(condition)));
+        }
+        shown
+    }
+
+    fn set_op(&mut self, plan: &'p Plan, left: &'p Plan, right: &'p Plan, kind: SetOpKind) -> Shown<'p> {
+        let mut shown = self.unary(plan, "SetOp", left);
+        let command = match kind {
+            SetOpKind::Intersect => "Intersect",
+            SetOpKind::IntersectAll => "Intersect All",
+            SetOpKind::Except => "Except",
+            SetOpKind::ExceptAll => "Except All",
+        };
+        shown.title = format!("HashSetOp {command}");
+        shown.facts.extend([("Strategy", "Hashed".to_owned()), ("Command", command.to_owned())]);
+        let node = self.node(right);
+        shown.children.push(Child { relationship: "Inner", subplan: None, node });
+        shown
+    }
+
+    fn insert(
+        &mut self,
+        plan: &'p Plan,
+        table: &TableDescriptor,
+        input: &'p Plan,
+        on_conflict: Option<&OnConflict>,
+    ) -> Shown<'p> {
+        let mut shown = self.modify(plan, "Insert", table, input);
+        match on_conflict {
+            None => {}
+            Some(OnConflict::Nothing(index)) => {
+                shown.properties.push(("Conflict Resolution", text("NOTHING".to_owned())));
+                if let Some(index) = index.and_then(|id| table.index(id)) {
+                    let name = quote_identifier(&index.name);
+                    shown.properties.push(("Conflict Arbiter Indexes", Value::List(vec![name])));
+                }
+            }
+            Some(OnConflict::Update { index, filter, .. }) => {
+                shown.properties.push(("Conflict Resolution", text("UPDATE".to_owned())));
+                if let Some(index) = table.index(*index) {
+                    let name = quote_identifier(&index.name);
+                    shown.properties.push(("Conflict Arbiter Indexes", Value::List(vec![name])));
+                }
+                if let Some(filter) = filter {
+                    let excluded = |i: u32| {
+                        let i = i as usize;
+                        let columns = &table.columns;
+                        match columns.get(i) {
+                            Some(column) => format!(
+                                "{}.{}",
+                                quote_identifier(&table.name),
+                                quote_identifier(&column.name)
+                            ),
+                            None => columns.get(i - columns.len()).map_or_else(
+                                || format!("#{i}"),
+                                |column| format!("excluded.{}", quote_identifier(&column.name)),
+                            ),
+                        }
+                    };
+                    let filter = explained(filter, Names { column: &excluded, object: &|_, _| None });
+                    shown.properties.push(("Conflict Filter", text(filter)));
+                }
+            }
+        }
+        shown
     }
 
     fn modify(

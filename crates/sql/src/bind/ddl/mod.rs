@@ -3,6 +3,7 @@
 //! `names` finds objects, and says where new ones go. `column` and `constraint` serve CREATE TABLE and ALTER TABLE.
 //! The other files are named after their statements or objects, as in `parse::ddl`.
 
+mod alter_action;
 mod alter_table;
 mod column;
 mod comment;

@@ -109,6 +109,51 @@ impl Binder<'_> {
             .map(|(i, ty)| Expr::Field(Box::new(whole.clone()), i as u32, ty))
             .collect())
     }
+
+    /// `left IN (query)`
+    pub(super) fn in_query(
+        &mut self,
+        left: &ast::Expr,
+        query: &ast::Query,
+        negated: bool,
+        pos: Pos,
+    ) -> Result<Expr> {
+        let op = OpName { symbol: "=".into(), schema: None, pos };
+        let found = self.any_query(left, &op, false, query, pos)?;
+        Ok(if negated { Expr::Not(Box::new(found)) } else { found })
+    }
+
+    pub(super) fn exists(&mut self, query: &ast::Query, pos: Pos) -> Result<Expr> {
+        let inner = self.subquery(query, pos)?;
+        let out = self.new_col("exists", ColumnType::plain(Type::Bool));
+        self.level().pending.push(Pending { inner, kind: ApplyUse::Exists(out) });
+        Ok(self.column(out))
+    }
+
+    pub(super) fn scalar_subquery(&mut self, query: &ast::Query, pos: Pos) -> Result<Expr> {
+        let (inner, only) = self.one_column_subquery(query, pos)?;
+        let ty = self.cols[only as usize].ty;
+        let name = self.cols[only as usize].name.clone();
+        let out = self.new_col(name, ty);
+        self.level().pending.push(Pending { inner, kind: ApplyUse::Scalar(out) });
+        Ok(self.column(out))
+    }
+
+    /// `ARRAY(query)`
+    pub(super) fn array_subquery(&mut self, query: &ast::Query, pos: Pos) -> Result<Expr> {
+        let (inner, only) = self.one_column_subquery(query, pos)?;
+        let ty = self.cols[only as usize].ty;
+        let Some(array @ Type::Array(element)) = ty.ty.innermost().array_of() else {
+            return Err(Error::new(
+                sqlstate::UNDEFINED_OBJECT,
+                format!("could not find array type for data type {}", ty.ty),
+            )
+            .at(pos as usize));
+        };
+        let out = self.new_col("array", ColumnType { ty: array, typmod: ty.typmod });
+        self.level().pending.push(Pending { inner, kind: ApplyUse::Array(out, element) });
+        Ok(self.column(out))
+    }
 }
 
 fn check_width(columns: usize, wanted: usize, pos: Pos) -> Result<()> {

@@ -16,6 +16,12 @@ use crate::plan::SortKey;
 /// Most columns of a result, as PostgreSQL's target lists.
 const TARGETS_MAX: usize = 1664;
 
+/// The items of the select list that ORDER BY and DISTINCT ON name, by position.
+struct RowOrder<'q> {
+    order: Vec<(usize, &'q OrderItem)>,
+    distinct_on: Vec<usize>,
+}
+
 impl Binder<'_> {
     pub(super) fn select(&mut self, select: &ast::Select, query: &ast::Query) -> Result<Rel> {
         if let Some(into) = &select.into
@@ -41,18 +47,7 @@ impl Binder<'_> {
             cols.sort_unstable();
             cols
         };
-        // Windows of the WINDOW clause can be used in all clauses that follow.
-        for (name, spec) in &select.windows {
-            if self.level().named.iter().any(|w| w.name == name.text) {
-                return Err(Error::new(
-                    sqlstate::WINDOWING_ERROR,
-                    format!("window \"{}\" is already defined", name.text),
-                )
-                .at(name.pos as usize));
-            }
-            let made = self.window_definition(spec)?;
-            self.level().named.push(NamedWindow { name: name.text.clone(), ..made });
-        }
+        self.window_clause(select)?;
         let mut items = self.select_items(&select.items, Clause::Select)?;
         if items.len() > TARGETS_MAX {
             return Err(Error::new(
@@ -60,14 +55,8 @@ impl Binder<'_> {
                 format!("target lists can have at most {TARGETS_MAX} entries"),
             ));
         }
-        // WHERE. Its subqueries run before all others.
         if let Some(filter) = &select.filter {
-            let waiting = std::mem::take(&mut self.level().pending);
-            let bound = self.in_clause(Clause::Where, |b| b.expr(filter))?;
-            let condition = self.coerce_bool(bound, filter.pos, "WHERE")?;
-            rel = self.attach(rel);
-            self.level().pending = waiting;
-            rel = Rel::Filter { input: Box::new(rel), conds: vec![condition] };
+            rel = self.where_clause(rel, filter)?;
         }
         let having = match &select.having {
             Some(e) => {
@@ -76,29 +65,9 @@ impl Binder<'_> {
             }
             None => None,
         };
-        // ORDER BY: positions, output names, expressions.
         let visible = items.len();
-        let mut order: Vec<(usize, &OrderItem)> = Vec::new();
-        for item in &query.order_by {
-            let index = self.order_item(&item.expr, &mut items, visible, "ORDER BY")?;
-            order.push((index, item));
-        }
-        let mut distinct_on: Vec<usize> = Vec::new();
-        if let Distinct::On(exprs) = &select.distinct {
-            for e in exprs {
-                distinct_on.push(self.order_item(e, &mut items, visible, "DISTINCT ON")?);
-            }
-        }
-        // Literals that are sorted or compared are text.
-        let compared = matches!(select.distinct, Distinct::All);
-        for (i, item) in items.iter_mut().enumerate() {
-            let wanted =
-                order.iter().any(|(o, _)| *o == i) || distinct_on.contains(&i) || compared || item.hidden;
-            if wanted && item.expr.ty() == Type::Unknown {
-                let old = std::mem::replace(&mut item.expr, Expr::bool(false));
-                item.expr = self.resolve_unknown(old)?;
-            }
-        }
+        let row_order = self.row_order(select, query, &mut items)?;
+        let RowOrder { order, distinct_on } = &row_order;
         let (group, sets) = self.group_by(select, &items[..visible])?;
         let grouped = !select.group_by.is_empty()
             || having.is_some()
@@ -199,11 +168,102 @@ impl Binder<'_> {
             *key = id;
         }
         rel = Rel::Project { input: Box::new(rel), exprs };
+        let (mut rel, keys) =
+            self.sort_and_distinct(rel, &select.distinct, &row_order, &items, &ids, visible)?;
+        if late.contains(&true) {
+            rel = project_sets(attach_all(rel, shown), late_sets);
+            let value = |((id, item), late): ((&ColId, &Item), &bool)| {
+                (*id, if *late { item.expr.clone() } else { self.column(*id) })
+            };
+            let exprs = ids.iter().zip(&items).zip(&late).map(value).collect();
+            rel = Rel::Project { input: Box::new(rel), exprs };
+        }
+        if !locks.is_empty() {
+            rel = Rel::LockRows { input: Box::new(rel), targets: locks };
+        }
+        rel = self.limit(rel, query, keys)?;
+        if ids.len() > visible || rel.cols().len() > visible {
+            let exprs = ids[..visible].iter().map(|id| (*id, self.column(*id))).collect();
+            rel = Rel::Project { input: Box::new(rel), exprs };
+        }
+        Ok(rel)
+    }
+
+    /// Windows of the WINDOW clause can be used in all clauses that follow.
+    fn window_clause(&mut self, select: &ast::Select) -> Result<()> {
+        for (name, spec) in &select.windows {
+            if self.level().named.iter().any(|w| w.name == name.text) {
+                return Err(Error::new(
+                    sqlstate::WINDOWING_ERROR,
+                    format!("window \"{}\" is already defined", name.text),
+                )
+                .at(name.pos as usize));
+            }
+            let made = self.window_definition(spec)?;
+            self.level().named.push(NamedWindow { name: name.text.clone(), ..made });
+        }
+        Ok(())
+    }
+
+    /// WHERE. Its subqueries run before all others.
+    fn where_clause(&mut self, rel: Rel, filter: &ast::Expr) -> Result<Rel> {
+        let waiting = std::mem::take(&mut self.level().pending);
+        let bound = self.in_clause(Clause::Where, |b| b.expr(filter))?;
+        let condition = self.coerce_bool(bound, filter.pos, "WHERE")?;
+        let rel = self.attach(rel);
+        self.level().pending = waiting;
+        Ok(Rel::Filter { input: Box::new(rel), conds: vec![condition] })
+    }
+
+    /// ORDER BY and DISTINCT ON: positions, output names, expressions. An expression that the select list lacks is
+    /// added to `items` as a hidden one.
+    fn row_order<'q>(
+        &mut self,
+        select: &ast::Select,
+        query: &'q ast::Query,
+        items: &mut Vec<Item>,
+    ) -> Result<RowOrder<'q>> {
+        let visible = items.len();
+        let mut order: Vec<(usize, &OrderItem)> = Vec::new();
+        for item in &query.order_by {
+            let index = self.order_item(&item.expr, items, visible, "ORDER BY")?;
+            order.push((index, item));
+        }
+        let mut distinct_on: Vec<usize> = Vec::new();
+        if let Distinct::On(exprs) = &select.distinct {
+            for e in exprs {
+                distinct_on.push(self.order_item(e, items, visible, "DISTINCT ON")?);
+            }
+        }
+        // Literals that are sorted or compared are text.
+        let compared = matches!(select.distinct, Distinct::All);
+        for (i, item) in items.iter_mut().enumerate() {
+            let wanted =
+                order.iter().any(|(o, _)| *o == i) || distinct_on.contains(&i) || compared || item.hidden;
+            if wanted && item.expr.ty() == Type::Unknown {
+                let old = std::mem::replace(&mut item.expr, Expr::bool(false));
+                item.expr = self.resolve_unknown(old)?;
+            }
+        }
+        Ok(RowOrder { order, distinct_on })
+    }
+
+    /// Sorts the rows and removes duplicates. `ids` are the columns of `items`, of which the first `visible` come out.
+    /// Also returns the keys of the sort.
+    fn sort_and_distinct(
+        &mut self,
+        mut rel: Rel,
+        distinct: &Distinct,
+        RowOrder { order, distinct_on }: &RowOrder<'_>,
+        items: &[Item],
+        ids: &[ColId],
+        visible: usize,
+    ) -> Result<(Rel, Vec<SortKey>)> {
         let mut keys = Vec::new();
-        for (index, item) in &order {
+        for (index, item) in order {
             keys.push(self.sort_key(self.column(ids[*index]), item)?);
         }
-        match &select.distinct {
+        match distinct {
             Distinct::No => {
                 if !keys.is_empty() {
                     rel = Rel::Sort { input: Box::new(rel), keys: keys.clone() };
@@ -228,7 +288,7 @@ impl Binder<'_> {
             Distinct::On(exprs) => {
                 // ORDER BY must begin with the expressions of DISTINCT ON, in any order.
                 let mut rest: Vec<usize> = distinct_on.clone();
-                for (index, item) in &order {
+                for (index, item) in order {
                     if rest.contains(index) {
                         rest.retain(|i| i != index);
                     } else if !distinct_on.contains(index) && !rest.is_empty() {
@@ -247,23 +307,7 @@ impl Binder<'_> {
                 rel = Rel::DistinctOn { input: Box::new(rel), on };
             }
         }
-        if late.contains(&true) {
-            rel = project_sets(attach_all(rel, shown), late_sets);
-            let value = |((id, item), late): ((&ColId, &Item), &bool)| {
-                (*id, if *late { item.expr.clone() } else { self.column(*id) })
-            };
-            let exprs = ids.iter().zip(&items).zip(&late).map(value).collect();
-            rel = Rel::Project { input: Box::new(rel), exprs };
-        }
-        if !locks.is_empty() {
-            rel = Rel::LockRows { input: Box::new(rel), targets: locks };
-        }
-        rel = self.limit(rel, query, keys)?;
-        if ids.len() > visible || rel.cols().len() > visible {
-            let exprs = ids[..visible].iter().map(|id| (*id, self.column(*id))).collect();
-            rel = Rel::Project { input: Box::new(rel), exprs };
-        }
-        Ok(rel)
+        Ok((rel, keys))
     }
 
     fn select_items(&mut self, items: &[ast::SelectItem], clause: Clause) -> Result<Vec<Item>> {

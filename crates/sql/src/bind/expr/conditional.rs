@@ -1,0 +1,47 @@
+//! COALESCE, NULLIF, GREATEST and LEAST.
+
+use datum::error::sqlstate;
+use datum::{Datum, Error, Expr, Result};
+
+use crate::bind::Binder;
+use crate::parse::ast::{self, OpName, Pos};
+
+impl Binder<'_> {
+    pub(super) fn coalesce(&mut self, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
+        let sets = self.level().sets.len();
+        let (items, ty) = self.unified(items, "COALESCE")?;
+        self.no_new_sets(sets, "COALESCE", pos)?;
+        Ok(Expr::Coalesce(items, ty))
+    }
+
+    /// GREATEST and LEAST.
+    pub(super) fn min_max(&mut self, greatest: bool, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
+        let (args, ty) = self.unified(items, if greatest { "GREATEST" } else { "LEAST" })?;
+        if datum::function::comparison(datum::function::Comparison::Lt, ty).is_none() {
+            return Err(Error::new(
+                sqlstate::UNDEFINED_FUNCTION,
+                format!("could not identify a comparison function for type {ty}"),
+            )
+            .at(pos as usize));
+        }
+        Ok(Expr::MinMax { greatest, args, ty })
+    }
+
+    pub(super) fn null_if(&mut self, a: &ast::Expr, b: &ast::Expr, pos: Pos) -> Result<Expr> {
+        let (left, right) = (self.expr(a)?, self.expr(b)?);
+        let op = OpName { symbol: "=".into(), schema: None, pos };
+        let compared = datum::operand::compared(&left);
+        let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
+        // The result has the type that the operator takes on the left. A value of unknown type is not coerced.
+        let value = match &test {
+            Expr::Call { args, .. } if !crate::logical::volatile(&left) => args[0].clone(),
+            _ => compared,
+        };
+        let value = match value {
+            Expr::Cast { expr, explicit: false, .. } => *expr,
+            other => other,
+        };
+        let ty = value.ty();
+        Ok(datum::operand::case(left, vec![(test, Expr::Const(Datum::Null, ty))], Some(Box::new(value)), ty))
+    }
+}
