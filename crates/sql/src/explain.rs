@@ -1,7 +1,7 @@
 //! EXPLAIN: plans in PostgreSQL's text format and as JSON, with what EXPLAIN ANALYZE has measured.
 //!
 //! ```text
-//!   plan::Query ── shape.rs ──► Shown (names, conditions, children) ── text or JSON ──► lines
+//!   plan::Query ── shape.rs ──► ExplainNode (names, conditions, children) ── text or JSON ──► lines
 //! ```
 //! Nodes that only compute columns are not shown, as in PostgreSQL; conditions of a Filter stand at the node below
 //! it; subqueries stand below the node whose rows they extend, as SubPlan or (if they run once) InitPlan.
@@ -15,7 +15,7 @@ use datum::Result;
 
 use crate::plan::{Plan, Query};
 use crate::statement::{Explain, ExplainFormat, StatementKind};
-use shape::{Shown, Value};
+use shape::{ExplainNode, Value};
 
 /// Measurements of a node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -96,7 +96,7 @@ struct PerLoop {
 }
 
 impl Output<'_> {
-    fn measured(&self, node: &Shown<'_>) -> Option<PerLoop> {
+    fn measured(&self, node: &ExplainNode<'_>) -> Option<PerLoop> {
         let found = node.plans.iter().find_map(|plan| (self.actual)(plan))?;
         if found.loops == 0 {
             return None;
@@ -112,13 +112,13 @@ impl Output<'_> {
     }
 
     /// Rows that a condition has thrown away, per loop: the first plan's rows are those left.
-    fn removed(&self, node: &Shown<'_>) -> Option<f64> {
+    fn removed(&self, node: &ExplainNode<'_>) -> Option<f64> {
         let [kept, from, ..] = node.plans.as_slice() else { return None };
         let (kept, from) = ((self.actual)(kept)?, (self.actual)(from)?);
         Some(from.rows.saturating_sub(kept.rows) as f64 / (from.loops.max(1)) as f64)
     }
 
-    fn properties(&self, node: &Shown<'_>) -> Vec<(String, Value)> {
+    fn properties(&self, node: &ExplainNode<'_>) -> Vec<(String, Value)> {
         let mut out = Vec::new();
         for (name, value) in &node.properties {
             out.push(((*name).to_owned(), value.clone()));
@@ -133,7 +133,7 @@ impl Output<'_> {
         out
     }
 
-    fn text(&self, node: &Shown<'_>, indent: usize, root: bool, lines: &mut Vec<String>) {
+    fn text(&self, node: &ExplainNode<'_>, indent: usize, root: bool, lines: &mut Vec<String>) {
         let mut line = " ".repeat(indent);
         if !root {
             line.push_str("->  ");
@@ -186,7 +186,13 @@ impl Output<'_> {
         }
     }
 
-    fn json(&self, node: &Shown<'_>, depth: usize, place: Option<(&str, Option<&str>)>, out: &mut String) {
+    fn json(
+        &self,
+        node: &ExplainNode<'_>,
+        depth: usize,
+        place: Option<(&str, Option<&str>)>,
+        out: &mut String,
+    ) {
         let pad = "  ".repeat(depth + 1);
         let mut fields: Vec<(String, String)> = vec![("Node Type".to_owned(), quote(node.kind))];
         if let Some((relationship, subplan)) = place {

@@ -59,8 +59,8 @@ impl Path {
     }
 }
 
-/// What is asked for.
-pub(super) struct Wanted<'a> {
+/// What is asked of the scan of a table.
+pub(super) struct ScanRequest<'a> {
     pub(super) table: &'a TableDescriptor,
     /// Ids of the table's columns, by position.
     pub(super) cols: &'a [ColId],
@@ -74,7 +74,7 @@ pub(super) struct Wanted<'a> {
     pub(super) rows: Option<f64>,
 }
 
-impl Wanted<'_> {
+impl ScanRequest<'_> {
     /// The position of a column, or of an expression key: those follow the columns.
     pub(super) fn position(&self, expr: &Expr) -> Option<usize> {
         let column = |expr: &Expr| match expr {
@@ -110,14 +110,14 @@ impl Wanted<'_> {
 
 /// A key of an index.
 struct Key {
-    /// See [`Wanted::position`].
+    /// See [`ScanRequest::position`].
     column: usize,
     desc: bool,
     nulls_first: bool,
 }
 
 /// The cheapest path.
-pub(super) fn choose(planner: &Planner<'_>, wanted: &Wanted<'_>) -> Path {
+pub(super) fn choose(planner: &Planner<'_>, wanted: &ScanRequest<'_>) -> Path {
     let (sargs, unions) = (sargs::of(wanted, wanted.conds, 0), Union::all(wanted));
     let rows = planner.table_rows(wanted.table);
     let paths = wanted.indexes().filter_map(|(index, enforced)| match index.is_ordered() {
@@ -129,7 +129,7 @@ pub(super) fn choose(planner: &Planner<'_>, wanted: &Wanted<'_>) -> Path {
 }
 
 /// The cheapest path that has only equalities, one of them among the first `joining` conditions.
-pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &Wanted<'_>, joining: usize) -> Option<Path> {
+pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &ScanRequest<'_>, joining: usize) -> Option<Path> {
     let mut sargs = sargs::of(wanted, wanted.conds, 0);
     sargs.retain(|sarg| matches!(sarg.test, Test::Equal(_)));
     let ordered = wanted.indexes().filter(|(index, _)| index.is_ordered());
@@ -139,7 +139,7 @@ pub(super) fn choose_lookup(planner: &Planner<'_>, wanted: &Wanted<'_>, joining:
 }
 
 /// The first of the paths is that of the primary index, if it has one.
-fn cheapest(wanted: &Wanted<'_>, paths: impl Iterator<Item = Path>) -> Option<Path> {
+fn cheapest(wanted: &ScanRequest<'_>, paths: impl Iterator<Item = Path>) -> Option<Path> {
     let mut paths = paths.peekable();
     // A read of one row by its primary key needs no scan.
     let is_point = |path: &Path| path.is_one_row && layout::is_primary_index(wanted.table, path.index);
@@ -147,7 +147,7 @@ fn cheapest(wanted: &Wanted<'_>, paths: impl Iterator<Item = Path>) -> Option<Pa
 }
 
 /// The keys by which the entries of an index are sorted. Together they identify a row.
-fn keys(wanted: &Wanted<'_>, index: &IndexDescriptor) -> Option<Vec<Key>> {
+fn keys(wanted: &ScanRequest<'_>, index: &IndexDescriptor) -> Option<Vec<Key>> {
     let mut exprs = wanted.special.keys(index.id).iter();
     let key = |key: catalog::IndexKey| {
         let column = match key.what {
@@ -161,7 +161,7 @@ fn keys(wanted: &Wanted<'_>, index: &IndexDescriptor) -> Option<Vec<Key>> {
 
 fn path(
     planner: &Planner<'_>,
-    wanted: &Wanted<'_>,
+    wanted: &ScanRequest<'_>,
     index: &IndexDescriptor,
     sargs: &[Sarg],
     unions: &[Union<'_>],
@@ -257,7 +257,7 @@ fn path(
 }
 
 /// By how many keys of the wanted order the entries of an index are sorted, and whether it must be read backwards.
-fn sorted(wanted: &Wanted<'_>, index: &IndexDescriptor, keys: &[Key], sargs: &[Sarg]) -> (usize, bool) {
+fn sorted(wanted: &ScanRequest<'_>, index: &IndexDescriptor, keys: &[Key], sargs: &[Sarg]) -> (usize, bool) {
     let tests = |column: usize| sargs.iter().filter(move |sarg| sarg.column == column).map(|sarg| &sarg.test);
     let is_constant = |column| tests(column).any(|test| matches!(test, Test::Equal(_) | Test::Null));
     let may_be_null =

@@ -8,8 +8,8 @@
 
 use datum::{Expr, Result};
 
-use super::access::{self, Wanted};
-use super::lower::{Lowered, Lowering, Needed};
+use super::access::{self, ScanRequest};
+use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use crate::logical::{Rel, conjuncts, volatile};
 use crate::plan::PlanKind;
@@ -23,11 +23,11 @@ impl Lowering<'_, '_> {
         &mut self,
         scan: &Rel,
         conds: &[Expr],
-        wanted: &Wanted<'_>,
-        needed: &Needed,
+        wanted: &ScanRequest<'_>,
+        needed: &ColumnSet,
         request: Request<'_>,
         cost: f64,
-    ) -> Result<Option<Lowered>> {
+    ) -> Result<Option<Subplan>> {
         for (at, cond) in conds.iter().enumerate() {
             let Expr::Or(branches) = cond else { continue };
             if branches.len() > SCANS_MAX || volatile(cond) {
@@ -45,7 +45,7 @@ impl Lowering<'_, '_> {
             let costs = scans.iter().map(|conds| {
                 let path = access::choose(
                     self.planner,
-                    &Wanted { conds, order: &[], rows: request.rows, ..*wanted },
+                    &ScanRequest { conds, order: &[], rows: request.rows, ..*wanted },
                 );
                 if path.used.is_empty() { f64::INFINITY } else { path.cost }
             });

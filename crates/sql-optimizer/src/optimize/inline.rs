@@ -36,8 +36,11 @@ pub(super) fn ctes(planner: &mut Planner<'_>, root: &mut Rel, ctes: &mut Vec<Cte
         })
         .collect();
     // An expression reads only those before it, so these are complete when it is processed.
-    let mut new =
-        Replaced { done: Vec::with_capacity(ctes.len()), renamed: vec![usize::MAX; ctes.len()], reads };
+    let mut new = CteReplacements {
+        done: Vec::with_capacity(ctes.len()),
+        renamed: vec![usize::MAX; ctes.len()],
+        reads,
+    };
     let mut kept = Vec::new();
     // New numbers begin after those of all expressions that are kept.
     planner.next_cte = ctes.len();
@@ -69,7 +72,7 @@ pub(super) fn ctes(planner: &mut Planner<'_>, root: &mut Rel, ctes: &mut Vec<Cte
 }
 
 /// The result for each common table expression, by its old index.
-struct Replaced {
+struct CteReplacements {
     /// The tree to inline.
     done: Vec<Option<Rel>>,
     /// Its new index.
@@ -91,7 +94,7 @@ fn count(rel: &Rel, reads: &mut [u32]) {
     with_stack(|| rel.inputs().into_iter().for_each(|input| count(input, reads)));
 }
 
-fn replace(planner: &mut Planner<'_>, rel: &mut Rel, new: &Replaced) {
+fn replace(planner: &mut Planner<'_>, rel: &mut Rel, new: &CteReplacements) {
     if let Rel::With { ctes, .. } = rel {
         ctes.retain(|cte| new.reads.get(cte.index) != Some(&0));
         ctes.iter_mut().for_each(|cte| cte.index = new.renamed[cte.index]);

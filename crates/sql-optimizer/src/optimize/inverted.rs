@@ -4,7 +4,7 @@ use catalog::IndexDescriptor;
 use datum::Expr;
 
 use super::Planner;
-use super::access::{Path, Wanted};
+use super::access::{Path, ScanRequest};
 use crate::TermSearch;
 
 /// The fraction of the rows that a search is assumed to find. Statistics do not count terms.
@@ -17,7 +17,7 @@ const SEEKS: f64 = 8.0;
 /// The path through an inverted index, if it can search for one of the conditions.
 pub(super) fn path(
     planner: &Planner<'_>,
-    wanted: &Wanted<'_>,
+    wanted: &ScanRequest<'_>,
     index: &IndexDescriptor,
     rows: f64,
 ) -> Option<Path> {

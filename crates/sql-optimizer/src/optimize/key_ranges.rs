@@ -9,7 +9,7 @@
 
 use datum::Expr;
 
-use super::access::Wanted;
+use super::access::ScanRequest;
 use super::sargs::{self, Sarg, Test};
 use crate::logical::is_leakproof;
 use crate::plan::KeyBounds;
@@ -101,7 +101,7 @@ pub(super) struct Union<'e> {
 
 impl<'e> Union<'e> {
     /// The ORs among the conditions of a scan.
-    pub(super) fn all(wanted: &Wanted<'e>) -> Vec<Union<'e>> {
+    pub(super) fn all(wanted: &ScanRequest<'e>) -> Vec<Union<'e>> {
         let of = |(cond, expr): (usize, &'e Expr)| {
             let branches = branches(matches!(expr, Expr::Or(_)).then_some(expr)?, NESTING_MAX);
             let bounded = |conds: Vec<&'e Expr>| {
@@ -124,7 +124,7 @@ impl<'e> Union<'e> {
     /// `others` are the bounds of the scan's conditions.
     pub(super) fn ranges(
         &self,
-        wanted: &Wanted<'e>,
+        wanted: &ScanRequest<'e>,
         columns: &[usize],
         others: &[Sarg],
     ) -> Option<(Ranges, Vec<Vec<&'e Expr>>)> {

@@ -12,7 +12,7 @@ use datum::{Error, Expr, Result};
 use sql_parser::stack::with_stack;
 
 use super::Planner;
-use super::access::{self, Wanted};
+use super::access::{self, ScanRequest};
 use super::estimate::sort_cost;
 use super::lower_order::{Request, keys_below, one};
 use super::special_indexes::SpecialIndexes;
@@ -26,15 +26,15 @@ use crate::plan::{
 const TRIAL_NODES_MAX: u32 = 2000;
 
 /// Whether a column of a projection is computed. A user's volatile function runs even if its result is not needed.
-fn is_kept((id, value): &(ColId, Expr), needed: &Needed) -> bool {
+fn is_kept((id, value): &(ColId, Expr), needed: &ColumnSet) -> bool {
     needed.contains(id) || value.calls_volatile_routine()
 }
 
 /// The columns that are needed from a node.
-pub(super) type Needed = BTreeSet<ColId>;
+pub(super) type ColumnSet = BTreeSet<ColId>;
 
 /// A plan and the ids of its output columns.
-pub(super) struct Lowered {
+pub(super) struct Subplan {
     pub(super) plan: Plan,
     pub(super) cols: Vec<ColId>,
     /// The rows are sorted by so many keys of the requested order.
@@ -91,7 +91,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
     }
 
     /// Adds a projection if the output does not have exactly these columns.
-    pub(super) fn shaped(&self, lowered: Lowered, cols: &[ColId]) -> Result<Plan> {
+    pub(super) fn shaped(&self, lowered: Subplan, cols: &[ColId]) -> Result<Plan> {
         if lowered.cols == cols {
             return Ok(lowered.plan);
         }
@@ -160,16 +160,21 @@ impl<'p, 'a> Lowering<'p, 'a> {
     }
 
     /// A plan that gives at least the needed columns.
-    pub(super) fn lower(&mut self, rel: &Rel, needed: &Needed) -> Result<Lowered> {
+    pub(super) fn lower(&mut self, rel: &Rel, needed: &ColumnSet) -> Result<Subplan> {
         self.lower_for(rel, needed, Request::default())
     }
 
     /// The same for a reader that wants an order, or only the first rows. `needed` has the columns of the order.
-    pub(super) fn lower_for(&mut self, rel: &Rel, needed: &Needed, request: Request<'_>) -> Result<Lowered> {
+    pub(super) fn lower_for(
+        &mut self,
+        rel: &Rel,
+        needed: &ColumnSet,
+        request: Request<'_>,
+    ) -> Result<Subplan> {
         with_stack(|| self.lower_node(rel, needed, request))
     }
 
-    fn lower_node(&mut self, rel: &Rel, needed: &Needed, request: Request<'_>) -> Result<Lowered> {
+    fn lower_node(&mut self, rel: &Rel, needed: &ColumnSet, request: Request<'_>) -> Result<Subplan> {
         let rows = self.planner.rows(rel);
         // For the nodes that do not keep the order of their input.
         let unordered = if request.order.is_empty() { request } else { Request::default() };
@@ -212,12 +217,12 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 let condition = condition.unwrap_or(Expr::bool(true));
                 let (sorted, cost) = (input.sorted, input.plan.cost + input.plan.rows * 0.2);
                 let kind = PlanKind::Filter { input: Box::new(input.plan), condition };
-                Ok(Lowered { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) })
+                Ok(Subplan { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) })
             }
             Rel::Project { input, exprs } => {
                 let kept: Vec<&(ColId, Expr)> =
                     exprs.iter().filter(|column| is_kept(column, needed)).collect();
-                let below: Needed = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
+                let below: ColumnSet = kept.iter().flat_map(|(_, e)| expr_cols(e)).collect();
                 let order = keys_below(request.order, exprs);
                 let input = self.lower_for(input, &below, request.with_order(&order, rows, self.planner))?;
                 let rows = request.made(rows, input.sorted);
@@ -240,7 +245,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                 self.limit(input, limit.as_ref(), offset.as_ref(), with_ties.as_deref(), needed, rows)
             }
             Rel::Sort { input, keys } => {
-                Ok(Lowered { sorted: 0, ..self.sort(input, needed, Request { order: keys, ..unordered })? })
+                Ok(Subplan { sorted: 0, ..self.sort(input, needed, Request { order: keys, ..unordered })? })
             }
             Rel::Distinct { input } if !request.order.is_empty() => {
                 self.served_or_whole(rel, needed, request, |own| own.distinct_in_order(rel, input, request))
@@ -344,10 +349,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
         &mut self,
         input: &Rel,
         targets: &[LockSpec],
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
         rows: f64,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         for target in targets {
             if target.key.first().is_some_and(|key| may_be_missing(input, *key)) {
                 let lock = target.lock.clause();
@@ -374,11 +379,11 @@ impl<'p, 'a> Lowering<'p, 'a> {
         Ok(self.done(PlanKind::LockRows { input: Box::new(input.plan), targets }, input.cols, rows, cost))
     }
 
-    pub(super) fn done(&self, kind: PlanKind, cols: Vec<ColId>, rows: f64, cost: f64) -> Lowered {
-        Lowered { plan: self.plan(kind, &cols, rows, cost), cols, sorted: 0 }
+    pub(super) fn done(&self, kind: PlanKind, cols: Vec<ColId>, rows: f64, cost: f64) -> Subplan {
+        Subplan { plan: self.plan(kind, &cols, rows, cost), cols, sorted: 0 }
     }
 
-    pub(super) fn project(&self, input: Lowered, exprs: &[&(ColId, Expr)], rows: f64) -> Result<Lowered> {
+    pub(super) fn project(&self, input: Subplan, exprs: &[&(ColId, Expr)], rows: f64) -> Result<Subplan> {
         let map = positions(&input.cols);
         let cols: Vec<ColId> = exprs.iter().map(|(id, _)| *id).collect();
         let exprs: Vec<Expr> = exprs.iter().map(|(_, e)| self.expr(e, &map)).collect::<Result<_>>()?;
@@ -388,11 +393,11 @@ impl<'p, 'a> Lowering<'p, 'a> {
             // Only the names change.
             let mut plan = input.plan;
             plan.columns = self.plan(PlanKind::Values(Vec::new()), &cols, 0.0, 0.0).columns;
-            return Ok(Lowered { plan, cols, sorted: input.sorted });
+            return Ok(Subplan { plan, cols, sorted: input.sorted });
         }
         let cost = input.plan.cost + rows * 0.1;
         let kind = PlanKind::Project { input: Box::new(input.plan), exprs };
-        Ok(Lowered { sorted: input.sorted, ..self.done(kind, cols, rows, cost) })
+        Ok(Subplan { sorted: input.sorted, ..self.done(kind, cols, rows, cost) })
     }
 
     /// Computed once, also for a scan that is planned several times.
@@ -408,9 +413,9 @@ impl<'p, 'a> Lowering<'p, 'a> {
         &mut self,
         rel: &Rel,
         conds: &[Expr],
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         let Rel::Scan { table, cols, skips_locked } = rel else { return Err(Error::internal("not a scan")) };
         let mut parts = Vec::new();
         conds.iter().for_each(|c| conjuncts(c.clone(), &mut parts));
@@ -420,7 +425,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let output: Vec<usize> = (0..cols.len()).filter(|i| needed.contains(&cols[*i])).collect();
         let special = self.special(table, cols);
         let (order, rows) = (request.order, request.rows);
-        let wanted = Wanted { table, cols, conds: &parts, special: &special, needed: &output, order, rows };
+        let wanted =
+            ScanRequest { table, cols, conds: &parts, special: &special, needed: &output, order, rows };
         let path = access::choose(self.planner, &wanted);
         let unordered = if order.is_empty() { request } else { Request::default() };
         if path.used.is_empty()
@@ -469,7 +475,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
             ordered: path.sorted > 0,
             skips_locked: *skips_locked,
         };
-        Ok(Lowered { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
+        Ok(Subplan { sorted: path.sorted, ..self.done(PlanKind::Scan(Box::new(scan)), out, rows, path.cost) })
     }
 
     fn window(
@@ -479,8 +485,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
         partition: &[Expr],
         order: &[SortKey],
         calls: &[(ColId, WindowCall)],
-        needed: &Needed,
-    ) -> Result<Lowered> {
+        needed: &ColumnSet,
+    ) -> Result<Subplan> {
         let input = self.lower(input, &with_exprs(needed, rel.exprs()))?;
         let map = positions(&input.cols);
         let (rows, cost) = (input.plan.rows, input.plan.cost + sort_cost(input.plan.rows) * 1.5);
@@ -509,10 +515,10 @@ impl<'p, 'a> Lowering<'p, 'a> {
         input: &Rel,
         inner: &Rel,
         kind: &ApplyUse,
-        needed: &Needed,
+        needed: &ColumnSet,
         rows: f64,
         request: Request<'_>,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         let unused = match kind {
             ApplyUse::Lateral { .. } => false,
             ApplyUse::Scalar(out)
@@ -609,7 +615,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let times = if bind.is_empty() { 1.0 } else { input.plan.rows };
         let cost = input.plan.cost + inner.cost * times;
         let kind = PlanKind::Apply { input: Box::new(input.plan), inner: Box::new(inner), kind, bind };
-        Ok(Lowered { sorted: input.sorted, ..self.done(kind, cols, request.made(rows, input.sorted), cost) })
+        Ok(Subplan { sorted: input.sorted, ..self.done(kind, cols, request.made(rows, input.sorted), cost) })
     }
 }
 
@@ -619,7 +625,7 @@ pub(super) fn positions(cols: &[ColId]) -> HashMap<ColId, u32> {
 }
 
 /// What is needed below a node that reads these expressions.
-pub(super) fn with_exprs<'e>(needed: &Needed, exprs: impl IntoIterator<Item = &'e Expr>) -> Needed {
+pub(super) fn with_exprs<'e>(needed: &ColumnSet, exprs: impl IntoIterator<Item = &'e Expr>) -> ColumnSet {
     let mut out = needed.clone();
     out.extend(exprs.into_iter().flat_map(expr_cols));
     out

@@ -2,16 +2,16 @@
 
 use datum::{Error, Result};
 
-use super::lower::{Lowered, Lowering, Needed, positions};
+use super::lower::{ColumnSet, Lowering, Subplan, positions};
 use crate::logical::{ColId, Rel, expr_cols};
 use crate::plan::{MergeStep, OnConflict, PlanKind, RowPlan, RowStep};
 
 impl Lowering<'_, '_> {
-    pub(super) fn insert(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {
+    pub(super) fn insert(&mut self, rel: &Rel, rows: f64) -> Result<Subplan> {
         let Rel::Insert { table, input, row, on_conflict, checks, cols, existing, returning } = rel else {
             return Err(Error::internal("not an insert"));
         };
-        let below: Needed = row.iter().flat_map(expr_cols).collect();
+        let below: ColumnSet = row.iter().flat_map(expr_cols).collect();
         let input = self.lower(input, &below)?;
         let map = positions(&input.cols);
         let written = positions(cols);
@@ -43,7 +43,7 @@ impl Lowering<'_, '_> {
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 
-    pub(super) fn update(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {
+    pub(super) fn update(&mut self, rel: &Rel, rows: f64) -> Result<Subplan> {
         let Rel::Update { table, input, old, set, checks, cols, returning } = rel else {
             return Err(Error::internal("not an update"));
         };
@@ -69,7 +69,7 @@ impl Lowering<'_, '_> {
         Ok(self.done(kind, returning.iter().map(|r| r.0).collect(), rows, cost))
     }
 
-    pub(super) fn merge(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {
+    pub(super) fn merge(&mut self, rel: &Rel, rows: f64) -> Result<Subplan> {
         let Rel::Merge { table, input, old, steps, checks, cols } = rel else {
             return Err(Error::internal("not a merge"));
         };
@@ -99,9 +99,9 @@ impl Lowering<'_, '_> {
         write: &Rel,
         row: &[ColId],
         plans: &[(RowStep, Rel)],
-        needed: &Needed,
-    ) -> Result<Lowered> {
-        let Lowered { plan: write, cols, .. } = self.lower(write, needed)?;
+        needed: &ColumnSet,
+    ) -> Result<Subplan> {
+        let Subplan { plan: write, cols, .. } = self.lower(write, needed)?;
         let mut lowered = Vec::with_capacity(plans.len());
         for (step, rel) in plans {
             let free = rel.free_cols();
@@ -113,7 +113,7 @@ impl Lowering<'_, '_> {
         Ok(self.done(PlanKind::ByRow { write: Box::new(write), plans: lowered }, cols, rows, cost))
     }
 
-    pub(super) fn delete(&mut self, rel: &Rel, rows: f64) -> Result<Lowered> {
+    pub(super) fn delete(&mut self, rel: &Rel, rows: f64) -> Result<Subplan> {
         let Rel::Delete { table, input, old, returning } = rel else {
             return Err(Error::internal("not a delete"));
         };

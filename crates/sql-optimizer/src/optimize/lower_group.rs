@@ -4,7 +4,7 @@ use datum::aggregate::AggregateCall;
 use datum::{Datum, Error, Expr, Result, Type};
 
 use super::filtered;
-use super::lower::{Lowered, Lowering, Needed, positions};
+use super::lower::{ColumnSet, Lowering, Subplan, positions};
 use super::lower_order::{Request, keys_below, one};
 use super::tree_scan::scan_and_filter;
 use crate::logical::{ColId, Rel, expr_cols, volatile};
@@ -14,18 +14,18 @@ use crate::plan::{PlanKind, SortKey};
 const FIRST_ENTRY: f64 = 12.0;
 
 /// The parts of an aggregation, without the calls that nothing reads.
-struct Grouped<'r> {
+struct Aggregation<'r> {
     input: &'r Rel,
     group: &'r [(ColId, Expr)],
     sets: &'r [Vec<usize>],
     aggs: Vec<&'r (ColId, AggregateCall)>,
     grouping: &'r [(ColId, Vec<usize>)],
     /// What it reads of its input.
-    below: Needed,
+    below: ColumnSet,
 }
 
-impl<'r> Grouped<'r> {
-    fn of(rel: &'r Rel, needed: &Needed) -> Result<Grouped<'r>> {
+impl<'r> Aggregation<'r> {
+    fn of(rel: &'r Rel, needed: &ColumnSet) -> Result<Aggregation<'r>> {
         let Rel::Aggregate { input, group, sets, aggs, grouping } = rel else {
             return Err(Error::internal("not an aggregate"));
         };
@@ -34,13 +34,13 @@ impl<'r> Grouped<'r> {
             .iter()
             .flat_map(|(_, a)| a.args.iter().chain(&a.filter).chain(a.order_by.iter().map(|o| &o.0)));
         let below = group.iter().map(|g| &g.1).chain(read).flat_map(expr_cols).collect();
-        Ok(Grouped { input, group, sets, aggs, grouping, below })
+        Ok(Aggregation { input, group, sets, aggs, grouping, below })
     }
 }
 
 impl Lowering<'_, '_> {
-    pub(super) fn group(&mut self, rel: &Rel, needed: &Needed, rows: f64) -> Result<Lowered> {
-        let parts = Grouped::of(rel, needed)?;
+    pub(super) fn group(&mut self, rel: &Rel, needed: &ColumnSet, rows: f64) -> Result<Subplan> {
+        let parts = Aggregation::of(rel, needed)?;
         let input = match self.extremes(&parts)? {
             Some(ends) => ends,
             None => self.lower(parts.input, &parts.below)?,
@@ -53,10 +53,10 @@ impl Lowering<'_, '_> {
     pub(super) fn group_in_order(
         &mut self,
         rel: &Rel,
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Option<Lowered>> {
-        let parts = Grouped::of(rel, needed)?;
+    ) -> Result<Option<Subplan>> {
+        let parts = Aggregation::of(rel, needed)?;
         if parts.sets.len() > 1 || parts.sets.iter().any(|set| set.len() != parts.group.len()) {
             return Ok(None);
         }
@@ -84,7 +84,7 @@ impl Lowering<'_, '_> {
             return Ok(None);
         }
         let (presorted, sorted) = (&order[..input.sorted], input.sorted.min(request.order.len()));
-        Ok(Some(Lowered {
+        Ok(Some(Subplan {
             sorted,
             ..self.aggregate_node(&parts, input, presorted, request.made(rows, sorted))?
         }))
@@ -92,12 +92,12 @@ impl Lowering<'_, '_> {
 
     fn aggregate_node(
         &self,
-        parts: &Grouped<'_>,
-        input: Lowered,
+        parts: &Aggregation<'_>,
+        input: Subplan,
         presorted: &[SortKey],
         rows: f64,
-    ) -> Result<Lowered> {
-        let Grouped { group, sets, aggs, grouping, .. } = parts;
+    ) -> Result<Subplan> {
+        let Aggregation { group, sets, aggs, grouping, .. } = parts;
         let map = positions(&input.cols);
         let mut cols: Vec<ColId> = group.iter().map(|g| g.0).collect();
         cols.extend(aggs.iter().map(|a| a.0));
@@ -130,7 +130,7 @@ impl Lowering<'_, '_> {
     }
 
     /// If all calls are `min` or `max`: reads only the rows that they return, at the ends of indexes.
-    fn extremes(&mut self, parts: &Grouped<'_>) -> Result<Option<Lowered>> {
+    fn extremes(&mut self, parts: &Aggregation<'_>) -> Result<Option<Subplan>> {
         let (scan @ Rel::Scan { .. }, conds) = scan_and_filter(parts.input) else { return Ok(None) };
         if !parts.group.is_empty()
             || parts.aggs.is_empty()

@@ -4,9 +4,9 @@ use catalog::{IndexDescriptor, IndexKeyKind, IndexState};
 use datum::function::Comparison;
 use datum::{Error, Expr, Result, Type, key_bound};
 
-use super::access::{self, Path, Wanted};
+use super::access::{self, Path, ScanRequest};
 use super::estimate::join_cost;
-use super::lower::{Lowered, Lowering, Needed, positions, with_exprs};
+use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
 use super::rewrite::Columns;
@@ -63,8 +63,8 @@ impl Lowering<'_, '_> {
         right: &Rel,
         kind: JoinKind,
         on: &[Expr],
-        needed: &Needed,
-    ) -> Result<Lowered> {
+        needed: &ColumnSet,
+    ) -> Result<Subplan> {
         let rows = self.planner.rows(rel);
         let mut conds = Vec::new();
         on.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
@@ -143,9 +143,9 @@ impl Lowering<'_, '_> {
         right: &Rel,
         kind: JoinKind,
         on: &[Expr],
-        below: &Needed,
+        below: &ColumnSet,
         rows: f64,
-    ) -> Result<Option<Lowered>> {
+    ) -> Result<Option<Subplan>> {
         let sides = [(left, right), (right, left)];
         let possible =
             sides[..if kind == JoinKind::Inner { 2 } else { 1 }].iter().filter_map(|(outer, inner)| {
@@ -167,9 +167,9 @@ impl Lowering<'_, '_> {
     pub(super) fn join_in_order(
         &mut self,
         rel: &Rel,
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Option<Lowered>> {
+    ) -> Result<Option<Subplan>> {
         let reordered = match (rel, request.order.first()) {
             (Rel::Join { left, kind: JoinKind::Inner, .. }, Some(key))
                 if !Columns::of(left).has_all(&key.expr) =>
@@ -204,7 +204,7 @@ impl Lowering<'_, '_> {
     }
 
     /// Whether a left join gives each left row once, and no column of its right side is needed.
-    pub(super) fn changes_nothing(&mut self, right: &Rel, on: &[Expr], needed: &Needed) -> bool {
+    pub(super) fn changes_nothing(&mut self, right: &Rel, on: &[Expr], needed: &ColumnSet) -> bool {
         let is_unused =
             !right.cols().iter().any(|id| needed.contains(id)) && !on.iter().any(volatile) && !varies(right);
         is_unused
@@ -217,7 +217,7 @@ impl Lowering<'_, '_> {
         inner: &'r Rel,
         kind: JoinKind,
         on: &[Expr],
-        below: &Needed,
+        below: &ColumnSet,
     ) -> Option<Lookup<'r>> {
         let (scan @ Rel::Scan { table, cols, .. }, own) = scan_and_filter(inner) else { return None };
         let is_semi = matches!(kind, JoinKind::Semi | JoinKind::Anti);
@@ -233,8 +233,15 @@ impl Lowering<'_, '_> {
         own.iter().for_each(|c| conjuncts(c.clone(), &mut conds));
         let needed: Vec<usize> = (0..cols.len()).filter(|i| below.contains(&cols[*i])).collect();
         let special = self.special(table, cols);
-        let wanted =
-            Wanted { table, cols, conds: &conds, special: &special, needed: &needed, order: &[], rows: None };
+        let wanted = ScanRequest {
+            table,
+            cols,
+            conds: &conds,
+            special: &special,
+            needed: &needed,
+            order: &[],
+            rows: None,
+        };
         let path = access::choose_lookup(self.planner, &wanted, joining)?;
         let is_get = path.is_one_row && catalog::layout::is_primary_index(table, path.index);
         let request = if is_get { GET } else { SCAN };
@@ -247,12 +254,12 @@ impl Lowering<'_, '_> {
 
     fn lookup_join(
         &self,
-        outer: Lowered,
+        outer: Subplan,
         lookup: &Lookup<'_>,
         kind: JoinKind,
-        below: &Needed,
+        below: &ColumnSet,
         rows: f64,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         let (Rel::Scan { table, cols, skips_locked }, [bounds]) = (lookup.scan, &lookup.path.bounds[..])
         else {
             return Err(Error::internal("a lookup needs a table and one key"));
@@ -284,7 +291,7 @@ impl Lowering<'_, '_> {
             right: Box::new(scan),
             kind,
         };
-        Ok(Lowered { sorted: outer.sorted, ..self.done(kind, cols, rows, cost) })
+        Ok(Subplan { sorted: outer.sorted, ..self.done(kind, cols, rows, cost) })
     }
 
     /// `b.at BETWEEN a.at AND a.until`: for each row of one side, an index range holds the matching rows of the other
@@ -295,8 +302,8 @@ impl Lowering<'_, '_> {
         right: &Rel,
         kind: JoinKind,
         on: &[Expr],
-        needed: &Needed,
-    ) -> Result<Option<Lowered>> {
+        needed: &ColumnSet,
+    ) -> Result<Option<Subplan>> {
         let sides: &[(&Rel, &Rel)] = match kind {
             JoinKind::Inner => &[(left, right), (right, left)],
             JoinKind::Left => &[(left, right)],
@@ -363,7 +370,7 @@ impl Lowering<'_, '_> {
         right: &Rel,
         pairs: &[Pair],
         on: &[Expr],
-        needed: &Needed,
+        needed: &ColumnSet,
     ) -> Option<Rel> {
         let each = if is_tree_scan(left) && !pairs.is_empty() {
             TREE_LOOKUP

@@ -7,7 +7,7 @@ use base::map::HashMap;
 use datum::{Datum, Expr, Result, Type};
 
 use super::estimate::sort_cost;
-use super::lower::{Lowered, Lowering, Needed, positions, with_exprs};
+use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::rewrite::Columns;
 use super::{Planner, stays_small};
 use crate::logical::{ColId, Rel, varies, volatile};
@@ -23,7 +23,7 @@ pub(super) fn one() -> Expr {
     Expr::Const(Datum::Int8(1), Type::Int8)
 }
 
-/// How the rows of a node will be read. A node may ignore it. [`Lowered::sorted`] tells how much of the order it gives.
+/// How the rows of a node will be read. A node may ignore it. [`Subplan::sorted`] tells how much of the order it gives.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Request<'e> {
     pub(super) order: &'e [SortKey],
@@ -99,10 +99,10 @@ impl Lowering<'_, '_> {
     pub(super) fn served_or_whole(
         &mut self,
         rel: &Rel,
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-        serving: impl FnOnce(&mut Self) -> Result<Option<Lowered>>,
-    ) -> Result<Lowered> {
+        serving: impl FnOnce(&mut Self) -> Result<Option<Subplan>>,
+    ) -> Result<Subplan> {
         let served = if request.rows.is_some() && self.may_try(rel) { serving(self)? } else { None };
         match served.filter(|served| request.is_served_by(served.sorted)) {
             Some(served) if served.plan.cost < CHEAP => Ok(served),
@@ -121,9 +121,9 @@ impl Lowering<'_, '_> {
         limit: Option<&Expr>,
         offset: Option<&Expr>,
         with_ties: Option<&[SortKey]>,
-        needed: &Needed,
+        needed: &ColumnSet,
         rows: f64,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         let count = |expr: &Expr| match expr {
             Expr::Const(value, _) => value.as_i64().map(|rows| rows as f64),
             _ => Some(ROWS_GUESSED),
@@ -144,15 +144,15 @@ impl Lowering<'_, '_> {
     }
 
     /// The first `limit` rows of a plan.
-    pub(super) fn cut(&self, input: Lowered, limit: &Expr) -> Result<Lowered> {
+    pub(super) fn cut(&self, input: Subplan, limit: &Expr) -> Result<Subplan> {
         let (rows, cost, limit) =
             (input.plan.rows, input.plan.cost, Some(self.expr(limit, &HashMap::default())?));
         let kind = PlanKind::Limit { limit, offset: None, with_ties: None, input: Box::new(input.plan) };
-        Ok(Lowered { sorted: input.sorted, ..self.done(kind, input.cols, rows, cost) })
+        Ok(Subplan { sorted: input.sorted, ..self.done(kind, input.cols, rows, cost) })
     }
 
     /// The rows in the order of the request: with a sort, unless the input has that order.
-    pub(super) fn sort(&mut self, input: &Rel, needed: &Needed, request: Request<'_>) -> Result<Lowered> {
+    pub(super) fn sort(&mut self, input: &Rel, needed: &ColumnSet, request: Request<'_>) -> Result<Subplan> {
         let below = with_exprs(needed, request.order.iter().map(|k| &k.expr));
         let usable = keys_below(request.order, &[]);
         let asked = request.with_order(&usable, self.planner.rows(input), self.planner);
@@ -161,7 +161,7 @@ impl Lowering<'_, '_> {
     }
 
     /// Adds the sort that a plan still needs for the order of the request.
-    pub(super) fn finish_order(&self, input: Lowered, request: Request<'_>) -> Result<Lowered> {
+    pub(super) fn finish_order(&self, input: Subplan, request: Request<'_>) -> Result<Subplan> {
         let sorted = request.order.len();
         if input.sorted >= sorted {
             return Ok(input);
@@ -173,7 +173,7 @@ impl Lowering<'_, '_> {
             limit: self.optional(request.limit, &HashMap::default())?,
             input: Box::new(input.plan),
         };
-        Ok(Lowered { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) })
+        Ok(Subplan { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) })
     }
 
     /// DISTINCT over sorted rows: equal rows become neighbours.
@@ -182,7 +182,7 @@ impl Lowering<'_, '_> {
         rel: &Rel,
         input: &Rel,
         request: Request<'_>,
-    ) -> Result<Option<Lowered>> {
+    ) -> Result<Option<Subplan>> {
         let cols = input.cols();
         let column =
             |key: &SortKey| cols.iter().find(|id| matches!(key.expr, Expr::Column(own, _) if own == **id));
@@ -203,7 +203,7 @@ impl Lowering<'_, '_> {
         let on = self.keys(&order, &positions(&input.cols))?.into_iter().map(|key| key.expr).collect();
         let (sorted, cost) = (request.order.len(), input.plan.cost + input.plan.rows * 0.2);
         let kind = PlanKind::DistinctOn { input: Box::new(input.plan), on };
-        Ok(Some(Lowered { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) }))
+        Ok(Some(Subplan { sorted, ..self.done(kind, input.cols, request.made(rows, sorted), cost) }))
     }
 
     /// An input of UNION ALL, whose columns `own` become `cols`. With a limit, only its first rows can be among the
@@ -212,9 +212,9 @@ impl Lowering<'_, '_> {
         &mut self,
         input: &Rel,
         cols: &[ColId],
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         if request.order.is_empty() {
             return self.lower_for(input, needed, request);
         }

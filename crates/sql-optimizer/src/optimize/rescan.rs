@@ -6,7 +6,7 @@ use datum::{Expr, Result, Type};
 use sql_parser::stack::with_stack;
 
 use super::estimate::join_cost;
-use super::lower::{Lowered, Lowering, Needed};
+use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::tree_scan::{is_tree_scan, scan_and_filter};
 use super::{Planner, filtered, rewrite};
@@ -47,9 +47,9 @@ impl Lowering<'_, '_> {
         (left, right): (&Rel, &Rel),
         kind: JoinKind,
         on: &[Expr],
-        needed: &Needed,
+        needed: &ColumnSet,
         has_equality: bool,
-    ) -> Result<Option<Lowered>> {
+    ) -> Result<Option<Subplan>> {
         let joining = join_cost(self.planner.rows(left), self.planner.rows(right), has_equality);
         // The order of inner joins is chosen already.
         let may_turn = kind == JoinKind::Inner && !matches!(left, Rel::Join { kind: JoinKind::Inner, .. });
@@ -78,7 +78,7 @@ impl Lowering<'_, '_> {
         inner: &Rel,
         kind: JoinKind,
         on: &[Expr],
-        needed: &Needed,
+        needed: &ColumnSet,
     ) -> Result<Option<Rescan>> {
         let is_table = matches!(scan_and_filter(inner).0, Rel::Scan { .. });
         // The barriers around conditions that hide rows are gone by now. So nothing may move that could show a row.
@@ -120,9 +120,9 @@ impl Lowering<'_, '_> {
         &mut self,
         outer: &Rel,
         rescan: &Rescan,
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         self.lower_for(&filtered(rescan.after(outer.clone()), rescan.conds.clone()), needed, request)
     }
 }

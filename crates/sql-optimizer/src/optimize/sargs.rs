@@ -5,7 +5,7 @@ use datum::key_bound::{self, Fit};
 use datum::{ColumnType, Datum, Expr, Type};
 use sql_parser::stack::with_stack;
 
-use super::access::Wanted;
+use super::access::ScanRequest;
 use super::prefix;
 use crate::logical::{strip, volatile};
 use crate::plan::KeyBound;
@@ -14,7 +14,7 @@ use crate::plan::KeyBound;
 pub(super) struct Sarg {
     /// The position of its condition.
     pub(super) cond: usize,
-    /// See [`Wanted::position`].
+    /// See [`ScanRequest::position`].
     pub(super) column: usize,
     pub(super) test: Test,
     /// It says all that its condition says. Otherwise the filter must check the condition too.
@@ -51,7 +51,7 @@ impl Test {
 
 /// The bounds of these conditions, whose positions begin at `first`. Exact ones come first.
 pub(super) fn of<'e>(
-    wanted: &Wanted<'_>,
+    wanted: &ScanRequest<'_>,
     conds: impl IntoIterator<Item = &'e Expr>,
     first: usize,
 ) -> Vec<Sarg> {
@@ -66,7 +66,7 @@ pub(super) fn of<'e>(
 }
 
 /// The column that a condition bounds, its tests, and whether they are exact.
-fn tests(wanted: &Wanted<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, bool)> {
+fn tests(wanted: &ScanRequest<'_>, cond: &Expr) -> Option<(usize, Vec<Test>, bool)> {
     let outside = |e: &Expr| !wanted.reads_table(e) && !volatile(e);
     let exact = |column, test| Some((column, vec![test], true));
     let called = |comparison: Comparison, args: &[Expr]| {
@@ -185,7 +185,7 @@ fn padded(value: &Expr, column: ColumnType, to: Type) -> Option<Expr> {
 }
 
 /// The column equals one of these values.
-fn listed(wanted: &Wanted<'_>, column: usize, items: &[Expr]) -> Option<(usize, Vec<Test>, bool)> {
+fn listed(wanted: &ScanRequest<'_>, column: usize, items: &[Expr]) -> Option<(usize, Vec<Test>, bool)> {
     let keys: Vec<(Expr, bool)> =
         items.iter().map(|item| equal_key(item, wanted.ty(column))).collect::<Option<_>>()?;
     let is_exact = keys.iter().all(|(_, is_exact)| *is_exact);
@@ -196,7 +196,7 @@ fn listed(wanted: &Wanted<'_>, column: usize, items: &[Expr]) -> Option<(usize, 
 }
 
 /// `a = 1 OR a IN (2, 3)` is a list of values, so the bounds can go on with the next key.
-fn equalities(wanted: &Wanted<'_>, branches: &[Expr]) -> Option<(usize, Vec<Test>, bool)> {
+fn equalities(wanted: &ScanRequest<'_>, branches: &[Expr]) -> Option<(usize, Vec<Test>, bool)> {
     let (mut values, mut of, mut all_exact) = (Vec::new(), None, true);
     for branch in branches {
         let (column, tests, is_exact) = with_stack(|| tests(wanted, branch))?;

@@ -15,10 +15,10 @@ use crate::logical::{ColId, SpecialIndex, plain, same_expr, split_and};
 pub(super) struct SpecialIndexes {
     /// Keys that are expressions, each once. They count as further columns of the table.
     keys: Vec<(Expr, Type)>,
-    indexes: Vec<Special>,
+    indexes: Vec<SpecialIndexParts>,
 }
 
-struct Special {
+struct SpecialIndexParts {
     id: IndexId,
     /// Its keys among [`SpecialIndexes::keys`], in order.
     keys: Vec<usize>,
@@ -42,7 +42,7 @@ impl SpecialIndexes {
             let keys = exprs.keys.iter().map(|key| out.add(here(key), key.ty())).collect();
             let mut predicate = Vec::new();
             exprs.predicate.iter().for_each(|all| split_and(&here(all), &mut predicate));
-            out.indexes.push(Special { id: *index, keys, predicate });
+            out.indexes.push(SpecialIndexParts { id: *index, keys, predicate });
         }
         out
     }

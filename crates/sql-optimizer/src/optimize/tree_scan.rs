@@ -11,7 +11,7 @@ use datum::{Datum, Error, EvalContext, Expr, Result, Type};
 use sql_parser::stack::with_stack;
 
 use super::Planner;
-use super::lower::{Lowered, Lowering, Needed};
+use super::lower::{ColumnSet, Lowering, Subplan};
 use super::lower_order::Request;
 use super::pruning::{Pruner, all, known};
 use crate::logical::{ColId, ColMeta, Rel, SpecialIndex, expr_cols, is_leakproof};
@@ -93,9 +93,9 @@ impl Lowering<'_, '_> {
         &mut self,
         rel: &Rel,
         conds: &[Expr],
-        needed: &Needed,
+        needed: &ColumnSet,
         request: Request<'_>,
-    ) -> Result<Lowered> {
+    ) -> Result<Subplan> {
         let Rel::Scan { table: tree, cols, skips_locked } = rel else {
             return Err(Error::internal("not a scan"));
         };
@@ -119,7 +119,7 @@ impl Lowering<'_, '_> {
                 conds.iter().map(|cond| cond.replace_columns(&value).fold(&EvalContext::none())).collect();
             conds.push(guard);
             let exprs: Vec<(ColId, Expr)> = out.iter().filter_map(|id| Some((*id, value(*id)?))).collect();
-            let below: Needed = exprs.iter().flat_map(|(_, value)| expr_cols(value)).collect();
+            let below: ColumnSet = exprs.iter().flat_map(|(_, value)| expr_cols(value)).collect();
             let key = |key: &SortKey| SortKey { expr: key.expr.replace_columns(&value), ..key.clone() };
             let order: Vec<SortKey> = request.order.iter().map(key).collect();
             let asked = if is_read_whole { Request::default() } else { Request { order: &order, ..request } };
@@ -133,7 +133,7 @@ impl Lowering<'_, '_> {
         }
         let rows = found.iter().map(|one| one.plan.rows).sum();
         let cost = found.iter().map(|one| one.plan.cost).sum();
-        let all = match <[Lowered; 1]>::try_from(found) {
+        let all = match <[Subplan; 1]>::try_from(found) {
             Ok([one]) => one,
             Err(found) if found.is_empty() => self.done(PlanKind::Values(Vec::new()), out, 1.0, 0.0),
             Err(found) => {

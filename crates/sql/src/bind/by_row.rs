@@ -6,8 +6,8 @@
 use datum::{Expr, Result};
 
 use super::row_security::{Policies, Test, refusal};
-use super::scope::Pending;
-use super::writable::Writable;
+use super::scope::PendingSubquery;
+use super::writable::WriteTarget;
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::plan::RowStep;
@@ -21,7 +21,7 @@ impl Binder<'_> {
     pub(super) fn by_row(
         &mut self,
         write: Rel,
-        target: &Writable,
+        target: &WriteTarget,
         (new, found): (&[ColId], &[ColId]),
         mut plans: RowPlans,
     ) -> Result<Rel> {
@@ -34,7 +34,7 @@ impl Binder<'_> {
     }
 
     /// A plan that returns one row with these values.
-    pub(super) fn row_plan(&mut self, values: Vec<Expr>, subqueries: Vec<Pending>) -> Rel {
+    pub(super) fn row_plan(&mut self, values: Vec<Expr>, subqueries: Vec<PendingSubquery>) -> Rel {
         let exprs = values.into_iter().map(|value| (self.column_for("", &value), value)).collect();
         Rel::Project { input: Box::new(attach_all(Rel::unit(), subqueries)), exprs }
     }

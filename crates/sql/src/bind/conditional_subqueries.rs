@@ -7,13 +7,13 @@
 use datum::function::Volatility;
 use datum::{Datum, Expr, Type};
 
-use super::scope::Pending;
+use super::scope::PendingSubquery;
 use crate::logical::{ApplyUse, LazyUse, Rel};
 use crate::stack::with_stack;
 
 /// Gives the subqueries of a CASE their conditions. `starts` holds the index of the first subquery of each part: the
 /// first WHEN, its THEN, the second WHEN …, ELSE.
-pub(super) fn guard(pending: &mut [Pending], starts: &[usize], conditions: &[Expr]) {
+pub(super) fn guard(pending: &mut [PendingSubquery], starts: &[usize], conditions: &[Expr]) {
     for (part, from) in starts.iter().enumerate() {
         let to = starts.get(part + 1).copied().unwrap_or(pending.len());
         let (before, taken) = (part / 2, part % 2 == 1);
@@ -26,7 +26,7 @@ pub(super) fn guard(pending: &mut [Pending], starts: &[usize], conditions: &[Exp
 }
 
 /// Makes subqueries run only for rows where none of `refuted` is true and all of `holds` are.
-pub(super) fn only_where(pending: &mut [Pending], refuted: &[Expr], holds: Vec<Expr>) {
+pub(super) fn only_where(pending: &mut [PendingSubquery], refuted: &[Expr], holds: Vec<Expr>) {
     let otherwise = Expr::bool(holds.is_empty());
     let mut whens: Vec<(Expr, Expr)> = refuted.iter().map(|c| (c.clone(), Expr::bool(false))).collect();
     if !holds.is_empty() {

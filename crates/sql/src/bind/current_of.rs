@@ -9,7 +9,7 @@ use datum::function::{self, ArgType, Comparison, Function, ReturnType, Volatilit
 use datum::{Datum, Error, Expr, Result, Type};
 
 use super::Binder;
-use super::writable::Writable;
+use super::writable::WriteTarget;
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::Name;
 use crate::stack::with_stack;
@@ -58,7 +58,7 @@ impl Binder<'_> {
     pub(super) fn current_of(
         &mut self,
         cursor: &Name,
-        target: &Writable,
+        target: &WriteTarget,
         old: &[ColId],
     ) -> Result<Vec<Expr>> {
         let table = &target.table;

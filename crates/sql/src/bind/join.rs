@@ -6,7 +6,7 @@ use smol_str::SmolStr;
 
 use super::Binder;
 use super::coerce::common;
-use super::scope::{Clause, Pending, ScopeCol, ScopeItem};
+use super::scope::{Clause, PendingSubquery, ScopeCol, ScopeItem};
 use crate::logical::{ApplyUse, ColId, Rel};
 use crate::parse::ast::{Alias, JoinCondition, JoinType, Name, OpName, Pos, TableRef};
 use crate::plan::JoinKind;
@@ -210,7 +210,7 @@ impl Binder<'_> {
         right: Rel,
         kind: JoinKind,
         on: Vec<Expr>,
-        pending: Vec<Pending>,
+        pending: Vec<PendingSubquery>,
     ) -> Result<Rel> {
         if pending.is_empty() {
             return Ok(join(left, right, kind, on));
@@ -260,10 +260,10 @@ impl Binder<'_> {
 /// neither side go to the left. If one reads both sides, all are given back.
 #[allow(clippy::result_large_err)] // The error is what was given.
 fn one_sided(
-    pending: Vec<Pending>,
+    pending: Vec<PendingSubquery>,
     left: &[ColId],
     right: &[ColId],
-) -> std::result::Result<(Vec<Pending>, Vec<Pending>), Vec<Pending>> {
+) -> std::result::Result<(Vec<PendingSubquery>, Vec<PendingSubquery>), Vec<PendingSubquery>> {
     let (mut left, mut right) = (left.to_vec(), right.to_vec());
     let mut sides = Vec::with_capacity(pending.len());
     for subquery in &pending {

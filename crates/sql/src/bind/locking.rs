@@ -15,7 +15,7 @@ use crate::plan::{LockWaitPolicy, RowLock};
 use crate::stack::with_stack;
 
 /// A lock on the rows of one item of FROM, which has this column.
-struct Wanted {
+struct LockRequest {
     item: ColId,
     lock: RowLock,
     wait: LockWaitPolicy,
@@ -45,7 +45,7 @@ impl Binder<'_> {
         }
         makes_rows(rel).map_err(|what| refused(first, what))?;
         let mut specs = Vec::new();
-        for Wanted { item, lock, wait } in self.wanted_locks(query)? {
+        for LockRequest { item, lock, wait } in self.wanted_locks(query)? {
             if !rel.cols().contains(&item) {
                 continue;
             }
@@ -98,14 +98,14 @@ impl Binder<'_> {
     }
 
     /// The strongest lock, and the strictest wait policy, for each item of FROM.
-    fn wanted_locks(&mut self, query: &ast::Query) -> Result<Vec<Wanted>> {
+    fn wanted_locks(&mut self, query: &ast::Query) -> Result<Vec<LockRequest>> {
         let items: Vec<(SmolStr, ColId)> = self
             .level()
             .items
             .iter()
             .filter_map(|item| Some((item.name.clone()?, item.cols.first()?.id)))
             .collect();
-        let mut wanted: Vec<Wanted> = Vec::new();
+        let mut wanted: Vec<LockRequest> = Vec::new();
         for locking in &query.locking {
             let mut named: Vec<ColId> = Vec::new();
             if locking.of.is_empty() {
@@ -144,7 +144,7 @@ impl Binder<'_> {
                             other.wait = wait;
                         }
                     }
-                    None => wanted.push(Wanted { item, lock, wait }),
+                    None => wanted.push(LockRequest { item, lock, wait }),
                 }
             }
         }

@@ -7,7 +7,7 @@ use datum::{Datum, Error, Expr, Result, Type};
 
 use super::row_security::{Policies, Test, refusal};
 use super::scope::{Clause, ScopeItem};
-use super::writable::Writable;
+use super::writable::WriteTarget;
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel, volatile};
 use crate::parse::ast::{self, ExprKind, NO_POS, Target};
@@ -208,7 +208,7 @@ impl Binder<'_> {
     /// The complete row of INSERT. As in assignments, values that generated columns read are computed once.
     fn merge_insert(
         &mut self,
-        target: &Writable,
+        target: &WriteTarget,
         columns: &[Target],
         overriding: Option<bool>,
         values: &[ast::Expr],

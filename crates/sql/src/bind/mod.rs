@@ -67,7 +67,7 @@ use catalog::{CatalogView, DescriptorId, SchemaDescriptor, TableDescriptor};
 use coerce::Coercion;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
-use scope::{Clause, Level, Pending};
+use scope::{Clause, Level, PendingSubquery};
 use smol_str::SmolStr;
 
 use self::errors::missing_schema;
@@ -146,7 +146,7 @@ pub(crate) struct ViewState {
     /// How many views have been replaced by their queries.
     count: u32,
     /// Columns of written views that stand for expressions.
-    computed: Vec<writable::Computed>,
+    computed: Vec<writable::ComputedColumn>,
 }
 
 /// Whose policies and privileges apply, and which policies are being bound.
@@ -384,8 +384,8 @@ pub(crate) fn missing_relation(name: &[Name]) -> Error {
         .at(name.first().map_or(ast::NO_POS, |n| n.pos) as usize)
 }
 
-pub(crate) fn attach_all(mut rel: Rel, pending: Vec<Pending>) -> Rel {
-    for Pending { inner, kind } in pending {
+pub(crate) fn attach_all(mut rel: Rel, pending: Vec<PendingSubquery>) -> Rel {
+    for PendingSubquery { inner, kind } in pending {
         rel = Rel::Apply { input: Box::new(rel), inner: Box::new(inner), kind };
     }
     rel

@@ -11,7 +11,7 @@ use super::call::{CAST_HINT, full_name};
 use super::coerce::{Candidate, Choice, Coercion, choose};
 use super::errors::no_function;
 use super::from::without_position;
-use super::routine_overloads::{Overload, Resolved, overloads};
+use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
 use super::scope::{Clause, Level};
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
@@ -23,7 +23,7 @@ type Arguments = Vec<(Expr, Pos)>;
 type TableCall = (&'static str, Vec<Expr>, Vec<Type>);
 
 /// A routine with one argument for each parameter that takes one.
-struct Applied {
+struct RoutineApplication {
     routine: Arc<RoutineDescriptor>,
     args: Vec<Expr>,
     result: Type,
@@ -31,15 +31,15 @@ struct Applied {
     columns: Option<Columns>,
 }
 
-enum Chosen {
-    Routine(Applied),
+enum Callee {
+    Routine(RoutineApplication),
     /// A built-in function of the same name fits better.
     BuiltIn(Expr),
     /// The same for one that returns a set.
     BuiltInSet(&'static function::SetFunction, Arguments, Vec<Type>),
 }
 
-impl Applied {
+impl RoutineApplication {
     /// The arguments with the header of [`datum::routine`].
     fn arguments(self) -> Vec<Expr> {
         let expected = self.columns.map_or(Datum::Null, |columns| {
@@ -86,11 +86,11 @@ impl Binder<'_> {
     pub(super) fn routine_value(&mut self, call: &FunctionCall, pos: Pos) -> Result<Option<Expr>> {
         let applied = match self.choose_routine(call, RoutineKind::Function, pos)? {
             None => return Ok(None),
-            Some(Chosen::BuiltIn(value)) => return Ok(Some(value)),
-            Some(Chosen::BuiltInSet(set, args, wanted)) => {
+            Some(Callee::BuiltIn(value)) => return Ok(Some(value)),
+            Some(Callee::BuiltInSet(set, args, wanted)) => {
                 return self.set_call(set, args, wanted, pos).map(Some);
             }
-            Some(Chosen::Routine(applied)) => applied,
+            Some(Callee::Routine(applied)) => applied,
         };
         let (callee, ty) = (applied.routine.clone(), applied.result);
         let args = applied.arguments();
@@ -122,11 +122,11 @@ impl Binder<'_> {
         let name = call.name.last().map_or_else(String::new, |name| name.text.to_string());
         let mut applied = match self.choose_routine(call, RoutineKind::Function, pos)? {
             None => return Ok(None),
-            Some(Chosen::BuiltIn(value)) => {
+            Some(Callee::BuiltIn(value)) => {
                 let ty = value.ty();
                 return Ok(Some((("", vec![value], vec![ty]), vec![name])));
             }
-            Some(Chosen::BuiltInSet(set, args, _)) => {
+            Some(Callee::BuiltInSet(set, args, _)) => {
                 let (mut calls, mut names) = (Vec::new(), Vec::new());
                 if !definitions.is_empty() {
                     return Err(Error::unsupported(
@@ -136,7 +136,7 @@ impl Binder<'_> {
                 self.set_function_in_from(set.name, args, &[], pos, &mut calls, &mut names)?;
                 return Ok(calls.pop().zip(names.pop()));
             }
-            Some(Chosen::Routine(applied)) => applied,
+            Some(Callee::Routine(applied)) => applied,
         };
         let problem =
             match (applied.result == Type::Record, applied.columns.is_some(), definitions.is_empty()) {
@@ -175,7 +175,7 @@ impl Binder<'_> {
             *message = message.replace("EXECUTE parameter", "CALL argument");
             error
         })?;
-        let Some(Chosen::Routine(applied)) = chosen else {
+        let Some(Callee::Routine(applied)) = chosen else {
             return Err(Error::internal("CALL has found no procedure and no error"));
         };
         let mut params = Vec::with_capacity(self.params.len());
@@ -187,7 +187,7 @@ impl Binder<'_> {
         Ok(Call { routine, args: applied.arguments(), columns, params })
     }
 
-    fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Chosen>> {
+    fn choose_routine(&mut self, call: &FunctionCall, kind: RoutineKind, pos: Pos) -> Result<Option<Callee>> {
         let stored = stored_routine_id(call).filter(|_| self.stored_text || self.path.is_some());
         let routines = match stored {
             Some(id) => self.catalog.routine_by_id(id).into_iter().collect(),
@@ -239,7 +239,7 @@ impl Binder<'_> {
         };
         check_form(call, &overload.routine, kind, &shown).map_err(|error| error.at(pos as usize))?;
         self.note_routine(&overload.routine, call)?;
-        self.apply(overload, args).map(|applied| Some(Chosen::Routine(applied)))
+        self.apply(overload, args).map(|applied| Some(Callee::Routine(applied)))
     }
 
     /// The call of a built-in function of the same name, if that fits better than the user's.
@@ -250,7 +250,7 @@ impl Binder<'_> {
         overloads: &[Overload],
         args: &Arguments,
         pos: Pos,
-    ) -> Result<Option<Chosen>> {
+    ) -> Result<Option<Callee>> {
         let [name] = call.name.as_slice() else { return Ok(None) };
         if call.args.iter().any(|arg| arg.name.is_some()) {
             return Ok(None);
@@ -289,10 +289,10 @@ impl Binder<'_> {
             return Ok(None);
         }
         if let Some(value) = self.scalar_call(name, args.clone(), call.variadic, pos)? {
-            return Ok(Some(Chosen::BuiltIn(value)));
+            return Ok(Some(Callee::BuiltIn(value)));
         }
         let set = self.choose_set_function(name, &types, pos)?;
-        Ok(set.map(|(set, wanted)| Chosen::BuiltInSet(set, args.clone(), wanted)))
+        Ok(set.map(|(set, wanted)| Callee::BuiltInSet(set, args.clone(), wanted)))
     }
 
     pub(super) fn note_routine(&mut self, callee: &RoutineDescriptor, call: &FunctionCall) -> Result<()> {
@@ -308,7 +308,7 @@ impl Binder<'_> {
     }
 
     /// Orders the arguments, adds the defaults, and converts all of them.
-    fn apply(&mut self, overload: Overload, args: Arguments) -> Result<Applied> {
+    fn apply(&mut self, overload: Overload, args: Arguments) -> Result<RoutineApplication> {
         let Overload { routine: callee, mut places, mut declared, collects, .. } = overload;
         let (mut args, written) = (args, places.len());
         for (place, param) in callee.params.iter().enumerate() {
@@ -319,7 +319,8 @@ impl Binder<'_> {
             }
         }
         let mismatch = |message: &str| Error::new(sqlstate::DATATYPE_MISMATCH, message);
-        let resolved = Resolved::of(declared.iter().copied().zip(args.iter().map(|(arg, _)| arg.ty())));
+        let resolved =
+            PolymorphicTypes::of(declared.iter().copied().zip(args.iter().map(|(arg, _)| arg.ty())));
         let resolved =
             resolved.ok_or_else(|| mismatch("arguments declared \"anyelement\" are not all alike"))?;
         let resolve = |ty: RoutineType| {
@@ -350,7 +351,7 @@ impl Binder<'_> {
         let result = resolve(callee.returns)?;
         let types = callee.params.iter().map(|param| resolve(param.ty)).collect::<Result<Vec<Type>>>()?;
         let columns = self.result_columns(&callee, &types, result);
-        Ok(Applied { routine: callee, args, result, columns })
+        Ok(RoutineApplication { routine: callee, args, result, columns })
     }
 
     /// The columns of a routine's result, if it is a row of known ones. `types` has the type of each parameter.

@@ -61,7 +61,7 @@ impl Overload {
         })
     }
 
-    /// The parameters as the choice of overloads needs them. [`Resolved`] has checked the polymorphic ones.
+    /// The parameters as the choice of overloads needs them. [`PolymorphicTypes`] has checked the polymorphic ones.
     pub fn arg_types(&self) -> Vec<ArgType> {
         self.declared.iter().map(|ty| ty.exact().map_or(ArgType::Any, ArgType::Exact)).collect()
     }
@@ -84,7 +84,7 @@ pub(super) fn overloads(
 ) -> Vec<Overload> {
     let mut found: Vec<Overload> = Vec::new();
     for overload in routines.iter().filter_map(|routine| Overload::new(routine, call)) {
-        if Resolved::of(overload.declared.iter().copied().zip(types.iter().copied())).is_none() {
+        if PolymorphicTypes::of(overload.declared.iter().copied().zip(types.iter().copied())).is_none() {
             continue;
         }
         match found.iter_mut().find(|other| other.declared == overload.declared) {
@@ -99,15 +99,15 @@ pub(super) fn overloads(
 }
 
 /// What the polymorphic types mean in one call.
-pub(super) struct Resolved {
+pub(super) struct PolymorphicTypes {
     element: Option<Type>,
     range: Option<Family>,
     compatible: Type,
 }
 
-impl Resolved {
+impl PolymorphicTypes {
     /// From the declared and the actual type of each argument. `None` if they do not agree.
-    pub fn of(args: impl Iterator<Item = (RoutineType, Type)>) -> Option<Resolved> {
+    pub fn of(args: impl Iterator<Item = (RoutineType, Type)>) -> Option<PolymorphicTypes> {
         let (mut element, mut range, mut compatible) = (None, None, Vec::new());
         let mut families = Vec::new();
         for (declared, actual) in args {
@@ -136,7 +136,7 @@ impl Resolved {
             Polymorphic::CompatibleNonArray => compatible.element().is_none(),
             _ => true,
         };
-        families.iter().all(fits).then_some(Resolved { element, range, compatible })
+        families.iter().all(fits).then_some(PolymorphicTypes { element, range, compatible })
     }
 
     /// The type that a declared one means, if the arguments tell.

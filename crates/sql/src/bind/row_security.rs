@@ -17,7 +17,7 @@ use datum::function::{ArgType, Function, ReturnType, Volatility};
 use datum::{Datum, Error, Expr, Result, Type};
 
 use super::from::without_position;
-use super::scope::{Clause, Level, Pending};
+use super::scope::{Clause, Level, PendingSubquery};
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::keywords::K;
@@ -67,7 +67,7 @@ pub(super) enum Test {
 pub(super) struct OverRow {
     pub first: ColId,
     pub condition: Expr,
-    pub subqueries: Vec<Pending>,
+    pub subqueries: Vec<PendingSubquery>,
 }
 
 /// The expression that fails if `message` is not NULL, and is true otherwise.
@@ -131,7 +131,7 @@ impl Binder<'_> {
         policies: &Policies,
         tests: &[Test],
         row: &[Expr],
-        subqueries: &mut Vec<Pending>,
+        subqueries: &mut Vec<PendingSubquery>,
     ) -> Result<Expr> {
         let mut whens = Vec::new();
         for test in tests {
@@ -195,7 +195,7 @@ impl Binder<'_> {
         command: Privileges,
         is_new: bool,
         row: &[Expr],
-        subqueries: &mut Vec<Pending>,
+        subqueries: &mut Vec<PendingSubquery>,
     ) -> Result<Vec<(Option<String>, Expr)>> {
         let (mut any, mut all) = (Vec::new(), Vec::new());
         for policy in policies.all.iter().filter(|policy| policy.command.is_none_or(|own| own == command)) {
@@ -217,7 +217,7 @@ impl Binder<'_> {
         policies: &Policies,
         text: &str,
         row: &[Expr],
-        subqueries: &mut Vec<Pending>,
+        subqueries: &mut Vec<PendingSubquery>,
     ) -> Result<Expr> {
         let table = &policies.table;
         let has_subquery =
@@ -241,11 +241,11 @@ impl Binder<'_> {
         let OverRow { first, condition, subqueries: own } = bound?;
         let replaced =
             |expr: &Expr| expr.replace_columns(&|id| row.get(id.checked_sub(first)? as usize).cloned());
-        for Pending { inner, kind } in own {
+        for PendingSubquery { inner, kind } in own {
             let mut apply = Rel::Apply { input: Box::new(Rel::unit()), inner: Box::new(inner), kind };
             apply.map_exprs(&mut |expr| replaced(expr));
             if let Rel::Apply { inner, kind, .. } = apply {
-                subqueries.push(Pending { inner: *inner, kind });
+                subqueries.push(PendingSubquery { inner: *inner, kind });
             }
         }
         Ok(replaced(&condition))

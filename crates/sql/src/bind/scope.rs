@@ -176,12 +176,12 @@ impl Clause {
 
 /// A subquery that has not been attached to a relation yet.
 #[derive(Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingSubquery {
     pub(crate) inner: Rel,
     pub(crate) kind: ApplyUse,
 }
 
-impl Pending {
+impl PendingSubquery {
     /// The columns that it reads, including columns of outer queries.
     pub(crate) fn reads(&self) -> Vec<ColId> {
         let mut reads = self.inner.free_cols();
@@ -201,7 +201,7 @@ pub(crate) struct Aggregates {
     pub(crate) calls: Vec<(ColId, datum::aggregate::AggregateCall, Pos)>,
     pub(crate) grouping: Vec<(ColId, Vec<Expr>, Pos)>,
     /// Subqueries in arguments and GROUP BY.
-    pub(crate) pending: Vec<Pending>,
+    pub(crate) pending: Vec<PendingSubquery>,
     /// Set-returning functions in GROUP BY.
     pub(crate) sets: Vec<SetCall>,
     /// The constant output columns that GROUP BY names, each with the position of its key.
@@ -230,7 +230,7 @@ pub(crate) struct NamedWindow {
 pub(crate) struct Level {
     pub(crate) items: Vec<ScopeItem>,
     pub(crate) clause: Clause,
-    pub(crate) pending: Vec<Pending>,
+    pub(crate) pending: Vec<PendingSubquery>,
     pub(crate) aggs: Aggregates,
     pub(crate) in_aggregate: bool,
     pub(crate) in_window: bool,
@@ -268,7 +268,7 @@ pub(crate) struct WholeRow {
 }
 
 /// What a name refers to.
-pub(crate) enum Found {
+pub(crate) enum Referent {
     Column(ColId),
     /// A whole row.
     Row(WholeRow),
@@ -280,7 +280,7 @@ pub(crate) enum Found {
 
 impl Binder<'_> {
     /// Finds a column by name: `a`, `t.a`, `s.t.a`, `d.s.t.a`.
-    pub(crate) fn resolve(&mut self, name: &[Name], pos: Pos) -> Result<Found> {
+    pub(crate) fn resolve(&mut self, name: &[Name], pos: Pos) -> Result<Referent> {
         match name {
             [column] => self.resolve_bare(column, pos),
             [table, column] => self.resolve_qualified(None, table, column, pos),
@@ -297,7 +297,7 @@ impl Binder<'_> {
         }
     }
 
-    fn resolve_bare(&mut self, column: &Name, pos: Pos) -> Result<Found> {
+    fn resolve_bare(&mut self, column: &Name, pos: Pos) -> Result<Referent> {
         let mut whole: Option<WholeRow> = None;
         for level in self.levels.iter().rev() {
             let mut found: Option<ColId> = None;
@@ -320,7 +320,7 @@ impl Binder<'_> {
                 self.seen.push((id, pos));
                 self.note_column(id, column.pos);
                 self.note_bare(id, column);
-                return Ok(Found::Column(id));
+                return Ok(Referent::Column(id));
             }
             if matches!(column.text.as_str(), "tableoid" | "ctid") {
                 let shown =
@@ -342,7 +342,7 @@ impl Binder<'_> {
                     && let Some(only) = item.cols.first()
                 {
                     self.seen.push((only.id, pos));
-                    return Ok(Found::Column(only.id));
+                    return Ok(Referent::Column(only.id));
                 }
                 whole = Some(self.whole_row(item));
             }
@@ -354,7 +354,7 @@ impl Binder<'_> {
             for col in &row.cols {
                 self.seen.push((col.id, pos));
             }
-            return Ok(Found::Row(row));
+            return Ok(Referent::Row(row));
         }
         if let Some(kind) = system_column(&column.text) {
             return Err(kind.at(pos as usize));
@@ -374,7 +374,7 @@ impl Binder<'_> {
         table: &Name,
         column: &Name,
         pos: Pos,
-    ) -> Result<Found> {
+    ) -> Result<Referent> {
         let mut invisible = false;
         for level in self.levels.iter().rev() {
             let mut matching = level.items.iter().filter(|i| {
@@ -413,7 +413,7 @@ impl Binder<'_> {
                 let id = hit.id;
                 self.seen.push((id, pos));
                 self.note_column(id, column.pos);
-                return Ok(Found::Column(id));
+                return Ok(Referent::Column(id));
             }
             invisible |= level.items.iter().any(|i| i.name.as_ref() == Some(&table.text));
             if level.opaque {
@@ -424,12 +424,12 @@ impl Binder<'_> {
     }
 
     /// The system column tableoid or ctid of an item. Views do not have them.
-    fn system_value(&self, item: &ScopeItem, column: &Name) -> Option<Found> {
+    fn system_value(&self, item: &ScopeItem, column: &Name) -> Option<Referent> {
         let table = self.catalog.table_by_id(item.table?)?;
         let has_rows = !matches!(table.kind, RelationKind::View { .. });
         has_rows.then(|| match column.text.as_str() {
-            "ctid" => Found::Ctid(self.ctid_key(item)),
-            _ => Found::TableOid(table.id, self.whole_row(item).absent),
+            "ctid" => Referent::Ctid(self.ctid_key(item)),
+            _ => Referent::TableOid(table.id, self.whole_row(item).absent),
         })
     }
 

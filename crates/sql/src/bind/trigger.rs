@@ -54,7 +54,7 @@ pub fn bind_generated(table: &TableDescriptor, catalog: &dyn CatalogView) -> Res
 }
 
 impl Binder<'_> {
-    /// Binds a WHEN condition. Its columns are positions: see the module.
+    /// Binds a WHEN condition. Its columns are positions in a row of OLD's columns, NEW's columns, OLD and NEW.
     pub(super) fn trigger_condition(
         &mut self,
         table: &TableDescriptor,

@@ -20,7 +20,7 @@ use super::ddl::{full, invalid_definition};
 use super::errors::no_function;
 use super::from::without_position;
 use super::routine_call::{stored_routine_name, written_signature};
-use super::routine_overloads::{Overload, Resolved, overloads};
+use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
 use crate::BindContext;
 use crate::parse::ast::{self, Arg, ExprKind, FunctionCall, NO_POS, Name, Pos};
 use crate::statement::CreateRoutine;
@@ -244,7 +244,7 @@ impl Binder<'_> {
         let Overload { routine: callee, declared, .. } = &overloads[index];
         self.note_routine(callee, call)?;
         let resolved =
-            Resolved::of(declared.iter().copied().zip(types.iter().copied())).ok_or_else(unknown)?;
+            PolymorphicTypes::of(declared.iter().copied().zip(types.iter().copied())).ok_or_else(unknown)?;
         // The first arguments only carry the types.
         let typed = declared.iter().map(|ty| Some(Expr::Const(Datum::Null, resolved.ty(*ty)?)));
         let args: Option<Vec<Expr>> = typed.chain([Some(rows)]).collect();

@@ -30,7 +30,7 @@ pub(super) static NEXT_IDENTITY: Function = Function {
 /// The name under which the session is asked for the next value of an identity column.
 pub const IDENTITY_NEXTVAL: &str = "nextval for identity";
 
-/// See the module.
+/// The tables, columns and functions that a statement needs privileges for.
 #[derive(Clone, Debug, Default)]
 pub struct Uses {
     /// Tables, views and sequences, once for each place that names them.

@@ -17,7 +17,7 @@ use smol_str::SmolStr;
 
 use super::errors::system_catalog;
 use super::row_security::Policies;
-use super::scope::{Clause, Level, Pending, ScopeCol, ScopeItem};
+use super::scope::{Clause, Level, PendingSubquery, ScopeCol, ScopeItem};
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Distinct, ExprKind, Name, SetExpr, TableRef};
@@ -25,7 +25,7 @@ use crate::parse::ast::{self, Distinct, ExprKind, Name, SetExpr, TableRef};
 const SINGLE: &str = "Views that do not select from a single table or view are not automatically updatable.";
 
 /// A table that is written, directly or through a view.
-pub(super) struct Writable {
+pub(super) struct WriteTarget {
     pub(super) table: Arc<TableDescriptor>,
     /// The table with the names that the statement uses. Columns that the view lacks are hidden. The computed columns
     /// follow those of the table.
@@ -66,7 +66,7 @@ struct ViewCond {
 }
 
 /// A computed column of a written view, for one row of the table.
-pub(crate) struct Computed {
+pub(crate) struct ComputedColumn {
     /// The first column of that row.
     first: ColId,
     pub(super) id: ColId,
@@ -74,7 +74,7 @@ pub(crate) struct Computed {
     pub(super) value: Option<Expr>,
 }
 
-impl Writable {
+impl WriteTarget {
     /// Whether a statement with these operations must run row by row: see [`Rel::ByRow`].
     pub(super) fn is_by_row(&self, events: &[TriggerEvent]) -> bool {
         let triggers =
@@ -118,7 +118,7 @@ impl Binder<'_> {
         table: Arc<TableDescriptor>,
         verb: &str,
         only: bool,
-    ) -> Result<Writable> {
+    ) -> Result<WriteTarget> {
         let event = match verb {
             "update" => TriggerEvent::Update,
             "delete from" => TriggerEvent::Delete,
@@ -156,7 +156,7 @@ impl Binder<'_> {
                     true => catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id)),
                     false => Vec::new(),
                 };
-                Ok(Writable {
+                Ok(WriteTarget {
                     shown: table.clone(),
                     members,
                     table,
@@ -178,7 +178,7 @@ impl Binder<'_> {
         text: &str,
         path: Vec<Arc<SchemaDescriptor>>,
         (verb, event): (&str, TriggerEvent),
-    ) -> Result<Writable> {
+    ) -> Result<WriteTarget> {
         let refuse = |why: &str| not_updatable(view, event, why);
         let query = crate::parse::parse_query(text).map_err(super::from::without_position)?;
         let (select, from, alias) = simple(&query).map_err(refuse)?;
@@ -242,11 +242,11 @@ impl Binder<'_> {
         let schema = self.schema_name(&shown);
         let own_id = |at| Some(view.columns.get(order.iter().position(|o| *o == at)?)?.id);
         target.uses.push((used, (0..shown.columns.len()).map(own_id).collect()));
-        Ok(Writable { shown: Arc::new(shown), order, schema, ..target })
+        Ok(WriteTarget { shown: Arc::new(shown), order, schema, ..target })
     }
 
     /// Records that a statement needs a privilege on these columns of its target.
-    pub(super) fn need(&mut self, target: &Writable, privilege: Privileges, ordinals: &[usize]) {
+    pub(super) fn need(&mut self, target: &WriteTarget, privilege: Privileges, ordinals: &[usize]) {
         for (at, columns) in &target.uses {
             let table = &mut self.uses.tables[*at];
             match privilege {
@@ -258,7 +258,7 @@ impl Binder<'_> {
 
     /// Records ids of the table's columns, and adds the computed columns for them. Those that the text names need
     /// SELECT.
-    pub(super) fn may_read(&mut self, target: &Writable, ids: &[ColId]) -> Result<()> {
+    pub(super) fn may_read(&mut self, target: &WriteTarget, ids: &[ColId]) -> Result<()> {
         let mut all = ids.to_vec();
         for (column, shown) in target.computed.iter().zip(&target.shown.columns[ids.len()..]) {
             let (value, level) = self.view_expr(target, column, &all, Clause::Select)?;
@@ -280,7 +280,7 @@ impl Binder<'_> {
             let is_plain =
                 level.pending.is_empty() && !self.views.computed.iter().any(|other| read.contains(&other.id));
             let first = ids.first().copied().unwrap_or(id);
-            self.views.computed.push(Computed { first, id, value: is_plain.then_some(value) });
+            self.views.computed.push(ComputedColumn { first, id, value: is_plain.then_some(value) });
             all.push(id);
         }
         let stored = target.order.iter().any(|at| *at < ids.len());
@@ -315,7 +315,7 @@ impl Binder<'_> {
     }
 
     /// A scope item for the target, after [`Binder::may_read`] for these ids.
-    pub(super) fn target_item(&self, target: &Writable, alias: Option<&Name>, ids: &[ColId]) -> ScopeItem {
+    pub(super) fn target_item(&self, target: &WriteTarget, alias: Option<&Name>, ids: &[ColId]) -> ScopeItem {
         let mut item = Binder::table_item(&target.shown.name, alias, &target.table, ids);
         if !Arc::ptr_eq(&target.table, &target.shown) {
             let ids = self.with_computed(ids);
@@ -332,7 +332,7 @@ impl Binder<'_> {
     }
 
     /// Only rows that the views show are changed.
-    pub(super) fn seen_rows(&mut self, target: &Writable, mut rel: Rel, ids: &[ColId]) -> Result<Rel> {
+    pub(super) fn seen_rows(&mut self, target: &WriteTarget, mut rel: Rel, ids: &[ColId]) -> Result<Rel> {
         for ViewCond { condition, .. } in &target.conds {
             let (bound, subqueries) = self.view_condition(target, condition, ids)?;
             rel = Rel::Filter { input: Box::new(attach_all(rel, subqueries)), conds: vec![bound] };
@@ -346,9 +346,9 @@ impl Binder<'_> {
     /// The name of the first view whose CHECK OPTION a row violates, or NULL. `None` if no view has the option.
     pub(super) fn violated_view(
         &mut self,
-        target: &Writable,
+        target: &WriteTarget,
         ids: &[ColId],
-    ) -> Result<Option<(Expr, Vec<Pending>)>> {
+    ) -> Result<Option<(Expr, Vec<PendingSubquery>)>> {
         let (mut whens, mut subqueries) = (Vec::new(), Vec::new());
         for ViewCond { condition, .. } in target.conds.iter().filter(|cond| cond.is_checked) {
             let (bound, own) = self.view_condition(target, condition, ids)?;
@@ -361,10 +361,10 @@ impl Binder<'_> {
 
     fn view_condition(
         &mut self,
-        target: &Writable,
+        target: &WriteTarget,
         condition: &ViewExpr,
         ids: &[ColId],
-    ) -> Result<(Expr, Vec<Pending>)> {
+    ) -> Result<(Expr, Vec<PendingSubquery>)> {
         let (bound, level) = self.view_expr(target, condition, &self.with_computed(ids), Clause::Where)?;
         Ok((self.coerce_bool(bound, ast::NO_POS, "WHERE")?, level.pending))
     }
@@ -372,7 +372,7 @@ impl Binder<'_> {
     /// Binds an expression of a view over these columns. Also returns its query level.
     fn view_expr(
         &mut self,
-        target: &Writable,
+        target: &WriteTarget,
         of: &ViewExpr,
         ids: &[ColId],
         clause: Clause,
@@ -458,7 +458,7 @@ fn try_write(
     verb: &str,
     catalog: &dyn CatalogView,
     with_triggers: bool,
-) -> Option<Writable> {
+) -> Option<WriteTarget> {
     let mut view = matches!(view.kind, RelationKind::View { .. }).then(|| view.clone())?;
     view.triggers.list.retain(|_| with_triggers);
     let target = super::table::alone(catalog, |binder| {

@@ -26,7 +26,7 @@ pub(super) enum Value {
 }
 
 /// A node as it is shown.
-pub(super) struct Shown<'p> {
+pub(super) struct ExplainNode<'p> {
     /// The plan whose rows the node returns, then the plans that are not shown, such as the one below a filter.
     pub plans: Vec<&'p Plan>,
     /// JSON's Node Type.
@@ -47,7 +47,7 @@ pub(super) struct Shown<'p> {
     pub filtered: bool,
 }
 
-impl<'p> Shown<'p> {
+impl<'p> ExplainNode<'p> {
     /// The plan whose estimates are shown.
     pub fn plan(&self) -> &'p Plan {
         self.plans[0]
@@ -61,11 +61,11 @@ pub(super) struct Child<'p> {
     /// `SubPlan 1`, `CTE name`
     pub subplan: Option<String>,
     /// What.
-    pub node: Shown<'p>,
+    pub node: ExplainNode<'p>,
 }
 
 /// A whole query; common table expressions come first.
-pub(super) fn query(query: &Query, verbose: bool) -> Shown<'_> {
+pub(super) fn query(query: &Query, verbose: bool) -> ExplainNode<'_> {
     let mut tables = BTreeMap::new();
     collect(&query.root, &mut tables);
     for cte in &query.ctes {
@@ -114,7 +114,7 @@ fn text(condition: String) -> Value {
 
 impl<'p> Shape<'p> {
     /// Common table expressions come before whatever else a node has.
-    fn initial(&mut self, ctes: &[&'p Cte], shown: &mut Shown<'p>) {
+    fn initial(&mut self, ctes: &[&'p Cte], shown: &mut ExplainNode<'p>) {
         let child = |cte: &&'p Cte| Child {
             relationship: "InitPlan",
             subplan: Some(format!("CTE {}", quote_identifier(&cte.name))),
@@ -251,8 +251,8 @@ impl<'p> Shape<'p> {
             .collect()
     }
 
-    fn shown(&self, plan: &'p Plan, kind: &'static str) -> Shown<'p> {
-        Shown {
+    fn shown(&self, plan: &'p Plan, kind: &'static str) -> ExplainNode<'p> {
+        ExplainNode {
             plans: vec![plan],
             kind,
             title: kind.to_owned(),
@@ -266,7 +266,7 @@ impl<'p> Shape<'p> {
     }
 
     /// A node with one input.
-    fn unary(&mut self, plan: &'p Plan, kind: &'static str, input: &'p Plan) -> Shown<'p> {
+    fn unary(&mut self, plan: &'p Plan, kind: &'static str, input: &'p Plan) -> ExplainNode<'p> {
         let mut shown = self.shown(plan, kind);
         let node = self.node(input);
         shown.startup_cost = node.startup_cost;
@@ -274,7 +274,7 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn node(&mut self, plan: &'p Plan) -> Shown<'p> {
+    fn node(&mut self, plan: &'p Plan) -> ExplainNode<'p> {
         let mut shown = with_stack(|| self.node_here(plan));
         if self.verbose
             && !plan.columns.is_empty()
@@ -286,7 +286,7 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn node_here(&mut self, plan: &'p Plan) -> Shown<'p> {
+    fn node_here(&mut self, plan: &'p Plan) -> ExplainNode<'p> {
         match &plan.kind {
             PlanKind::Values(rows) => self.values(plan, rows),
             PlanKind::Scan(scan) => self.scan(plan, scan),
@@ -373,14 +373,14 @@ impl<'p> Shape<'p> {
             PlanKind::Insert { table, input, on_conflict, .. } => {
                 self.insert(plan, table, input, on_conflict.as_ref())
             }
-            PlanKind::ByRow { write, .. } => Shown { plans: vec![plan], ..self.node(write) },
+            PlanKind::ByRow { write, .. } => ExplainNode { plans: vec![plan], ..self.node(write) },
             PlanKind::Update { table, input, .. } => self.modify(plan, "Update", table, input),
             PlanKind::Merge { table, input, .. } => self.modify(plan, "Merge", table, input),
             PlanKind::Delete { table, input, .. } => self.modify(plan, "Delete", table, input),
         }
     }
 
-    fn values(&self, plan: &'p Plan, rows: &[Vec<Expr>]) -> Shown<'p> {
+    fn values(&self, plan: &'p Plan, rows: &[Vec<Expr>]) -> ExplainNode<'p> {
         if rows.len() <= 1 {
             return self.shown(plan, "Result");
         }
@@ -390,7 +390,11 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn function_scan(&self, plan: &'p Plan, calls: &[(&'static str, Vec<Expr>, Vec<Type>)]) -> Shown<'p> {
+    fn function_scan(
+        &self,
+        plan: &'p Plan,
+        calls: &[(&'static str, Vec<Expr>, Vec<Type>)],
+    ) -> ExplainNode<'p> {
         let mut shown = self.shown(plan, "Function Scan");
         let names: Vec<&str> =
             calls.iter().map(|(name, args, _)| datum::routine::shown(name, args).0).collect();
@@ -410,7 +414,7 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn filter(&mut self, plan: &'p Plan, input: &'p Plan, condition: &Expr) -> Shown<'p> {
+    fn filter(&mut self, plan: &'p Plan, input: &'p Plan, condition: &Expr) -> ExplainNode<'p> {
         let condition = self.show(condition, &[input]);
         let mut shown = self.node(input);
         shown.properties.push(("Filter", text(condition)));
@@ -419,7 +423,7 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn project(&mut self, plan: &'p Plan, input: &'p Plan, exprs: &[Expr]) -> Shown<'p> {
+    fn project(&mut self, plan: &'p Plan, input: &'p Plan, exprs: &[Expr]) -> ExplainNode<'p> {
         // It is not shown: the node below shows its output.
         let output = if self.verbose { self.list(exprs, input) } else { Vec::new() };
         let mut shown = self.node(input);
@@ -438,7 +442,7 @@ impl<'p> Shape<'p> {
         keys: &[SortKey],
         presorted: usize,
         limit: Option<&Expr>,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, if presorted > 0 { "Incremental Sort" } else { "Sort" }, input);
         shown.startup_cost = input.cost;
         shown.properties.push(("Sort Key", Value::List(self.sort_keys(keys, input))));
@@ -458,7 +462,7 @@ impl<'p> Shape<'p> {
         grouping_sets: &[Vec<usize>],
         aggregates: &[AggregateCall],
         presorted: &[SortKey],
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "Aggregate", input);
         shown.startup_cost = input.cost;
         let keys = self.list(group_by, input);
@@ -495,7 +499,7 @@ impl<'p> Shape<'p> {
         input: &'p Plan,
         partition_by: &[Expr],
         order_by: &[SortKey],
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "WindowAgg", input);
         if !partition_by.is_empty() {
             shown.properties.push(("Partition Key", Value::List(self.list(partition_by, input))));
@@ -514,7 +518,7 @@ impl<'p> Shape<'p> {
         kind: JoinKind,
         (left_keys, right_keys): (&[Expr], &[Expr]),
         residual: Option<&Expr>,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.join(plan, "Hash Join", kind, left, right);
         shown.startup_cost = right.cost;
         let pairs = left_keys
@@ -529,7 +533,13 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn set_op(&mut self, plan: &'p Plan, left: &'p Plan, right: &'p Plan, kind: SetOpKind) -> Shown<'p> {
+    fn set_op(
+        &mut self,
+        plan: &'p Plan,
+        left: &'p Plan,
+        right: &'p Plan,
+        kind: SetOpKind,
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "SetOp", left);
         let command = match kind {
             SetOpKind::Intersect => "Intersect",
@@ -550,7 +560,7 @@ impl<'p> Shape<'p> {
         table: &TableDescriptor,
         input: &'p Plan,
         on_conflict: Option<&OnConflict>,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.modify(plan, "Insert", table, input);
         match on_conflict {
             None => {}
@@ -597,7 +607,7 @@ impl<'p> Shape<'p> {
         operation: &str,
         table: &TableDescriptor,
         input: &'p Plan,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "ModifyTable", input);
         shown.title = format!("{operation} on {}", quote_identifier(&table.name));
         shown.facts.extend([("Operation", operation.to_owned()), ("Relation Name", table.name.clone())]);
@@ -611,7 +621,7 @@ impl<'p> Shape<'p> {
         join: JoinKind,
         left: &'p Plan,
         right: &'p Plan,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, kind, left);
         join_title(&mut shown, join);
         let node = self.node(right);
@@ -684,7 +694,7 @@ impl<'p> Shape<'p> {
         }
     }
 
-    fn scan(&mut self, plan: &'p Plan, scan: &'p Scan) -> Shown<'p> {
+    fn scan(&mut self, plan: &'p Plan, scan: &'p Scan) -> ExplainNode<'p> {
         let table = &scan.table;
         let index = table.index(scan.index);
         let primary = table.indexes.first().is_some_and(|first| first.id == scan.index);
@@ -733,7 +743,7 @@ impl<'p> Shape<'p> {
         shown
     }
 
-    fn scan_rest(&self, shown: &mut Shown<'p>, scan: &Scan) {
+    fn scan_rest(&self, shown: &mut ExplainNode<'p>, scan: &Scan) {
         if let Some(filter) = &scan.filter {
             shown.properties.push(("Filter", text(self.over_table(filter, &scan.table))));
         }
@@ -750,7 +760,7 @@ impl<'p> Shape<'p> {
         kind: JoinKind,
         keys: &[Expr],
         residual: Option<&Expr>,
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         let mut shown = self.unary(plan, "Lookup Join", left);
         join_title(&mut shown, kind);
         let table = &right.table;
@@ -790,7 +800,7 @@ impl<'p> Shape<'p> {
         inner: &'p Plan,
         kind: &'p ApplyKind,
         bind: &[(usize, u32)],
-    ) -> Shown<'p> {
+    ) -> ExplainNode<'p> {
         if let ApplyKind::Lateral { outer, on } = kind {
             let join = if *outer { JoinKind::Left } else { JoinKind::Inner };
             let mut shown = self.join(plan, "Nested Loop", join, input, inner);
@@ -810,7 +820,7 @@ impl<'p> Shape<'p> {
     }
 }
 
-fn join_title(shown: &mut Shown<'_>, kind: JoinKind) {
+fn join_title(shown: &mut ExplainNode<'_>, kind: JoinKind) {
     let word = match kind {
         JoinKind::Inner => "Inner",
         JoinKind::Left => "Left",

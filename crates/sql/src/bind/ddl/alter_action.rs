@@ -23,17 +23,17 @@ use crate::parse::ast::{
 use crate::statement::{AlterAction, ConstraintKind};
 
 /// What the earlier actions of a statement have changed.
-pub(super) struct Altered {
+pub(super) struct AlterState {
     /// The table has a primary key.
     primary: bool,
     /// The columns that have lost their identity or their generation expression.
     ordinary: Vec<SmolStr>,
 }
 
-impl Altered {
+impl AlterState {
     /// The state before the first action.
-    pub(super) fn new(table: &TableDescriptor) -> Altered {
-        Altered { primary: table.indexes.iter().any(|i| i.primary), ordinary: Vec::new() }
+    pub(super) fn new(table: &TableDescriptor) -> AlterState {
+        AlterState { primary: table.indexes.iter().any(|i| i.primary), ordinary: Vec::new() }
     }
 
     /// How the values of a column are generated, if it is from before the statement and still as it was.
@@ -49,7 +49,7 @@ impl Binder<'_> {
         table: &Arc<TableDescriptor>,
         action: &Alter,
         known: &mut Columns,
-        state: &mut Altered,
+        state: &mut AlterState,
     ) -> Result<AlterAction> {
         Ok(match action {
             Alter::AddColumn(def, if_not_exists) => {
@@ -103,7 +103,7 @@ impl Binder<'_> {
         def: &ColumnDef,
         if_not_exists: bool,
         known: &mut Columns,
-        state: &mut Altered,
+        state: &mut AlterState,
     ) -> Result<AlterAction> {
         let exists = known.iter().any(|c| c.0 == def.name.text);
         if exists && !if_not_exists {
@@ -132,7 +132,7 @@ impl Binder<'_> {
         name: &Name,
         default: Option<&ast::Expr>,
         known: &Columns,
-        state: &Altered,
+        state: &AlterState,
     ) -> Result<AlterAction> {
         let i = find_column(table, known, name)?;
         if let Some(generated) = state.generated(table, name) {
@@ -163,7 +163,7 @@ impl Binder<'_> {
         ty: &TypeName,
         using: Option<&ast::Expr>,
         known: &mut Columns,
-        state: &Altered,
+        state: &AlterState,
     ) -> Result<AlterAction> {
         let i = find_column(table, known, name)?;
         let to = self.column_type_of(ty)?.0;
@@ -177,16 +177,16 @@ impl Binder<'_> {
                 let bound = self.over_row(&table.name, known, e, Clause::Using)?;
                 let from = bound.ty();
                 self.try_coerce(bound, e.pos, to, Coercion::Assignment)?.ok_or_else(|| {
-                            Error::new(
-                                sqlstate::DATATYPE_MISMATCH,
-                                format!(
-                                    "result of USING clause for column \"{}\" cannot be cast automatically to type {}",
-                                    name.text, to.ty
-                                ),
-                            )
-                            .hint("You might need to add an explicit cast.")
-                            .detail(format!("The expression is of type {from}."))
-                        })?
+                    Error::new(
+                        sqlstate::DATATYPE_MISMATCH,
+                        format!(
+                            "result of USING clause for column \"{}\" cannot be cast automatically to type {}",
+                            name.text, to.ty
+                        ),
+                    )
+                    .hint("You might need to add an explicit cast.")
+                    .detail(format!("The expression is of type {from}."))
+                })?
             }
             None => {
                 let old = Expr::Column(i as u32, known[i].1.ty);
@@ -238,7 +238,7 @@ impl Binder<'_> {
         table: &Arc<TableDescriptor>,
         constraint: &TableConstraint,
         known: &Columns,
-        state: &mut Altered,
+        state: &mut AlterState,
     ) -> Result<AlterAction> {
         let found = self.table_constraint(&table.name, constraint, known, Some(table))?;
         let is_primary = matches!(
@@ -285,7 +285,7 @@ fn drop_column(
     if_exists: bool,
     cascade: bool,
     known: &mut Columns,
-    state: &mut Altered,
+    state: &mut AlterState,
 ) -> Result<AlterAction> {
     match find_column(table, known, name) {
         Ok(i) => {
@@ -320,7 +320,7 @@ fn set_not_null(
     name: &Name,
     not_null: bool,
     known: &Columns,
-    state: &Altered,
+    state: &AlterState,
 ) -> Result<AlterAction> {
     find_column(table, known, name)?;
     if !not_null {
@@ -350,7 +350,7 @@ fn drop_identity(
     name: &Name,
     if_exists: bool,
     known: &Columns,
-    state: &mut Altered,
+    state: &mut AlterState,
 ) -> Result<AlterAction> {
     find_column(table, known, name)?;
     state.ordinary.push(name.text.clone());
@@ -362,7 +362,7 @@ fn drop_expression(
     name: &Name,
     if_exists: bool,
     known: &Columns,
-    state: &mut Altered,
+    state: &mut AlterState,
 ) -> Result<AlterAction> {
     find_column(table, known, name)?;
     state.ordinary.push(name.text.clone());
@@ -374,7 +374,7 @@ fn drop_constraint(
     name: &Name,
     if_exists: bool,
     cascade: bool,
-    state: &mut Altered,
+    state: &mut AlterState,
 ) -> AlterAction {
     state.primary &= !table.indexes.iter().any(|i| i.primary && i.name == name.text.as_str());
     AlterAction::DropConstraint { name: name.text.to_string(), if_exists, cascade }

@@ -6,7 +6,7 @@ use datum::{Error, Expr, Result};
 use smol_str::SmolStr;
 
 use super::Columns;
-use super::alter_action::Altered;
+use super::alter_action::AlterState;
 use super::names::full;
 use crate::bind::errors::system_catalog;
 use crate::bind::from::without_position;
@@ -116,7 +116,7 @@ impl Binder<'_> {
             }
         }
         let mut known: Columns = table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
-        let mut state = Altered::new(&table);
+        let mut state = AlterState::new(&table);
         let mut out = Vec::with_capacity(actions.len());
         let mut actions: Vec<&Alter> = actions.iter().collect();
         actions.sort_by_key(|action| pass(action));

@@ -16,7 +16,7 @@ use crate::statement::*;
 
 /// What a new table gets from its parents.
 #[derive(Default)]
-pub(super) struct Inherited {
+pub(super) struct ParentDefinitions {
     parents: Vec<Arc<TableDescriptor>>,
     /// The columns of all parents, each name once.
     pub(super) columns: Vec<ColumnSpec>,
@@ -27,8 +27,8 @@ pub(super) struct Inherited {
 
 impl Binder<'_> {
     /// The columns of the parents of a new table.
-    pub(super) fn inherited(&mut self, create: &ast::CreateTable) -> Result<Inherited> {
-        let (mut out, is_partition) = (Inherited::default(), create.inheritance.bound.is_some());
+    pub(super) fn inherited(&mut self, create: &ast::CreateTable) -> Result<ParentDefinitions> {
+        let (mut out, is_partition) = (ParentDefinitions::default(), create.inheritance.bound.is_some());
         if !is_partition && !create.inheritance.parents.is_empty() && create.inheritance.key.is_some() {
             let message = "cannot create partitioned table as inheritance child";
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
@@ -85,7 +85,7 @@ impl Binder<'_> {
     pub(super) fn inherit(
         &mut self,
         create: &ast::CreateTable,
-        mut inherited: Inherited,
+        mut inherited: ParentDefinitions,
         known: &Columns,
         out: &mut CreateTable,
     ) -> Result<()> {
@@ -211,7 +211,7 @@ impl Binder<'_> {
     }
 }
 
-impl Inherited {
+impl ParentDefinitions {
     /// Adds a column of a parent.
     fn add(&mut self, column: ColumnSpec) -> Result<()> {
         let name = &column.name;

@@ -17,7 +17,7 @@ impl Binder<'_> {
     pub(crate) fn create_view(&mut self, create: &ast::CreateView) -> Result<Statement> {
         let mut name = self.new_name(&create.name, create.temporary)?;
         let recursive =
-            create.name.last().filter(|_| create.recursive).map(|name| Recursive { name, create });
+            create.name.last().filter(|_| create.recursive).map(|name| RecursiveView { name, create });
         self.mentions = Some(Box::default());
         let bound = match &recursive {
             Some(view) => self.query(&view.query()),
@@ -45,7 +45,7 @@ impl Binder<'_> {
         }
         if create.options.iter().any(|(name, _)| name == CHECK_OPTION) {
             crate::bind::writable::allow_check_option(
-                recursive.as_ref().map(Recursive::query).as_ref().unwrap_or(&create.query),
+                recursive.as_ref().map(RecursiveView::query).as_ref().unwrap_or(&create.query),
             )?;
         }
         let cols = rel.cols();
@@ -101,12 +101,12 @@ impl Binder<'_> {
 }
 
 /// A recursive view stands for `WITH RECURSIVE name (columns) AS (query) SELECT columns FROM name`.
-struct Recursive<'v> {
+struct RecursiveView<'v> {
     name: &'v Name,
     create: &'v ast::CreateView,
 }
 
-impl Recursive<'_> {
+impl RecursiveView<'_> {
     fn query(&self) -> ast::Query {
         let unplaced = |name: &Name| Name { text: name.text.clone(), pos: NO_POS };
         let cte = ast::CteDef {

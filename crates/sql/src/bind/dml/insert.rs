@@ -10,8 +10,8 @@ use datum::{ColumnType, Error, Expr, Result, Type};
 use super::finish_returning;
 use crate::bind::errors::duplicate_column;
 use crate::bind::row_security::Test;
-use crate::bind::scope::{Clause, Pending};
-use crate::bind::writable::Writable;
+use crate::bind::scope::{Clause, PendingSubquery};
+use crate::bind::writable::WriteTarget;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ColId, Rel, expr_cols, is_leakproof};
 use crate::parse::ast::{self, ExprKind, NO_POS, Pos, SetExpr, Target};
@@ -21,7 +21,7 @@ impl Binder<'_> {
     /// The columns that values are given for.
     pub(in crate::bind) fn insert_targets(
         &self,
-        target: &Writable,
+        target: &WriteTarget,
         columns: &[Target],
     ) -> Result<Vec<usize>> {
         if columns.is_empty() {
@@ -332,7 +332,12 @@ impl Binder<'_> {
     }
 
     /// Rows of expressions, with the subqueries that they contain.
-    fn rows_with_pending(&mut self, cols: &[ColId], mut rows: Vec<Vec<Expr>>, pending: Vec<Pending>) -> Rel {
+    fn rows_with_pending(
+        &mut self,
+        cols: &[ColId],
+        mut rows: Vec<Vec<Expr>>,
+        pending: Vec<PendingSubquery>,
+    ) -> Rel {
         if pending.is_empty() {
             return Rel::Values { cols: cols.to_vec(), rows };
         }
@@ -349,7 +354,7 @@ impl Binder<'_> {
             for e in &row {
                 used.extend(expr_cols(e));
             }
-            let (mine, rest): (Vec<Pending>, Vec<Pending>) = pending
+            let (mine, rest): (Vec<PendingSubquery>, Vec<PendingSubquery>) = pending
                 .into_iter()
                 .partition(|p| crate::bind::apply_out(&p.kind).is_some_and(|id| used.contains(&id)));
             pending = rest;

@@ -13,8 +13,8 @@ use smol_str::SmolStr;
 
 use super::errors::missing_column;
 use super::join::join;
-use super::scope::{Clause, Level, Pending, ScopeCol, ScopeItem};
-use super::writable::Writable;
+use super::scope::{Clause, Level, PendingSubquery, ScopeCol, ScopeItem};
+use super::writable::WriteTarget;
 use super::{Binder, attach_all};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Name, Target};
@@ -39,7 +39,7 @@ impl Binder<'_> {
     }
 
     /// A table that can be written.
-    pub(super) fn target_table(&mut self, name: &[Name], verb: &str, only: bool) -> Result<Writable> {
+    pub(super) fn target_table(&mut self, name: &[Name], verb: &str, only: bool) -> Result<WriteTarget> {
         if let [only] = name
             && self.cte_scope.iter().any(|c| c.name == only.text)
             && self.find_table(name)?.is_none()
@@ -83,7 +83,7 @@ impl Binder<'_> {
         &mut self,
         items: &[ast::SelectItem],
         available: &[ColId],
-    ) -> Result<(Vec<(ColId, Expr)>, Option<(Vec<Pending>, Vec<(ColId, Expr)>)>)> {
+    ) -> Result<(Vec<(ColId, Expr)>, Option<(Vec<PendingSubquery>, Vec<(ColId, Expr)>)>)> {
         if items.is_empty() {
             return Ok((Vec::new(), None));
         }
@@ -98,7 +98,7 @@ impl Binder<'_> {
     }
 }
 
-fn finish_returning(rel: Rel, wrap: Option<(Vec<Pending>, Vec<(ColId, Expr)>)>) -> Rel {
+fn finish_returning(rel: Rel, wrap: Option<(Vec<PendingSubquery>, Vec<(ColId, Expr)>)>) -> Rel {
     match wrap {
         None => rel,
         Some((pending, exprs)) => Rel::Project { input: Box::new(attach_all(rel, pending)), exprs },
@@ -109,7 +109,7 @@ impl Binder<'_> {
     /// The target's scan and the items of FROM or USING, joined.
     fn target_and_from(
         &mut self,
-        written: &Writable,
+        written: &WriteTarget,
         alias: Option<&Name>,
         from: &[ast::TableRef],
     ) -> Result<(Rel, Vec<ColId>, Vec<ScopeItem>)> {
@@ -142,7 +142,7 @@ impl Binder<'_> {
     fn hide_targets(
         &mut self,
         rel: &mut Rel,
-        target: &Writable,
+        target: &WriteTarget,
         old: &[ColId],
         command: Privileges,
         reads: bool,
@@ -156,7 +156,7 @@ impl Binder<'_> {
         &mut self,
         mut rel: Rel,
         filter: Option<&ast::Expr>,
-        (target, old): (&Writable, &[ColId]),
+        (target, old): (&WriteTarget, &[ColId]),
     ) -> Result<Rel> {
         if let Some(ast::ExprKind::CurrentOf(cursor)) = filter.map(|filter| &filter.kind) {
             rel = Rel::Filter { input: Box::new(rel), conds: self.current_of(cursor, target, old)? };

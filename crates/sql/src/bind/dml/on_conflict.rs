@@ -11,7 +11,7 @@ use crate::bind::by_row::RowPlans;
 use crate::bind::call::null_of;
 use crate::bind::row_security::{Policies, Test, refusal};
 use crate::bind::scope::Clause;
-use crate::bind::writable::Writable;
+use crate::bind::writable::WriteTarget;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
 use crate::parse::ast::{self, ConflictTarget};
@@ -20,7 +20,7 @@ use crate::plan::{OnConflict, RowStep};
 impl Binder<'_> {
     pub(super) fn on_conflict(
         &mut self,
-        target: &Writable,
+        target: &WriteTarget,
         insert: &ast::Insert,
         clause: &ast::OnConflictClause,
         (existing, proposed): (&[ColId], &[ColId]),
@@ -89,7 +89,7 @@ impl Binder<'_> {
     pub(super) fn check_conflicting_rows(
         &mut self,
         input: Rel,
-        target: &Writable,
+        target: &WriteTarget,
         index: IndexId,
         filter: Option<&Expr>,
         (existing, proposed): (&[ColId], &[ColId]),
@@ -162,7 +162,7 @@ impl Binder<'_> {
 
     fn arbiter(
         &mut self,
-        written: &Writable,
+        written: &WriteTarget,
         alias: Option<&ast::Name>,
         target: &ConflictTarget,
     ) -> Result<Option<catalog::IndexId>> {

@@ -9,7 +9,7 @@ use super::finish_returning;
 use crate::bind::Binder;
 use crate::bind::row_security::{Test, refusal};
 use crate::bind::scope::Clause;
-use crate::bind::writable::Writable;
+use crate::bind::writable::WriteTarget;
 use crate::logical::{ColId, Rel, volatile};
 use crate::parse::ast::{self, ExprKind, SetClause};
 use crate::plan::RowStep;
@@ -80,7 +80,7 @@ impl Binder<'_> {
     /// volatile value, that value must be computed once: it goes into `once`, and the assignments read its column.
     pub(in crate::bind) fn assignments(
         &mut self,
-        written: &Writable,
+        written: &WriteTarget,
         clauses: &[SetClause],
         old: &[ColId],
         once: &mut Vec<(ColId, Expr)>,
@@ -181,7 +181,7 @@ impl Binder<'_> {
 
     fn set_target(
         &mut self,
-        written: &Writable,
+        written: &WriteTarget,
         target: &ast::Target,
         e: &ast::Expr,
         old: &[ColId],

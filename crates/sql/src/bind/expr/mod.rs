@@ -14,7 +14,7 @@ use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use self::compare::present_row;
 use super::Binder;
 use super::coerce::Coercion;
-use super::scope::Found;
+use super::scope::Referent;
 use crate::parse::ast::{self, AnyRight, ExprKind, Name, OpName, Pos, SqlValue};
 use crate::stack::with_stack;
 
@@ -98,10 +98,10 @@ impl Binder<'_> {
 
     fn column_reference(&mut self, name: &[Name], pos: Pos) -> Result<Expr> {
         Ok(match self.resolve(name, pos)? {
-            Found::Column(id) => self.column(id),
-            Found::Row(row) => self.row_value(&row),
-            Found::Ctid(key) => self.ctid(key, pos)?,
-            Found::TableOid(table, absent) => {
+            Referent::Column(id) => self.column(id),
+            Referent::Row(row) => self.row_value(&row),
+            Referent::Ctid(key) => self.ctid(key, pos)?,
+            Referent::TableOid(table, absent) => {
                 self.unless_absent(Expr::Const(Datum::Oid(table.0), Type::Oid), &absent)
             }
         })
@@ -181,7 +181,7 @@ impl Binder<'_> {
             && self.resolve_star(table, inner.pos).is_ok()
         {
             let full = vec![table[0].clone(), name.clone()];
-            if let Found::Column(id) = self.resolve(&full, name.pos)? {
+            if let Referent::Column(id) = self.resolve(&full, name.pos)? {
                 return Ok(self.column(id));
             }
         }

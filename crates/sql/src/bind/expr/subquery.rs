@@ -6,7 +6,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
 use crate::bind::Binder;
-use crate::bind::scope::Pending;
+use crate::bind::scope::PendingSubquery;
 use crate::logical::{ApplyUse, ColId, Rel};
 use crate::parse::ast::{self, ExprKind, NO_POS, OpName, Pos};
 
@@ -73,7 +73,7 @@ impl Binder<'_> {
             .at(pos as usize));
         }
         let out = self.new_col("?column?", ColumnType::plain(Type::Bool));
-        self.level().pending.push(Pending { inner, kind: ApplyUse::Any { out, test, all } });
+        self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Any { out, test, all } });
         Ok(self.column(out))
     }
 
@@ -101,7 +101,7 @@ impl Binder<'_> {
         let record = self.new_col("row", ColumnType::plain(Type::Record));
         let rel = Rel::Project { input: Box::new(inner), exprs: vec![(record, Expr::Row(fields, None))] };
         let out = self.new_col("row", ColumnType::plain(Type::Record));
-        self.level().pending.push(Pending { inner: rel, kind: ApplyUse::Scalar(out) });
+        self.level().pending.push(PendingSubquery { inner: rel, kind: ApplyUse::Scalar(out) });
         let whole = self.column(out);
         Ok(types
             .into_iter()
@@ -126,7 +126,7 @@ impl Binder<'_> {
     pub(super) fn exists(&mut self, query: &ast::Query, pos: Pos) -> Result<Expr> {
         let inner = self.subquery(query, pos)?;
         let out = self.new_col("exists", ColumnType::plain(Type::Bool));
-        self.level().pending.push(Pending { inner, kind: ApplyUse::Exists(out) });
+        self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Exists(out) });
         Ok(self.column(out))
     }
 
@@ -135,7 +135,7 @@ impl Binder<'_> {
         let ty = self.cols[only as usize].ty;
         let name = self.cols[only as usize].name.clone();
         let out = self.new_col(name, ty);
-        self.level().pending.push(Pending { inner, kind: ApplyUse::Scalar(out) });
+        self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Scalar(out) });
         Ok(self.column(out))
     }
 
@@ -151,7 +151,7 @@ impl Binder<'_> {
             .at(pos as usize));
         };
         let out = self.new_col("array", ColumnType { ty: array, typmod: ty.typmod });
-        self.level().pending.push(Pending { inner, kind: ApplyUse::Array(out, element) });
+        self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Array(out, element) });
         Ok(self.column(out))
     }
 }

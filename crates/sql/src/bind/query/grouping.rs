@@ -8,7 +8,7 @@ use super::order::position;
 use super::select::project_sets;
 use crate::bind::call::integer_literal;
 use crate::bind::errors::require_equality;
-use crate::bind::scope::{Clause, Pending};
+use crate::bind::scope::{Clause, PendingSubquery};
 use crate::bind::{Binder, apply_out, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, same_expr};
 use crate::parse::ast::{self, ExprKind, GroupItem, NO_POS, Pos};
@@ -163,9 +163,10 @@ impl Binder<'_> {
             // Subqueries of the item are needed before grouping.
             let used = expr_cols(&expr);
             let level = b.level();
-            let (mine, rest): (Vec<Pending>, Vec<Pending>) = std::mem::take(&mut level.pending)
-                .into_iter()
-                .partition(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)));
+            let (mine, rest): (Vec<PendingSubquery>, Vec<PendingSubquery>) =
+                std::mem::take(&mut level.pending)
+                    .into_iter()
+                    .partition(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)));
             level.pending = rest;
             level.aggs.pending.extend(mine);
             Ok(expr)

@@ -7,7 +7,7 @@ use datum::{Error, Expr, Result, Type};
 use super::Item;
 use super::column_name::column_name;
 use crate::bind::errors::require_equality;
-use crate::bind::scope::{Clause, Found, Level, NamedWindow, Pending, SetCall};
+use crate::bind::scope::{Clause, Level, NamedWindow, PendingSubquery, Referent, SetCall};
 use crate::bind::{Binder, apply_out, attach_all};
 use crate::logical::{ColId, Rel, expr_cols};
 use crate::parse::ast::{self, Distinct, ExprKind, NO_POS, OrderItem};
@@ -83,7 +83,7 @@ impl Binder<'_> {
         let window_cols: Vec<ColId> = windows.iter().flat_map(|w| w.calls.iter().map(|c| c.0)).collect();
         let pending = std::mem::take(&mut self.level().pending);
         // With ORDER BY and LIMIT, subqueries that only add output columns run after LIMIT, for the remaining rows.
-        let mut read_before: Vec<ColId> = pending.iter().flat_map(Pending::reads).collect();
+        let mut read_before: Vec<ColId> = pending.iter().flat_map(PendingSubquery::reads).collect();
         read_before.extend(having.iter().flat_map(|(condition, _)| expr_cols(condition)));
         read_before.extend(order.iter().flat_map(|(at, _)| expr_cols(&items[*at].expr)));
         read_before.extend(self.level().sets.iter().flat_map(|call| &call.2).flat_map(expr_cols));
@@ -92,10 +92,10 @@ impl Binder<'_> {
             && matches!(select.distinct, Distinct::No)
             && query.locking.is_empty()
             && windows.is_empty();
-        let (shown, pending): (Vec<Pending>, Vec<Pending>) = pending
+        let (shown, pending): (Vec<PendingSubquery>, Vec<PendingSubquery>) = pending
             .into_iter()
             .partition(|p| is_cut && apply_out(&p.kind).is_some_and(|out| !read_before.contains(&out)));
-        let (late, early): (Vec<Pending>, Vec<Pending>) =
+        let (late, early): (Vec<PendingSubquery>, Vec<PendingSubquery>) =
             pending.into_iter().partition(|p| p.reads().iter().any(|id| window_cols.contains(id)));
         rel = attach_all(rel, early);
         if let Some((condition, _)) = having {
@@ -150,7 +150,7 @@ impl Binder<'_> {
             // An expression that is evaluated later needs its input columns until then.
             let sets = late_sets.iter().flat_map(|call| &call.2);
             let read = sets.chain([&item.expr]).flat_map(expr_cols);
-            for id in read.chain(shown.iter().flat_map(Pending::reads)) {
+            for id in read.chain(shown.iter().flat_map(PendingSubquery::reads)) {
                 if there.contains(&id) && !exprs.iter().any(|(known, _)| *known == id) {
                     exprs.push((id, self.column(id)));
                 }
@@ -352,7 +352,7 @@ impl Binder<'_> {
                 }
                 ExprKind::FieldStar(inner) => {
                     if let ExprKind::Column(name) = &inner.kind
-                        && let Ok(Found::Row(row)) = self.resolve(name, inner.pos)
+                        && let Ok(Referent::Row(row)) = self.resolve(name, inner.pos)
                     {
                         for col in row.cols {
                             out.push(Item { expr: self.column(col.id), name: col.name, pos, hidden: false });

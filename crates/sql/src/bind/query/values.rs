@@ -3,7 +3,7 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
-use crate::bind::scope::{Clause, Level, Pending};
+use crate::bind::scope::{Clause, Level, PendingSubquery};
 use crate::bind::{Binder, apply_out, attach_all};
 use crate::logical::{ColId, Rel, expr_cols};
 use crate::parse::ast::{self, NO_POS, Pos};
@@ -73,10 +73,10 @@ impl Binder<'_> {
             for e in &row {
                 used.extend(expr_cols(e));
             }
-            let mine: Vec<Pending> = pending
+            let mine: Vec<PendingSubquery> = pending
                 .iter()
                 .filter(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)))
-                .map(|p| Pending { inner: p.inner.clone(), kind: p.kind.clone() })
+                .map(|p| PendingSubquery { inner: p.inner.clone(), kind: p.kind.clone() })
                 .collect();
             let input = attach_all(Rel::unit(), mine);
             let exprs: Vec<(ColId, Expr)> = row
