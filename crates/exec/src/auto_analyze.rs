@@ -120,8 +120,8 @@ impl Node {
         while let Some(page) = txn.next_page(&mut scan).await? {
             let ScanRows::Raw(page) = page else { return Err(corrupt("a scan returned rows of a program")) };
             for (key, value) in page {
-                let row = crate::index_check::decode(&decoder, &key, &value);
-                if let Some(row) = row.filter(|row| sample.add(row)) {
+                let mut row = Vec::with_capacity(decoder.width());
+                if decoder.decode(key.as_bytes(), &value, &mut row).is_ok() && sample.add(&row) {
                     memory.grow(Sample::bytes_of(&row)).map_err(out_of_memory)?;
                 }
             }

@@ -5,8 +5,7 @@ use catalog::{Descriptor, SessionCatalog, keys, layout::SYSTEM_PREFIX};
 use datum::error::sqlstate;
 use datum::{Error, FormatSettings};
 
-use crate::dml::violation::may_see_index;
-use crate::table_key::TableKey;
+use crate::table_key::{TableKey, may_see_index};
 
 /// The error 40001. Its detail may be added by [`explain`].
 pub(crate) fn serialization_failure() -> Error {

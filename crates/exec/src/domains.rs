@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use base::map::HashMap;
-use catalog::{ColumnId, DescriptorId, Snapshot, TableDescriptor, TypeDescriptor};
+use catalog::{DescriptorId, Snapshot, TypeDescriptor};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result, cast};
 use parking_lot::Mutex;
 
-use crate::operators::{Cx, eval_rows};
-use crate::session::StatementSession;
+use crate::state::StatementSession;
 
 /// Most levels of domains whose constraints cast to other domains.
 const NESTING_MAX: usize = 100;
@@ -48,22 +47,6 @@ pub(crate) fn value(session: &StatementSession, oid: u32, value: &Datum, explici
     let checked = rules.check(session, value.clone(), explicit);
     cache.lock().nesting = nesting;
     checked
-}
-
-/// Checks new values of some columns of a table against their domains.
-pub(crate) async fn checked_columns(
-    table: &TableDescriptor,
-    columns: &[ColumnId],
-    mut values: Vec<Datum>,
-    cx: &mut Cx<'_>,
-) -> Result<Vec<Datum>> {
-    for (id, value) in columns.iter().zip(&mut values) {
-        if let Some(column) = table.columns.iter().find(|c| c.id == *id && c.ty.has_domains()) {
-            *value =
-                eval_rows(cx, |eval| datum::domains::checked(value.clone(), column.ty, false, eval)).await?;
-        }
-    }
-    Ok(values)
 }
 
 fn rules(session: &StatementSession, oid: u32) -> Result<Arc<Rules>> {

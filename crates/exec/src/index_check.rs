@@ -9,24 +9,21 @@
 //! that an older version wrote may have other bytes and still be right.
 
 use std::hash::Hasher as _;
-use std::sync::Arc;
 use std::time::Duration;
 
 use base::Key;
 use bytes::Bytes;
 use catalog::{
-    DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, Snapshot, TableDescriptor, TableLayout,
-    keys,
+    DescriptorId, IndexId, IndexLayout, IndexState, SessionCatalog, TableDescriptor, TableLayout, keys,
 };
 use datum::row::Decoder;
 use datum::{Datum, EvalContext, Result};
 use proto::{BoxFuture, ScanRows};
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
-use txn::{ScanOptions, ScanStream, TxnOptions};
+use txn::{ScanOptions, ScanStream};
 
 use crate::dml::RowWriter;
-
-use crate::error::{corrupt, from_txn};
+use crate::error::corrupt;
 use crate::kv::Txn;
 use crate::node::Node;
 use crate::table_key::TableKey;
@@ -96,76 +93,64 @@ impl ProblemKind {
     }
 }
 
-impl Node {
-    /// The tables of all databases that have secondary indexes, in the order of their ids.
-    ///
-    /// # Errors
-    /// If the catalog cannot be read.
-    pub fn indexed_tables(&self) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
-        Box::pin(async move {
-            let (_, snapshot) = self.read_now().await?;
-            let mut all = Vec::new();
-            for database in snapshot.databases() {
-                for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
-                    let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
-                    all.push(IndexedTable {
-                        id: table.id.0,
-                        name: format!("{}.{schema}.{}", database.name, table.name),
-                    });
-                }
+/// The tables of all databases that have secondary indexes, in the order of their ids.
+///
+/// # Errors
+/// If the catalog cannot be read.
+pub fn indexed_tables(node: &Node) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
+    Box::pin(async move {
+        let (_, snapshot) = node.read_now().await?;
+        let mut all = Vec::new();
+        for database in snapshot.databases() {
+            for table in snapshot.tables(database.id).filter(|table| table.indexes.len() > 1) {
+                let schema = snapshot.schema_by_id(table.schema).map_or("", |schema| &schema.name);
+                all.push(IndexedTable {
+                    id: table.id.0,
+                    name: format!("{}.{schema}.{}", database.name, table.name),
+                });
             }
-            all.sort_by_key(|table| table.id);
-            Ok(all)
-        })
-    }
+        }
+        all.sort_by_key(|table| table.id);
+        Ok(all)
+    })
+}
 
-    /// Compares the indexes of a table with its rows. A table that was dropped has no problems. `bytes_per_second`
-    /// limits the scans; 0 means no limit.
-    ///
-    /// # Errors
-    /// If a range cannot be read, or an expression of an index fails. The message may contain values of rows.
-    pub fn check_indexes(&self, table: u32, bytes_per_second: u64) -> BoxFuture<'_, Result<IndexCheck>> {
-        Box::pin(async move {
-            let (txn, snapshot) = self.read_now().await?;
-            let Some(table) =
-                snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
-            else {
-                return Ok(IndexCheck::default());
-            };
-            let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
-            let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
-            let rows = layout.primary.decoder(None);
-            let found = IndexCheck::default();
-            let mut check =
-                Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
-            let indexes: Vec<_> = layout
-                .secondary
-                .iter()
-                .filter(|index| index.state == IndexState::Public)
-                .map(Checked::Ordered)
-                .chain(layout.inverted.iter().map(Checked::Inverted))
-                .filter(|index| !index.calls_routine())
-                .collect();
-            let expected = check.expected_sums(&indexes).await?;
-            for (index, expected) in indexes.into_iter().zip(expected) {
-                if check.stored_sum(index).await? != expected {
-                    check.find_missing(index).await?;
-                    check.find_dangling(index).await?;
-                }
+/// Compares the indexes of a table with its rows. A table that was dropped has no problems. `bytes_per_second`
+/// limits the scans; 0 means no limit.
+///
+/// # Errors
+/// If a range cannot be read, or an expression of an index fails. The message may contain values of rows.
+pub fn check_indexes(node: &Node, table: u32, bytes_per_second: u64) -> BoxFuture<'_, Result<IndexCheck>> {
+    Box::pin(async move {
+        let (txn, snapshot) = node.read_now().await?;
+        let Some(table) =
+            snapshot.table_by_id(DescriptorId(table)).filter(|t| !t.indexes.is_empty()).cloned()
+        else {
+            return Ok(IndexCheck::default());
+        };
+        let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
+        let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
+        let rows = layout.primary.decoder(None);
+        let found = IndexCheck::default();
+        let mut check =
+            Checker { txn, catalog, table: &table, layout: &layout, rows, bytes_per_second, found };
+        let indexes: Vec<_> = layout
+            .secondary
+            .iter()
+            .filter(|index| index.state == IndexState::Public)
+            .map(Checked::Ordered)
+            .chain(layout.inverted.iter().map(Checked::Inverted))
+            .filter(|index| !index.calls_routine())
+            .collect();
+        let expected = check.expected_sums(&indexes).await?;
+        for (index, expected) in indexes.into_iter().zip(expected) {
+            if check.stored_sum(index).await? != expected {
+                check.find_missing(index).await?;
+                check.find_dangling(index).await?;
             }
-            Ok(check.found)
-        })
-    }
-
-    /// A transaction whose snapshot never moves, and its catalog.
-    pub(crate) async fn read_now(&self) -> Result<(Txn, Arc<Snapshot>)> {
-        let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
-        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
-        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
-        txn.begin_statement()?;
-        let snapshot = self.catalog.at(&mut txn, false).await?;
-        Ok((txn, snapshot))
-    }
+        }
+        Ok(check.found)
+    })
 }
 
 /// The check of one table.
@@ -355,7 +340,7 @@ impl<'a> Checked<'a> {
     }
 }
 
-pub(crate) fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
+fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
     let mut row = Vec::with_capacity(decoder.width());
     decoder.decode(key.as_bytes(), value, &mut row).ok().map(|()| row)
 }

@@ -11,8 +11,29 @@
 //!              txn::Transaction
 //! ```
 //!
-//! A [`Node`] is what all sessions of a gateway node share. Modules that build on it (`signal`, `waits`, `garbage` …)
-//! add their methods to it. A [`Session`] is one client's state.
+//! A [`Node`] is what all sessions of a gateway node share. A [`Session`] is one client's state.
+//!
+//! # Layers
+//!
+//! | layer, highest first | main modules | job |
+//! |---|---|---|
+//! | top | `session`, `routines`, `plpgsql`, `copy` | takes statements, controls transactions, runs routines |
+//! | DDL | `ddl` | changes the catalog, and the rows that depend on it |
+//! | operators | `operators`, `dml`, `triggers` | reads and writes rows by a plan |
+//! | state | `node`, `state`, `settings`, `kv`, `sequence`, `advisory` | what a node, a session and a transaction hold |
+//!
+//! A module uses only its own layer and lower ones, and a type has all its methods in its own layer. `cargo xtask tidy`
+//! checks both, by the table of all modules in `crates/xtask/src/exec_layers.rs`. A user's routine can run any
+//! statement, so the lower layers call it through the trait `operators::RoutineRunner`, which the top implements.
+//!
+//! # Where new code goes
+//!
+//! This crate is for what a statement does. A capability with its own life cycle gets its own crate, which `server`
+//! starts:
+//! - above this one if it runs SQL or needs a [`Node`], as scheduled jobs would. It opens a [`Session`] as `gateway`
+//!   does, and lists its work with [`Node::begin_job`].
+//! - beside this one, on `txn` and `catalog`, if it works on keys, timestamps and descriptors, as backup and change
+//!   streams would. A statement that controls it only writes a descriptor here.
 
 mod advisory;
 pub mod api;
@@ -46,6 +67,7 @@ mod operators;
 pub mod planted;
 mod plpgsql;
 mod pushdown;
+mod replay_metrics;
 mod rmw_prediction;
 mod routines;
 mod sample;
@@ -53,6 +75,7 @@ pub mod sequence;
 pub mod session;
 pub mod settings;
 mod signal;
+pub mod state;
 pub mod statement_stats;
 mod status;
 mod stored_catalog;

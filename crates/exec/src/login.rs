@@ -15,8 +15,8 @@ use crate::api::Startup;
 use crate::audit::{Class, Classes, Event, Record};
 use crate::error::denied;
 use crate::node::Node;
-use crate::session::identity::{check_setting, role_to_set};
 use crate::settings::{Identity, Settings};
+use crate::state::identity::{check_setting, role_to_set};
 
 /// The catalog that a client was authenticated with. The password and the session must belong to one role, even if
 /// the name passes to another role meanwhile.

@@ -23,11 +23,10 @@ use crate::hot_rows::HotRows;
 use crate::jobs::Jobs;
 use crate::layout_cache::LayoutCache;
 use crate::notify::Channels;
+use crate::replay_metrics::ReplayCounters;
 use crate::rmw_prediction::RmwPrediction;
 use crate::sequence::Sequences;
-use crate::session::replay::digest::DigestKey;
-use crate::session::replay::metrics::ReplayCounters;
-use crate::session::shared::SessionShared;
+use crate::state::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
 use crate::telemetry::{StatementMetrics, TraceExport};
@@ -146,6 +145,10 @@ pub struct Node {
     rowids: AtomicU64,
     sessions: Mutex<HashMap<i32, Arc<SessionShared>>>,
 }
+
+/// The key of the hashes by which a replay compares its results with those that the client has seen.
+#[derive(Clone, Copy)]
+pub(crate) struct DigestKey(pub u128);
 
 /// Metrics of sessions.
 pub(crate) struct Counters {

@@ -9,6 +9,7 @@ use datum::error::sqlstate;
 use txn::TxnOptions;
 
 use crate::error::from_txn;
+use crate::kv::Txn;
 use crate::node::Node;
 
 /// A read of the past may use privileges that are this old.
@@ -19,9 +20,19 @@ const CATALOG_WAIT_MAX: Duration = Duration::from_millis(500);
 const CATALOG_PAUSE: Duration = Duration::from_secs(10);
 
 impl Node {
+    /// A transaction whose snapshot never moves, and its catalog.
+    pub(crate) async fn read_now(&self) -> Result<(Txn, Arc<Snapshot>)> {
+        let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
+        let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
+        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        txn.begin_statement()?;
+        let snapshot = self.catalog.at(&mut txn, false).await?;
+        Ok((txn, snapshot))
+    }
+
     /// The catalog now. As for a session, this takes a read lease, so the next call needs no message.
     async fn load_catalog(&self) -> Result<Arc<Snapshot>> {
-        Ok(crate::session::transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
+        Ok(crate::state::transaction::begin(&self.catalog, TxnOptions::default()).await?.1)
     }
 
     /// The catalog now. Without a quorum the past can still be read, so then it is the last known one.

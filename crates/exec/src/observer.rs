@@ -163,6 +163,6 @@ impl KeyNames {
         let format = datum::expr::default_settings();
         self.catalogs
             .get(database)
-            .map_or_else(String::new, |catalog| crate::session::pretty_key(key, catalog, format))
+            .map_or_else(String::new, |catalog| crate::table_key::pretty(key, catalog, format))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proto::SessionStatus;
 
 use crate::node::Node;
-use crate::session::SessionShared;
+use crate::state::SessionShared;
 use crate::waits::Waits;
 
 /// The text of a statement in a status is cut at this length.

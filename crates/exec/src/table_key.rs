@@ -2,6 +2,7 @@
 
 use base::Key;
 use base::encoding::{take_u8, take_u32};
+use catalog::access::Rights;
 use catalog::{IndexDescriptor, SessionCatalog, TableDescriptor, layout::TABLE_PREFIX};
 use datum::{Datum, FormatSettings, Type};
 use sql::deparse::{self, Style};
@@ -63,4 +64,50 @@ pub(crate) fn index_key(
 /// A value as the details of PostgreSQL's errors show it: without quotes, so that users find what they have stored.
 pub(crate) fn show(datum: &Datum, ty: Type, settings: &FormatSettings) -> String {
     if datum.is_null() { "null".to_owned() } else { datum::text::to_string(datum, ty, settings) }
+}
+
+/// The text `(keys)=(values)` of an index with the names of functions in place of their ids.
+pub(crate) fn with_routine_names(mut text: String, catalog: &SessionCatalog) -> String {
+    let keys = text.split(")=(").next().unwrap_or_default();
+    let ids = keys.split("\"#").skip(1).filter_map(|rest| rest.split_once("\"(")?.0.parse().ok());
+    let routines: Vec<_> =
+        ids.filter_map(|id| catalog.snapshot.routine_by_id(catalog::DescriptorId(id))).collect();
+    for routine in routines {
+        text = text.replacen(
+            &sql::stored_routine_name(routine.id),
+            &crate::virtual_tables::routine_name(catalog, routine),
+            1,
+        );
+    }
+    text
+}
+
+/// Whether the user may read the keys of an index. An expression may use any column.
+pub(crate) fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &Rights) -> bool {
+    let mut columns = catalog::layout::key_columns(index);
+    if columns.len() < index.keys.len() {
+        columns = table.columns.iter().map(|column| column.id).collect();
+    }
+    rights.may_see(table.id, &columns)
+}
+
+/// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
+pub(crate) fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
+    if *key == Key::MIN {
+        return "<min>".to_owned();
+    }
+    if *key == Key::MAX {
+        return "<max>".to_owned();
+    }
+    let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
+        let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+        return format!("/\\x{bytes}");
+    };
+    let values = values.iter().map(|(value, ty)| match value {
+        Datum::Null => "NULL".to_owned(),
+        value => datum::text::to_string(value, *ty, format),
+    });
+    let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
+    let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
+    names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
 }

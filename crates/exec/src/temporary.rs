@@ -20,7 +20,7 @@ use txn::TxnOptions;
 
 use crate::error::{corrupt, from_txn, is_retryable};
 use crate::node::Node;
-use crate::session::transaction::{ReadsAt, Tx};
+use crate::state::{ReadsAt, Tx};
 
 /// After this time without a heartbeat, the sessions of a node are lost.
 const LOST_AFTER: Duration = Duration::from_secs(3600);

@@ -7,7 +7,7 @@ use sql::statement::{CommentObject, DropObject, GrantObjects, NewName, ZoneOf};
 use sql::{Statement, Uses};
 
 use super::{Class, Classes};
-use crate::session::StatementSession;
+use crate::state::StatementSession;
 
 /// See the module.
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@ pub(crate) mod to;
 use datum::charset::Encoding;
 use sql::statement::{CopyFormat, CopyOptions};
 
-use crate::session::SessionShared;
+use crate::state::SessionShared;
 
 /// The encoding of a copy's text, unless it is UTF8. The option ENCODING applies to text and CSV. Text in binary
 /// values has the client's encoding.

@@ -15,7 +15,7 @@ use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
 use crate::dml::{RowWriter, exclusion, unique, violation, writer::Entry};
 use crate::operators::Cx;
-use crate::session::FixedRole;
+use crate::state::FixedRole;
 
 impl Ddl<'_> {
     /// CREATE INDEX.
@@ -205,7 +205,7 @@ pub(super) fn duplicated(
         None => Vec::new(),
     };
     let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
-    let key = crate::routines::with_names(key, &cx.session().catalog);
+    let key = crate::table_key::with_routine_names(key, &cx.session().catalog);
     let mut error = violation::unique(table, descriptor, row, &exprs, cx);
     let fields = error.fields_mut();
     fields.message = format!("could not create unique index \"{}\"", descriptor.name);

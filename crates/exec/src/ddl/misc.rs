@@ -12,8 +12,8 @@ use sql::statement::*;
 use super::Ddl;
 use super::roles::undefined_role;
 use crate::sequence::{SequenceState, type_bounds};
-use crate::session::identity::check_setting;
 use crate::settings::is_for_superusers;
+use crate::state::identity::check_setting;
 
 fn bad(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)

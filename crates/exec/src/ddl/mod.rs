@@ -48,14 +48,12 @@ use catalog::access::Rights;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use proto::BoxFuture;
 use sql::Statement;
 
 use crate::api::Severity;
 use crate::node::Node;
 use crate::operators::{Cx, StatementState};
-use crate::session::transaction::Tx;
-use crate::session::{Session, SessionShared, StatementSession};
+use crate::state::{SessionShared, StatementSession, Tx};
 
 /// The context of a DDL statement.
 pub(crate) struct Ddl<'s> {
@@ -65,23 +63,9 @@ pub(crate) struct Ddl<'s> {
     pub state: StatementState,
 }
 
-impl Session {
-    /// Runs a DDL statement. Returns its command tag.
-    pub(crate) fn ddl<'a>(
-        &'a mut self,
-        statement: &'a Statement,
-        params: Arc<[datum::Datum]>,
-        tag: &'a str,
-    ) -> BoxFuture<'a, Result<String>> {
-        Box::pin(async move {
-            let mut ddl = self.ddl_context(statement, params).await?;
-            ddl.run(statement, tag).await
-        })
-    }
-}
-
 impl Ddl<'_> {
-    async fn run(&mut self, statement: &Statement, tag: &str) -> Result<String> {
+    /// Runs a statement. Returns its command tag.
+    pub async fn run(&mut self, statement: &Statement, tag: &str) -> Result<String> {
         self.authorize(statement)?;
         let before = self.state.session.catalog.clone();
         match statement {

@@ -13,7 +13,7 @@ use super::mistyped::EarlierTypes;
 use crate::dml::RowWriter;
 use crate::error::corrupt;
 use crate::operators::{Cx, eval_rows};
-use crate::session::FixedRole;
+use crate::state::FixedRole;
 
 /// The current rows of a table, batch by batch, including the transaction's own writes.
 pub(super) struct TableScan {

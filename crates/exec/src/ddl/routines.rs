@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use catalog::{Descriptor, DescriptorId, Language, RoutineDescriptor, RoutineKind};
+use catalog::{Descriptor, DescriptorId, RoutineDescriptor, RoutineKind};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use sql::statement::{CreateRoutine, NameChange};
 
 use super::Ddl;
 use crate::error::denied;
-use crate::session::identity::check_setting;
+use crate::state::identity::check_setting;
 
 fn invalid(message: impl Into<String>) -> Error {
     Error::new("42P13", message)
@@ -128,10 +128,7 @@ impl Ddl<'_> {
             self.refresh();
             self.shared.change_settings(|now| *now = settings);
         }
-        match routine.language {
-            Language::Sql => crate::routines::sql_body::validate(routine, &self.state.session),
-            Language::PlPgSql => crate::plpgsql::validate(routine, &self.state.session),
-        }
+        self.state.calls.runner.validate(routine, &self.state.session)
     }
 }
 

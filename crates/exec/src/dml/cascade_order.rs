@@ -7,9 +7,9 @@ use base::map::HashMap;
 use catalog::{DescriptorId, ReferentialAction};
 use datum::{Datum, Error, Result};
 
-use super::deferred::Gone;
 use super::foreign_keys::{children, values_of};
 use crate::operators::Cx;
+use crate::state::deferred::Gone;
 
 /// The OID of a foreign key, and values that it can reference.
 type Referenced = (DescriptorId, Vec<Datum>);

@@ -46,7 +46,7 @@ pub(crate) async fn check(
         let (columns, exprs) = row.split_at(table.columns.len());
         Ok(violation::index_key(table, descriptor, columns, exprs, cx.eval().settings()))
     };
-    let detail = match violation::may_see_index(table, descriptor, &cx.session().rights) {
+    let detail = match crate::table_key::may_see_index(table, descriptor, &cx.session().rights) {
         true => format!("Key {} conflicts with existing key {}.", shown(entry)?, shown(&other)?),
         false => "Key conflicts with existing key.".to_owned(),
     };

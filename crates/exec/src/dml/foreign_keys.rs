@@ -20,11 +20,11 @@ use proto::ScanRows;
 use sql::plan::{LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
 
-use super::deferred::*;
 use super::{RowWriter, erased, routing, target, unique, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
+use crate::state::deferred::{Check, Gone, Unreferenced};
 use crate::triggers;
 
 fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKeyDescriptor> {
@@ -308,7 +308,7 @@ pub(crate) async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<(
         check_unreferenced(&due.unreferenced, cx).await?;
         for event in &due.triggers {
             cx.yield_point().await?;
-            erased(event.fire_deferred(cx)).await?;
+            erased(triggers::queue::fire_deferred(event, cx)).await?;
         }
     }
 }
@@ -515,8 +515,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                         (ReferentialAction::SetNull, _) => vec![Datum::Null; columns.len()],
                         _ => defaults(&child, columns, cx).await?,
                     };
-                    let replacement =
-                        crate::domains::checked_columns(&child, columns, replacement, cx).await?;
+                    let replacement = checked_columns(&child, columns, replacement, cx).await?;
                     set_columns(&child, columns, &replacement, &rows, cx).await?;
                     // The default may be the key that was deleted, and the new key may have been rounded to it. A
                     // trigger may have kept it.
@@ -680,4 +679,20 @@ async fn rows_where(
         cx.yield_point().await?;
     }
     Ok(out)
+}
+
+/// Checks new values of some columns of a table against their domains.
+async fn checked_columns(
+    table: &TableDescriptor,
+    columns: &[ColumnId],
+    mut values: Vec<Datum>,
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Datum>> {
+    for (id, value) in columns.iter().zip(&mut values) {
+        if let Some(column) = table.columns.iter().find(|c| c.id == *id && c.ty.has_domains()) {
+            *value =
+                eval_rows(cx, |eval| datum::domains::checked(value.clone(), column.ty, false, eval)).await?;
+        }
+    }
+    Ok(values)
 }

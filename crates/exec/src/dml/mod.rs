@@ -12,7 +12,6 @@
 pub(crate) mod by_row;
 mod cascade_order;
 pub(crate) mod changed;
-pub(crate) mod deferred;
 pub(crate) mod delete;
 pub(crate) mod exclusion;
 pub(crate) mod foreign_keys;
@@ -20,6 +19,7 @@ pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
 pub(crate) mod routing;
+mod statement_end;
 pub(crate) mod target;
 mod tree_target;
 mod tree_triggers;
@@ -33,7 +33,7 @@ use sql::plan::{KeyBounds, LockWaitPolicy, Plan, PlanKind, RowLock, Scan};
 
 use crate::operators::{BoxOperator, build, scan};
 
-pub(crate) use deferred::Triggers;
+pub(crate) use statement_end::Triggers;
 pub(crate) use writer::RowWriter;
 
 /// How a plan returns the rows that a statement changes.

@@ -10,10 +10,10 @@ use datum::{Datum, Error, EvalContext, Expr, Result};
 use parking_lot::Mutex;
 use sql::deparse::{self, Style};
 
-use super::deferred::Gone;
 use super::violation;
 use crate::error::corrupt;
 use crate::operators::Cx;
+use crate::state::deferred::Gone;
 
 /// The key and the partitions of one partitioned table.
 struct Level {

@@ -11,11 +11,11 @@ use datum::{Datum, Error, EvalContext, Expr, Result};
 use sql::plan::{RowPlan, RowStep};
 
 use super::changed::{ReadAt, require_same_layout};
-use super::deferred::{Check, Gone};
 use super::tree_triggers::TreeTriggers;
 use super::{RowWriter, foreign_keys, violation};
 use crate::operators::{Cx, build, eval_rows};
-use crate::session::FixedRole;
+use crate::state::FixedRole;
+use crate::state::deferred::{Check, Gone};
 use crate::triggers::Operation;
 
 /// A table or view that is written row by row.

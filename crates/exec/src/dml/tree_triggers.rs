@@ -12,9 +12,9 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
 use super::changed::require_same_layout;
-use super::deferred::{Check, Gone};
 use super::tree_writer::{Member, TreeWriter};
 use crate::operators::Cx;
+use crate::state::deferred::{Check, Gone};
 use crate::triggers::Operation;
 
 /// The row triggers of the tables of a tree, for one statement.

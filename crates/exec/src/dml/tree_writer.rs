@@ -14,12 +14,12 @@ use datum::{Datum, Error, Expr, Result};
 use parking_lot::Mutex;
 use sql::plan::OnConflict;
 
-use super::deferred::Gone;
 use super::routing::{self, PartitionConstraint, Router};
 use super::{RowWriter, foreign_keys};
 use crate::error::corrupt;
 use crate::expressions::over_table;
 use crate::operators::Cx;
+use crate::state::deferred::Gone;
 
 /// Writes rows of a tree.
 pub(crate) struct TreeWriter {

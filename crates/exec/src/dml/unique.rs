@@ -8,26 +8,14 @@
 
 use std::sync::Arc;
 
-use base::memory::Reservation;
 use base::{Key, Span};
-use catalog::{DescriptorId, IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
+use catalog::{IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
 use datum::{Datum, Result};
 
 use super::{RowWriter, exclusion, violation};
 use crate::error::out_of_memory;
 use crate::operators::{Cx, eval_rows, row_bytes};
-
-/// Keys of an index that must have at most one entry each.
-pub(crate) struct Pending {
-    table: Arc<TableDescriptor>,
-    index: IndexId,
-    /// The OID of the constraint.
-    pub constraint: DescriptorId,
-    pub rules: KeyRules,
-    /// The prefixes of the entries, each with a row for the error message.
-    keys: Vec<(Key, Vec<Datum>)>,
-    _memory: Reservation,
-}
+use crate::state::deferred::UniqueKeys;
 
 /// Whether a table has an index that needs these checks.
 pub(crate) fn is_needed(table: &TableDescriptor) -> bool {
@@ -92,7 +80,7 @@ pub(crate) async fn written(
         let descriptor = &table.indexes[index.position];
         let (constraint, rules) = (descriptor.oid, descriptor.rules);
         let pending =
-            Pending { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
+            UniqueKeys { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
         if at_once || !rules.deferrable {
             check(&pending, cx).await?;
         } else {
@@ -116,7 +104,7 @@ pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
 }
 
 /// The same for a deferred check. An index that was dropped needs none, and one that was rebuilt has been checked.
-pub(crate) async fn check_deferred(pending: &Pending, cx: &mut Cx<'_>) -> Result<()> {
+pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
     let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
     if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
     {
@@ -126,7 +114,7 @@ pub(crate) async fn check_deferred(pending: &Pending, cx: &mut Cx<'_>) -> Result
 }
 
 /// Returns 23505 if one of the keys has several entries.
-async fn check(pending: &Pending, cx: &mut Cx<'_>) -> Result<()> {
+async fn check(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
     if pending.table.index(pending.index).is_some_and(|index| index.is_exclusion()) {
         let layout = cx.layout(&pending.table)?;
         let Some(index) = layout.index(pending.index) else { return Ok(()) };

@@ -1,12 +1,11 @@
 //! Errors for violated constraints, with PostgreSQL's wording. They show only values that the user may read.
 
-use catalog::access::Rights;
 use catalog::{ColumnId, IndexDescriptor, IndexKeyKind, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings};
 
 use crate::operators::Cx;
-use crate::table_key::{self, show};
+use crate::table_key::{self, may_see_index, show};
 
 /// Longer values are cut in the description of a failing row.
 const VALUE_CHARS_MAX: usize = 64;
@@ -35,15 +34,6 @@ pub(super) fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Dat
         0 => error,
         _ => error.detail(format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", "))),
     }
-}
-
-/// Whether the user may read the keys of an index. An expression may use any column.
-pub(crate) fn may_see_index(table: &TableDescriptor, index: &IndexDescriptor, rights: &Rights) -> bool {
-    let mut columns = catalog::layout::key_columns(index);
-    if columns.len() < index.keys.len() {
-        columns = table.columns.iter().map(|column| column.id).collect();
-    }
-    rights.may_see(table.id, &columns)
 }
 
 /// The error 23502.
@@ -104,7 +94,7 @@ pub(crate) fn unique(
     cx: &Cx<'_>,
 ) -> Error {
     let key = index_key(table, index, row, exprs, cx.eval().settings());
-    let key = crate::routines::with_names(key, &cx.session().catalog);
+    let key = crate::table_key::with_routine_names(key, &cx.session().catalog);
     let error = Error::new(
         sqlstate::UNIQUE_VIOLATION,
         format!("duplicate key value violates unique constraint \"{}\"", index.name),

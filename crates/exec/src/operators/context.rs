@@ -8,10 +8,9 @@ use base::memory::Account;
 use datum::{Batch, Datum, EvalContext, Result};
 use sql::plan::Plan;
 
-use super::{BoxOperator, Next, Operator};
+use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 use crate::node::Node;
-use crate::session::statement::{StatementSession, Wanted};
-use crate::session::{Calls, TxHandle};
+use crate::state::{StatementSession, Wanted};
 
 /// The state of one execution of a statement. It stays when the portal is suspended.
 pub(crate) struct StatementState {
@@ -142,7 +141,7 @@ impl Cx<'_> {
     /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
         match self.state.session.take_wanted().ok_or(error)? {
-            Wanted::Routine => crate::routines::call_wanted(self).await?,
+            Wanted::Routine => self.state.calls.runner.call_function(self).await?,
             wanted => {
                 self.session().provide(wanted).await?;
                 if matches!(wanted, Wanted::Advisory(call) if call.takes()) {

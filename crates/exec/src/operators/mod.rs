@@ -27,6 +27,7 @@ mod partitions;
 pub(crate) mod project;
 mod project_set;
 mod recursive;
+mod routines;
 mod running;
 mod runs;
 pub(crate) mod scan;
@@ -34,6 +35,7 @@ mod set_op;
 mod sort;
 mod sorted_states;
 pub(crate) mod spill;
+mod stack;
 mod values;
 mod virtual_scan;
 mod window;
@@ -43,7 +45,9 @@ use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
+pub(crate) use routines::{Calls, RoutineRunner, TxHandle};
 pub(crate) use running::Running;
+pub(crate) use stack::Deep;
 
 /// The number of rows that an operator tries to return at once.
 pub(crate) const BATCH_ROWS: usize = 1024;

@@ -6,7 +6,7 @@ use datum::{Error, Result};
 
 use super::Interpreter;
 use crate::api::Severity;
-use crate::session::StatementSession;
+use crate::state::StatementSession;
 
 /// What a check that is switched on does with its finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,6 @@
 //! its names, `assign` stores values, and `results` makes what the routine returns.
 
 mod assign;
-mod call_stack;
 mod checks;
 mod cursors;
 mod errors;
@@ -28,13 +27,12 @@ use datum::{ColumnType, Datum, Error, Result, Type};
 use parking_lot::Mutex;
 use sql::plpgsql::{Header, Parameter, Program};
 
-pub(crate) use self::call_stack::CallStack;
-use self::call_stack::{Entered, Place};
 use self::checks::Check;
 use self::queries::Plan;
 use crate::api::Severity;
-use crate::routines::{Invocation, TriggerData};
-use crate::session::{Frame, StatementSession};
+use crate::session::Frame;
+use crate::state::call_stack::{CallStack, Entered, Place};
+use crate::state::{Invocation, StatementSession, TriggerData};
 
 /// Runs a routine. Returns one value for each row of its result.
 pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {

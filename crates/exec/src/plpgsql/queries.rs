@@ -8,11 +8,11 @@ use sql::plpgsql::{CallArgument, Dynamic, Form, IntoClause, Query, Sql};
 use sql::{Parsed, StatementKind};
 
 use super::assign::Columns;
-use super::call_stack::sql_line;
 use super::checks::Check;
 use super::variables::{Inputs, Lookup, Using};
 use super::{Interpreter, Value};
 use crate::session::{Outcome, Planned};
+use crate::state::call_stack::sql_line;
 
 /// A bound statement or expression of a routine.
 pub(super) struct Plan {

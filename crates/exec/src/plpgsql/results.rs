@@ -7,10 +7,10 @@ use datum::{ColumnType, Datum, Error, Result, Type};
 use sql::plpgsql::{Form, Query, Sql};
 
 use super::assign::Columns;
-use super::call_stack::Place;
 use super::queries::in_sql;
 use super::{Interpreter, Value, declared};
 use crate::error::out_of_memory;
+use crate::state::call_stack::Place;
 
 /// The columns that the rows of a result must have.
 struct Expected {

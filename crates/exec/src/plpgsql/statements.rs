@@ -4,11 +4,11 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use sql::plpgsql::{Action, Block, Case, LabelId, Statement, VariableId};
 
-use super::call_stack::Place;
 use super::queries::in_sql;
 use super::variables::find_field;
 use super::{Interpreter, Value};
-use crate::routines::Deep;
+use crate::operators::Deep;
+use crate::state::call_stack::Place;
 
 /// How control leaves a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

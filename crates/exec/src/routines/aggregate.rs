@@ -2,8 +2,8 @@
 
 use datum::{Datum, Expr, Result};
 
-use super::Invocation;
 use crate::session::Frame;
+use crate::state::Invocation;
 
 /// The last argument of the call is an array of rows, or NULL for a group without rows.
 pub(super) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Datum>> {

@@ -8,13 +8,12 @@ use datum::error::sqlstate;
 use datum::routine::HEADER;
 use datum::{ColumnType, Datum, Error, Result, Type};
 
-use super::stack::Deep;
-use super::{Invocation, TriggerData};
-use crate::operators::Cx;
-use crate::session::{Frame, Session, StatementSession};
+use crate::operators::{Cx, Deep};
+use crate::session::{Frame, NestedSession, Session};
+use crate::state::{Invocation, StatementSession, TriggerData};
 
 /// Makes the call that an expression waits for, and records its result for the next evaluation of the row.
-pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
+pub(super) fn call_function<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
     Deep::new(async move {
         let session = cx.session().clone();
         let Some((args, types)) = session.recorded.take_wanted_call() else { return Ok(()) };
@@ -22,7 +21,7 @@ pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
         let rows = match skips(&call) {
             true if call.routine.set => Vec::new(),
             true => vec![Datum::Null],
-            false => invoke(cx.nested()?.session(), &call).await?,
+            false => invoke(NestedSession::enter(cx)?.session(), &call).await?,
         };
         check_tables_in_use(cx)?;
         rows.iter().try_for_each(|row| check_row(&call, row))?;
@@ -36,7 +35,7 @@ pub(crate) fn call_wanted<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
 }
 
 /// Calls a trigger function. It sees the writes that the statement has made so far. Returns a record or NULL.
-pub(crate) async fn call_trigger(
+pub(super) async fn call_trigger(
     cx: &mut Cx<'_>,
     routine: DescriptorId,
     data: &TriggerData,
@@ -49,7 +48,7 @@ pub(crate) async fn call_trigger(
         columns: None,
         trigger: Some(data),
     };
-    let rows = invoke(cx.nested()?.session(), &call).await?;
+    let rows = invoke(NestedSession::enter(cx)?.session(), &call).await?;
     Ok(rows.into_iter().next().unwrap_or(Datum::Null))
 }
 
@@ -79,7 +78,7 @@ async fn dispatch(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result<Vec<Da
 async fn within_domain(rows: Vec<Datum>, domain: ColumnType, cx: &mut Cx<'_>) -> Result<Vec<Datum>> {
     let check = |value| datum::domains::check_call(datum::Expr::Const(value, domain.ty), domain, false, "");
     let checks: Vec<datum::Expr> = rows.into_iter().map(check).collect();
-    cx.nested()?.session().evaluate(&checks, Arc::from([])).await
+    NestedSession::enter(cx)?.session().evaluate(&checks, Arc::from([])).await
 }
 
 /// Returns 55006 if a function has changed how a table of the calling query is stored. The query would go on with the

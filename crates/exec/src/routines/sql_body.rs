@@ -8,8 +8,8 @@ use datum::{Datum, Error, Expr, Result, Type};
 use parking_lot::Mutex;
 use sql::{ExpectedResult, Parsed, RoutineParameters, Statement, StatementKind};
 
-use super::Invocation;
-use crate::session::{Frame, Planned, StatementSession};
+use crate::session::{Frame, Planned};
+use crate::state::{Invocation, StatementSession};
 
 /// The statements of a routine, each with its last plan.
 struct Body(Vec<(Parsed, Mutex<Option<Arc<Step>>>)>);

@@ -16,9 +16,9 @@ use sql::statement::TransactionModes;
 use sql::{SystemTime, TimeBound};
 
 use super::portal::{Portal, Prepared, Progress};
-use super::transaction::{Block, ReadsAt, Tx};
-use super::{Session, StatementSession};
+use super::{Block, Session};
 use crate::error::from_txn;
+use crate::state::{ReadsAt, Tx};
 use crate::time::{from_postgres, to_postgres};
 
 /// The time that a statement wants to read at.
@@ -323,22 +323,4 @@ fn from_decimal(text: &str) -> Option<Timestamp> {
         return None;
     }
     Some(Timestamp::new(wall.parse().ok()?, format!("{logical:0<10}").parse().ok()?))
-}
-
-impl StatementSession {
-    /// The read timestamp, in the format that AS OF SYSTEM TIME takes.
-    pub fn logical_timestamp(&self) -> Result<Datum> {
-        let at = match &self.snapshot {
-            Some(snapshot) => *snapshot.read_ts.lock(),
-            None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
-        };
-        let text = format!("{}.{:010}", at.wall, at.logical);
-        datum::text::from_text(&text, Type::Numeric.into(), &self.format)
-    }
-
-    /// A timestamp in the recent past that most followers can already serve.
-    pub fn follower_read_timestamp(&self) -> Datum {
-        let lag = i64::try_from(proto::FOLLOWER_READ_LAG.as_micros()).unwrap_or(i64::MAX);
-        Datum::TimestampTz(self.statement_ts.saturating_sub(lag))
-    }
 }

@@ -10,11 +10,11 @@ use sql::statement::{CopyWhat, Discard};
 use sql::{Statement, StatementKind, Uses};
 
 use super::portal::{Bound, Portal, Prepared};
-use super::transaction::Block;
-use super::{Session, StatementSession};
+use super::{Block, Session};
 use crate::api::Completion;
 use crate::audit::{Class, Classes, Event, Objects, Record};
 use crate::settings::Identity;
+use crate::state::StatementSession;
 
 /// What the audit log still needs about the current transaction.
 #[derive(Default)]

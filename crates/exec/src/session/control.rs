@@ -10,16 +10,16 @@ use sql::statement::TransactionModes;
 use sql::{Statement, StatementKind};
 use tokio::time::Instant;
 
-use super::Session;
 use super::portal::Prepared;
 use super::replay::{Log, ReplayState};
 use super::run::guard;
-use super::transaction::{Block, Tx};
+use super::{Block, Session};
 use crate::api::{Completion, Severity};
 use crate::dml::foreign_keys;
 use crate::error::is_retryable;
 use crate::hot_rows::Seen;
 use crate::operators::Cx;
+use crate::state::Tx;
 
 fn done(tag: &str) -> Result<Completion> {
     Ok(Completion::Done(tag.to_owned()))

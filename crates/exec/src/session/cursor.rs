@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use datum::error::sqlstate;
-use datum::{Batch, Error, Result};
+use datum::{Batch, Datum, Error, Result};
 use sql::StatementKind;
 use sql::plan::{Cte, PlanKind, Query};
 use sql::statement::FetchDirection;
@@ -15,10 +15,10 @@ use super::portal::{Bound, BoundVersions, Hold, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag};
 use super::replay::{NullSink, Recorder};
 use super::run::{Run, guard};
-use super::statement::OpenPortal;
-use super::{Block, Session, TxHandle};
+use super::{Block, Session};
 use crate::api::{Completion, Field, Format};
-use crate::operators::{Running, StatementState};
+use crate::operators::{Running, StatementState, TxHandle};
+use crate::state::{CursorPosition, OpenPortal};
 
 fn undefined(name: &str) -> Error {
     Error::new(sqlstate::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
@@ -401,7 +401,7 @@ impl Session {
                 hold: portal.hold != Hold::No,
                 binary: portal.binary,
                 scroll: portal.scroll,
-                position: super::current_of::CursorPosition::of(portal),
+                position: position(portal),
                 created: if portal.created == 0 { state.session.statement_ts } else { portal.created },
             })
         };
@@ -446,5 +446,19 @@ impl Scan<'_> {
         }
         self.rows.rewind();
         Ok(())
+    }
+}
+
+/// The row that a portal is on, for WHERE CURRENT OF.
+fn position(portal: &Portal) -> CursorPosition {
+    match &portal.progress {
+        Progress::Open(rows) if portal.declared && !portal.is_held() => {
+            let keys = rows.bound.query.iter().flat_map(|query| query.root.cursor_keys());
+            CursorPosition::Keys(
+                keys.filter_map(|key| key.origin).collect(),
+                rows.key().map(<[Datum]>::to_vec),
+            )
+        }
+        _ => CursorPosition::Untracked,
     }
 }

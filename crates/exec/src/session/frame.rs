@@ -17,17 +17,17 @@ use sql::statement::FetchDirection;
 use sql::{Parsed, Statement, StatementKind, Variables};
 use txn::StatementMark;
 
-use super::nested::{Nesting, TxHandle};
+use super::Session;
+use super::nested::Nesting;
 use super::output::Output;
 use super::portal::{Bound, BoundVersions, Hold, Portal, Prepared, Progress};
 use super::replay::{NullSink, Recorder};
 use super::routine_settings::SavedSettings;
 use super::run::Run;
-use super::{Session, StatementSession};
 use crate::api::{Completion, Field, Severity};
 use crate::error::{is_retryable, out_of_memory};
-use crate::operators::{Cx, StatementState, batch_bytes, eval_rows};
-use crate::routines::Invocation;
+use crate::operators::{Cx, StatementState, TxHandle, batch_bytes, eval_rows};
+use crate::state::{Invocation, StatementSession};
 
 /// How deep routines can call each other.
 const DEPTH_MAX: u32 = 1000;

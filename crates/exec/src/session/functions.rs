@@ -11,8 +11,8 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use proto::SessionSignal;
 
-use super::statement::StatementSession;
 use crate::advisory::Call;
+use crate::state::StatementSession;
 use crate::waits::Waits;
 
 fn oid(datum: &Datum) -> DescriptorId {

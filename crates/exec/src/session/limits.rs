@@ -10,8 +10,7 @@ use datum::Error;
 use datum::error::sqlstate;
 use tokio::time::Instant;
 
-use super::Session;
-use super::transaction::Block;
+use super::{Block, Session};
 use crate::api::TxnStatus;
 
 impl Session {

@@ -5,7 +5,7 @@
 //!                  │ statements and parameters       prepared statements, portals        portal.rs
 //!                  ▼
 //!                run.rs: execute, send results           planning: plan.rs, after a conflict: replay/
-//!                  │ transactions: transaction.rs, control.rs    settings, cursors …: utility.rs, cursor.rs
+//!                  │ transactions: control.rs              settings, cursors …: utility.rs, cursor.rs
 //!                  ▼
 //!                operators, dml, ddl, copy
 //! ```
@@ -16,14 +16,11 @@ mod as_of;
 mod audit;
 mod control;
 mod counted;
-mod current_of;
 mod cursor;
 mod custom_plan;
 mod exported_snapshot;
-mod fixed_role;
 mod frame;
 mod functions;
-pub(crate) mod identity;
 mod limits;
 mod nested;
 mod observe;
@@ -36,15 +33,11 @@ mod privileges;
 mod procedures;
 mod ranges;
 mod refresh;
-pub(crate) mod replay;
+mod replay;
 mod routine_settings;
 mod run;
-pub(crate) mod shared;
 mod single_row;
-pub(crate) mod statement;
-pub(crate) mod transaction;
 mod utility;
-mod wanted;
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -68,21 +61,16 @@ use crate::cancel::CancelHandle;
 use crate::copy::from::CopyIn;
 use crate::login::Login;
 use crate::node::Node;
+use crate::state::{RecordedValues, SessionShared, Tx};
 
 use as_of::SuspendedTx;
-pub(crate) use fixed_role::FixedRole;
 pub(crate) use frame::{Frame, Outcome, Planned};
-pub(crate) use nested::{Calls, TxHandle};
+pub(crate) use nested::NestedSession;
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
-pub(crate) use ranges::pretty as pretty_key;
-use replay::{Log, RecordedValues};
+use replay::Log;
 use run::Run;
 pub(crate) use run::guard;
-pub use shared::{Activity, SessionShared};
-pub use statement::OpenPortal;
-pub(crate) use statement::StatementSession;
-use transaction::{Block, Tx};
 
 /// The state of one client connection, without the connection itself.
 pub struct Session {
@@ -132,6 +120,19 @@ pub struct Session {
     nesting: nested::Nesting,
     /// It runs routines for a statement of the client's session.
     is_nested: bool,
+}
+
+/// The state of a session's transaction block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Block {
+    /// No transaction.
+    None,
+    /// Statements run in an implicit transaction, which ends with the simple query or at Sync.
+    Implicit,
+    /// After BEGIN.
+    Explicit,
+    /// A statement after BEGIN has failed.
+    Failed,
 }
 
 impl Session {

@@ -2,68 +2,18 @@
 //!
 //! A routine can run any statement, so it needs a [`Session`]. But the statement that calls it has borrowed the
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
-//! call. Settings, sequence values, notices and locks are in [`SessionShared`](super::SessionShared), which both have.
+//! call. Settings, sequence values, notices and locks are in [`SessionShared`](crate::state::SessionShared), which both have.
 
-use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use base::map::HashMap;
-use datum::Result;
-use parking_lot::Mutex;
+use datum::{Error, Result};
 
-use super::Session;
 use super::portal::Portal;
-use super::transaction::{Block, Tx};
+use super::{Block, Session};
 use crate::hot_rows::Guard;
-use crate::kv::Txn;
-use crate::operators::Cx;
-use crate::routines::TransitionTable;
-
-type Portals = HashMap<String, Portal>;
-
-/// The transaction as operators have it. They use its [`Txn`]; only routines get the rest.
-pub(crate) struct TxHandle<'e> {
-    tx: &'e mut Tx,
-    /// The session's cursors. Without them, the cursors that a routine opens end with the statement. The mutex is never
-    /// locked: it makes the handle `Sync`.
-    portals: Mutex<Option<&'e mut Portals>>,
-}
-
-impl<'e> From<&'e mut Tx> for TxHandle<'e> {
-    fn from(tx: &'e mut Tx) -> TxHandle<'e> {
-        TxHandle { tx, portals: Mutex::new(None) }
-    }
-}
-
-impl<'e> TxHandle<'e> {
-    /// The transaction of a session, if it has one, with its cursors.
-    pub(super) fn of(tx: &'e mut Option<Tx>, portals: &'e mut Portals) -> Option<TxHandle<'e>> {
-        Some(TxHandle { tx: tx.as_mut()?, portals: Mutex::new(Some(portals)) })
-    }
-
-    pub(super) fn reborrow(&mut self) -> TxHandle<'_> {
-        TxHandle { tx: self.tx, portals: Mutex::new(self.portals.get_mut().as_deref_mut()) }
-    }
-
-    /// The whole transaction.
-    pub fn tx(&mut self) -> &mut Tx {
-        self.tx
-    }
-}
-
-impl Deref for TxHandle<'_> {
-    type Target = Txn;
-
-    fn deref(&self) -> &Txn {
-        &self.tx.txn
-    }
-}
-
-impl DerefMut for TxHandle<'_> {
-    fn deref_mut(&mut self) -> &mut Txn {
-        &mut self.tx.txn
-    }
-}
+use crate::operators::{Calls, Cx, TxHandle};
+use crate::state::TransitionTable;
 
 /// The routine that a session is running. The default: none.
 #[derive(Clone, Default)]
@@ -78,37 +28,9 @@ pub(super) struct Nesting {
     pub may_commit: bool,
 }
 
-/// What a statement keeps for the routines that it calls.
-#[derive(Default)]
-pub(crate) struct Calls {
-    /// A routine has written or has changed the catalog, so what the statement has read may have changed.
-    pub wrote: bool,
-    /// The running query, whose tables a routine must not alter.
-    pub query: Option<Arc<sql::plan::Query>>,
-    depth: u32,
-    /// Between calls it has a transaction that is never used. The mutex only makes this `Sync`.
-    session: Mutex<Option<Box<Session>>>,
-}
-
-impl Calls {
-    /// Whether a routine has been called.
-    pub fn is_used(&self) -> bool {
-        self.session.lock().is_some()
-    }
-
-    /// Whether the statement itself runs in a routine.
-    pub fn is_nested(&self) -> bool {
-        self.depth > 0
-    }
-
-    pub(super) fn new(nesting: &Nesting) -> Calls {
-        Calls { depth: nesting.depth, ..Calls::default() }
-    }
-}
-
 /// A nested session that has the transaction. Dropping it gives the transaction back, also if the statement is
-/// cancelled.
-pub(crate) struct Lent<'a> {
+/// cancelled. Between calls the session has a transaction that is never used.
+pub(crate) struct NestedSession<'a> {
     from: TxHandle<'a>,
     to: &'a mut Session,
     wrote: &'a mut bool,
@@ -116,66 +38,62 @@ pub(crate) struct Lent<'a> {
     catalog_before: u64,
 }
 
-impl Lent<'_> {
+impl<'a> NestedSession<'a> {
+    /// Lends the transaction to the statement's nested session.
+    pub fn enter(cx: &'a mut Cx<'_>) -> Result<NestedSession<'a>> {
+        let session = match cx.state.calls.session.get_mut().take() {
+            Some(session) => session,
+            None => Box::new(new_session(cx)?),
+        };
+        // They come before those of the routine.
+        cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+        let Calls { wrote, session: slot, .. } = &mut cx.state.calls;
+        let Some(to) = slot.get_mut().insert(session).downcast_mut::<Session>() else {
+            return Err(Error::internal("the nested session of a statement has another type"));
+        };
+        let (writes_before, catalog_before) = (cx.txn.writes, cx.txn.tx().catalog.local);
+        let mut nested = NestedSession { from: cx.txn.reborrow(), to, wrote, writes_before, catalog_before };
+        nested.swap();
+        Ok(nested)
+    }
+
     pub fn session(&mut self) -> &mut Session {
         self.to
     }
 
     fn swap(&mut self) {
         if let Some(tx) = &mut self.to.tx {
-            std::mem::swap(self.from.tx, tx);
+            std::mem::swap(self.from.tx(), tx);
         }
-        if let Some(portals) = self.from.portals.get_mut() {
-            std::mem::swap(&mut **portals, &mut self.to.portals);
+        if let Some(portals) = self.from.portals() {
+            let portals = portals.downcast_mut::<HashMap<String, Portal>>();
+            std::mem::swap(portals.expect("a session passes only its own portals"), &mut self.to.portals);
         }
     }
 }
 
-impl Drop for Lent<'_> {
+impl Drop for NestedSession<'_> {
     fn drop(&mut self) {
         self.swap();
         *self.wrote |=
-            self.from.writes != self.writes_before || self.from.tx.catalog.local != self.catalog_before;
+            self.from.writes != self.writes_before || self.from.tx().catalog.local != self.catalog_before;
     }
 }
 
-impl Cx<'_> {
-    /// Lends the transaction to the statement's nested session.
-    pub fn nested(&mut self) -> Result<Lent<'_>> {
-        let session = match self.state.calls.session.get_mut().take() {
-            Some(session) => session,
-            None => Box::new(self.new_session()?),
-        };
-        // They come before those of the routine.
-        self.txn.tx.notifications.append(&mut self.state.session.notifications.lock());
-        let Calls { wrote, session: kept, .. } = &mut self.state.calls;
-        let (writes_before, catalog_before) = (self.txn.writes, self.txn.tx.catalog.local);
-        let mut lent = Lent {
-            from: self.txn.reborrow(),
-            to: kept.get_mut().insert(session),
-            wrote,
-            writes_before,
-            catalog_before,
-        };
-        lent.swap();
-        Ok(lent)
-    }
-
-    fn new_session(&self) -> Result<Session> {
-        let (outer, calls, tx) = (&self.state.session, &self.state.calls, &*self.txn.tx);
-        let vacant = tx.vacant()?;
-        let mut session = Session::new(self.node.clone(), outer.shared.clone(), self.state.memory.clone());
-        session.is_nested = true;
-        session.nesting.depth = calls.depth;
-        (session.block, session.tx) = (Block::Explicit, Some(vacant));
-        (session.began, session.read_only) = (outer.transaction_ts, outer.read_only);
-        session.read_at = tx.in_past.then(|| tx.txn.read_ts());
-        session.recorded = outer.recorded.nested();
-        // Only what `Session::guard` reads: the client's session logs and replays the statement.
-        session.log.wanted = !matches!(outer.guard, Guard::Nothing);
-        session.log.runs = if matches!(outer.guard, Guard::All) { u32::MAX } else { 0 };
-        Ok(session)
-    }
+fn new_session(cx: &mut Cx<'_>) -> Result<Session> {
+    let (outer, calls, tx) = (&cx.state.session, &cx.state.calls, &*cx.txn.tx());
+    let vacant = tx.vacant()?;
+    let mut session = Session::new(cx.node.clone(), outer.shared.clone(), cx.state.memory.clone());
+    session.is_nested = true;
+    session.nesting.depth = calls.depth;
+    (session.block, session.tx) = (Block::Explicit, Some(vacant));
+    (session.began, session.read_only) = (outer.transaction_ts, outer.read_only);
+    session.read_at = tx.in_past.then(|| tx.txn.read_ts());
+    session.recorded = outer.recorded.nested();
+    // Only what `Session::guard` reads: the client's session logs and replays the statement.
+    session.log.wanted = !matches!(outer.guard, Guard::Nothing);
+    session.log.runs = if matches!(outer.guard, Guard::All) { u32::MAX } else { 0 };
+    Ok(session)
 }
 
 impl Session {

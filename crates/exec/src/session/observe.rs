@@ -11,9 +11,8 @@ use base::trace::{self, Context, Kind, Recording, TraceParent};
 use datum::{Error, Result};
 use sql::StatementKind;
 
-use super::Session;
 use super::portal::{Portal, Prepared};
-use super::transaction::Block;
+use super::{Block, Session};
 use crate::api::Completion;
 use crate::settings::Fast;
 use crate::telemetry::{Report, SpanIds, shorten};

@@ -16,8 +16,7 @@ use sql::statement::ExplainFormat;
 use sql::{Statement, StatementKind};
 
 use super::portal::{Bound, BoundVersions, Portal, Prepared};
-use super::transaction::Block;
-use super::{Session, privileges};
+use super::{Block, Session, privileges};
 use crate::api::Field;
 
 impl Session {

@@ -13,9 +13,9 @@ use txn::StatementMark;
 
 use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
-use super::transaction::Tx;
 use crate::api::{Field, Format};
 use crate::audit::Objects;
+use crate::state::Tx;
 
 /// A prepared statement.
 pub(super) struct Prepared {

@@ -14,12 +14,11 @@ use std::sync::Arc;
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 
-use super::nested::TxHandle;
 use super::portal::Bound;
 use crate::error::out_of_memory;
 use crate::node::Node;
 use crate::operators::kept_rows::{KeptRows, PageCache};
-use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, batch_bytes, split};
+use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, batch_bytes, split};
 
 /// The rows of a portal, and the current position in them.
 pub(super) struct PortalRows {

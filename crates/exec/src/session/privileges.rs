@@ -3,10 +3,8 @@
 use catalog::access::{Object, Privileges, Rights};
 use catalog::{DescriptorId, system};
 use datum::Result;
-use proto::SessionSignal;
 use sql::{Statement, Uses};
 
-use super::StatementSession;
 use crate::error::denied;
 
 /// Returns 42501 if the current user may not run a statement.
@@ -45,37 +43,4 @@ pub(super) fn check(statement: &Statement, uses: &Uses, rights: &Rights) -> Resu
 pub(super) fn role_reads(rights: &Rights) -> Vec<(DescriptorId, u64)> {
     let is_checked = rights.enforced && rights.user.role.id != system::ROOT;
     rights.user.roles.iter().filter(|_| is_checked).map(|role| (*role, 0)).collect()
-}
-
-impl StatementSession {
-    /// Whether to send a signal. Returns 42501 if the current user may not signal the session.
-    pub(super) async fn may_signal(&self, pid: i32, signal: SessionSignal) -> Result<bool> {
-        if self.rights.user.unrestricted {
-            return Ok(true);
-        }
-        match self.node.statuses().await.iter().find(|session| session.pid == pid) {
-            Some(session) => self.check_signal(session, signal).map(|()| true),
-            // A node that has not answered may have the session, so it must not get the signal.
-            None => Ok(false),
-        }
-    }
-
-    /// Returns 42501 if the current user may not signal the session.
-    pub(crate) fn check_signal(&self, session: &proto::SessionStatus, signal: SessionSignal) -> Result<()> {
-        let (user, role) = (&self.rights.user, self.catalog.snapshot.role(&session.user));
-        let (verb, done, what) = match signal {
-            SessionSignal::Terminate => ("terminate", "terminated", "process"),
-            _ => ("cancel", "canceled", "query"),
-        };
-        match role {
-            _ if user.unrestricted => Ok(()),
-            Some(role) if role.superuser => {
-                Err(denied(format!("must be a superuser to {verb} superuser {what}")))
-            }
-            Some(role) if user.has_role(role.id) || user.has_role(system::SIGNAL_BACKEND) => Ok(()),
-            _ => Err(denied(format!(
-                "must be a member of the role whose {what} is being {done} or member of pg_signal_backend"
-            ))),
-        }
-    }
 }

@@ -6,11 +6,10 @@ use catalog::RoutineDescriptor;
 use datum::{Batch, Datum, Error, Expr, Result, Type};
 use sql::statement::Call;
 
-use super::transaction::Block;
-use super::{Session, TxHandle};
-use crate::operators::{Cx, eval_rows};
-use crate::routines::Invocation;
+use super::{Block, Session};
+use crate::operators::{Cx, TxHandle, eval_rows};
 use crate::routines::call::{invocation, invoke};
+use crate::state::Invocation;
 
 impl Session {
     /// CALL. Returns the row of the OUT parameters, if the procedure has any.

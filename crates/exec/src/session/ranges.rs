@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use base::version::Version;
 use base::{Key, Span};
-use catalog::{SessionCatalog, keys};
-use datum::{Batch, Datum, EvalContext, Expr, FormatSettings, Result, Type};
+use catalog::keys;
+use datum::{Batch, Datum, EvalContext, Expr, Result, Type};
 use proto::{RangeLoad, RangeStatus};
 use sql::Statement;
 use sql::statement::RangesOf;
@@ -16,7 +16,7 @@ use sql::statement::RangesOf;
 use super::Session;
 use crate::api::Field;
 use crate::error::from_kv;
-use crate::table_key::TableKey;
+use crate::table_key::pretty;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
 const ZONE_COLUMNS: [(&str, Type); 2] = [("target", Type::Text), ("raw_config_sql", Type::Text)];
@@ -190,25 +190,4 @@ impl Session {
         }
         Ok(rows)
     }
-}
-
-/// A key for people: `/table/index/value/…` if it belongs to a table of this database, else its bytes in hex.
-pub(crate) fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSettings) -> String {
-    if *key == Key::MIN {
-        return "<min>".to_owned();
-    }
-    if *key == Key::MAX {
-        return "<max>".to_owned();
-    }
-    let Some(TableKey { table, index, bucket, values }) = TableKey::decode(key, catalog) else {
-        let bytes: String = key.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
-        return format!("/\\x{bytes}");
-    };
-    let values = values.iter().map(|(value, ty)| match value {
-        Datum::Null => "NULL".to_owned(),
-        value => datum::text::to_string(value, *ty, format),
-    });
-    let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
-    let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
-    names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
 }

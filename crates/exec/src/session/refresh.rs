@@ -7,7 +7,8 @@ use datum::{Datum, Result};
 use sql::Statement;
 use sql::statement::Refresh;
 
-use super::{FixedRole, Session};
+use super::Session;
+use crate::state::FixedRole;
 
 impl Session {
     /// Runs REFRESH MATERIALIZED VIEW, which is `statement`.

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use catalog::RoutineDescriptor;
 use datum::Result;
 
-use super::{FixedRole, Session, SessionShared};
+use super::Session;
 use crate::settings::Identity;
+use crate::state::{FixedRole, SessionShared};
 
 /// What a routine has replaced.
 #[derive(Default)]

@@ -23,13 +23,14 @@ use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
 use super::portal_rows::{PortalRows, Source, Tag, run_to_end};
 use super::replay::{Failure, Recorder, ReplayState};
-use super::transaction::{Block, ReadsAt, Tx};
-use super::{Calls, Session, StatementSession, TxHandle};
+use super::{Block, Session};
 use crate::api::{Completion, Format, Sink};
 use crate::cancel::CancelHandle;
 use crate::error::{client_gone, is_retryable};
 use crate::hot_rows::Guard;
-use crate::operators::{Cx, Running, StatementState};
+use crate::operators::{Calls, Cx, Running, StatementState, TxHandle};
+use crate::routines::Languages;
+use crate::state::{ReadsAt, StatementSession, Tx};
 use crate::time::to_postgres;
 
 /// How to run a statement.
@@ -555,7 +556,7 @@ impl Session {
             ctes: Default::default(),
             catalog_rows: Default::default(),
             work: self.transition_rows(),
-            calls: Calls::new(&self.nesting),
+            calls: Calls::new(&Languages, self.nesting.depth),
             affected: 0,
             triggers: Default::default(),
             profile: None,

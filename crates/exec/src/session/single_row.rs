@@ -13,15 +13,15 @@ use sql::StatementKind;
 use sql::plan::{OnConflict, Plan, PlanKind, Query};
 use txn::UpdateOptions;
 
-use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
-use super::transaction::{Block, Tx};
+use super::{Block, Session};
 use crate::api::Completion;
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
 use crate::pushdown::fold;
+use crate::state::Tx;
 
 /// A change that is ready to be sent.
 pub(super) struct SingleRow {

@@ -10,12 +10,11 @@ use sql::plan::Query;
 use sql::statement::{CopyWhat, Discard, Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
 
-use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal, Prepared, Progress};
 use super::portal_rows::{PortalRows, Tag};
 use super::run::Run;
-use super::transaction::Block;
+use super::{Block, Session};
 use crate::api::{Completion, Severity};
 use crate::operators::{Cx, Running};
 
@@ -238,8 +237,21 @@ impl Session {
         })
     }
 
+    /// Runs a DDL statement. Returns its command tag.
+    fn ddl<'a>(
+        &'a mut self,
+        statement: &'a Statement,
+        params: Arc<[Datum]>,
+        tag: &'a str,
+    ) -> BoxFuture<'a, Result<String>> {
+        Box::pin(async move {
+            let mut ddl = self.ddl_context(statement, params).await?;
+            ddl.run(statement, tag).await
+        })
+    }
+
     /// The context of a DDL statement. Returns 25001 for statements that cannot run inside a transaction block.
-    pub(crate) async fn ddl_context(
+    pub(super) async fn ddl_context(
         &mut self,
         statement: &Statement,
         params: Arc<[Datum]>,
@@ -304,7 +316,7 @@ impl Session {
             self.read_only = text.as_deref().and_then(crate::settings::parse_bool).unwrap_or(false);
             return self.shared.set(name, text.as_deref(), true).map(|_| ());
         }
-        if self.tx.is_none() && super::identity::depends_on_catalog(name) {
+        if self.tx.is_none() && crate::state::identity::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
             self.node.catalog_for_privileges().await?;
         }
@@ -334,14 +346,14 @@ impl Session {
                     let Some(wanted) = name.last() else { continue };
                     let before = oids.len();
                     for table in catalog.snapshot.tables(catalog.database) {
-                        for (oid, deferrable) in crate::dml::deferred::constraints_named(table, wanted) {
+                        for (oid, deferrable) in crate::state::deferred::constraints_named(table, wanted) {
                             if deferred && !deferrable {
                                 return Err(Error::new(
                                     sqlstate::WRONG_OBJECT_TYPE,
                                     format!("constraint \"{wanted}\" is not deferrable"),
                                 ));
                             }
-                            crate::dml::deferred::add_with_parts(&catalog.snapshot, table, oid, &mut oids);
+                            crate::state::deferred::add_with_parts(&catalog.snapshot, table, oid, &mut oids);
                         }
                     }
                     if oids.len() == before {

@@ -8,8 +8,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
 use crate::operators::Cx;
-use crate::routines::{TransitionTable, TriggerData, call_trigger};
-use crate::session::SessionShared;
+use crate::state::{SessionShared, TransitionTable, TriggerData};
 
 const TRIGGER_PROTOCOL_VIOLATED: &str = "39P01";
 
@@ -50,7 +49,7 @@ pub(super) async fn call(
     };
     let depth = Depth(cx.session().shared.clone());
     depth.0.trigger_depth.fetch_add(1, Ordering::Relaxed);
-    let returned = Box::pin(call_trigger(cx, trigger.function, &data)).await?;
+    let returned = cx.state.calls.runner.call_trigger(cx, trigger.function, &data).await?;
     if trigger.timing == TriggerTiming::Before && !trigger.for_each_row && !returned.is_null() {
         return Err(Error::new(TRIGGER_PROTOCOL_VIOLATED, "BEFORE STATEMENT trigger cannot return a value"));
     }

@@ -12,11 +12,11 @@ use catalog::{DescriptorId, TableDescriptor, TriggerDescriptor, TriggerEvent, Tr
 use datum::{Batch, Datum, Expr, Result};
 
 use super::{Operation, call};
-use crate::dml::deferred::{Check, Gone};
 use crate::dml::foreign_keys;
 use crate::error::out_of_memory;
 use crate::operators::{Cx, row_bytes};
-use crate::routines::TransitionTable;
+use crate::state::TransitionTable;
+use crate::state::deferred::{Change, Check, Gone, RowEvent};
 
 /// In PostgreSQL foreign keys are triggers whose names begin like this. Triggers with a smaller name fire before them.
 const FOREIGN_KEY_TRIGGER: &str = "RI_ConstraintTrigger";
@@ -56,49 +56,6 @@ enum Event {
         group: usize,
         end: u64,
     },
-}
-
-/// A row trigger that has to fire.
-#[derive(Clone)]
-pub(crate) struct RowEvent {
-    change: Arc<Change>,
-    /// The position among the triggers of the table.
-    trigger: usize,
-}
-
-struct Change {
-    table: Arc<TableDescriptor>,
-    event: TriggerEvent,
-    old: Option<Vec<Datum>>,
-    new: Option<Vec<Datum>>,
-    _memory: Reservation,
-}
-
-impl RowEvent {
-    pub fn table(&self) -> DescriptorId {
-        self.change.table.id
-    }
-
-    pub fn trigger(&self) -> &TriggerDescriptor {
-        &self.change.table.triggers.list[self.trigger]
-    }
-
-    /// Fires a deferred trigger, unless it was dropped.
-    pub async fn fire_deferred(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let table = cx.txn.tx().catalog.table_by_id(self.table());
-        if table.is_some_and(|table| table.triggers.list.iter().any(|other| other.oid == self.trigger().oid))
-        {
-            self.fire(Vec::new(), cx).await?;
-        }
-        Ok(())
-    }
-
-    async fn fire(&self, tables: Vec<TransitionTable>, cx: &mut Cx<'_>) -> Result<()> {
-        let Change { table, event, old, new, .. } = &*self.change;
-        call::call(table, self.trigger(), *event, (old.as_deref(), new.as_deref()), tables, cx)
-            .await
-            .map(drop)
-    }
 }
 
 impl Queue {
@@ -235,7 +192,7 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
                     continue;
                 }
                 let tables = cx.state.triggers.queue.tables(group, &event.change.table, event.trigger());
-                event.fire(tables, cx).await?;
+                fire_row(&event, tables, cx).await?;
             }
             Event::Statement { table, trigger, group, end } => {
                 let (queue, trigger) = (&mut cx.state.triggers.queue, &table.triggers.list[trigger]);
@@ -247,4 +204,18 @@ pub(crate) async fn fire(cx: &mut Cx<'_>) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Fires a deferred trigger, unless it was dropped.
+pub(crate) async fn fire_deferred(row: &RowEvent, cx: &mut Cx<'_>) -> Result<()> {
+    let table = cx.txn.tx().catalog.table_by_id(row.table());
+    if table.is_some_and(|table| table.triggers.list.iter().any(|other| other.oid == row.trigger().oid)) {
+        fire_row(row, Vec::new(), cx).await?;
+    }
+    Ok(())
+}
+
+async fn fire_row(row: &RowEvent, tables: Vec<TransitionTable>, cx: &mut Cx<'_>) -> Result<()> {
+    let Change { table, event, old, new, .. } = &*row.change;
+    call::call(table, row.trigger(), *event, (old.as_deref(), new.as_deref()), tables, cx).await.map(drop)
 }

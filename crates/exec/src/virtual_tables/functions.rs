@@ -15,7 +15,7 @@ use super::privileges::Inquiry;
 use super::procs::{PROCS, Proc, proc_by_oid};
 use super::rows::{shown_columns, shown_indexes};
 use super::types::PSEUDO_TYPES;
-use crate::session::statement::StatementSession;
+use crate::state::StatementSession;
 
 const CLASS_CLASS: u32 = 1259;
 const NAMESPACE_CLASS: u32 = 2615;

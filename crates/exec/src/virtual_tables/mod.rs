@@ -46,7 +46,7 @@ use datum::{Batch, Result};
 use proto::SessionStatus;
 
 use crate::node::Node;
-use crate::session::statement::OpenPortal;
+use crate::state::OpenPortal;
 
 /// The input for the rows of a virtual table.
 pub struct VirtualContext<'a> {

@@ -14,7 +14,7 @@ use sql::deparse::{self, quote_identifier, quote_string};
 use super::definitions::Reader;
 use super::functions::oid;
 use super::rows::optional;
-use crate::session::StatementSession;
+use crate::state::StatementSession;
 
 /// Calls a function on the catalog if its argument is a user's routine.
 pub(super) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Option<Datum>> {

@@ -2,6 +2,7 @@
 
 use base::{Key, Span};
 use bytes::Bytes;
+use exec::index_check::{check_indexes, indexed_tables};
 use txn::{ScanOptions, TxnOptions};
 
 use crate::support::World;
@@ -53,9 +54,9 @@ async fn run_without(world: &World, position: u8, statement: &str) {
 }
 
 async fn problems(world: &World) -> Vec<String> {
-    let [table] = &world.node.indexed_tables().await.unwrap()[..] else { panic!("one table has indexes") };
+    let [table] = &indexed_tables(&world.node).await.unwrap()[..] else { panic!("one table has indexes") };
     assert_eq!(table.name, "holdfast.public.t");
-    let check = world.node.check_indexes(table.id, 0).await.unwrap();
+    let check = check_indexes(&world.node, table.id, 0).await.unwrap();
     check.problems.iter().map(|p| format!("{}: {} {}", p.index, p.kind.name(), p.values)).collect()
 }
 
@@ -130,8 +131,8 @@ async fn an_entry_that_cannot_be_decoded_is_reported() {
 async fn many_problems_are_counted_and_not_kept() {
     let world = world().await;
     run_without(&world, 4, "INSERT INTO t SELECT i, i FROM generate_series(101, 400) i").await;
-    let table = world.node.indexed_tables().await.unwrap().remove(0);
-    let check = world.node.check_indexes(table.id, 0).await.unwrap();
+    let table = indexed_tables(&world.node).await.unwrap().remove(0);
+    let check = check_indexes(&world.node, table.id, 0).await.unwrap();
     assert_eq!((check.rows, check.count, check.problems.len()), (303, 300, 100));
 }
 

@@ -1,6 +1,7 @@
 //! Runs and reports the comparison of a table with its indexes ([`exec::index_check`]). Nothing is repaired: only a
 //! person can tell whether the rows or the entries are right.
 
+use exec::index_check::{check_indexes, indexed_tables};
 use exec::jobs::Job;
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +50,8 @@ impl TableReport {
 impl Repair {
     /// The ids and names of the tables with indexes.
     pub(super) async fn tables(&self) -> Result<Vec<(u32, String)>, String> {
-        let tables = self.sql.get().ok_or(NO_SQL)?.indexed_tables().await;
+        let sql = self.sql.get().ok_or(NO_SQL)?;
+        let tables = indexed_tables(&sql).await;
         let tables = tables.map_err(|error| format!("cannot read the catalog: {error}"))?;
         Ok(tables.into_iter().map(|table| (table.id, table.name)).collect())
     }
@@ -59,7 +61,7 @@ impl Repair {
         let failed = |why: String| TableReport { error: Some(why), ..TableReport::default() };
         let Some(sql) = self.sql.get() else { return failed(NO_SQL.to_owned()) };
         let job = sql.begin_job(Job::new("check", format!("compare table {name} with its indexes")));
-        let report = match sql.check_indexes(id, pace.bytes_per_second()).await {
+        let report = match check_indexes(&sql, id, pace.bytes_per_second()).await {
             Ok(check) => {
                 if check.count > 0 {
                     let first = check.problems.iter().take(LOGGED_MAX);

@@ -8,8 +8,7 @@ use super::{NullSink, Recorder, is_outside};
 use crate::api::{Completion, Sink as _};
 use crate::error::is_retryable;
 use crate::session::run::guard;
-use crate::session::transaction::Block;
-use crate::session::{Session, copied};
+use crate::session::{Block, Session, copied};
 
 impl Session {
     /// Takes data of a COPY FROM STDIN (`None`: its end). Returns the number of rows so far. After an error the COPY

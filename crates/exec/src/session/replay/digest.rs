@@ -9,10 +9,7 @@ use datum::{Datum, Error};
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 use crate::api::{Completion, Field, Severity};
-
-/// The key of the node's digests.
-#[derive(Clone, Copy)]
-pub(crate) struct DigestKey(pub u128);
+use crate::node::DigestKey;
 
 /// The hash of all messages so far. Each message is one unit, and so is each row.
 #[derive(Clone)]

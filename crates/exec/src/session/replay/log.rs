@@ -11,12 +11,12 @@ use datum::Datum;
 use sql::StatementKind;
 use tokio::time::Instant;
 
-use super::RecordedValues;
 use crate::api::Format;
 use crate::hot_rows::Seen;
+use crate::session::Block;
 use crate::session::portal::{Portal, Prepared};
 use crate::session::run::Run;
-use crate::session::transaction::Block;
+use crate::state::RecordedValues;
 
 /// Memory is reserved in units of this size.
 const RESERVE_BYTES: u64 = 64 << 10;

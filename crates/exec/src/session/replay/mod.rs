@@ -19,10 +19,8 @@
 //! | [`crate::rmw_prediction`], [`crate::hot_rows`] | prevent conflicts that a replay cannot settle |
 
 mod copy;
-pub(crate) mod digest;
+mod digest;
 mod log;
-pub(crate) mod metrics;
-pub(crate) mod recorded_values;
 mod recorder;
 
 use std::sync::Arc;
@@ -35,20 +33,19 @@ use tokio::time::Instant;
 
 pub(super) use log::{Log, ReplayState};
 use log::{PortalRef, PortalSpec, Step, StepKind};
-use metrics::Outcome;
-pub(crate) use recorded_values::RecordedValues;
 pub(super) use recorder::{NullSink, Recorder};
 
-use super::Session;
 use super::output::Output;
 use super::portal::{Portal, Progress};
 use super::run::Run;
-use super::transaction::Block;
-use crate::api::Completion;
+use super::{Block, Session};
+use crate::api::{Completion, Sink};
 use crate::conflict::{explain, serialization_failure};
 use crate::error::is_retryable;
 use crate::hot_rows::{Guard, Seen};
 use crate::planted::{self, Bug};
+use crate::replay_metrics::Outcome;
+use crate::state::RecordedValues;
 
 /// After this number of retries a transaction locks all rows that it reads.
 const PESSIMISTIC_AFTER: u32 = 4;

@@ -11,8 +11,9 @@
 use datum::Error;
 use proto::BoxFuture;
 
-use super::digest::{Digest, DigestKey};
+use super::digest::Digest;
 use crate::api::{ClientGone, Completion, Field, Format, Rows, Severity, Sink};
+use crate::node::DigestKey;
 
 /// The results that an earlier run of the statement has sent.
 #[derive(Clone, Copy)]

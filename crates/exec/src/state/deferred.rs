@@ -1,33 +1,16 @@
-//! The checks and actions of constraints, and the AFTER triggers, that wait for the end of the statement ([`Triggers`])
-//! or for COMMIT ([`Deferred`]).
+//! [`Deferred`]: the checks of constraints, and the AFTER triggers, that wait for COMMIT.
 
 use std::mem::take;
 use std::sync::Arc;
 
 use base::Key;
-use base::map::{HashMap, HashSet};
-use catalog::{DescriptorId, ForeignKeyDescriptor, Snapshot, TableDescriptor};
+use base::map::HashMap;
+use base::memory::Reservation;
+use catalog::{
+    DescriptorId, ForeignKeyDescriptor, IndexId, KeyRules, Snapshot, TableDescriptor, TriggerDescriptor,
+    TriggerEvent,
+};
 use datum::Datum;
-
-use super::unique;
-use crate::triggers::queue::{Queue, RowEvent};
-
-/// Checks and actions at the end of the statement.
-#[derive(Default)]
-pub(crate) struct Triggers {
-    /// Rows whose foreign key must have a target.
-    pub checks: Vec<Check>,
-    /// Rows that were deleted or changed, and may be referenced.
-    pub gone: Vec<Gone>,
-    /// The actions for `gone` are running.
-    pub is_acting: bool,
-    /// Keys of deferrable unique constraints.
-    pub unique: Vec<unique::Pending>,
-    /// AFTER triggers.
-    pub queue: Queue,
-    /// If several parts of the statement may write: the keys of the rows that it has changed row by row.
-    pub written: Option<HashSet<Key>>,
-}
 
 /// A row whose foreign key must have a target.
 #[derive(Clone, Debug)]
@@ -57,12 +40,51 @@ pub(crate) struct Unreferenced {
     pub values: Vec<Datum>,
 }
 
+/// Keys of an index that must have at most one entry each.
+pub(crate) struct UniqueKeys {
+    pub table: Arc<TableDescriptor>,
+    pub index: IndexId,
+    /// The OID of the constraint.
+    pub constraint: DescriptorId,
+    pub rules: KeyRules,
+    /// The prefixes of the entries, each with a row for the error message.
+    pub keys: Vec<(Key, Vec<Datum>)>,
+    pub _memory: Reservation,
+}
+
+/// A row trigger that has to fire.
+#[derive(Clone)]
+pub(crate) struct RowEvent {
+    pub change: Arc<Change>,
+    /// The position among the triggers of the table.
+    pub trigger: usize,
+}
+
+/// The change of a row that its triggers share.
+pub(crate) struct Change {
+    pub table: Arc<TableDescriptor>,
+    pub event: TriggerEvent,
+    pub old: Option<Vec<Datum>>,
+    pub new: Option<Vec<Datum>>,
+    pub _memory: Reservation,
+}
+
+impl RowEvent {
+    pub fn table(&self) -> DescriptorId {
+        self.change.table.id
+    }
+
+    pub fn trigger(&self) -> &TriggerDescriptor {
+        &self.change.table.triggers.list[self.trigger]
+    }
+}
+
 /// The checks for COMMIT, and the constraints that are deferred in a transaction.
 #[derive(Clone, Default)]
 pub(crate) struct Deferred {
     pub checks: Vec<Check>,
     pub unreferenced: Vec<Unreferenced>,
-    pub unique: Vec<Arc<unique::Pending>>,
+    pub unique: Vec<Arc<UniqueKeys>>,
     pub triggers: Vec<RowEvent>,
     /// SET CONSTRAINTS ALL.
     all: Option<bool>,

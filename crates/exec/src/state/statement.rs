@@ -11,11 +11,10 @@ use parking_lot::Mutex;
 use proto::{Notification, SessionSignal};
 use sql::BindContext;
 
-use super::replay::recorded_values::RecordedValues;
-use super::shared::SessionShared;
+use super::deferred::Deferred;
+use super::{RecordedValues, SessionShared};
 use crate::advisory::Call;
 use crate::cancel::CancelHandle;
-use crate::dml::deferred::Deferred;
 use crate::hot_rows::Guard;
 use crate::node::Node;
 use crate::sequence::SequenceState;
@@ -37,7 +36,7 @@ pub struct OpenPortal {
     /// When it was made: microseconds since 2000-01-01 UTC.
     pub created: i64,
     /// For WHERE CURRENT OF.
-    pub position: super::current_of::CursorPosition,
+    pub position: super::CursorPosition,
 }
 
 /// An operation that an expression waits for.

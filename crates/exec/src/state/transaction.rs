@@ -17,26 +17,13 @@ use proto::Notification;
 use sql::plan::Query;
 use txn::{FirstAttempt, TxnOptions};
 
-use super::shared::{SessionShared, SettingsFrame};
-use crate::dml::deferred::Deferred;
+use super::deferred::Deferred;
+use super::{SessionShared, SettingsFrame};
 use crate::error::{from_txn, is_retryable};
 use crate::kv::Txn;
 use crate::node::Node;
 use crate::settings::Settings;
 use crate::stored_catalog::{self, StoredCatalog};
-
-/// The state of a session's transaction block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Block {
-    /// No transaction.
-    None,
-    /// Statements run in an implicit transaction, which ends with the simple query or at Sync.
-    Implicit,
-    /// After BEGIN.
-    Explicit,
-    /// A statement after BEGIN has failed.
-    Failed,
-}
 
 /// The timestamp at which a transaction reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use crate::error::denied;
 use crate::settings::{Identity, Role, is_for_superusers, parse_bool};
 
 /// Whether the right to change a setting depends on the catalog.
-pub(super) fn depends_on_catalog(name: &str) -> bool {
+pub(crate) fn depends_on_catalog(name: &str) -> bool {
     matches!(name, "role" | "session_authorization") || is_for_superusers(name)
 }
 

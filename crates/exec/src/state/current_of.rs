@@ -5,7 +5,6 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 
 use super::StatementSession;
-use super::portal::{Portal, Progress};
 
 /// What WHERE CURRENT OF needs to know about a portal.
 #[derive(Clone, Debug)]
@@ -16,24 +15,9 @@ pub enum CursorPosition {
     Keys(Vec<(DescriptorId, ColumnId)>, Option<Vec<Datum>>),
 }
 
-impl CursorPosition {
-    pub(super) fn of(portal: &Portal) -> CursorPosition {
-        match &portal.progress {
-            Progress::Open(rows) if portal.declared && !portal.is_held() => {
-                let keys = rows.bound.query.iter().flat_map(|query| query.root.cursor_keys());
-                CursorPosition::Keys(
-                    keys.filter_map(|key| key.origin).collect(),
-                    rows.key().map(<[Datum]>::to_vec),
-                )
-            }
-            _ => CursorPosition::Untracked,
-        }
-    }
-}
-
 impl StatementSession {
     /// The value of a key column in the current row of a cursor.
-    pub(super) fn current_of(&self, name: &str, table: DescriptorId, column: ColumnId) -> Result<Datum> {
+    pub(crate) fn current_of(&self, name: &str, table: DescriptorId, column: ColumnId) -> Result<Datum> {
         let portals = self.portals.lock();
         let error = |code, what: &str| Err(Error::new(code, format!("cursor \"{name}\" {what}")));
         let Some(portal) = portals.iter().find(|portal| portal.name == name) else {

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use sql::Parsed;
 use sql::plpgsql::Form;
 
-use crate::session::SessionShared;
+use super::SessionShared;
 
 /// The PL/pgSQL routines that a session is running, outermost first.
 #[derive(Default)]
@@ -21,7 +21,7 @@ struct Caller {
 
 /// What a routine is doing.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Place {
+pub(crate) enum Place {
     Outside,
     /// The line and the name of a statement.
     Statement(u32, &'static str),
@@ -34,7 +34,7 @@ pub(super) enum Place {
 }
 
 /// A routine on the stack. Dropping it takes the routine off.
-pub(super) struct Entered {
+pub(crate) struct Entered {
     shared: Arc<SessionShared>,
     signature: Arc<str>,
     depth: usize,
@@ -42,7 +42,7 @@ pub(super) struct Entered {
 
 impl CallStack {
     /// Puts a routine on the stack of a session.
-    pub(super) fn enter(shared: &Arc<SessionShared>, signature: &Arc<str>) -> Entered {
+    pub(crate) fn enter(shared: &Arc<SessionShared>, signature: &Arc<str>) -> Entered {
         let mut callers = shared.call_stack.0.lock();
         callers.push(Caller { signature: signature.clone(), place: Place::Outside, sql: None });
         Entered { shared: shared.clone(), signature: signature.clone(), depth: callers.len() - 1 }
@@ -95,7 +95,7 @@ fn routine_line(signature: &str, place: Place) -> String {
 }
 
 /// The line of CONTEXT for a statement or an expression. Every level of a recursion adds one, so a long text is cut.
-pub(super) fn sql_line(form: Form, text: &str) -> String {
+pub(crate) fn sql_line(form: Form, text: &str) -> String {
     const CHARACTERS_MAX: usize = 10_000;
     let what = match form {
         Form::Statement => "SQL statement",

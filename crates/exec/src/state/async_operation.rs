@@ -1,4 +1,4 @@
-//! Does what expressions wait for.
+//! Executes the operations that expressions wait for.
 //!
 //! The evaluation of expressions cannot wait. A `nextval` without a reserved value, for example, records what it needs
 //! ([`Wanted`]) and fails. The caller then does that ([`StatementSession::provide`]) and evaluates the row again, with
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use datum::Result;
 
-use super::statement::{StatementSession, Wanted};
+use super::{StatementSession, Wanted};
 use crate::advisory::{Call, WaitLimits};
 use crate::api::Severity;
 use crate::sequence::{SequenceState, undefined};

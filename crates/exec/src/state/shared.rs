@@ -72,8 +72,8 @@ pub struct SessionShared {
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
-    pub(crate) compiled: crate::routines::compiled::Compiled,
-    pub(crate) call_stack: crate::plpgsql::CallStack,
+    pub(crate) compiled: super::routine_cache::RoutineCache,
+    pub(crate) call_stack: super::call_stack::CallStack,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     temporary: OnceLock<DescriptorId>,
@@ -84,7 +84,7 @@ pub struct SessionShared {
     /// The number of [`FixedRole`](super::FixedRole)s that exist.
     pub(super) fixed_roles: std::sync::atomic::AtomicU32,
     /// The class of an audited change that a nested session has made in the current transaction.
-    pub(super) nested_change: Mutex<Option<crate::audit::Class>>,
+    pub(crate) nested_change: Mutex<Option<crate::audit::Class>>,
 }
 
 impl SessionShared {

@@ -20,7 +20,7 @@ pub(crate) struct FixedRole {
 
 impl FixedRole {
     /// Keeps the current role.
-    pub(super) fn current(shared: &Arc<SessionShared>) -> FixedRole {
+    pub fn current(shared: &Arc<SessionShared>) -> FixedRole {
         shared.fixed_roles.fetch_add(1, Ordering::Relaxed);
         FixedRole { shared: shared.clone(), before: shared.identity() }
     }

@@ -1,4 +1,4 @@
-//! [`Compiled`]: the parsed bodies and the plans of the routines that a session has called.
+//! [`RoutineCache`]: the parsed bodies and the plans of the routines that a session has called.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use super::Invocation;
 const ROUTINES_MAX: usize = 256;
 const VARIANTS_MAX: usize = 64;
 
-/// See the module.
+/// What the languages have compiled for a session, by routine and kind of call.
 #[derive(Default)]
-pub(crate) struct Compiled(Mutex<HashMap<DescriptorId, Vec<Variant>>>);
+pub(crate) struct RoutineCache(Mutex<HashMap<DescriptorId, Vec<Variant>>>);
 
 /// What a language has made for calls of one kind.
 struct Variant {
@@ -38,7 +38,7 @@ impl Variant {
     }
 }
 
-impl Compiled {
+impl RoutineCache {
     /// The value for this call, which is made if there is none. That of a DO block is not kept.
     pub fn get<T: Any + Send + Sync>(
         &self,

@@ -1,0 +1,24 @@
+//! [`Triggers`]: the checks and actions of constraints, and the AFTER triggers, that wait for the end of the statement.
+
+use base::Key;
+use base::map::HashSet;
+
+use crate::state::deferred::{Check, Gone, UniqueKeys};
+use crate::triggers::queue::Queue;
+
+/// Checks and actions at the end of the statement.
+#[derive(Default)]
+pub(crate) struct Triggers {
+    /// Rows whose foreign key must have a target.
+    pub checks: Vec<Check>,
+    /// Rows that were deleted or changed, and may be referenced.
+    pub gone: Vec<Gone>,
+    /// The actions for `gone` are running.
+    pub is_acting: bool,
+    /// Keys of deferrable unique constraints.
+    pub unique: Vec<UniqueKeys>,
+    /// AFTER triggers.
+    pub queue: Queue,
+    /// If several parts of the statement may write: the keys of the rows that it has changed row by row.
+    pub written: Option<HashSet<Key>>,
+}

@@ -1,0 +1,32 @@
+//! The state of a session that its statements work on. Operators, DDL and routines all use it, and it knows none of them.
+//!
+//! | type | lives as long as |
+//! |---|---|
+//! | [`SessionShared`] | the session; other sessions see it too |
+//! | `Tx` | one attempt of a transaction |
+//! | `StatementSession` | one statement; its expressions see the session through it |
+
+mod async_operation;
+pub(crate) mod call_stack;
+mod current_of;
+pub(crate) mod deferred;
+mod fixed_role;
+pub(crate) mod identity;
+mod invocation;
+mod recorded_values;
+mod routine_cache;
+mod shared;
+mod signals;
+pub(crate) mod snapshot;
+mod statement;
+pub(crate) mod transaction;
+
+pub use current_of::CursorPosition;
+pub(crate) use fixed_role::FixedRole;
+pub(crate) use invocation::{Invocation, TransitionTable, TriggerData};
+pub(crate) use recorded_values::RecordedValues;
+pub(crate) use shared::SettingsFrame;
+pub use shared::{Activity, SessionShared};
+pub use statement::OpenPortal;
+pub(crate) use statement::{StatementSession, Wanted};
+pub(crate) use transaction::{ReadsAt, Tx};

@@ -1,0 +1,48 @@
+//! The snapshot of a transaction as SQL shows it: as a timestamp, or as the identifier of an exported snapshot.
+
+use std::sync::atomic::Ordering;
+
+use base::Timestamp;
+use datum::{Datum, Error, Result, Type};
+
+use super::StatementSession;
+use crate::error::from_txn;
+
+impl StatementSession {
+    /// pg_export_snapshot()
+    pub fn export_snapshot(&self) -> Result<Datum> {
+        let Some(snapshot) = self.snapshot.as_ref().filter(|_| self.may_export) else {
+            return Err(Error::unsupported("exporting the snapshot of a read-write transaction")
+                .hint("Start the transaction with BEGIN READ ONLY."));
+        };
+        snapshot.is_exported.store(true, Ordering::Relaxed);
+        Ok(Datum::text(identifier(*snapshot.read_ts.lock())))
+    }
+
+    /// The read timestamp, in the format that AS OF SYSTEM TIME takes.
+    pub fn logical_timestamp(&self) -> Result<Datum> {
+        let at = match &self.snapshot {
+            Some(snapshot) => *snapshot.read_ts.lock(),
+            None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
+        };
+        let text = format!("{}.{:010}", at.wall, at.logical);
+        datum::text::from_text(&text, Type::Numeric.into(), &self.format)
+    }
+
+    /// A timestamp in the recent past that most followers can already serve.
+    pub fn follower_read_timestamp(&self) -> Datum {
+        let lag = i64::try_from(proto::FOLLOWER_READ_LAG.as_micros()).unwrap_or(i64::MAX);
+        Datum::TimestampTz(self.statement_ts.saturating_sub(lag))
+    }
+}
+
+fn identifier(at: Timestamp) -> String {
+    format!("{:016X}-{:08X}-1", at.wall, at.logical)
+}
+
+/// The timestamp of an exported snapshot, if this is the identifier of one.
+pub(crate) fn parse_identifier(name: &str) -> Option<Timestamp> {
+    let (wall, logical) = name.strip_suffix("-1")?.split_once('-')?;
+    let at = Timestamp::new(u64::from_str_radix(wall, 16).ok()?, u32::from_str_radix(logical, 16).ok()?);
+    (identifier(at) == name).then_some(at)
+}
