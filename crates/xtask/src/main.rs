@@ -6,6 +6,7 @@
 mod bench;
 mod chaos;
 mod demo;
+mod exec_layers;
 mod fuzz;
 mod golden;
 mod lint;

@@ -10,6 +10,7 @@
 //! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why.
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
 //! 10. A function has fewer than 300 lines.
+//! 11. The modules of `exec` keep their layers ([`crate::exec_layers`]).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -91,6 +92,7 @@ pub fn run() -> Result<()> {
     let mut broken = Vec::new();
     crates(&mut broken)?;
     sources(&mut broken)?;
+    crate::exec_layers::check(&mut broken)?;
     lock_file(&mut broken)?;
     strays(&mut broken)?;
     if !broken.is_empty() {
