@@ -15,10 +15,10 @@ const NESTING_MAX: usize = 100;
 
 /// The bound constraints of the domains that a session has used, for one version of the catalog.
 #[derive(Default)]
-pub(crate) struct DomainCache(Mutex<Cached>);
+pub(crate) struct DomainCache(Mutex<CacheState>);
 
 #[derive(Default)]
-struct Cached {
+struct CacheState {
     catalog: Option<Arc<Snapshot>>,
     rules: HashMap<u32, Arc<Rules>>,
     /// The checks that are running inside each other.

@@ -59,7 +59,7 @@ async fn records(node: &Node) -> datum::Result<(Vec<(Key, Bytes)>, u64)> {
 }
 
 /// The spans that are not cleared yet. Times are nanoseconds since 1970.
-pub(crate) struct Waiting {
+pub(crate) struct Backlog {
     pub count: usize,
     /// When the first was dropped.
     pub oldest: u64,
@@ -68,10 +68,10 @@ pub(crate) struct Waiting {
 }
 
 /// `None` if all spans are cleared.
-pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Waiting>> {
+pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Backlog>> {
     let (notes, ttl) = records(node).await?;
     let times = notes.iter().map(|(_, value)| Ok(read(value)?.0)).collect::<datum::Result<Vec<u64>>>()?;
-    Ok(times.iter().min().map(|&oldest| Waiting {
+    Ok(times.iter().min().map(|&oldest| Backlog {
         count: times.len(),
         oldest,
         due: oldest.saturating_add(ttl),

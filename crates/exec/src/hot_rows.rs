@@ -78,7 +78,7 @@ impl AccessPath {
 
 /// The keys that a transaction has read, up to a limit.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ReadKeys {
     rows: Vec<(AccessPath, Key)>,
     /// One bit per row: whether the transaction has changed it since.
     changed: u64,
@@ -90,7 +90,7 @@ pub(crate) struct Seen {
     guarded_keys: Vec<Key>,
 }
 
-impl Seen {
+impl ReadKeys {
     pub fn note(&mut self, path: AccessPath, keys: &[Key]) {
         if keys.len() <= KEYS_MAX && self.rows.len() + keys.len() <= ROWS_SEEN_MAX {
             self.rows.extend(keys.iter().map(|key| (path, key.clone())));
@@ -204,7 +204,7 @@ impl HotRows {
     }
 
     /// Records a conflict on this key that was returned to a client.
-    pub fn failed(&self, key: &Key, seen: &Seen, now: Duration) {
+    pub fn failed(&self, key: &Key, seen: &ReadKeys, now: Duration) {
         let mut inner = self.inner.lock();
         let until = now + HOT_FOR;
         for (path, _) in seen.rows.iter().filter(|(_, row)| row == key) {
@@ -223,7 +223,7 @@ impl HotRows {
     }
 
     /// Records the end of a transaction that took locks without being asked.
-    pub fn ended(&self, seen: &Seen, wrote: bool) {
+    pub fn ended(&self, seen: &ReadKeys, wrote: bool) {
         if !seen.is_guarded() {
             return;
         }
@@ -244,8 +244,8 @@ mod tests {
     const PATH: AccessPath = AccessPath { storage: 7, columns: 1 };
     const OTHER: AccessPath = AccessPath { storage: 7, columns: 2 };
 
-    fn seen(key: &Key, guarded: bool) -> Seen {
-        let mut seen = Seen { rows: vec![(PATH, key.clone())], ..Seen::default() };
+    fn seen(key: &Key, guarded: bool) -> ReadKeys {
+        let mut seen = ReadKeys { rows: vec![(PATH, key.clone())], ..ReadKeys::default() };
         if guarded {
             seen.note_guard(PATH, std::slice::from_ref(key));
         }

@@ -138,8 +138,8 @@ pub fn check_indexes(node: &Node, table: u32, bytes_per_second: u64) -> BoxFutur
             .secondary
             .iter()
             .filter(|index| index.state == IndexState::Public)
-            .map(Checked::Ordered)
-            .chain(layout.inverted.iter().map(Checked::Inverted))
+            .map(StoredIndex::Ordered)
+            .chain(layout.inverted.iter().map(StoredIndex::Inverted))
             .filter(|index| !index.calls_routine())
             .collect();
         let expected = check.expected_sums(&indexes).await?;
@@ -166,7 +166,7 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     /// For each index, the sum of the hashes of the entries that the rows should have.
-    async fn expected_sums(&mut self, indexes: &[Checked<'_>]) -> Result<Vec<u128>> {
+    async fn expected_sums(&mut self, indexes: &[StoredIndex<'_>]) -> Result<Vec<u128>> {
         let mut sums = vec![0_u128; indexes.len()];
         let mut scan = self.scan(self.table.indexes[0].id);
         while let Some(page) = self.next_page(&mut scan).await? {
@@ -186,7 +186,7 @@ impl Checker<'_> {
         Ok(sums)
     }
 
-    async fn stored_sum(&mut self, index: Checked<'_>) -> Result<u128> {
+    async fn stored_sum(&mut self, index: StoredIndex<'_>) -> Result<u128> {
         let (mut sum, mut scan) = (0_u128, self.scan(index.id()));
         while let Some(page) = self.next_page(&mut scan).await? {
             sum = page.iter().fold(sum, |sum, (key, value)| sum.wrapping_add(hash(key, value)));
@@ -195,7 +195,7 @@ impl Checker<'_> {
     }
 
     /// Looks up the entry of each row.
-    async fn find_missing(&mut self, index: Checked<'_>) -> Result<()> {
+    async fn find_missing(&mut self, index: StoredIndex<'_>) -> Result<()> {
         let (entries, mut scan) = (index.layout().decoder(None), self.scan(self.table.indexes[0].id));
         while let Some(page) = self.next_page(&mut scan).await? {
             let mut expected = Vec::with_capacity(page.len());
@@ -220,7 +220,7 @@ impl Checker<'_> {
     }
 
     /// Looks up the row of each entry.
-    async fn find_dangling(&mut self, index: Checked<'_>) -> Result<()> {
+    async fn find_dangling(&mut self, index: StoredIndex<'_>) -> Result<()> {
         let (entries, mut scan) = (index.layout().decoder(None), self.scan(index.id()));
         while let Some(page) = self.next_page(&mut scan).await? {
             let mut wanted = Vec::with_capacity(page.len());
@@ -288,26 +288,26 @@ impl Checker<'_> {
 
 /// An index that stores entries.
 #[derive(Clone, Copy)]
-enum Checked<'a> {
+enum StoredIndex<'a> {
     Ordered(&'a IndexLayout),
     Inverted(&'a catalog::InvertedLayout),
 }
 
-impl<'a> Checked<'a> {
+impl<'a> StoredIndex<'a> {
     fn id(self) -> IndexId {
         match self {
-            Checked::Ordered(index) => index.id,
-            Checked::Inverted(index) => index.id,
+            StoredIndex::Ordered(index) => index.id,
+            StoredIndex::Inverted(index) => index.id,
         }
     }
 
     /// Whether it calls a user's function. That needs a session, so such an index is not checked.
     fn calls_routine(self) -> bool {
         match self {
-            Checked::Ordered(index) => {
+            StoredIndex::Ordered(index) => {
                 index.exprs.iter().chain(&index.predicate).any(datum::Expr::calls_routine)
             }
-            Checked::Inverted(index) => {
+            StoredIndex::Inverted(index) => {
                 index.keys.iter().map(|(key, _)| key).chain(&index.predicate).any(datum::Expr::calls_routine)
             }
         }
@@ -315,15 +315,15 @@ impl<'a> Checked<'a> {
 
     fn position(self) -> usize {
         match self {
-            Checked::Ordered(index) => index.position,
-            Checked::Inverted(index) => index.position,
+            StoredIndex::Ordered(index) => index.position,
+            StoredIndex::Inverted(index) => index.position,
         }
     }
 
     fn layout(self) -> &'a datum::RowLayout {
         match self {
-            Checked::Ordered(index) => &index.layout,
-            Checked::Inverted(index) => &index.layout,
+            StoredIndex::Ordered(index) => &index.layout,
+            StoredIndex::Inverted(index) => &index.layout,
         }
     }
 
@@ -331,11 +331,11 @@ impl<'a> Checked<'a> {
     fn entries(self, row: &[Datum]) -> Result<Vec<(Key, Bytes)>> {
         let eval = EvalContext::none();
         match self {
-            Checked::Ordered(index) => Ok(RowWriter::entry(index, row, &eval)?
+            StoredIndex::Ordered(index) => Ok(RowWriter::entry(index, row, &eval)?
                 .into_iter()
                 .map(|entry| (entry.key, entry.value))
                 .collect()),
-            Checked::Inverted(index) => crate::dml::inverted::entries(index, row, &eval),
+            StoredIndex::Inverted(index) => crate::dml::inverted::entries(index, row, &eval),
         }
     }
 }

@@ -82,7 +82,7 @@ impl Job {
     }
 }
 
-/// See the module.
+/// The list of the long work of a node.
 #[derive(Default)]
 pub(crate) struct Jobs {
     next: u64,
@@ -166,7 +166,7 @@ impl Node {
             let progress = Some("their list cannot be read now".to_owned());
             return Some(Job { state: JobState::Unknown, progress, ..job });
         };
-        let dropped_data::Waiting { count, oldest, due } = waiting?;
+        let dropped_data::Backlog { count, oldest, due } = waiting?;
         let minutes = due.saturating_sub(self.env.clock().wall()).div_ceil(60_000_000_000);
         let progress = Some(format!("{count} left; the first is due in {minutes} min"));
         Some(Job { state: JobState::Waiting, progress, started: Some(to_postgres(oldest)), ..job })

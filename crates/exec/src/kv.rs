@@ -16,7 +16,7 @@ use proto::{LockOptions, LockStrength, LockWait, Request, ScanRows, UnlockReques
 use txn::{GetOptions, LeasedKey, OwnWrites, Savepoint, ScanOptions, ScanStream, StatementMark, Transaction};
 
 use crate::error::{from_txn, lock_timeout};
-use crate::hot_rows::Seen;
+use crate::hot_rows::ReadKeys;
 
 /// Locks that no statement requested are released after this time, because the client may be idle.
 const GUARD_FOR: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ pub(crate) struct Txn {
     /// The snapshot was taken for the current statement.
     fresh: bool,
     /// What it has read by key, see [`crate::hot_rows`].
-    pub seen: Seen,
+    pub seen: ReadKeys,
     /// It has read rows through the read-modify-write queue, see [`crate::rmw_prediction`].
     has_queued: bool,
     guarded: Option<GuardedKeys>,
@@ -70,7 +70,7 @@ impl Txn {
             conflict: None,
             writes: 0,
             fresh: false,
-            seen: Seen::default(),
+            seen: ReadKeys::default(),
             has_queued: false,
             guarded: None,
             locks: false,

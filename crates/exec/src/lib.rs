@@ -20,7 +20,7 @@
 //! | top | `session`, `routines`, `plpgsql`, `copy` | takes statements, controls transactions, runs routines |
 //! | DDL | `ddl` | changes the catalog, and the rows that depend on it |
 //! | operators | `operators`, `dml`, `triggers` | reads and writes rows by a plan |
-//! | state | `node`, `state`, `settings`, `kv`, `sequence`, `advisory` | what a node, a session and a transaction hold |
+//! | state | `node`, `state`, `settings`, `kv`, `sequence`, `advisory` | what nodes and sessions hold |
 //!
 //! A module uses only its own layer and lower ones, and a type has all its methods in its own layer. `cargo xtask tidy`
 //! checks both, by the table of all modules in `crates/xtask/src/exec_layers.rs`. A user's routine can run any

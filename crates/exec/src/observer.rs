@@ -82,7 +82,7 @@ impl Roles<'_> {
     }
 }
 
-/// See the module.
+/// A role and the catalog that decides what it may see outside of a session.
 pub struct Observer {
     catalog: Arc<Snapshot>,
     rights: Rights,

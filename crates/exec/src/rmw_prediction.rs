@@ -10,7 +10,7 @@
 use base::map::HashMap;
 use parking_lot::Mutex;
 
-use crate::hot_rows::{AccessPath, Seen};
+use crate::hot_rows::{AccessPath, ReadKeys};
 
 /// The initial score of an access path: its rows are probably written back.
 const UNKNOWN: i8 = 2;
@@ -30,7 +30,7 @@ impl RmwPrediction {
     }
 
     /// Learns from what a committed transaction has read.
-    pub fn learn_from(&self, seen: &Seen) {
+    pub fn learn_from(&self, seen: &ReadKeys) {
         for (path, wrote_back) in seen.write_backs() {
             self.learn(path, wrote_back);
         }

@@ -614,7 +614,7 @@ fn check(d: &'static Definition, value: &str) -> Result<String> {
 fn in_range(
     d: &Definition,
     value: &str,
-    number: std::result::Result<i64, units::Refused>,
+    number: std::result::Result<i64, units::InvalidNumber>,
     min: i64,
     max: i64,
     units: Option<&units::Units>,

@@ -170,7 +170,7 @@ impl Entry {
 #[repr(align(64))]
 struct Shard(RwLock<HashMap<StatementKey, Entry>>);
 
-/// See the module.
+/// The counters and times of the statements that have run at this node, in shards.
 pub(crate) struct StatementStats {
     shards: Vec<Shard>,
     evictions: AtomicU64,

@@ -86,7 +86,7 @@ struct Waiter {
 }
 
 /// A row of pg_locks.
-pub(crate) struct Shown {
+pub(crate) struct LockRow {
     pub key: LockKey,
     pub pid: i32,
     pub mode: Mode,
@@ -196,7 +196,7 @@ impl Manager {
         mode: Mode,
         no_wait: bool,
         now: i64,
-    ) -> Result<Waiting> {
+    ) -> Result<LockRequest> {
         let mut inner = self.inner.lock();
         if inner.held >= LOCKS_MAX {
             return Err(Error::new(sqlstate::OUT_OF_MEMORY, "out of shared memory")
@@ -209,7 +209,7 @@ impl Manager {
         inner.entries.entry(key).or_default().waiters.push_back(waiter);
         inner.waiting.insert(pid, key);
         self.settle(&mut inner, key);
-        Ok(Waiting { manager: self.clone(), key, pid, mode, id, answered: Some(answered) })
+        Ok(LockRequest { manager: self.clone(), key, pid, mode, id, answered: Some(answered) })
     }
 
     /// Releases a lock.
@@ -261,13 +261,13 @@ impl Manager {
     }
 
     /// Every lock that is held or waited for.
-    pub fn all(&self) -> Vec<Shown> {
+    pub fn all(&self) -> Vec<LockRow> {
         let inner = self.inner.lock();
         let mut all = Vec::new();
         for (key, entry) in &inner.entries {
             let held = entry.holders.iter().map(|held| (held.pid, held.mode, None));
             let waiting = entry.waiters.iter().map(|waiter| (waiter.pid, waiter.mode, Some(waiter.began)));
-            all.extend(held.chain(waiting).map(|(pid, mode, waits_since)| Shown {
+            all.extend(held.chain(waiting).map(|(pid, mode, waits_since)| LockRow {
                 key: *key,
                 pid,
                 mode,
@@ -405,7 +405,7 @@ fn refusal(error: &txn::Error) -> Error {
 }
 
 /// A requested lock. Dropping this withdraws the request, or releases the lock if it was just granted.
-pub(crate) struct Waiting {
+pub(crate) struct LockRequest {
     manager: Arc<Manager>,
     key: LockKey,
     pid: i32,
@@ -414,7 +414,7 @@ pub(crate) struct Waiting {
     answered: Option<oneshot::Receiver<Result<bool>>>,
 }
 
-impl Waiting {
+impl LockRequest {
     /// Waits for the answer: whether the session has got the lock. Cancel-safe.
     ///
     /// # Errors
@@ -431,7 +431,7 @@ impl Waiting {
     }
 }
 
-impl Drop for Waiting {
+impl Drop for LockRequest {
     fn drop(&mut self) {
         let Some(mut answered) = self.answered.take() else { return };
         let mut inner = self.manager.inner.lock();

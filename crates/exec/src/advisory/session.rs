@@ -22,11 +22,11 @@ const CALLS_MAX: usize = 10_000;
 pub(crate) struct SessionLocks {
     pub(super) manager: Arc<Manager>,
     pub(super) pid: i32,
-    held: Mutex<Held>,
+    held: Mutex<HeldLocks>,
 }
 
 #[derive(Default)]
-struct Held {
+struct HeldLocks {
     counts: HashMap<(LockKey, Mode), Counts>,
     /// The locks of the transaction, in order.
     transaction: Vec<(LockKey, Mode)>,
@@ -105,7 +105,7 @@ impl SessionLocks {
     }
 
     /// Releases a lock if its counts are zero.
-    fn release_unused(&self, held: &mut Held, key: LockKey, mode: Mode) {
+    fn release_unused(&self, held: &mut HeldLocks, key: LockKey, mode: Mode) {
         let counts = held.counts.get(&(key, mode)).copied().unwrap_or_default();
         if counts.session == 0 && counts.transaction == 0 && held.counts.remove(&(key, mode)).is_some() {
             self.manager.release(key, self.pid, mode);
@@ -177,7 +177,7 @@ impl SessionLocks {
 
     /// Releases the locks that only an earlier attempt has taken. A lock that it released is not taken again, because
     /// another session may have had it since.
-    fn undo(&self, held: &mut Held) {
+    fn undo(&self, held: &mut HeldLocks) {
         let again = std::mem::take(&mut held.again);
         let left: Vec<(Call, bool)> = held.calls.drain(..again).collect();
         for (call, done) in left {
@@ -191,7 +191,7 @@ impl SessionLocks {
     }
 }
 
-impl Held {
+impl HeldLocks {
     fn count(&mut self, key: LockKey, mode: Mode, scope: Scope) {
         let counts = self.counts.entry((key, mode)).or_default();
         match scope {

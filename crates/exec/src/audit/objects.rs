@@ -9,7 +9,7 @@ use sql::{Statement, Uses};
 use super::{Class, Classes};
 use crate::state::StatementSession;
 
-/// See the module.
+/// The objects of a statement, for its audit records.
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
     /// The tables that a query uses. Their names are looked up only for a record.

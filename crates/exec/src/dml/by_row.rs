@@ -11,7 +11,7 @@ use sql::plan::{
 use super::changed::ReadAt;
 use super::insert::{conflicting_row, returning, updated_twice};
 use super::target::Target;
-use super::{Found, build_target};
+use super::{TargetRows, build_target};
 use crate::operators::{BoxOperator, Cx, Next, Operator, build, eval_rows, scan::lock_options};
 
 pub(crate) struct ByRow<'p> {
@@ -25,7 +25,7 @@ struct Running<'p> {
     target: Target<'p>,
     input: BoxOperator<'p>,
     /// How UPDATE and DELETE get their rows, and how they lock them.
-    found: Option<(Found, RowLock)>,
+    found: Option<(TargetRows, RowLock)>,
     /// The operations, in the order of their BEFORE STATEMENT triggers.
     events: Vec<TriggerEvent>,
     returning: &'p [Expr],

@@ -9,10 +9,10 @@ use datum::{Datum, Error, Result};
 
 use super::foreign_keys::{children, values_of};
 use crate::operators::Cx;
-use crate::state::deferred::Gone;
+use crate::state::deferred::RemovedKey;
 
 /// The OID of a foreign key, and values that it can reference.
-type Referenced = (DescriptorId, Vec<Datum>);
+type ReferencedKey = (DescriptorId, Vec<Datum>);
 
 /// Sorts the changes that wait from this position on. Returns 0A000 if rows have exchanged their keys.
 pub(super) fn sort(from: usize, cx: &mut Cx<'_>) -> Result<()> {
@@ -20,7 +20,7 @@ pub(super) fn sort(from: usize, cx: &mut Cx<'_>) -> Result<()> {
     if changes.len() < 2 {
         return Ok(());
     }
-    let mut given_up: HashMap<Referenced, usize> = HashMap::default();
+    let mut given_up: HashMap<ReferencedKey, usize> = HashMap::default();
     for (at, change) in changes.iter().enumerate() {
         given_up.extend(cascading_keys(change, &change.old, cx)?.into_iter().map(|key| (key, at)));
     }
@@ -48,13 +48,13 @@ pub(super) fn sort(from: usize, cx: &mut Cx<'_>) -> Result<()> {
             .hint("Give one of the rows an unused key first."));
     }
     let gone = &mut cx.state.triggers.gone;
-    let mut changes: Vec<Option<Gone>> = gone.drain(from..).map(Some).collect();
+    let mut changes: Vec<Option<RemovedKey>> = gone.drain(from..).map(Some).collect();
     gone.extend(order.into_iter().filter_map(|at| changes[at].take()));
     Ok(())
 }
 
 /// The keys of the old or new row that are referenced with ON UPDATE CASCADE.
-fn cascading_keys(change: &Gone, row: &[Datum], cx: &Cx<'_>) -> Result<Vec<Referenced>> {
+fn cascading_keys(change: &RemovedKey, row: &[Datum], cx: &Cx<'_>) -> Result<Vec<ReferencedKey>> {
     let children = children(&change.table, cx)?;
     Ok(children
         .iter()

@@ -9,13 +9,13 @@ use datum::{Batch, Datum, Expr};
 use sql::plan::{Plan, RowLock};
 
 use super::changed::ReadAt;
-use super::{Found, RowWriter, build_target};
+use super::{RowWriter, TargetRows, build_target};
 use crate::operators::{BoxOperator, Cx, Next, Operator};
 
 pub(crate) struct Delete<'p> {
     table: &'p Arc<TableDescriptor>,
     input: BoxOperator<'p>,
-    found: Found,
+    found: TargetRows,
     returning: &'p [Expr],
     writer: Option<RowWriter>,
     seen: HashSet<Key>,

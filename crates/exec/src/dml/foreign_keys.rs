@@ -24,7 +24,7 @@ use super::{RowWriter, erased, routing, target, unique, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
-use crate::state::deferred::{Check, Gone, Unreferenced};
+use crate::state::deferred::{Check, RemovedKey, UnreferencedKey};
 use crate::triggers;
 
 fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKeyDescriptor> {
@@ -216,7 +216,7 @@ pub(crate) async fn updated(
             if keys.iter().any(|columns| {
                 !are_identical(&values_of(table, columns, old), &values_of(table, columns, new))
             }) {
-                cx.state.triggers.gone.push(Gone {
+                cx.state.triggers.gone.push(RemovedKey {
                     table: table.clone(),
                     old: old.to_vec(),
                     new: Some(new.to_vec()),
@@ -233,7 +233,7 @@ pub(crate) async fn deleted(table: &Arc<TableDescriptor>, rows: &[&[Datum]], cx:
         rows.iter().try_for_each(|row| routing::note_change(table, row, None, cx))?;
     }
     if !table.referenced_by.is_empty() && is_enforced(table, cx) {
-        let gone = rows.iter().map(|row| Gone { table: table.clone(), old: row.to_vec(), new: None });
+        let gone = rows.iter().map(|row| RemovedKey { table: table.clone(), old: row.to_vec(), new: None });
         cx.state.triggers.gone.extend(gone);
     }
     Ok(())
@@ -433,7 +433,7 @@ fn target_of(key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> Result<Arc<TableDescrip
 }
 
 /// Checks that no row references keys that were deleted, unless another row has the key again.
-async fn check_unreferenced(keys: &[Unreferenced], cx: &mut Cx<'_>) -> Result<()> {
+async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result<()> {
     for gone in keys {
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
         let target = target_of(key, cx)?;
@@ -461,7 +461,7 @@ async fn check_unreferenced(keys: &[Unreferenced], cx: &mut Cx<'_>) -> Result<()
 }
 
 /// Runs the actions of the foreign keys that referenced a row.
-async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) -> Result<()> {
+async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut Cx<'_>) -> Result<()> {
     for child in children(&gone.table, cx)? {
         for key in child.foreign_keys.iter().filter(|key| key.target == gone.table.id) {
             let old = values_of(&gone.table, &key.target_columns, &gone.old);
@@ -478,7 +478,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
             let there = (&*child, &key.columns[..]);
             match action {
                 ReferentialAction::NoAction => {
-                    let what = Unreferenced { child: child.clone(), constraint: key.oid, values: old };
+                    let what = UnreferencedKey { child: child.clone(), constraint: key.oid, values: old };
                     let deferred = cx.session().deferred.clone();
                     if deferred.lock().is_deferred(key) {
                         deferred.lock().unreferenced.push(what);
@@ -524,7 +524,7 @@ async fn act(gone: Gone, unreferenced: &mut Vec<Unreferenced>, cx: &mut Cx<'_>) 
                         || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
                     {
                         let child = child.clone();
-                        unreferenced.push(Unreferenced { child, constraint: key.oid, values: old });
+                        unreferenced.push(UnreferencedKey { child, constraint: key.oid, values: old });
                     }
                 }
             }

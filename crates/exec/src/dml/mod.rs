@@ -38,7 +38,7 @@ pub(crate) use writer::RowWriter;
 
 /// How a plan returns the rows that a statement changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum TargetRows {
     /// Each row once, and locked.
     Locked,
     /// Each row once.
@@ -78,15 +78,15 @@ pub(crate) fn build_target<'p>(
     input: &'p Plan,
     table: &catalog::TableDescriptor,
     lock: RowLock,
-) -> (BoxOperator<'p>, Found) {
+) -> (BoxOperator<'p>, TargetRows) {
     if table.is_tree() {
-        return tree_target::scans(input, lock).unwrap_or_else(|| (build(input), Found::Joined));
+        return tree_target::scans(input, lock).unwrap_or_else(|| (build(input), TargetRows::Joined));
     }
     match &input.kind {
         PlanKind::Scan(plan) if plan.table.id == table.id && is_narrow(plan) => {
-            (Box::new(scan::Scan::locking(plan, lock, LockWaitPolicy::Block)), Found::Locked)
+            (Box::new(scan::Scan::locking(plan, lock, LockWaitPolicy::Block)), TargetRows::Locked)
         }
-        _ => (build(input), if gives_once(input) { Found::Once } else { Found::Joined }),
+        _ => (build(input), if gives_once(input) { TargetRows::Once } else { TargetRows::Joined }),
     }
 }
 

@@ -13,7 +13,7 @@ use sql::deparse::{self, Style};
 use super::violation;
 use crate::error::corrupt;
 use crate::operators::Cx;
-use crate::state::deferred::Gone;
+use crate::state::deferred::RemovedKey;
 
 /// The key and the partitions of one partitioned table.
 struct Level {
@@ -211,7 +211,7 @@ pub(super) fn note_change(
         if new.as_ref().is_none_or(|new| {
             referenced.any(|at| !super::foreign_keys::are_identical(&old[at..=at], &new[at..=at]))
         }) {
-            cx.state.triggers.gone.push(Gone { table: ancestor.clone(), old, new });
+            cx.state.triggers.gone.push(RemovedKey { table: ancestor.clone(), old, new });
         }
     }
     Ok(())

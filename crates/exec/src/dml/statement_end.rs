@@ -3,7 +3,7 @@
 use base::Key;
 use base::map::HashSet;
 
-use crate::state::deferred::{Check, Gone, UniqueKeys};
+use crate::state::deferred::{Check, RemovedKey, UniqueKeys};
 use crate::triggers::queue::Queue;
 
 /// Checks and actions at the end of the statement.
@@ -12,7 +12,7 @@ pub(crate) struct Triggers {
     /// Rows whose foreign key must have a target.
     pub checks: Vec<Check>,
     /// Rows that were deleted or changed, and may be referenced.
-    pub gone: Vec<Gone>,
+    pub gone: Vec<RemovedKey>,
     /// The actions for `gone` are running.
     pub is_acting: bool,
     /// Keys of deferrable unique constraints.

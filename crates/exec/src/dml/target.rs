@@ -15,7 +15,7 @@ use super::tree_triggers::TreeTriggers;
 use super::{RowWriter, foreign_keys, violation};
 use crate::operators::{Cx, build, eval_rows};
 use crate::state::FixedRole;
-use crate::state::deferred::{Check, Gone};
+use crate::state::deferred::{Check, RemovedKey};
 use crate::triggers::Operation;
 
 /// A table or view that is written row by row.
@@ -200,7 +200,7 @@ impl<'p> Target<'p> {
         &self,
         event: TriggerEvent,
         rows: (Option<&[Datum]>, Option<&[Datum]>),
-        keys: (Vec<Check>, Vec<Gone>),
+        keys: (Vec<Check>, Vec<RemovedKey>),
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         match self.tree_triggers() {
@@ -253,7 +253,7 @@ fn queued(cx: &Cx<'_>) -> (usize, usize) {
 }
 
 /// Takes the work that was added since.
-fn queued_since((checks, gone): (usize, usize), cx: &mut Cx<'_>) -> (Vec<Check>, Vec<Gone>) {
+fn queued_since((checks, gone): (usize, usize), cx: &mut Cx<'_>) -> (Vec<Check>, Vec<RemovedKey>) {
     (cx.state.triggers.checks.split_off(checks), cx.state.triggers.gone.split_off(gone))
 }
 

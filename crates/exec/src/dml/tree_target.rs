@@ -2,13 +2,13 @@
 
 use sql::plan::{LockWaitPolicy, Plan, PlanKind, RowLock};
 
-use super::{Found, is_narrow};
+use super::{TargetRows, is_narrow};
 use crate::operators::project::Project;
 use crate::operators::scan::Scan;
 use crate::operators::{BoxOperator, Cx, Next, Operator, build};
 
 /// The input for a plan that only scans the tables of a tree; `None` for any other plan.
-pub(super) fn scans(plan: &Plan, lock: RowLock) -> Option<(BoxOperator<'_>, Found)> {
+pub(super) fn scans(plan: &Plan, lock: RowLock) -> Option<(BoxOperator<'_>, TargetRows)> {
     let members = match &plan.kind {
         PlanKind::Append(members) => members.as_slice(),
         _ => std::slice::from_ref(plan),
@@ -20,12 +20,12 @@ pub(super) fn scans(plan: &Plan, lock: RowLock) -> Option<(BoxOperator<'_>, Foun
         found.push((scan, exprs));
     }
     if !found.iter().all(|(scan, _)| is_narrow(scan)) {
-        return Some((build(plan), Found::Once));
+        return Some((build(plan), TargetRows::Once));
     }
     let inputs = found.into_iter().rev().map(|(scan, exprs)| -> BoxOperator<'_> {
         Box::new(Project::new(Box::new(Scan::locking(scan, lock, LockWaitPolicy::Block)), exprs))
     });
-    Some((Box::new(Chain(inputs.collect())), Found::Locked))
+    Some((Box::new(Chain(inputs.collect())), TargetRows::Locked))
 }
 
 /// The rows of several operators, those of the last one first.

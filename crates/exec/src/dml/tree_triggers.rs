@@ -14,7 +14,7 @@ use datum::{Datum, Error, Result};
 use super::changed::require_same_layout;
 use super::tree_writer::{Member, TreeWriter};
 use crate::operators::Cx;
-use crate::state::deferred::{Check, Gone};
+use crate::state::deferred::{Check, RemovedKey};
 use crate::triggers::Operation;
 
 /// The row triggers of the tables of a tree, for one statement.
@@ -91,7 +91,7 @@ impl TreeTriggers<'_> {
         &self,
         named: Operation<'_>,
         (old, new): (Option<&[Datum]>, Option<&[Datum]>),
-        keys: (Vec<Check>, Vec<Gone>),
+        keys: (Vec<Check>, Vec<RemovedKey>),
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         let from = old.map(|old| self.writer.source(old, cx)).transpose()?;

@@ -19,7 +19,7 @@ use super::{RowWriter, foreign_keys};
 use crate::error::corrupt;
 use crate::expressions::over_table;
 use crate::operators::Cx;
-use crate::state::deferred::Gone;
+use crate::state::deferred::RemovedKey;
 
 /// Writes rows of a tree.
 pub(crate) struct TreeWriter {
@@ -43,9 +43,9 @@ pub(super) struct Member {
 }
 
 /// Changes for several tables, in the order in which the tables appeared.
-struct Grouped<T>(Vec<(Arc<Member>, Vec<T>)>);
+struct ChangesByTable<T>(Vec<(Arc<Member>, Vec<T>)>);
 
-impl<T> Grouped<T> {
+impl<T> ChangesByTable<T> {
     fn push(&mut self, member: &Arc<Member>, item: T) {
         match self.0.iter_mut().rev().find(|(known, _)| Arc::ptr_eq(known, member)) {
             Some((_, items)) => items.push(item),
@@ -185,7 +185,7 @@ impl TreeWriter {
     }
 
     pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
-        let mut inserted = Grouped(Vec::new());
+        let mut inserted = ChangesByTable(Vec::new());
         for row in rows {
             let member = self.destination(row, cx)?;
             inserted.push(&member, cx.waiting(|cx| self.stored(&member, row, cx)).await?);
@@ -200,7 +200,7 @@ impl TreeWriter {
 
     /// A row whose new key belongs to another partition is deleted, and inserted there.
     pub async fn update(&self, pairs: &[(&[Datum], &[Datum])], cx: &mut Cx<'_>) -> Result<()> {
-        let (mut updated, mut moved) = (Grouped(Vec::new()), Grouped(Vec::new()));
+        let (mut updated, mut moved) = (ChangesByTable(Vec::new()), ChangesByTable(Vec::new()));
         for (old, new) in pairs {
             let ((from, old), to) = (self.source(old, cx)?, self.destination(new, cx)?);
             let new = cx.waiting(|cx| self.stored(&to, new, cx)).await?;
@@ -303,13 +303,17 @@ impl Member {
             return Ok(());
         }
         if !self.table().referenced_by.is_empty() && !self.table().triggers.keys_disabled {
-            cx.state.triggers.gone.push(Gone { table: self.table().clone(), old: row.to_vec(), new: None });
+            cx.state.triggers.gone.push(RemovedKey {
+                table: self.table().clone(),
+                old: row.to_vec(),
+                new: None,
+            });
         }
         routing::note_change(self.table(), row, new, cx)
     }
 }
 
-async fn insert_all(rows: Grouped<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
+async fn insert_all(rows: ChangesByTable<Vec<Datum>>, cx: &mut Cx<'_>) -> Result<()> {
     for (member, rows) in rows.0 {
         let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
         member.writer.insert(&rows, cx).await?;

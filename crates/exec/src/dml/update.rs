@@ -9,13 +9,13 @@ use datum::{Batch, Datum, Expr, Result};
 use sql::plan::{LockWaitPolicy, Plan, RowLock};
 
 use super::changed::{ReadAt, without_own_changes};
-use super::{Found, RowWriter, build_target};
+use super::{RowWriter, TargetRows, build_target};
 use crate::operators::{BoxOperator, Cx, Next, Operator, eval_rows, scan::lock_options};
 
 pub(crate) struct Update<'p> {
     table: &'p Arc<TableDescriptor>,
     input: BoxOperator<'p>,
-    found: Found,
+    found: TargetRows,
     set: &'p [(usize, Expr)],
     checks: &'p [(String, Expr)],
     returning: &'p [Expr],
@@ -47,17 +47,17 @@ impl<'p> Update<'p> {
 pub(super) async fn targets(
     batch: Batch,
     writer: &RowWriter,
-    found: Found,
+    found: TargetRows,
     lock: RowLock,
     seen: &mut HashSet<Key>,
     cx: &mut Cx<'_>,
 ) -> Result<Batch> {
     let batch = without_own_changes(batch, writer, cx)?;
-    if found == Found::Locked {
+    if found == TargetRows::Locked {
         return Ok(batch);
     }
     // Additional columns of the input come from another query.
-    let joined = found == Found::Joined || batch.width() > writer.table().columns.len();
+    let joined = found == TargetRows::Joined || batch.width() > writer.table().columns.len();
     let mut keys = Vec::with_capacity(batch.len());
     let mut out = Batch::with_capacity(batch.width(), batch.len());
     for row in batch.into_rows() {

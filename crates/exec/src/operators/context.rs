@@ -10,7 +10,7 @@ use sql::plan::Plan;
 
 use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 use crate::node::Node;
-use crate::state::{StatementSession, Wanted};
+use crate::state::{AsyncOperation, StatementSession};
 
 /// The state of one execution of a statement. It stays when the portal is suspended.
 pub(crate) struct StatementState {
@@ -123,7 +123,7 @@ impl Cx<'_> {
     #[inline]
     pub async fn waiting<T>(&mut self, mut work: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
         match work(self) {
-            Err(_) if self.state.session.take_wanted().is_some() => self.state.session.row_done(),
+            Err(_) if self.state.session.take_operation().is_some() => self.state.session.row_done(),
             done => return done,
         }
         loop {
@@ -140,11 +140,11 @@ impl Cx<'_> {
 
     /// Does what an evaluation was stopped for. Returns its error if it has failed for another reason.
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
-        match self.state.session.take_wanted().ok_or(error)? {
-            Wanted::Routine => self.state.calls.runner.call_function(self).await?,
-            wanted => {
-                self.session().provide(wanted).await?;
-                if matches!(wanted, Wanted::Advisory(call) if call.takes()) {
+        match self.state.session.take_operation().ok_or(error)? {
+            AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
+            operation => {
+                self.session().perform(operation).await?;
+                if matches!(operation, AsyncOperation::Advisory(call) if call.takes()) {
                     self.txn.catch_up().await?;
                 }
             }
@@ -162,22 +162,22 @@ pub(crate) async fn eval_row<T>(
     mut f: impl FnMut(&EvalContext<'_>) -> Result<T>,
 ) -> Result<T> {
     match f(&cx.eval()) {
-        Err(_) if cx.state.session.take_wanted().is_some() => {}
+        Err(_) if cx.state.session.take_operation().is_some() => {}
         done => return done,
     }
     Box::pin(eval_rows(cx, f)).await
 }
 
 /// Wraps every operator: checks for cancellation at each batch, and measures for EXPLAIN ANALYZE.
-pub(crate) struct Watched<'p> {
+pub(crate) struct Monitor<'p> {
     plan: &'p Plan,
     inner: BoxOperator<'p>,
     begun: bool,
 }
 
-impl<'p> Watched<'p> {
-    pub fn new(plan: &'p Plan, inner: BoxOperator<'p>) -> Watched<'p> {
-        Watched { plan, inner, begun: false }
+impl<'p> Monitor<'p> {
+    pub fn new(plan: &'p Plan, inner: BoxOperator<'p>) -> Monitor<'p> {
+        Monitor { plan, inner, begun: false }
     }
 }
 
@@ -186,7 +186,7 @@ pub(crate) fn node_id(plan: &Plan) -> usize {
     std::ptr::from_ref(plan) as usize
 }
 
-impl Operator for Watched<'_> {
+impl Operator for Monitor<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         if cx.state.profile.is_none() {
             return match cx.state.session.cancel.check() {

@@ -132,16 +132,16 @@ struct Search<'a> {
 }
 
 /// `None` stands for all rows.
-type Found = Option<BTreeSet<Key>>;
+type RowKeys = Option<BTreeSet<Key>>;
 
 impl Search<'_> {
-    fn rows<'a>(&'a mut self, query: &'a Query, cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<Found>> {
+    fn rows<'a>(&'a mut self, query: &'a Query, cx: &'a mut Cx<'_>) -> BoxFuture<'a, Result<RowKeys>> {
         Box::pin(async move {
             cx.yield_point().await?;
             match query {
                 Query::Span(span) => self.read(span, cx).await,
                 Query::And(parts) => {
-                    let mut all: Found = None;
+                    let mut all: RowKeys = None;
                     for part in parts.iter().take(PARTS_MAX) {
                         let Some(mut found) = self.rows(part, cx).await? else { continue };
                         if let Some(all) = &all {
@@ -167,7 +167,7 @@ impl Search<'_> {
         })
     }
 
-    async fn read(&mut self, span: &base::Span, cx: &mut Cx<'_>) -> Result<Found> {
+    async fn read(&mut self, span: &base::Span, cx: &mut Cx<'_>) -> Result<RowKeys> {
         let row_limit = self.limit as u64 + 1;
         let options = ScanOptions { row_limit, untracked: self.untracked, ..ScanOptions::default() };
         let mut stream = cx.txn.scan(span.clone(), options);

@@ -15,7 +15,7 @@ use datum::{Batch, Datum, Result};
 use proto::LockWait;
 use sql::plan::{LockTarget, LockWaitPolicy, Plan, PlanKind, Scan};
 
-use super::context::Watched;
+use super::context::Monitor;
 use super::project::Project;
 use super::scan::{self, lock_options};
 use super::{BoxOperator, Cx, Next, Operator, build};
@@ -71,7 +71,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
     match &plan.kind {
         PlanKind::Project { input, exprs } => {
             let input = locking(input, target, wanted, cx)?;
-            Some(Box::new(Watched::new(plan, Box::new(Project::new(input, exprs)))))
+            Some(Box::new(Monitor::new(plan, Box::new(Project::new(input, exprs)))))
         }
         PlanKind::Scan(scan) if scan.table.id == target.table.id && !target.table.is_tree() => {
             // A transaction with writes of its own filters rows at the gateway, and would lock rows that the filter
@@ -83,7 +83,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
                 return None;
             }
             let scan = scan::Scan::locking(scan, target.lock, target.wait);
-            Some(Box::new(Watched::new(plan, Box::new(scan))))
+            Some(Box::new(Monitor::new(plan, Box::new(scan))))
         }
         _ => None,
     }

@@ -80,7 +80,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             let rows: BoxOperator<'p> = match &input.kind {
                 PlanKind::VirtualScan(table) => {
                     let scan = virtual_scan::VirtualScan::new(table, Some(condition));
-                    Box::new(context::Watched::new(input, Box::new(scan)))
+                    Box::new(context::Monitor::new(input, Box::new(scan)))
                 }
                 _ => build(input),
             };
@@ -144,7 +144,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             Box::new(crate::dml::delete::Delete::new(table, input, returning))
         }
     };
-    Box::new(context::Watched::new(plan, operator))
+    Box::new(context::Monitor::new(plan, operator))
 }
 
 /// Reads all rows of an operator, and reserves memory for them.

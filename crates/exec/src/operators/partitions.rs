@@ -53,7 +53,7 @@ impl Budget {
     }
 }
 
-/// See the module.
+/// Rows in a temporary file, divided by the hash of their keys.
 pub(super) struct Partitions {
     parts: Vec<Part>,
     file: SpillFile,

@@ -46,7 +46,7 @@ pub(crate) fn eval_keys(keys: &[SortKey], row: &[Datum], eval: &EvalContext<'_>)
 }
 
 /// The values of a row's sort keys, followed by the row.
-type Keyed = Vec<Datum>;
+type KeyedRow = Vec<Datum>;
 
 pub(super) struct Sort<'p> {
     input: Chunks<'p>,
@@ -59,7 +59,7 @@ pub(super) struct Sort<'p> {
 }
 
 enum Output {
-    Memory { rows: std::vec::IntoIter<Keyed>, memory: Reservation },
+    Memory { rows: std::vec::IntoIter<KeyedRow>, memory: Reservation },
     Merge(Merge),
 }
 
@@ -90,12 +90,12 @@ impl<'p> Sort<'p> {
             None => None,
         };
         let keys = &*self.keys;
-        let order = |a: &Keyed, b: &Keyed| compare_keys(a, b, keys);
+        let order = |a: &KeyedRow, b: &KeyedRow| compare_keys(a, b, keys);
         let mut memory = cx.state.memory.reservation();
-        let mut rows: Vec<Keyed> = Vec::new();
+        let mut rows: Vec<KeyedRow> = Vec::new();
         let mut runs = Runs::default();
         // The keys of the last row within the limit, once there are enough rows.
-        let mut last: Option<Keyed> = None;
+        let mut last: Option<KeyedRow> = None;
         let mut keyed = Vec::new();
         // A sort needs all rows of its input.
         cx.state.rows_wanted = u64::MAX;
@@ -143,7 +143,7 @@ impl<'p> Sort<'p> {
     }
 }
 
-async fn write_run(rows: Vec<Keyed>, runs: &mut Runs, order: Order<'_>, cx: &Cx<'_>) -> Result<()> {
+async fn write_run(rows: Vec<KeyedRow>, runs: &mut Runs, order: Order<'_>, cx: &Cx<'_>) -> Result<()> {
     let mut run = Run::new();
     for row in rows {
         run.push(&row, cx).await?;

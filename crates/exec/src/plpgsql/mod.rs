@@ -31,7 +31,7 @@ use self::checks::Check;
 use self::queries::Plan;
 use crate::api::Severity;
 use crate::session::Frame;
-use crate::state::call_stack::{CallStack, Entered, Place};
+use crate::state::call_stack::{CallStack, Place, StackEntry};
 use crate::state::{Invocation, StatementSession, TriggerData};
 
 /// Runs a routine. Returns one value for each row of its result.
@@ -103,7 +103,7 @@ struct Interpreter<'a, 'f> {
     variables: Vec<Value>,
     /// What runs now. After an error: what has failed.
     place: Place,
-    stack: Entered,
+    stack: StackEntry,
     /// The cursors of the FOR loops that are under way.
     loop_cursors: Vec<String>,
     /// ROW_COUNT
@@ -138,7 +138,7 @@ impl Value {
 }
 
 /// A parsed routine, and the plans of those of its statements that have run.
-struct Compiled {
+struct CompiledRoutine {
     program: Program,
     plans: Vec<Mutex<Option<Arc<Plan>>>>,
     /// What CONTEXT calls the routine.
@@ -151,8 +151,8 @@ fn compiled(
     frame: &mut Frame<'_>,
     call: &Invocation<'_>,
     session: &StatementSession,
-) -> Result<Arc<Compiled>> {
-    let kept = frame.cached(call, || Ok(Mutex::new(None::<Arc<Compiled>>)))?;
+) -> Result<Arc<CompiledRoutine>> {
+    let kept = frame.cached(call, || Ok(Mutex::new(None::<Arc<CompiledRoutine>>)))?;
     let mut kept = kept.lock();
     let snapshot = &session.catalog.snapshot;
     if let Some(code) = kept.as_ref().filter(|code| code.catalog.as_ptr() == Arc::as_ptr(snapshot)) {
@@ -160,7 +160,7 @@ fn compiled(
     }
     let trigger_row = call.trigger.map(|trigger| session.catalog.row_type(&trigger.table));
     let program = parse(&call.routine, &call.types, call.result, trigger_row, session)?;
-    let code = Compiled {
+    let code = CompiledRoutine {
         plans: (0..program.sql_count).map(|_| Mutex::default()).collect(),
         program,
         signature: signature(&call.routine, session).into(),

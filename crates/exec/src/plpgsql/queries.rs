@@ -11,12 +11,12 @@ use super::assign::Columns;
 use super::checks::Check;
 use super::variables::{Inputs, Lookup, Using};
 use super::{Interpreter, Value};
-use crate::session::{Outcome, Planned};
+use crate::session::{Outcome, PlannedStatement};
 use crate::state::call_stack::sql_line;
 
 /// A bound statement or expression of a routine.
 pub(super) struct Plan {
-    planned: Planned,
+    planned: PlannedStatement,
     inputs: Inputs,
     /// It is an expression that calls a routine.
     calls: bool,
@@ -26,7 +26,7 @@ pub(super) struct Plan {
 
 /// A statement with the values of its parameters.
 pub(super) struct Ready {
-    pub planned: Planned,
+    pub planned: PlannedStatement,
     pub params: Arc<[Datum]>,
     pub parsed: Parsed,
 }

@@ -13,7 +13,7 @@ use crate::error::out_of_memory;
 use crate::state::call_stack::Place;
 
 /// The columns that the rows of a result must have.
-struct Expected {
+struct ResultColumns {
     names: FieldNames,
     types: Vec<ColumnType>,
 }
@@ -139,8 +139,8 @@ impl Interpreter<'_, '_> {
     }
 
     /// The columns of the result, if it is a row and they are known.
-    fn expected(&self) -> Option<Expected> {
-        let of = |columns: Vec<(&str, ColumnType)>| Expected {
+    fn expected(&self) -> Option<ResultColumns> {
+        let of = |columns: Vec<(&str, ColumnType)>| ResultColumns {
             names: Some(columns.iter().map(|(name, _)| (*name).into()).collect()),
             types: columns.iter().map(|(_, ty)| *ty).collect(),
         };
@@ -149,13 +149,13 @@ impl Interpreter<'_, '_> {
                 true => format!("column{}", at + 1).into(),
                 false => param.name.as_str().into(),
             };
-            return Some(Expected {
+            return Some(ResultColumns {
                 names: Some(self.call.routine.outputs().enumerate().map(column).collect()),
                 types: self.program.outputs.iter().map(|id| self.program.variables[*id].ty).collect(),
             });
         }
         if let Some(composite) = self.result_type().ty.composite() {
-            return Some(Expected {
+            return Some(ResultColumns {
                 names: None,
                 types: composite.fields().iter().map(|field| field.ty).collect(),
             });
@@ -190,14 +190,14 @@ impl Interpreter<'_, '_> {
     }
 
     /// A row of the result from values of the right types. Applies the modifiers and domains of its columns.
-    async fn checked_row(&mut self, expected: &Expected, mut fields: Vec<Datum>) -> Result<Datum> {
+    async fn checked_row(&mut self, expected: &ResultColumns, mut fields: Vec<Datum>) -> Result<Datum> {
         for (field, ty) in fields.iter_mut().zip(&expected.types) {
             *field = self.convert(Value { datum: std::mem::take(field), ty: ty.ty }, *ty).await?;
         }
         Ok(self.row(expected, fields))
     }
 
-    fn row(&self, expected: &Expected, fields: Vec<Datum>) -> Datum {
+    fn row(&self, expected: &ResultColumns, fields: Vec<Datum>) -> Datum {
         match self.result_type().ty.composite().filter(|_| !self.has_output_row()) {
             Some(composite) => composite.value(fields),
             None => {

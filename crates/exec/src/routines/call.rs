@@ -16,7 +16,7 @@ use crate::state::{Invocation, StatementSession, TriggerData};
 pub(super) fn call_function<'a>(cx: &'a mut Cx<'_>) -> Deep<'a, Result<()>> {
     Deep::new(async move {
         let session = cx.session().clone();
-        let Some((args, types)) = session.recorded.take_wanted_call() else { return Ok(()) };
+        let Some((args, types)) = session.recorded.take_pending_call() else { return Ok(()) };
         let call = invocation(&session, &args, &types)?;
         let rows = match skips(&call) {
             true if call.routine.set => Vec::new(),

@@ -1,7 +1,7 @@
 //! Runs functions and procedures that users have created.
 //!
 //! ```text
-//!   expression ── waits (Wanted::Routine) ──► eval_rows ─┐
+//!   expression ── waits (AsyncOperation::Routine) ──► eval_rows ─┐
 //!   trigger ── call_trigger ─────────────────────────────┤ the transaction is lent to a nested session
 //!                                                        ▼
 //!   CALL, DO ── in the client's session ──────────► call::invoke ──► a language ──► Frame: statements

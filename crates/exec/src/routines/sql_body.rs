@@ -8,14 +8,14 @@ use datum::{Datum, Error, Expr, Result, Type};
 use parking_lot::Mutex;
 use sql::{ExpectedResult, Parsed, RoutineParameters, Statement, StatementKind};
 
-use crate::session::{Frame, Planned};
+use crate::session::{Frame, PlannedStatement};
 use crate::state::{Invocation, StatementSession};
 
 /// The statements of a routine, each with its last plan.
 struct Body(Vec<(Parsed, Mutex<Option<Arc<Step>>>)>);
 
 struct Step {
-    planned: Planned,
+    planned: PlannedStatement,
     /// For the last statement: the routine's result, with a row of the statement as parameters.
     result: Option<Expr>,
 }

@@ -51,7 +51,7 @@ impl Session {
         let session = self.statement_session();
         let eval = EvalContext { params, registers: &[], session: &*session };
         let value = time.value.eval(&[], &eval);
-        if session.take_wanted().is_some() {
+        if session.take_operation().is_some() {
             return Err(Error::unsupported("a function that waits or writes in AS OF SYSTEM TIME"));
         }
         let at = to_timestamp(value?, time.value.ty(), time.bound, &eval)?;

@@ -17,7 +17,7 @@ use super::{Block, Session};
 use crate::api::{Completion, Severity};
 use crate::dml::foreign_keys;
 use crate::error::is_retryable;
-use crate::hot_rows::Seen;
+use crate::hot_rows::ReadKeys;
 use crate::operators::Cx;
 use crate::state::Tx;
 
@@ -272,7 +272,7 @@ impl Session {
         Ok(())
     }
 
-    fn learn_from_commit(&self, seen: &Seen, wrote: bool) {
+    fn learn_from_commit(&self, seen: &ReadKeys, wrote: bool) {
         self.node.hot_rows.ended(seen, wrote);
         self.node.rmw_prediction.learn_from(seen);
     }

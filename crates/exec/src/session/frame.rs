@@ -55,7 +55,7 @@ pub(crate) struct Frame<'a> {
 
 /// A statement of a routine, bound and planned.
 #[derive(Clone)]
-pub(crate) struct Planned {
+pub(crate) struct PlannedStatement {
     prepared: Arc<Prepared>,
     bound: Arc<Bound>,
     kind: StatementKind,
@@ -75,7 +75,7 @@ pub(crate) struct Outcome {
 /// A subtransaction: the position of its savepoint.
 pub(crate) struct Subtransaction(usize);
 
-impl Planned {
+impl PlannedStatement {
     pub fn kind(&self) -> StatementKind {
         self.kind
     }
@@ -164,7 +164,7 @@ impl<'a> Frame<'a> {
         parsed: &Parsed,
         params: &[Option<Type>],
         variables: Option<&(dyn Variables + Sync)>,
-    ) -> Result<Planned> {
+    ) -> Result<PlannedStatement> {
         let kind = parsed.kind();
         if kind.is_transaction_control() {
             return Err(Error::unsupported(format!("{} in a function", kind.command_tag())));
@@ -177,11 +177,11 @@ impl<'a> Frame<'a> {
         let bound = Arc::new(self.session.bind_with(parsed, params, versions, variables).await?);
         let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
         prepared.keep(&bound);
-        Ok(Planned { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
+        Ok(PlannedStatement { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
     }
 
     /// Whether a statement would be bound to the same plan now.
-    pub fn is_current(&mut self, planned: &Planned) -> bool {
+    pub fn is_current(&mut self, planned: &PlannedStatement) -> bool {
         let versions = self.session.versions();
         planned.bound.versions == versions
             && planned.kind != StatementKind::Fetch
@@ -189,13 +189,23 @@ impl<'a> Frame<'a> {
     }
 
     /// Runs a statement. A query stops after `max_rows`; a statement that writes always runs to its end.
-    pub async fn run(&mut self, planned: &Planned, params: Arc<[Datum]>, max_rows: u64) -> Result<Outcome> {
+    pub async fn run(
+        &mut self,
+        planned: &PlannedStatement,
+        params: Arc<[Datum]>,
+        max_rows: u64,
+    ) -> Result<Outcome> {
         let result = self.run_to(planned, params, max_rows).await;
         self.session.audit_in_routine(&planned.prepared, result.as_ref().err());
         self.followed(result).await
     }
 
-    async fn run_to(&mut self, planned: &Planned, params: Arc<[Datum]>, max_rows: u64) -> Result<Outcome> {
+    async fn run_to(
+        &mut self,
+        planned: &PlannedStatement,
+        params: Arc<[Datum]>,
+        max_rows: u64,
+    ) -> Result<Outcome> {
         let mut portal = Portal::new(planned.prepared.clone(), params, Vec::new());
         let mut outcome = Outcome { columns: planned.bound.fields.clone(), rows: Vec::new(), count: 0 };
         if let Some(Completion::Done(tag)) = self.open(planned, &mut portal).await? {
@@ -221,7 +231,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Starts a statement. Returns its completion, unless its rows wait in the portal.
-    async fn open(&mut self, planned: &Planned, portal: &mut Portal) -> Result<Option<Completion>> {
+    async fn open(&mut self, planned: &PlannedStatement, portal: &mut Portal) -> Result<Option<Completion>> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
         self.begin_statement()?;
@@ -242,7 +252,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns 0A000 or 42501 if the routine may not run a statement.
-    pub fn check_allowed(&self, planned: &Planned) -> Result<()> {
+    pub fn check_allowed(&self, planned: &PlannedStatement) -> Result<()> {
         let refused = |message: String| Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         let tag = planned.kind.command_tag().trim_end_matches(" 0");
         match &planned.bound.statement {
@@ -285,7 +295,7 @@ impl<'a> Frame<'a> {
         let session = state.session.clone();
         session.row_done();
         let mut result = expr.eval(&[], &EvalContext { params, registers: &[], session: &*session });
-        if result.is_err() && session.take_wanted().is_some() {
+        if result.is_err() && session.take_operation().is_some() {
             session.rewind();
             result = Box::pin(self.eval_waiting(expr, params, &mut state)).await;
         }
@@ -314,7 +324,7 @@ impl<'a> Frame<'a> {
     pub async fn open_cursor(
         &mut self,
         name: &str,
-        planned: &Planned,
+        planned: &PlannedStatement,
         params: Arc<[Datum]>,
         scroll: Option<bool>,
     ) -> Result<()> {

@@ -64,7 +64,7 @@ use crate::node::Node;
 use crate::state::{RecordedValues, SessionShared, Tx};
 
 use as_of::SuspendedTx;
-pub(crate) use frame::{Frame, Outcome, Planned};
+pub(crate) use frame::{Frame, Outcome, PlannedStatement};
 pub(crate) use nested::NestedSession;
 pub(crate) use output::Output;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};

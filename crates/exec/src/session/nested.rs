@@ -2,7 +2,8 @@
 //!
 //! A routine can run any statement, so it needs a [`Session`]. But the statement that calls it has borrowed the
 //! client's session. So that statement makes a nested session, and lends it the transaction and the cursors for each
-//! call. Settings, sequence values, notices and locks are in [`SessionShared`](crate::state::SessionShared), which both have.
+//! call. Settings, sequence values, notices and locks are in [`SessionShared`](crate::state::SessionShared),
+//! which both have.
 
 use std::sync::Arc;
 

@@ -18,7 +18,7 @@ use crate::api::Completion;
 use crate::kv::Txn;
 use crate::pushdown::is_never;
 
-/// See the module.
+/// A query that reads one row by its primary key, without operators.
 pub(super) struct PointRead {
     layout: Arc<TableLayout>,
     key: [KeyBounds; 1],

@@ -30,12 +30,12 @@ pub(super) struct Prepared {
     /// The result of the last binding.
     bound: Mutex<Option<Arc<Bound>>>,
     /// What the first binding returned. It never changes.
-    described: OnceLock<Described>,
+    described: OnceLock<Description>,
 }
 
 /// The types of a prepared statement's parameters and columns. Clients encode and decode values by them and do not ask
 /// again, so they stay the same when tables change.
-struct Described {
+struct Description {
     params: Vec<Type>,
     fields: Option<Arc<Vec<Field>>>,
 }
@@ -62,7 +62,7 @@ impl Prepared {
 
     pub fn keep(&self, bound: &Arc<Bound>) {
         self.described
-            .get_or_init(|| Described { params: bound.params.clone(), fields: bound.fields.clone() });
+            .get_or_init(|| Description { params: bound.params.clone(), fields: bound.fields.clone() });
         *self.bound.lock() = Some(bound.clone());
     }
 

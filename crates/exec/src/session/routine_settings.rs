@@ -13,12 +13,12 @@ use crate::state::{FixedRole, SessionShared};
 #[derive(Default)]
 pub(super) struct SavedSettings {
     identity: Option<Arc<Identity>>,
-    values: Vec<Saved>,
+    values: Vec<SavedSetting>,
     /// For SECURITY DEFINER.
     fixed: Option<FixedRole>,
 }
 
-struct Saved {
+struct SavedSetting {
     name: String,
     value: Option<String>,
     /// The value for after the transaction. If the routine changes it with SET, that change stays.
@@ -63,7 +63,7 @@ impl Session {
         for (name, value) in &routine.settings {
             let before = shared.change_settings(|settings| settings.get(name));
             let differs = before.as_ref() != Some(value);
-            saved.values.push(Saved {
+            saved.values.push(SavedSetting {
                 name: name.clone(),
                 value: before,
                 at_commit: at_commit(&shared, name),
@@ -79,7 +79,7 @@ impl Session {
 impl SavedSettings {
     pub fn restore(self, shared: &SessionShared) {
         drop(self.fixed);
-        for Saved { name, value, at_commit: before } in self.values.into_iter().rev() {
+        for SavedSetting { name, value, at_commit: before } in self.values.into_iter().rev() {
             let is_current = shared.change_settings(|settings| settings.get(&name)) == value;
             if is_current || at_commit(shared, &name) != before || is_identity(&name) {
                 continue;

@@ -18,7 +18,7 @@ impl From<&RoleDescriptor> for Role {
     }
 }
 
-/// See the module.
+/// The session user, and the role that SET ROLE has chosen.
 #[derive(Clone, Debug)]
 pub struct Identity {
     /// The role that logged in, or that of SET SESSION AUTHORIZATION.

@@ -33,17 +33,17 @@ pub(crate) static MEMORY: Units = Units {
 };
 
 /// The error for an invalid number, with a hint for the user if there is one.
-pub(crate) type Refused = Option<&'static str>;
+pub(crate) type InvalidNumber = Option<&'static str>;
 
 /// Parses an integer without a unit.
-pub(crate) fn whole(text: &str) -> Result<i64, Refused> {
+pub(crate) fn whole(text: &str) -> Result<i64, InvalidNumber> {
     let (number, rest) = number(text).ok_or(None)?;
     if rest.trim_start().is_empty() { fits(number) } else { Err(None) }
 }
 
 impl Units {
     /// Parses a number with an optional unit, as an integer number of base units.
-    pub fn parse(&self, text: &str) -> Result<i64, Refused> {
+    pub fn parse(&self, text: &str) -> Result<i64, InvalidNumber> {
         let (number, rest) = number(text).ok_or(None)?;
         let unit = rest.trim();
         if unit.is_empty() {
@@ -74,7 +74,7 @@ impl Units {
     }
 }
 
-fn fits(value: f64) -> Result<i64, Refused> {
+fn fits(value: f64) -> Result<i64, InvalidNumber> {
     let value = value.round_ties_even();
     if !(f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&value) {
         return Err(Some("Value exceeds integer range."));

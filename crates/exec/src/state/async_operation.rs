@@ -1,41 +1,43 @@
 //! Executes the operations that expressions wait for.
 //!
 //! The evaluation of expressions cannot wait. A `nextval` without a reserved value, for example, records what it needs
-//! ([`Wanted`]) and fails. The caller then does that ([`StatementSession::provide`]) and evaluates the row again, with
-//! the same values for the calls that have succeeded.
+//! ([`AsyncOperation`]) and fails. The caller then does that ([`StatementSession::perform`]) and evaluates the row
+//! again, with the same values for the calls that have succeeded.
 
 use std::time::Duration;
 
 use datum::Result;
 
-use super::{StatementSession, Wanted};
+use super::{AsyncOperation, StatementSession};
 use crate::advisory::{Call, WaitLimits};
 use crate::api::Severity;
 use crate::sequence::{SequenceState, undefined};
 
 impl StatementSession {
     /// Executes the operation that an expression waits for.
-    pub async fn provide(&self, wanted: Wanted) -> Result<()> {
-        match wanted {
-            Wanted::Next(id) => {
+    pub async fn perform(&self, operation: AsyncOperation) -> Result<()> {
+        match operation {
+            AsyncOperation::Next(id) => {
                 let sequence =
                     self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
                 self.node.sequences.fetch(&sequence).await
             }
-            Wanted::Set(id, last, called) => {
+            AsyncOperation::Set(id, last, called) => {
                 self.node.sequences.set(id, SequenceState { last, called }).await?;
                 self.recorded.note_set(id, last, called);
                 Ok(())
             }
             // It needs the transaction: see `eval_rows`.
-            Wanted::Routine => Err(datum::Error::unsupported("a user-defined function in this place")),
-            Wanted::Advisory(call) => self.do_advisory(call).await,
-            Wanted::Signal(pid, signal) => {
+            AsyncOperation::Routine => {
+                Err(datum::Error::unsupported("a user-defined function in this place"))
+            }
+            AsyncOperation::Advisory(call) => self.do_advisory(call).await,
+            AsyncOperation::Signal(pid, signal) => {
                 let found = self.may_signal(pid, signal).await? && self.node.signal(pid, signal).await;
                 self.recorded.note_signalled(pid, signal, found);
                 Ok(())
             }
-            Wanted::ResetStatements(filter) => {
+            AsyncOperation::ResetStatements(filter) => {
                 let missing = self.node.reset_statements(filter).await;
                 for warning in crate::gateways::warnings(&missing, "its statistics may not be reset") {
                     self.shared.notice(Severity::Warning, warning);
@@ -43,13 +45,13 @@ impl StatementSession {
                 self.recorded.note_reset(filter);
                 Ok(())
             }
-            Wanted::Look(id) => {
+            AsyncOperation::Look(id) => {
                 let sequence =
                     self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
                 self.recorded.note_looked(id, self.node.sequences.state(&sequence).await?);
                 Ok(())
             }
-            Wanted::Sleep(time) => {
+            AsyncOperation::Sleep(time) => {
                 tokio::select! {
                     () = tokio::time::sleep(time) => {}
                     error = self.cancel.stopped() => return Err(error),

@@ -34,7 +34,7 @@ pub(crate) enum Place {
 }
 
 /// A routine on the stack. Dropping it takes the routine off.
-pub(crate) struct Entered {
+pub(crate) struct StackEntry {
     shared: Arc<SessionShared>,
     signature: Arc<str>,
     depth: usize,
@@ -42,14 +42,14 @@ pub(crate) struct Entered {
 
 impl CallStack {
     /// Puts a routine on the stack of a session.
-    pub(crate) fn enter(shared: &Arc<SessionShared>, signature: &Arc<str>) -> Entered {
+    pub(crate) fn enter(shared: &Arc<SessionShared>, signature: &Arc<str>) -> StackEntry {
         let mut callers = shared.call_stack.0.lock();
         callers.push(Caller { signature: signature.clone(), place: Place::Outside, sql: None });
-        Entered { shared: shared.clone(), signature: signature.clone(), depth: callers.len() - 1 }
+        StackEntry { shared: shared.clone(), signature: signature.clone(), depth: callers.len() - 1 }
     }
 }
 
-impl Entered {
+impl StackEntry {
     /// Tells the routines that this one is about to call where it is.
     pub fn publish(&self, place: Place, sql: Option<(Form, &Parsed)>) {
         if let Some(caller) = self.shared.call_stack.0.lock().get_mut(self.depth) {
@@ -75,7 +75,7 @@ impl Entered {
     }
 }
 
-impl Drop for Entered {
+impl Drop for StackEntry {
     fn drop(&mut self) {
         self.shared.call_stack.0.lock().truncate(self.depth);
     }

@@ -25,7 +25,7 @@ pub(crate) struct Check {
 
 /// A referenced row whose key was deleted or changed.
 #[derive(Clone, Debug)]
-pub(crate) struct Gone {
+pub(crate) struct RemovedKey {
     pub table: Arc<TableDescriptor>,
     pub old: Vec<Datum>,
     /// The new row; `None` if it was deleted.
@@ -34,7 +34,7 @@ pub(crate) struct Gone {
 
 /// A key that must not be referenced any more, unless another row has it again.
 #[derive(Clone, Debug)]
-pub(crate) struct Unreferenced {
+pub(crate) struct UnreferencedKey {
     pub child: Arc<TableDescriptor>,
     pub constraint: DescriptorId,
     pub values: Vec<Datum>,
@@ -83,7 +83,7 @@ impl RowEvent {
 #[derive(Clone, Default)]
 pub(crate) struct Deferred {
     pub checks: Vec<Check>,
-    pub unreferenced: Vec<Unreferenced>,
+    pub unreferenced: Vec<UnreferencedKey>,
     pub unique: Vec<Arc<UniqueKeys>>,
     pub triggers: Vec<RowEvent>,
     /// SET CONSTRAINTS ALL.

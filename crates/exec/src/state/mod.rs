@@ -1,4 +1,4 @@
-//! The state of a session that its statements work on. Operators, DDL and routines all use it, and it knows none of them.
+//! The state of a session that its statements work on. Operators, DDL and routines all use it.
 //!
 //! | type | lives as long as |
 //! |---|---|
@@ -28,5 +28,5 @@ pub(crate) use recorded_values::RecordedValues;
 pub(crate) use shared::SettingsFrame;
 pub use shared::{Activity, SessionShared};
 pub use statement::OpenPortal;
-pub(crate) use statement::{StatementSession, Wanted};
+pub(crate) use statement::{AsyncOperation, StatementSession};
 pub(crate) use transaction::{ReadsAt, Tx};

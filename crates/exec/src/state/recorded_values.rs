@@ -97,7 +97,7 @@ impl<T> Rewind for Series<T> {
 }
 
 #[derive(Default)]
-struct Kept {
+struct Recording {
     /// statement_timestamp
     begun: Option<i64>,
     /// A value was given since the last row was done.
@@ -121,12 +121,12 @@ struct Kept {
     /// The results of user functions in the current row. A replay calls the functions again.
     called: Series<(Datum, Arc<[Datum]>)>,
     /// The arguments of the call that the row waits for, and their types.
-    wanted_call: Option<(Vec<Datum>, Vec<Type>)>,
+    pending_call: Option<(Vec<Datum>, Vec<Type>)>,
     /// The values of the statements inside of these functions.
     nested: Option<Arc<RecordedValues>>,
 }
 
-impl Kept {
+impl Recording {
     /// Every series. Effects outside of the transaction must never be repeated, so these series have no limit.
     fn each(&mut self, mut visit: impl FnMut(&mut dyn Rewind, usize)) {
         visit(&mut self.clock, KEPT_MAX);
@@ -145,7 +145,7 @@ impl Kept {
 /// The non-deterministic values that a statement got.
 #[derive(Default)]
 pub(crate) struct RecordedValues {
-    kept: Mutex<Kept>,
+    recording: Mutex<Recording>,
 }
 
 impl RecordedValues {
@@ -158,69 +158,74 @@ impl RecordedValues {
     }
 
     fn rewind_own(&self) -> Option<Arc<RecordedValues>> {
-        let mut kept = self.kept.lock();
-        kept.each(|series, _| series.to_start());
-        kept.advised = Series::default();
-        kept.called = Series::default();
-        kept.nested.clone()
+        let mut recording = self.recording.lock();
+        recording.each(|series, _| series.to_start());
+        recording.advised = Series::default();
+        recording.called = Series::default();
+        recording.nested.clone()
     }
 
     /// The row is evaluated again from its beginning.
     pub fn rewind_row(&self) {
-        let mut kept = self.kept.lock();
-        kept.each(|series, _| series.to_row());
-        kept.advised.to_start();
-        kept.called.to_start();
+        let mut recording = self.recording.lock();
+        recording.each(|series, _| series.to_row());
+        recording.advised.to_start();
+        recording.called.to_start();
     }
 
     /// The row is done: its values are final.
     pub fn row_done(&self) {
-        let mut kept = self.kept.lock();
-        if std::mem::take(&mut kept.moved) {
-            kept.each(|series, kept_max| series.row_done(kept_max));
-            kept.advised = Series::default();
-            kept.called = Series::default();
+        let mut recording = self.recording.lock();
+        if std::mem::take(&mut recording.moved) {
+            recording.each(|series, kept_max| series.row_done(kept_max));
+            recording.advised = Series::default();
+            recording.called = Series::default();
         }
     }
 
     /// Its approximate memory use.
     pub fn bytes(&self) -> usize {
-        let kept = self.kept.lock();
-        let next: usize = kept.next.values().map(|series| 64 + series.bytes()).sum();
-        let nested = kept.nested.as_ref().map_or(0, |values| values.bytes());
-        nested + kept.clock.bytes() + kept.random.bytes() + kept.uuids.bytes() + kept.rowids.bytes() + next
+        let recording = self.recording.lock();
+        let next: usize = recording.next.values().map(|series| 64 + series.bytes()).sum();
+        let nested = recording.nested.as_ref().map_or(0, |values| values.bytes());
+        nested
+            + recording.clock.bytes()
+            + recording.random.bytes()
+            + recording.uuids.bytes()
+            + recording.rowids.bytes()
+            + next
     }
 
-    fn kept(&self) -> parking_lot::MutexGuard<'_, Kept> {
-        let mut kept = self.kept.lock();
-        kept.moved = true;
-        kept
+    fn recording(&self) -> parking_lot::MutexGuard<'_, Recording> {
+        let mut recording = self.recording.lock();
+        recording.moved = true;
+        recording
     }
 
     pub fn begun(&self, now: impl FnOnce() -> i64) -> i64 {
-        *self.kept.lock().begun.get_or_insert_with(now)
+        *self.recording.lock().begun.get_or_insert_with(now)
     }
 
     pub fn clock(&self, now: impl FnOnce() -> i64) -> i64 {
-        self.kept().clock.give(now)
+        self.recording().clock.give(now)
     }
 
     pub fn random(&self, new: impl FnOnce() -> f64) -> f64 {
-        self.kept().random.give(new)
+        self.recording().random.give(new)
     }
 
     pub fn uuid(&self, new: impl FnOnce() -> [u8; 16]) -> [u8; 16] {
-        self.kept().uuids.give(new)
+        self.recording().uuids.give(new)
     }
 
     pub fn rowid(&self, new: impl FnOnce() -> i64) -> i64 {
-        self.kept().rowids.give(new)
+        self.recording().rowids.give(new)
     }
 
     /// The next value of a sequence; `None` if `draw` returns none.
     pub fn next(&self, sequence: DescriptorId, draw: impl FnOnce() -> Option<i64>) -> Option<i64> {
-        let mut kept = self.kept();
-        let series = kept.next.entry(sequence).or_default();
+        let mut recording = self.recording();
+        let series = recording.next.entry(sequence).or_default();
         match series.again() {
             Some(value) => Some(value),
             None => draw().map(|value| series.give(|| value)),
@@ -229,73 +234,73 @@ impl RecordedValues {
 
     /// Whether this setval has been executed.
     pub fn was_set(&self, sequence: DescriptorId, value: i64, called: bool) -> bool {
-        self.kept().set.has((sequence, value, called))
+        self.recording().set.has((sequence, value, called))
     }
 
     /// Records a setval that the row waited for.
     pub fn note_set(&self, sequence: DescriptorId, value: i64, called: bool) {
-        self.kept().set.note((sequence, value, called));
+        self.recording().set.note((sequence, value, called));
     }
 
     /// The state of this sequence when it was read before.
     pub fn looked(&self, sequence: DescriptorId) -> Option<SequenceState> {
-        let mut kept = self.kept();
-        let at = kept.looked.next;
-        let (_, state) = *kept.looked.values.get(at).filter(|(before, _)| *before == sequence)?;
-        kept.looked.next = at + 1;
+        let mut recording = self.recording();
+        let at = recording.looked.next;
+        let (_, state) = *recording.looked.values.get(at).filter(|(before, _)| *before == sequence)?;
+        recording.looked.next = at + 1;
         Some(state)
     }
 
     /// Records the state of a sequence that the row waited for.
     pub fn note_looked(&self, sequence: DescriptorId, state: SequenceState) {
-        self.kept().looked.note((sequence, state));
+        self.recording().looked.note((sequence, state));
     }
 
     /// Whether this sleep is over.
     pub fn has_slept(&self, time: Duration) -> bool {
-        self.kept().slept.has(time)
+        self.recording().slept.has(time)
     }
 
     /// Records a sleep that the row waited for.
     pub fn note_slept(&self, time: Duration) {
-        self.kept().slept.note(time);
+        self.recording().slept.note(time);
     }
 
     /// The result of this advisory lock call in the current row, if it has been made.
     pub fn advised(&self, call: Call) -> Option<bool> {
-        let mut kept = self.kept();
-        let at = kept.advised.next;
-        let (_, done) = *kept.advised.values.get(at).filter(|(before, _)| *before == call)?;
-        kept.advised.next = at + 1;
+        let mut recording = self.recording();
+        let at = recording.advised.next;
+        let (_, done) = *recording.advised.values.get(at).filter(|(before, _)| *before == call)?;
+        recording.advised.next = at + 1;
         Some(done)
     }
 
     /// Records an advisory lock call that the row waited for.
     pub fn note_advised(&self, call: Call, done: bool) {
-        self.kept().advised.note((call, done));
+        self.recording().advised.note((call, done));
     }
 
     /// The result of the next call of a user's function in the current row, if it has been made. If not, the row waits
     /// for this call.
     pub fn called(&self, args: &[Datum], types: &[Type]) -> Option<Arc<[Datum]>> {
-        let mut kept = self.kept();
-        let known = kept.called.values.get(kept.called.next);
+        let mut recording = self.recording();
+        let known = recording.called.values.get(recording.called.next);
         let rows = known.filter(|(id, _)| Some(id) == args.first()).map(|(_, rows)| rows.clone());
         match rows {
-            Some(_) => kept.called.next += 1,
-            None => kept.wanted_call = Some((args.to_vec(), types.to_vec())),
+            Some(_) => recording.called.next += 1,
+            None => recording.pending_call = Some((args.to_vec(), types.to_vec())),
         }
         rows
     }
 
     /// The call that the row waits for.
-    pub fn take_wanted_call(&self) -> Option<(Vec<Datum>, Vec<Type>)> {
-        self.kept().wanted_call.take()
+    pub fn take_pending_call(&self) -> Option<(Vec<Datum>, Vec<Type>)> {
+        self.recording().pending_call.take()
     }
 
     /// Records the result of that call.
     pub fn note_called(&self, id: Datum, rows: Arc<[Datum]>) {
-        let called = &mut self.kept().called;
+        let called = &mut self.recording().called;
         called.values.truncate(called.next);
         called.values.push((id, rows));
     }
@@ -303,35 +308,38 @@ impl RecordedValues {
     /// The values for statements inside of user functions. They are separate, because those statements have rows of
     /// their own while a row of this one is under way.
     pub fn nested(&self) -> Arc<RecordedValues> {
-        let mut kept = self.kept.lock();
-        let begun = kept.begun;
-        let new = || Arc::new(RecordedValues { kept: Mutex::new(Kept { begun, ..Kept::default() }) });
-        kept.nested.get_or_insert_with(new).clone()
+        let mut recording = self.recording.lock();
+        let begun = recording.begun;
+        let new = || {
+            Arc::new(RecordedValues { recording: Mutex::new(Recording { begun, ..Recording::default() }) })
+        };
+        recording.nested.get_or_insert_with(new).clone()
     }
 
     /// Whether these statement statistics have been reset.
     pub fn has_reset(&self, filter: StatementKey) -> bool {
-        self.kept().reset.has(filter)
+        self.recording().reset.has(filter)
     }
 
     /// Records a reset that the row waited for.
     pub fn note_reset(&self, filter: StatementKey) {
-        self.kept().reset.note(filter);
+        self.recording().reset.note(filter);
     }
 
     /// Whether the session existed, if this signal has been sent.
     pub fn signalled(&self, pid: i32, signal: SessionSignal) -> Option<bool> {
-        let mut kept = self.kept();
-        let at = kept.signalled.next;
-        let sent = kept.signalled.values.get(at).filter(|(to, what, _)| (*to, *what) == (pid, signal))?;
+        let mut recording = self.recording();
+        let at = recording.signalled.next;
+        let sent =
+            recording.signalled.values.get(at).filter(|(to, what, _)| (*to, *what) == (pid, signal))?;
         let found = sent.2;
-        kept.signalled.next = at + 1;
+        recording.signalled.next = at + 1;
         Some(found)
     }
 
     /// Records a signal that the row waited for.
     pub fn note_signalled(&self, pid: i32, signal: SessionSignal, found: bool) {
-        self.kept().signalled.note((pid, signal, found));
+        self.recording().signalled.note((pid, signal, found));
     }
 }
 
@@ -389,6 +397,6 @@ mod tests {
             assert_eq!(recorded.rowid(|| -1), i, "a value is kept at least until its row is done");
             recorded.row_done();
         }
-        assert!(recorded.kept.lock().rowids.values.len() <= KEPT_MAX + 1);
+        assert!(recorded.recording.lock().rowids.values.len() <= KEPT_MAX + 1);
     }
 }

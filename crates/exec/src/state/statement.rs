@@ -41,7 +41,7 @@ pub struct OpenPortal {
 
 /// An operation that an expression waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum AsyncOperation {
     /// More values of a sequence.
     Next(DescriptorId),
     /// A change of a sequence's state: setval.
@@ -88,7 +88,7 @@ pub(crate) struct StatementSession {
     /// The open cursors and portals, for queries that read pg_cursors.
     pub portals: Mutex<Vec<OpenPortal>>,
     /// The operation that an expression waits for.
-    wanted: Mutex<Option<Wanted>>,
+    operation: Mutex<Option<AsyncOperation>>,
 }
 
 impl StatementSession {
@@ -125,7 +125,7 @@ impl StatementSession {
             guard,
             recorded,
             portals: Mutex::default(),
-            wanted: Mutex::default(),
+            operation: Mutex::default(),
         }
     }
 
@@ -140,13 +140,13 @@ impl StatementSession {
     }
 
     /// The operation that an evaluation was stopped for, if it was.
-    pub fn take_wanted(&self) -> Option<Wanted> {
-        self.wanted.lock().take()
+    pub fn take_operation(&self) -> Option<AsyncOperation> {
+        self.operation.lock().take()
     }
 
-    fn want(&self, wanted: Wanted) -> Error {
-        *self.wanted.lock() = Some(wanted);
-        if wanted == Wanted::Routine {
+    fn wait_for(&self, operation: AsyncOperation) -> Error {
+        *self.operation.lock() = Some(operation);
+        if operation == AsyncOperation::Routine {
             return Error::unsupported("a user-defined function in this place");
         }
         Error::internal("an expression must wait where waiting is not supported")
@@ -164,12 +164,12 @@ impl StatementSession {
 
     /// The state of a sequence. The row is evaluated again once it is known.
     pub fn sequence_state(&self, id: DescriptorId) -> Result<SequenceState> {
-        self.recorded.looked(id).ok_or_else(|| self.want(Wanted::Look(id)))
+        self.recorded.looked(id).ok_or_else(|| self.wait_for(AsyncOperation::Look(id)))
     }
 
     /// Calls a user's function. The row is evaluated again when it has returned.
     pub fn routine(&self, args: &[Datum], types: &[Type]) -> Result<Arc<[Datum]>> {
-        self.recorded.called(args, types).ok_or_else(|| self.want(Wanted::Routine))
+        self.recorded.called(args, types).ok_or_else(|| self.wait_for(AsyncOperation::Routine))
     }
 
     /// pg_sleep: the row is evaluated again when the time has passed.
@@ -178,14 +178,14 @@ impl StatementSession {
             // The text of a void value.
             return Ok(Datum::text(""));
         }
-        Err(self.want(Wanted::Sleep(time)))
+        Err(self.wait_for(AsyncOperation::Sleep(time)))
     }
 
     /// Sends a signal to the session with this process id, once. The row is evaluated again when the outcome is known.
     pub fn signal(&self, pid: &Datum, signal: SessionSignal) -> Result<Datum> {
         let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
         let found = self.recorded.signalled(pid, signal);
-        found.map(Datum::Bool).ok_or_else(|| self.want(Wanted::Signal(pid, signal)))
+        found.map(Datum::Bool).ok_or_else(|| self.wait_for(AsyncOperation::Signal(pid, signal)))
     }
 
     /// pg_stat_statements_reset: the row is evaluated again when all nodes have been asked.
@@ -195,7 +195,7 @@ impl StatementSession {
             StatementKey { role: arg(0) as u32, database: arg(1) as u32, query_id: arg(2).cast_unsigned() };
         match self.recorded.has_reset(filter) {
             true => Ok(Datum::text("")),
-            false => Err(self.want(Wanted::ResetStatements(filter))),
+            false => Err(self.wait_for(AsyncOperation::ResetStatements(filter))),
         }
     }
 
@@ -204,7 +204,7 @@ impl StatementSession {
         let call = Call::of(name, args, self.shared.database)?;
         match self.recorded.advised(call) {
             Some(done) => Ok(call.returns(done)),
-            None => Err(self.want(Wanted::Advisory(call))),
+            None => Err(self.wait_for(AsyncOperation::Advisory(call))),
         }
     }
 
@@ -235,7 +235,7 @@ impl StatementSession {
             });
         };
         let Some(value) = self.recorded.next(counter, || self.node.sequences.draw(counter)) else {
-            return Err(self.want(Wanted::Next(id)));
+            return Err(self.wait_for(AsyncOperation::Next(id)));
         };
         self.shared.currval.lock().insert(id, value);
         *self.shared.lastval.lock() = Some(id);
@@ -258,7 +258,7 @@ impl StatementSession {
             ));
         }
         if !self.recorded.was_set(sequence.counter, value, called) {
-            return Err(self.want(Wanted::Set(sequence.counter, value, called)));
+            return Err(self.wait_for(AsyncOperation::Set(sequence.counter, value, called)));
         }
         if called {
             self.shared.currval.lock().insert(id, value);

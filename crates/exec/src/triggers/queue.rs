@@ -16,7 +16,7 @@ use crate::dml::foreign_keys;
 use crate::error::out_of_memory;
 use crate::operators::{Cx, row_bytes};
 use crate::state::TransitionTable;
-use crate::state::deferred::{Change, Check, Gone, RowEvent};
+use crate::state::deferred::{Change, Check, RemovedKey, RowEvent};
 
 /// In PostgreSQL foreign keys are triggers whose names begin like this. Triggers with a smaller name fire before them.
 const FOREIGN_KEY_TRIGGER: &str = "RI_ConstraintTrigger";
@@ -47,7 +47,7 @@ struct Group {
 }
 
 enum Event {
-    Keys(Vec<Check>, Vec<Gone>),
+    Keys(Vec<Check>, Vec<RemovedKey>),
     /// A row trigger, and its group.
     Row(RowEvent, usize),
     Statement {
@@ -106,7 +106,7 @@ impl Operation<'_> {
     pub async fn after_row(
         self,
         (old, new): (Option<&[Datum]>, Option<&[Datum]>),
-        (checks, gone): (Vec<Check>, Vec<Gone>),
+        (checks, gone): (Vec<Check>, Vec<RemovedKey>),
         cx: &mut Cx<'_>,
     ) -> Result<()> {
         let group = self.group(cx);

@@ -12,7 +12,7 @@ use sql::StatementKind;
 use tokio::time::Instant;
 
 use crate::api::Format;
-use crate::hot_rows::Seen;
+use crate::hot_rows::ReadKeys;
 use crate::session::Block;
 use crate::session::portal::{Portal, Prepared};
 use crate::session::run::Run;
@@ -149,7 +149,7 @@ pub(in crate::session) struct Log {
     /// The portals from before the current replay, or from before one that was stopped.
     pub saved_portals: Option<HashMap<String, Portal>>,
     /// The keys that the current attempt has read.
-    pub seen: Seen,
+    pub seen: ReadKeys,
     bytes: u64,
     reserved: Option<Reservation>,
 }
@@ -174,7 +174,7 @@ impl Default for Log {
             copied: Vec::new(),
             held: Vec::new(),
             saved_portals: None,
-            seen: Seen::default(),
+            seen: ReadKeys::default(),
             bytes: 0,
             reserved: None,
         }

@@ -42,7 +42,7 @@ use super::{Block, Session};
 use crate::api::{Completion, Sink};
 use crate::conflict::{explain, serialization_failure};
 use crate::error::is_retryable;
-use crate::hot_rows::{Guard, Seen};
+use crate::hot_rows::{Guard, ReadKeys};
 use crate::planted::{self, Bug};
 use crate::replay_metrics::Outcome;
 use crate::state::RecordedValues;
@@ -326,12 +326,12 @@ impl Session {
     }
 
     /// The keys that the current attempt has read, or the last attempt if its commit has consumed it.
-    fn seen(&self) -> &Seen {
+    fn seen(&self) -> &ReadKeys {
         self.tx.as_ref().map_or(&self.log.seen, |tx| &tx.txn.seen)
     }
 
     /// Learns from a conflict that is returned to a client, to prevent the next one.
-    fn learn(&self, conflict: &Option<txn::Error>, seen: &Seen) {
+    fn learn(&self, conflict: &Option<txn::Error>, seen: &ReadKeys) {
         if let Some(txn::Error::Conflict { key, .. } | txn::Error::Deadlock { key }) = conflict {
             self.node.hot_rows.failed(key, seen, self.node.env.clock().monotonic());
         }
