@@ -51,7 +51,7 @@ pub(crate) struct StoredCatalog {
     /// The newest snapshots, newest first.
     snapshots: Mutex<VecDeque<Arc<Snapshot>>>,
     /// Older snapshots, most recently used first: a session that reads the past usually does so again.
-    past: Mutex<VecDeque<Arc<Snapshot>>>,
+    older: Mutex<VecDeque<Arc<Snapshot>>>,
     /// Statistics that were taken in the background. Lock `snapshots` first.
     statistics: Mutex<BTreeMap<DescriptorId, Arc<TableStatistics>>>,
     /// The ids that are left of the last block: the first one, and the one after the last.
@@ -70,7 +70,7 @@ impl StoredCatalog {
             env: env.clone(),
             version: LeasedKey::new(coordinator.clone(), keys::catalog_version()),
             snapshots: Mutex::default(),
-            past: Mutex::default(),
+            older: Mutex::default(),
             statistics: Mutex::default(),
             ids: Mutex::default(),
             versions: AtomicU64::new(0),
@@ -97,7 +97,7 @@ impl StoredCatalog {
         let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
             all.lock().iter().find(|snapshot| snapshot.version == version).cloned()
         };
-        find(&self.snapshots).or_else(|| find(&self.past))
+        find(&self.snapshots).or_else(|| find(&self.older))
     }
 
     /// Adds a snapshot to the cache.
@@ -117,9 +117,9 @@ impl StoredCatalog {
         if snapshots.len() > SNAPSHOTS_KEPT
             && let Some(oldest) = snapshots.pop_back()
         {
-            let mut past = self.past.lock();
-            past.push_front(oldest);
-            past.truncate(SNAPSHOTS_KEPT);
+            let mut older = self.older.lock();
+            older.push_front(oldest);
+            older.truncate(SNAPSHOTS_KEPT);
         }
     }
 

@@ -122,12 +122,12 @@ impl Session {
     }
 
     /// Called before a portal runs or continues: a statement AS OF SYSTEM TIME gets a transaction at that timestamp.
-    pub(super) async fn enter_past(&mut self, portal: &mut Portal) -> Result<()> {
-        if let Some(tx) = portal.past.take() {
+    pub(super) async fn enter_as_of(&mut self, portal: &mut Portal) -> Result<()> {
+        if let Some(tx) = portal.as_of_tx.take() {
             self.suspend_tx(*tx);
             return Ok(());
         }
-        if !matches!(portal.progress, Progress::New) || !portal.prepared.reads_past() {
+        if !matches!(portal.progress, Progress::New) || !portal.prepared.reads_as_of() {
             return Ok(());
         }
         let Some(moment) = self.moment(&portal.prepared, &portal.params)? else { return Ok(()) };
@@ -138,7 +138,7 @@ impl Session {
                 Moment::Since(_) => Err(only_outside_block()),
             };
         }
-        Box::pin(self.begin_past(moment, &portal.prepared)).await
+        Box::pin(self.begin_as_of(moment, &portal.prepared)).await
     }
 
     fn inconsistent(&self) -> Error {
@@ -152,8 +152,8 @@ impl Session {
     }
 
     /// Before a statement is bound without running: gives it a transaction at its time, if that is known already.
-    /// [`Session::leave_past`] ends it.
-    pub(super) async fn enter_past_to_bind(&mut self, prepared: &Prepared) -> Result<()> {
+    /// [`Session::leave_as_of`] ends it.
+    pub(super) async fn enter_as_of_to_bind(&mut self, prepared: &Prepared) -> Result<()> {
         let time = match self.block {
             Block::None | Block::Implicit => self.system_time(prepared)?,
             Block::Explicit | Block::Failed => None,
@@ -165,13 +165,13 @@ impl Session {
         }
         self.enter_block();
         match self.moment(prepared, &[])? {
-            Some(moment) => self.begin_past(moment, prepared).await,
+            Some(moment) => self.begin_as_of(moment, prepared).await,
             None => Ok(()),
         }
     }
 
     /// Replaces the session's transaction by one at this timestamp.
-    async fn begin_past(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
+    async fn begin_as_of(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
         self.follow_privileges().await;
         let first = match moment {
             Moment::At(at) => at,
@@ -183,7 +183,7 @@ impl Session {
                 newest.map_err(|error| from_txn(&error))?
             }
         };
-        let tx = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::Past(first)).await?;
+        let tx = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(first)).await?;
         self.suspend_tx(tx);
         let Moment::Since(at_least) = moment else { return Ok(()) };
         // The plan says which spans the query reads; these decide how new the timestamp can be.
@@ -193,7 +193,7 @@ impl Session {
         let newest = self.node.coordinator.newest_near(&spans, at_least).await;
         let newest = newest.map_err(|error| from_txn(&error))?;
         if newest != first {
-            self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::Past(newest)).await?);
+            self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(newest)).await?);
         }
         Ok(())
     }
@@ -205,27 +205,27 @@ impl Session {
 
     /// Restores the session's own transaction whenever a portal stops, for whatever reason. A portal that will
     /// continue keeps the transaction that reads the past.
-    pub(super) fn leave_past(&mut self, portal: Option<&mut Portal>) {
+    pub(super) fn leave_as_of(&mut self, portal: Option<&mut Portal>) {
         let Some(SuspendedTx { tx, read_only }) = self.suspended.take() else { return };
         self.read_only = read_only;
         let past = std::mem::replace(&mut self.tx, tx);
         if let Some(portal) = portal
             && matches!(&portal.progress, Progress::Open(rows) if rows.is_running())
         {
-            portal.past = past.map(Box::new);
+            portal.as_of_tx = past.map(Box::new);
         }
     }
 
     /// Rows of dropped and truncated tables are removed earlier than their versions would be. Returns 72000 if a plan
     /// would miss rows for that reason.
     pub(super) async fn check_rows_are_kept(&mut self, query: &Query) -> Result<()> {
-        let Some(tx) = self.tx.as_ref().filter(|tx| tx.in_past) else { return Ok(()) };
+        let Some(tx) = self.tx.as_ref().filter(|tx| tx.is_as_of) else { return Ok(()) };
         let since = Timestamp::new(self.node.env.clock().wall(), 0).sub(self.node.config.garbage_ttl);
         if tx.txn.read_ts() >= since {
             return Ok(());
         }
         // Tables that existed at `since` still have their rows.
-        let then = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::Past(since)).await?;
+        let then = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(since)).await?;
         for (id, _) in &query.depends_on {
             let Some(table) = tx.catalog.table_by_id(*id) else { continue };
             let kept = then.catalog.table_by_id(*id).is_some_and(|later| {

@@ -265,7 +265,7 @@ impl Session {
         }
         self.hold_cursors().await?;
         // A transaction AS OF SYSTEM TIME has written nothing.
-        let present = self.tx.as_ref().is_some_and(|tx| !tx.in_past);
+        let present = self.tx.as_ref().is_some_and(|tx| !tx.is_as_of);
         if present && self.shared.on_commit.load(Ordering::Relaxed) {
             self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
         }

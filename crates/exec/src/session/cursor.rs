@@ -94,7 +94,7 @@ impl Session {
     /// Stores a portal under its name.
     pub(super) async fn place_portal(&mut self, mut portal: Portal) -> Result<()> {
         let Some(name) = portal.name.clone() else { return Ok(()) };
-        let reads = portal.kind() == Some(StatementKind::Select) && !portal.prepared.reads_past();
+        let reads = portal.kind() == Some(StatementKind::Select) && !portal.prepared.reads_as_of();
         if portal.logged && reads && self.block != Block::Failed {
             // The portal reads the state of now, even if another statement writes before the portal runs.
             self.ensure_tx().await?;
@@ -194,7 +194,7 @@ impl Session {
     ) -> Result<Completion> {
         // If this is stopped half way, the cursor stays behind as a failed one.
         let there = self.portals.get_mut(name).ok_or_else(|| undefined(name))?;
-        if there.past.is_some() {
+        if there.as_of_tx.is_some() {
             return Err(Error::unsupported("FETCH from a portal with AS OF SYSTEM TIME"));
         }
         let mut cursor = there.take();
@@ -228,7 +228,7 @@ impl Session {
     ) -> Result<(Option<Arc<Vec<Field>>>, Vec<Batch>, u64)> {
         let there = self.portals.get_mut(name).ok_or_else(|| undefined(name))?;
         let Progress::Open(open) = &there.progress else { return Err(there.cannot_run()) };
-        if there.past.is_some() {
+        if there.as_of_tx.is_some() {
             return Err(Error::unsupported("FETCH from a portal with AS OF SYSTEM TIME"));
         }
         let (columns, mut cursor, mut rows) = (open.bound.fields.clone(), there.take(), Vec::new());
@@ -250,10 +250,10 @@ impl Session {
             cursor.logged = logged;
         }
         let Some(kind) = cursor.kind() else { return Err(cursor.cannot_run()) };
-        if cursor.prepared.reads_past() && self.block == Block::Implicit {
+        if cursor.prepared.reads_as_of() && self.block == Block::Implicit {
             return Err(Error::unsupported("FETCH from a portal with AS OF SYSTEM TIME"));
         }
-        self.enter_past(cursor).await?;
+        self.enter_as_of(cursor).await?;
         let mut null = NullSink;
         let mut recorder = Recorder::stopped(&mut null, self.node.digest_key);
         let mut output = Output::new(&mut recorder, false, &self.memory);

@@ -22,7 +22,7 @@ use crate::api::Field;
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
     pub(super) async fn describe_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
-        if prepared.reads_past() {
+        if prepared.reads_as_of() {
             // The recorded start time belongs to the last statement.
             self.recorded = Arc::default();
         }
@@ -32,19 +32,19 @@ impl Session {
     /// Binds a prepared statement under the current settings, with the catalog of the time that it will read, as far as
     /// that is known.
     pub(super) async fn bind_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
-        let has_snapshot = self.suspended.is_some() || !prepared.reads_past();
+        let has_snapshot = self.suspended.is_some() || !prepared.reads_as_of();
         match has_snapshot {
             true => self.bind_here(prepared).await,
-            false => Box::pin(self.bind_in_past(prepared)).await,
+            false => Box::pin(self.bind_as_of(prepared)).await,
         }
     }
 
-    async fn bind_in_past(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
-        let bound = match self.enter_past_to_bind(prepared).await {
+    async fn bind_as_of(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
+        let bound = match self.enter_as_of_to_bind(prepared).await {
             Ok(()) => self.bind_here(prepared).await,
             Err(error) => Err(error),
         };
-        self.leave_past(None);
+        self.leave_as_of(None);
         bound
     }
 
@@ -171,7 +171,7 @@ impl Session {
         let settings = self.shared.change_settings(|settings| settings.generation);
         match &self.tx {
             Some(tx) => {
-                let present = if tx.in_past { self.node.catalog.latest().version } else { 0 };
+                let present = if tx.is_as_of { self.node.catalog.latest().version } else { 0 };
                 let (version, local, analyzed) = (tx.catalog.version, tx.catalog.local, tx.catalog.analyzed);
                 BoundVersions { version, local, present, analyzed, settings }
             }

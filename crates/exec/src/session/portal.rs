@@ -51,7 +51,7 @@ impl Prepared {
     }
 
     /// Whether it is a query with AS OF SYSTEM TIME.
-    pub fn reads_past(&self) -> bool {
+    pub fn reads_as_of(&self) -> bool {
         self.parsed.as_ref().is_some_and(|parsed| parsed.kind().needs_snapshot() && parsed.has_system_time())
     }
 
@@ -78,7 +78,7 @@ impl Prepared {
     /// itself, and a simple query is described each time.
     pub fn check_fields(&self, bound: &Bound) -> Result<()> {
         let Some(described) = self.described.get() else { return Ok(()) };
-        if self.simple || bound.query.is_none() || self.reads_past() {
+        if self.simple || bound.query.is_none() || self.reads_as_of() {
             return Ok(());
         }
         let columns = |fields: &Option<Arc<Vec<Field>>>| {
@@ -104,7 +104,7 @@ impl Prepared {
 pub(super) struct BoundVersions {
     pub version: u64,
     pub local: u64,
-    /// In a transaction that reads the past: the version of the catalog that decides about privileges.
+    /// In a transaction that reads the as_of_tx: the version of the catalog that decides about privileges.
     pub present: u64,
     /// New statistics may lead to another plan.
     pub analyzed: u64,
@@ -181,7 +181,7 @@ pub(super) struct Portal {
     pub formats: Vec<Format>,
     pub progress: Progress,
     /// The transaction in which it reads the past, while it is suspended.
-    pub past: Option<Box<Tx>>,
+    pub as_of_tx: Option<Box<Tx>>,
     /// Which of its transaction's writes it sees, if not the same as the next statement.
     pub sees: Option<StatementMark>,
     /// The number of savepoints when it was made. A rollback to one of them removes the portal.
@@ -231,7 +231,7 @@ impl Portal {
             params,
             formats,
             progress: Progress::New,
-            past: None,
+            as_of_tx: None,
             sees: None,
             savepoints: 0,
             logged: false,
@@ -252,7 +252,7 @@ impl Portal {
             params: self.params.clone(),
             formats: self.formats.clone(),
             progress: Progress::New,
-            past: None,
+            as_of_tx: None,
             ..*self
         }
     }

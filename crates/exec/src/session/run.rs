@@ -106,7 +106,7 @@ impl Session {
         self.node.counters.seconds.observe(took);
         self.count_end(counting, portal, (took, run.max_rows), &result);
         if let Err(error) = &result {
-            self.leave_past(None);
+            self.leave_as_of(None);
             self.node.counters.errors.inc();
             if is_retryable(error) {
                 self.node.counters.conflicts_shown.inc();
@@ -223,7 +223,7 @@ impl Session {
             }
         }
         let done = guard(&cancel, deadline, pin!(self.start_portal(portal, kind, run, output))).await;
-        self.leave_past(Some(&mut *portal));
+        self.leave_as_of(Some(&mut *portal));
         let completion = match done {
             Ok(completion) => completion,
             Err(error) => return Err(self.with_conflict(error)),
@@ -254,7 +254,7 @@ impl Session {
         run: Run,
         output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
-        self.enter_past(portal).await?;
+        self.enter_as_of(portal).await?;
         if let Progress::New = portal.progress {
             let ended = self.open_portal(portal, kind, run, output).await?;
             if let Some(completion) = ended {
@@ -285,7 +285,7 @@ impl Session {
                 }
             }
         }
-        let told = !run.describe && portal.prepared.reads_past();
+        let told = !run.describe && portal.prepared.reads_as_of();
         let described = told.then(|| portal.prepared.last_bound()).flatten();
         let bound = self.bind_prepared(&portal.prepared).await?;
         if let Some(described) = described
@@ -321,7 +321,7 @@ impl Session {
         };
         if let Some(tx) = &mut self.tx {
             tx.add_plan_reads(&query);
-            if tx.in_past {
+            if tx.is_as_of {
                 Box::pin(self.check_rows_are_kept(&query)).await?;
             }
         }
@@ -436,7 +436,7 @@ impl Session {
         if self.tx.is_none() {
             let first = self.first_attempt.take();
             let moment = match (self.read_at, self.log.stay_at) {
-                (Some(past), _) => ReadsAt::Past(past),
+                (Some(past), _) => ReadsAt::AsOf(past),
                 (None, Some(shown)) => ReadsAt::Shown(shown),
                 (None, None) => ReadsAt::Now,
             };
@@ -498,7 +498,7 @@ impl Session {
             return (catalog.clone(), rights.clone());
         }
         let (present, past) = match &self.tx {
-            Some(tx) if tx.in_past => (self.node.catalog.latest(), Some(tx.catalog.clone())),
+            Some(tx) if tx.is_as_of => (self.node.catalog.latest(), Some(tx.catalog.clone())),
             Some(tx) => (tx.catalog.clone(), None),
             None => (self.node.catalog.latest(), None),
         };
@@ -519,7 +519,7 @@ impl Session {
     pub(super) fn statement_session(&mut self) -> Arc<StatementSession> {
         let (catalog, rights) = self.catalog_and_rights();
         // In a transaction AS OF SYSTEM TIME, now() is the time that it reads.
-        let past = self.tx.as_ref().filter(|tx| tx.in_past).map(|tx| to_postgres(tx.txn.read_ts().wall));
+        let past = self.tx.as_ref().filter(|tx| tx.is_as_of).map(|tx| to_postgres(tx.txn.read_ts().wall));
         let began = past.unwrap_or(self.began);
         let begun = past.unwrap_or_else(|| self.recorded.begun(|| self.node.now()));
         let format = self.shared.change_settings(|settings| settings.format_at(began));
@@ -539,7 +539,7 @@ impl Session {
         );
         session.read_only = self.read_only;
         session.may_export =
-            self.read_only && self.tx.as_ref().is_some_and(|tx| tx.in_past || tx.has_only_read());
+            self.read_only && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());
         Arc::new(session)
     }

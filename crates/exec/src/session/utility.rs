@@ -427,7 +427,7 @@ impl Session {
             Statement::DeclareCursor { query, .. } => Arc::new((**query).clone()),
             Statement::Execute { name, args } => {
                 let (target, values) = self.execute_target(name, args, &params).await?;
-                if explain.analyze && target.reads_past() {
+                if explain.analyze && target.reads_as_of() {
                     return Err(Error::unsupported("EXPLAIN ANALYZE of EXECUTE with AS OF SYSTEM TIME"));
                 }
                 params = values;

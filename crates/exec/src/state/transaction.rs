@@ -31,7 +31,7 @@ pub(crate) enum ReadsAt {
     /// The time when it begins. It may move forward.
     Now,
     /// A timestamp in the past, from AS OF SYSTEM TIME.
-    Past(Timestamp),
+    AsOf(Timestamp),
     /// The timestamp of an earlier attempt whose results the client has seen.
     Shown(Timestamp),
 }
@@ -40,7 +40,7 @@ pub(crate) enum ReadsAt {
 pub(crate) struct Tx {
     pub txn: Txn,
     /// It reads AS OF SYSTEM TIME.
-    pub in_past: bool,
+    pub is_as_of: bool,
     /// The catalog as this transaction sees it, including its own changes.
     pub catalog: Arc<Snapshot>,
     /// The committed catalog.
@@ -118,7 +118,7 @@ impl Tx {
         let memory = Some(memory.clone());
         let (read_at, stay_at) = match moment {
             ReadsAt::Now => (None, None),
-            ReadsAt::Past(at) => (Some(at), None),
+            ReadsAt::AsOf(at) => (Some(at), None),
             ReadsAt::Shown(at) => (None, Some(at)),
         };
         let options = TxnOptions { first_attempt: first, read_at, stay_at, memory, ..TxnOptions::default() };
@@ -146,11 +146,11 @@ impl Tx {
         Ok(Tx::new(Txn::new(txn), self.catalog.clone(), &self.stored, false))
     }
 
-    fn new(txn: Txn, catalog: Arc<Snapshot>, stored: &Arc<StoredCatalog>, in_past: bool) -> Tx {
+    fn new(txn: Txn, catalog: Arc<Snapshot>, stored: &Arc<StoredCatalog>, is_as_of: bool) -> Tx {
         let catalog_ts = txn.read_ts();
         Tx {
             txn,
-            in_past,
+            is_as_of,
             base_version: catalog.version,
             stored: stored.clone(),
             catalog_ts,
@@ -177,7 +177,7 @@ impl Tx {
 
     /// Whether a new transaction at the same snapshot would see and hold the same.
     pub fn has_only_read(&self) -> bool {
-        !self.in_past && !self.txn.has_writes() && !self.txn.has_locks() && !self.has_ddl()
+        !self.is_as_of && !self.txn.has_writes() && !self.txn.has_locks() && !self.has_ddl()
     }
 
     /// Whether it has changed the catalog.

@@ -511,7 +511,7 @@ impl Session {
     ) -> Result<Completion> {
         let mut output = Output::new(recorder, run.describe, &self.memory);
         let done = self.start_portal(portal, kind, run, &mut output).await;
-        self.leave_past(Some(&mut *portal));
+        self.leave_as_of(Some(&mut *portal));
         let completion = done?;
         output.flush().await?;
         if let Some(tx) = &mut self.tx {
