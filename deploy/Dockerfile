@@ -1,12 +1,14 @@
-# An image with the binary that `cargo xtask build` makes, the libraries that it loads, and nothing else.
+# An image with the binary that `cargo xtask build` makes, stripped, the libraries that it loads, and nothing else.
 # Build it in the top folder of the repository:
 #
 #   cargo xtask build
 #   docker build -t localhost/holdfast:0.3.0 -f deploy/Dockerfile .
 FROM debian:trixie-slim AS files
+RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends binutils
 COPY target/release/holdfast /holdfast
-# A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. The first command fails if that is too old.
+# A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. `--version` fails if that is too old.
 RUN set -e; \
+    strip /holdfast; \
     /holdfast --version; \
     ldd /holdfast | grep -o '/[^ ]*' | while read -r library; do \
         install -D "$library" "/files$library"; \

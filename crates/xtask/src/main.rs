@@ -11,6 +11,7 @@ mod fuzz;
 mod golden;
 mod lint;
 mod long_functions;
+mod package;
 mod rocksdb;
 mod setup;
 mod shell;
@@ -49,6 +50,8 @@ cargo xtask COMMAND
   upgrade-test BINARY
                 upgrade three real nodes under load, one by one, from an older BINARY to this version
   build         build the release binary, which takes longer and runs faster
+  package [--binary PATH]
+                pack the release binary as a .tar.gz and a .deb, and print their paths
   setup         install what the other commands need, and compile RocksDB for plain cargo and editors;
                 without it their first build takes half an hour
 ";
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         "chaos" => chaos::run(&rest),
         "upgrade-test" => upgrade::run(&rest),
         "build" => demo::build().map(|path| println!("{}", path.display())),
+        "package" => package::run(&rest),
         "setup" => setup::all(),
         "" | "help" | "--help" | "-h" => {
             print!("{HELP}");

@@ -131,7 +131,8 @@ fn is_libclang(file: &str) -> bool {
     middle.is_empty() || middle.strip_prefix('-').is_some_and(|n| n.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-fn apt(packages: &[&str]) -> Result<()> {
+/// Installs these Debian packages.
+pub fn apt(packages: &[&str]) -> Result<()> {
     if packages.is_empty() {
         return Ok(());
     }
