@@ -27,8 +27,13 @@ fn main() {
 
 fn commit_of_checkout(root: &Path) -> Option<String> {
     // Otherwise git would answer for a repository that merely has these sources in a folder.
-    if !root.join(".git").exists() {
+    let dot_git = root.join(".git");
+    if !dot_git.exists() {
         return None;
+    }
+    // As a file it names the repository, and may name another one later.
+    if dot_git.is_file() {
+        watch(&dot_git);
     }
     let commit = git(root, &["rev-parse", "--verify", "HEAD"])?;
     // These two differ in a worktree.
