@@ -87,7 +87,7 @@ impl Rules {
         let value = cast::apply_typmod(value, self.base, explicit)?;
         let value = datum::domains::checked(value, self.base, explicit, &eval)?;
         let violation = |code, message: &dyn Fn(&str) -> String| {
-            let name = crate::virtual_tables::type_name(&session.catalog, self.ty.id.0).unwrap_or_default();
+            let name = system_views::type_name(&session.catalog, self.ty.id.0).unwrap_or_default();
             let mut error = Error::new(code, message(&name));
             let fields = error.fields_mut();
             fields.schema =

@@ -41,6 +41,7 @@ pub mod audit;
 mod auto_analyze;
 pub mod blocking;
 mod bounds;
+mod builtins;
 pub mod cancel;
 mod conflict;
 mod copy;
@@ -84,7 +85,7 @@ pub mod telemetry;
 mod temporary;
 mod time;
 mod triggers;
-pub mod virtual_tables;
+mod view_state;
 mod waits;
 mod zones;
 

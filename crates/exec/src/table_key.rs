@@ -75,7 +75,7 @@ pub(crate) fn with_routine_names(mut text: String, catalog: &SessionCatalog) -> 
     for routine in routines {
         text = text.replacen(
             &sql::stored_routine_name(routine.id),
-            &crate::virtual_tables::routine_name(catalog, routine),
+            &system_views::routine_name(catalog, routine),
             1,
         );
     }

@@ -61,6 +61,16 @@ pub use crate::logical::is_leakproof;
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};
 
+/// The functions that the binder declares and a session evaluates, by the names that [`Session::call`] gets.
+pub const SESSION_FUNCTIONS: &[&str] = &[
+    "cluster_logical_timestamp",
+    "follower_read_timestamp",
+    CURRENT_OF,
+    IDENTITY_NEXTVAL,
+    MAY_RESET_STATEMENTS,
+    RESET_STATEMENTS,
+];
+
 /// What binding depends on besides text and catalog.
 #[derive(Clone, Copy)]
 pub struct BindContext<'a> {

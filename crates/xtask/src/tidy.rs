@@ -43,11 +43,12 @@ const LAYERS: &[(&str, u32)] = &[
     ("replica", 6),
     ("txn", 6),
     ("sql", 6),
-    ("exec", 7),
-    ("gateway", 8),
-    ("server", 9),
-    ("holdfast", 10),
-    ("sim", 10),
+    ("system-views", 7),
+    ("exec", 8),
+    ("gateway", 9),
+    ("server", 10),
+    ("holdfast", 11),
+    ("sim", 11),
     ("xtask", 99),
     ("fuzz", 99),
 ];
@@ -75,7 +76,7 @@ const TOP: &[&str] = &[
 const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 
 const SQL_LAYER: &[&str] =
-    &["gateway", "exec", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router"];
+    &["gateway", "exec", "system-views", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router"];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 
 const HOMES: &[(&str, &[&str])] = &[

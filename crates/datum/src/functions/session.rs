@@ -5,12 +5,21 @@ use crate::error::Result;
 use crate::expr::EvalContext;
 use crate::value::Datum;
 
+/// All names that this crate passes to [`Session::call`](crate::expr::Session::call).
+pub fn names() -> impl Iterator<Item = &'static str> {
+    let objects = crate::types::all_types().map(|facts| facts.ty).filter(|ty| ty.is_object());
+    let casts = objects.flat_map(|ty| [super::object_in(ty), super::object_out(ty)]);
+    let others = ["setseed", crate::domains::SESSION_FUNCTION, crate::extensions::SECRET_BYTES];
+    NAMES.iter().chain(super::sets::SESSION_NAMES).copied().chain(casts).chain(others)
+}
+
 macro_rules! session {
-    ($($name:ident;)*) => { $(
-        pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
+    ($($name:ident;)*) => {
+        const NAMES: &[&str] = &[$(stringify!($name)),*];
+        $(pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Result<Datum> {
             ctx.session.call(stringify!($name), args)
-        }
-    )* };
+        })*
+    };
 }
 
 session! {

@@ -194,8 +194,9 @@ pub(crate) fn pg_expandarray(args: &[Datum], _: &EvalContext<'_>) -> Rows {
 
 /// Set-returning functions of session or catalog state: the session gives an array of texts or of rows.
 macro_rules! session_sets {
-    ($($name:ident;)*) => { $(
-        pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Rows {
+    ($($name:ident;)*) => {
+        pub(super) const SESSION_NAMES: &[&str] = &[$(stringify!($name)),*];
+        $(pub(crate) fn $name(args: &[Datum], ctx: &EvalContext<'_>) -> Rows {
             match ctx.session.call(stringify!($name), args)? {
                 Datum::Array(array) => Ok(array
                     .items
@@ -208,8 +209,8 @@ macro_rules! session_sets {
                 Datum::Null => Ok(Vec::new()),
                 other => Ok(vec![vec![other]]),
             }
-        }
-    )* };
+        })*
+    };
 }
 
 session_sets! {

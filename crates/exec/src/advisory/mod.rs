@@ -101,11 +101,6 @@ pub(crate) enum Call {
 }
 
 impl Call {
-    /// Whether this is the name of an advisory lock function.
-    pub fn is_named(name: &str) -> bool {
-        name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_")
-    }
-
     /// The call of an advisory lock function.
     pub fn of(name: &str, args: &[Datum], database: DescriptorId) -> Result<Call> {
         let unknown = || Error::internal(format!("{name} has unexpected arguments"));

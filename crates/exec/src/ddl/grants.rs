@@ -404,7 +404,7 @@ fn plain_defaults(kind: ObjectKind, role: DescriptorId, schema: Option<Descripto
 /// The built-in function with this name and these types of arguments.
 fn function(name: &str, types: Option<&[u32]>) -> Result<Object<'static>> {
     let (schema, last) = name.rsplit_once('.').unwrap_or(("", name));
-    let mut found = crate::virtual_tables::functions_named(last);
+    let mut found = system_views::functions_named(last);
     // Only the functions of extensions are in other schemas than pg_catalog.
     found.retain(|(oid, ..)| schema.is_empty() || datum::extensions::of_member(*oid).is_some());
     found.retain(|(_, _, args)| types.is_none_or(|types| types == args));

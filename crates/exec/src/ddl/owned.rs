@@ -51,7 +51,7 @@ impl Ddl<'_> {
     /// An object that can have privileges, built-in functions too.
     fn any_object(&self, id: DescriptorId) -> Option<Object<'_>> {
         match Object::function_oid(id) {
-            Some(oid) => Some(Object::function(oid, crate::virtual_tables::function_name(oid)?)),
+            Some(oid) => Some(Object::function(oid, system_views::function_name(oid)?)),
             None => self.catalog().object(id),
         }
     }

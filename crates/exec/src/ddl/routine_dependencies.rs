@@ -110,7 +110,7 @@ impl Ddl<'_> {
         let catalog = &self.state.session.catalog;
         let present = self.catalog().present_routine(routine.id);
         let routine = present.as_deref().unwrap_or(routine);
-        format!("function {}", crate::virtual_tables::routine_signature(catalog, routine))
+        format!("function {}", system_views::routine_signature(catalog, routine))
     }
 
     pub(super) fn describe_caller(&self, table: DescriptorId, caller: &Caller) -> String {

@@ -6,12 +6,13 @@ use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
+use system_views::VirtualContext;
 
 use super::{Cx, Next, Operator, batch_bytes};
 use crate::api::Severity;
 use crate::error::out_of_memory;
-use crate::gateways::warnings;
-use crate::virtual_tables::{self, Reported, VirtualContext};
+use crate::gateways::{Gathered, warnings};
+use crate::view_state;
 
 /// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
 const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
@@ -58,7 +59,7 @@ impl Operator for VirtualScan<'_> {
             if std::mem::replace(&mut self.done, true) {
                 return Ok(None);
             }
-            let table = virtual_tables::by_id(self.table.id).ok_or_else(|| {
+            let table = system_views::by_id(self.table.id).ok_or_else(|| {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
             if OF_ALL_DATABASES.contains(&table.table.name) {
@@ -72,21 +73,18 @@ impl Operator for VirtualScan<'_> {
                 self.memory = Some(cx.state.memory.reserve(batch_bytes(batch)).map_err(out_of_memory)?);
                 return Ok((!batch.is_empty()).then(|| batch.clone()));
             }
-            let sessions = if table.needs_sessions() { cx.node.statuses().await } else { Vec::new() };
-            let reported = Reported::gather(table, cx.node).await;
+            let report = match table.topic() {
+                Some(topic) => view_state::gather(cx.node, topic).await,
+                None => Gathered::default(),
+            };
             let session = &cx.state.session;
-            for warning in warnings(&reported.missing, "its rows are missing") {
+            for warning in warnings(&report.missing, "its rows are missing") {
                 session.shared.notice(Severity::Warning, warning);
             }
-            let portals = session.portals.lock().clone();
             let context = VirtualContext {
                 catalog: &session.catalog,
-                node: cx.node,
                 user: &session.user,
-                pid: session.pid,
-                sessions: &sessions,
-                reported: &reported.found,
-                portals: &portals,
+                report: &report.found,
                 first_column,
                 session: &**session,
             };

@@ -181,7 +181,7 @@ impl Interpreter<'_, '_> {
         if !value.ty.innermost().is_object() {
             return datum::text::to_string(&value.datum, value.ty, &session.format);
         }
-        let named = crate::virtual_tables::named_object(&session.catalog, value.ty, &value.datum);
+        let named = system_views::named_object(&session.catalog, value.ty, &value.datum);
         datum::text::to_string(&named, value.ty, &session.format)
     }
 }

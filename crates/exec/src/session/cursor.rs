@@ -390,7 +390,7 @@ impl Session {
 
     /// Passes the open cursors to a query that reads pg_cursors.
     pub(super) fn pass_cursors(&self, query: &Query, running: &Portal, state: &StatementState) {
-        let table = crate::virtual_tables::PG_CURSORS_ID;
+        let table = system_views::PG_CURSORS_ID;
         if !query.depends_on.iter().any(|(id, _)| *id == table) {
             return;
         }

@@ -20,7 +20,6 @@ mod cursor;
 mod custom_plan;
 mod exported_snapshot;
 mod frame;
-mod functions;
 mod limits;
 mod nested;
 mod observe;

@@ -86,7 +86,7 @@ impl<'r, 's> Output<'r, 's> {
         for row in batch.rows() {
             out.push(row.iter().enumerate().map(|(column, value)| {
                 if self.is_object(column) {
-                    crate::virtual_tables::named_object(catalog, self.types[column].ty, value)
+                    system_views::named_object(catalog, self.types[column].ty, value)
                 } else {
                     value.clone()
                 }

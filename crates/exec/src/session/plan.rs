@@ -142,7 +142,7 @@ impl Session {
             sql::bind_in_routine(parsed, &session.catalog, &context, &names)?
         };
         if matches!(statement, Statement::CreateView(_) | Statement::Policy(_))
-            && uses.tables.iter().any(|used| crate::virtual_tables::is_reported(used.table))
+            && uses.tables.iter().any(|used| system_views::is_reported(used.table))
         {
             self.node.require_version(
                 Version::PLACEMENT,

@@ -106,7 +106,6 @@ struct Recording {
     clock: Series<i64>,
     random: Series<f64>,
     uuids: Series<[u8; 16]>,
-    rowids: Series<i64>,
     next: HashMap<DescriptorId, Series<i64>>,
     set: Series<(DescriptorId, i64, bool)>,
     /// States of sequences that the statement has read.
@@ -132,7 +131,6 @@ impl Recording {
         visit(&mut self.clock, KEPT_MAX);
         visit(&mut self.random, KEPT_MAX);
         visit(&mut self.uuids, KEPT_MAX);
-        visit(&mut self.rowids, KEPT_MAX);
         self.next.values_mut().for_each(|series| visit(series, KEPT_MAX));
         visit(&mut self.set, usize::MAX);
         visit(&mut self.looked, KEPT_MAX);
@@ -188,12 +186,7 @@ impl RecordedValues {
         let recording = self.recording.lock();
         let next: usize = recording.next.values().map(|series| 64 + series.bytes()).sum();
         let nested = recording.nested.as_ref().map_or(0, |values| values.bytes());
-        nested
-            + recording.clock.bytes()
-            + recording.random.bytes()
-            + recording.uuids.bytes()
-            + recording.rowids.bytes()
-            + next
+        nested + recording.clock.bytes() + recording.random.bytes() + recording.uuids.bytes() + next
     }
 
     fn recording(&self) -> parking_lot::MutexGuard<'_, Recording> {
@@ -216,10 +209,6 @@ impl RecordedValues {
 
     pub fn uuid(&self, new: impl FnOnce() -> [u8; 16]) -> [u8; 16] {
         self.recording().uuids.give(new)
-    }
-
-    pub fn rowid(&self, new: impl FnOnce() -> i64) -> i64 {
-        self.recording().rowids.give(new)
     }
 
     /// The next value of a sequence; `None` if `draw` returns none.
@@ -392,11 +381,11 @@ mod tests {
     fn a_large_statement_does_not_fill_the_memory() {
         let recorded = RecordedValues::default();
         for i in 0..3 * KEPT_MAX as i64 {
-            assert_eq!(recorded.rowid(|| i), i);
+            assert_eq!(recorded.clock(|| i), i);
             recorded.rewind_row();
-            assert_eq!(recorded.rowid(|| -1), i, "a value is kept at least until its row is done");
+            assert_eq!(recorded.clock(|| -1), i, "a value is kept at least until its row is done");
             recorded.row_done();
         }
-        assert!(recorded.recording.lock().rowids.values.len() <= KEPT_MAX + 1);
+        assert!(recorded.recording.lock().clock.values.len() <= KEPT_MAX + 1);
     }
 }

@@ -20,7 +20,7 @@ pub static TABLES: &[VirtualTable] = &[
 pub(super) const EXTENSION_CLASS: u32 = 3079;
 
 /// An extension of the session's database.
-pub(super) struct Installed<'a> {
+pub(super) struct Installation<'a> {
     pub extension: &'static Extension,
     pub id: DescriptorId,
     pub schema: DescriptorId,
@@ -29,15 +29,27 @@ pub(super) struct Installed<'a> {
 }
 
 /// The extensions of the session's database. Each database has plpgsql.
-pub(super) fn installed(catalog: &SessionCatalog) -> impl Iterator<Item = Installed<'_>> {
+pub(super) fn installed(catalog: &SessionCatalog) -> impl Iterator<Item = Installation<'_>> {
     EXTENSIONS.iter().filter_map(|extension| {
         if extension.name == PLPGSQL.name {
             let (id, schema) = (DescriptorId(extension.first_oid), system::PG_CATALOG);
-            return Some(Installed { extension, id, schema, owner: None, comment: Some(extension.comment) });
+            return Some(Installation {
+                extension,
+                id,
+                schema,
+                owner: None,
+                comment: Some(extension.comment),
+            });
         }
         let found = catalog.snapshot.extension(catalog.database, extension.name)?;
         let comment = catalog.snapshot.comment(found.id).map(|(_, text)| text);
-        Some(Installed { extension, id: found.id, schema: found.schema, owner: Some(&found.owner), comment })
+        Some(Installation {
+            extension,
+            id: found.id,
+            schema: found.schema,
+            owner: Some(&found.owner),
+            comment,
+        })
     })
 }
 

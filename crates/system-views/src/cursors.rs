@@ -15,7 +15,7 @@ pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_CURSORS, pg_cursors)];
 
 fn pg_cursors(cx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_CURSORS);
-    for portal in cx.portals {
+    for portal in cx.session.cursors() {
         rows.push([
             ("name", Datum::text(&portal.name)),
             ("statement", Datum::text(&portal.statement)),

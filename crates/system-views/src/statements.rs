@@ -6,10 +6,6 @@ use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
-use crate::gateways::Gathered;
-use crate::jobs::Job;
-use crate::node::Node;
-use crate::statement_stats::StatementReport;
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -20,27 +16,7 @@ pub static TABLES: &[VirtualTable] = &[
 
 const HIDDEN: &str = "<insufficient privilege>";
 
-/// What the nodes have reported for a table of this file.
-#[derive(Default)]
-pub struct Reported {
-    statements: StatementReport,
-    jobs: Vec<Job>,
-}
-
-impl Reported {
-    /// Asks the nodes, if the table needs that.
-    pub async fn gather(table: &VirtualTable, node: &Node) -> Gathered<Reported> {
-        if table.table.oid == HOLDFAST_JOBS.oid {
-            Box::pin(node.jobs()).await.map(|jobs| Reported { jobs, ..Reported::default() })
-        } else if is_reported(DescriptorId(table.table.oid)) {
-            Box::pin(node.statements()).await.map(|statements| Reported { statements, ..Reported::default() })
-        } else {
-            Gathered::default()
-        }
-    }
-}
-
-/// Whether this is a table of this file. The first release does not have them.
+/// Whether a table shows statement statistics or jobs. The first release does not have these tables.
 pub fn is_reported(id: DescriptorId) -> bool {
     TABLES.iter().any(|table| table.table.oid == id.0)
 }
@@ -59,20 +35,20 @@ fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
     )];
     let times = PG_STAT_STATEMENTS.columns.iter().filter(|(_, ty)| ty.ty == Type::Float8);
     zeros.extend(times.map(|(name, _)| (*name, Datum::Float8(0.0))));
-    for row in &ctx.reported.statements.rows {
-        let is_shown = user.role.id.0 == row.key.role || user.has_role(system::READ_ALL_STATS);
+    for row in &ctx.report.statements {
+        let is_shown = user.role.id.0 == row.role || user.has_role(system::READ_ALL_STATS);
         rows.push(zeros.iter().cloned().chain([
-            ("userid", Datum::Oid(row.key.role)),
-            ("dbid", Datum::Oid(row.key.database)),
+            ("userid", Datum::Oid(row.role)),
+            ("dbid", Datum::Oid(row.database)),
             ("toplevel", Datum::Bool(true)),
-            ("queryid", if is_shown { Datum::Int8(row.key.query_id.cast_signed()) } else { Datum::Null }),
+            ("queryid", if is_shown { Datum::Int8(row.query_id.cast_signed()) } else { Datum::Null }),
             ("query", text(if is_shown { &row.text } else { HIDDEN })),
             ("calls", int8(row.calls)),
             ("total_exec_time", Datum::Float8(row.total_ms)),
             ("min_exec_time", Datum::Float8(row.min_ms)),
             ("max_exec_time", Datum::Float8(row.max_ms)),
-            ("mean_exec_time", Datum::Float8(row.mean_ms())),
-            ("stddev_exec_time", Datum::Float8(row.stddev_ms())),
+            ("mean_exec_time", Datum::Float8(row.mean_ms)),
+            ("stddev_exec_time", Datum::Float8(row.stddev_ms)),
             ("rows", int8(row.rows)),
         ]));
     }
@@ -81,8 +57,11 @@ fn statements(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn info(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_STATEMENTS_INFO);
-    let report = &ctx.reported.statements;
-    rows.push([("dealloc", int8(report.evictions)), ("stats_reset", Datum::TimestampTz(report.since))]);
+    let report = ctx.report;
+    rows.push([
+        ("dealloc", int8(report.statement_evictions)),
+        ("stats_reset", Datum::TimestampTz(report.statements_since)),
+    ]);
     Ok(rows.done())
 }
 
@@ -90,7 +69,7 @@ fn info(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&HOLDFAST_JOBS);
     let viewer = ctx.viewer()?;
-    for job in &ctx.reported.jobs {
+    for job in &ctx.report.jobs {
         let role = job.session.as_ref().map(|(_, role)| role.as_str());
         if !role
             .map_or(viewer.rights.user.has_role(system::READ_ALL_STATS), |role| viewer.sees_sessions_of(role))
@@ -100,7 +79,7 @@ fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
         rows.push([
             ("kind", text(&job.kind)),
             ("description", text(&job.description)),
-            ("state", text(job.state.name())),
+            ("state", text(job.state)),
             ("progress", optional(job.progress.as_ref())),
             ("node_id", job.node.map_or(Datum::Null, |node| int8(node.0))),
             ("pid", job.session.as_ref().map_or(Datum::Null, |(pid, _)| Datum::Int4(*pid))),

@@ -88,12 +88,12 @@ fn sequences(ctx: &VirtualContext<'_>, columns: &SystemTable) -> Result<Batch> {
 fn databases(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_DATABASE);
     for d in ctx.catalog.snapshot.databases() {
-        let open = ctx.sessions.iter().filter(|s| s.database == d.id.0).count();
+        let open = ctx.report.sessions.iter().filter(|s| s.database == d.id.0).count();
         rows.push([
             ("datid", oid(d.id)),
             ("datname", text(&d.name)),
             ("numbackends", Datum::Int4(i32::try_from(open).unwrap_or(i32::MAX))),
-            ("stats_reset", Datum::TimestampTz(ctx.node.started)),
+            ("stats_reset", Datum::TimestampTz(ctx.session.node_started())),
         ]);
     }
     Ok(rows.done())

@@ -12,11 +12,11 @@ pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_LOCKS, locks)];
 
 fn locks(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_LOCKS);
-    for lock in ctx.node.advisory.all() {
-        let (class, object, sub) = lock.key.shown();
+    for lock in ctx.session.advisory_locks() {
+        let (class, object, sub) = lock.key;
         rows.push([
             ("locktype", text("advisory")),
-            ("database", oid(lock.key.database)),
+            ("database", oid(lock.database)),
             ("relation", Datum::Null),
             ("page", Datum::Null),
             ("tuple", Datum::Null),
@@ -27,7 +27,7 @@ fn locks(ctx: &VirtualContext<'_>) -> Result<Batch> {
             // Virtual transactions have no number, so only the process id is shown.
             ("virtualtransaction", text(format!("{}/0", lock.pid))),
             ("pid", Datum::Int4(lock.pid)),
-            ("mode", text(lock.mode.name())),
+            ("mode", text(lock.mode)),
             ("granted", Datum::Bool(lock.waits_since.is_none())),
             ("fastpath", Datum::Bool(false)),
             ("waitstart", lock.waits_since.map_or(Datum::Null, Datum::TimestampTz)),

@@ -8,49 +8,9 @@ use catalog::{
     system,
 };
 use datum::function::Volatility;
-use datum::{Datum, Result};
 use sql::deparse::{self, quote_identifier, quote_string};
 
 use super::definitions::Reader;
-use super::functions::oid;
-use super::rows::optional;
-use crate::state::StatementSession;
-
-/// Calls a function on the catalog if its argument is a user's routine.
-pub(super) fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Option<Datum>> {
-    let (catalog, first) = (&session.catalog, args.first().unwrap_or(&Datum::Null));
-    if matches!(name, "to_regprocedure" | "regprocedurein" | "to_regproc" | "regprocin") {
-        let text = first.as_str().unwrap_or_default();
-        if text.trim_end().ends_with(')') != name.contains("procedure") {
-            return Ok(None);
-        }
-        return match sql::routine_of_text(text, catalog) {
-            Err(_) if name.starts_with("to_") => Ok(Some(Datum::Null)),
-            found => Ok(found?.map(|routine| Datum::Oid(routine.id.0))),
-        };
-    }
-    if !name.starts_with("pg_get_function") {
-        return Ok(None);
-    }
-    let Some(routine) = catalog.routine_by_id(oid(first)) else { return Ok(None) };
-    let reader = Reader { catalog, session, user: &session.user };
-    Ok(Some(optional(match name {
-        "pg_get_function_arguments" => Some(arguments(&reader, &routine, true)),
-        "pg_get_function_identity_arguments" => Some(arguments(&reader, &routine, false)),
-        "pg_get_function_result" => result(catalog, &routine),
-        "pg_get_function_sqlbody" => routine.has_standard_body.then(|| routine.body.clone()),
-        "pg_get_function_arg_default" => {
-            let at =
-                args.get(1).and_then(Datum::as_i64).and_then(|n| usize::try_from(n).ok()?.checked_sub(1));
-            at.and_then(|at| default(&reader, routine.params.get(at)?))
-        }
-        _ if routine.aggregate.is_some() => {
-            let message = format!("\"{}\" is an aggregate function", routine.name);
-            return Err(datum::Error::new(datum::error::sqlstate::WRONG_OBJECT_TYPE, message));
-        }
-        _ => Some(definition(&reader, &routine)),
-    })))
-}
 
 /// Whether the search path finds a routine without its schema.
 pub(super) fn is_visible(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> bool {
@@ -64,7 +24,7 @@ pub(super) fn is_visible(catalog: &SessionCatalog, routine: &RoutineDescriptor) 
 }
 
 /// The name of a routine, with its schema unless the search path finds it.
-pub(crate) fn name(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
+pub fn name(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
     if is_visible(catalog, routine) {
         quote_identifier(&routine.name)
     } else {
@@ -88,7 +48,7 @@ fn qualified_name(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Stri
 }
 
 /// The text of a regprocedure: `f(integer,text)`.
-pub(crate) fn signature(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
+pub fn signature(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> String {
     let types: Vec<String> = routine.inputs().map(|param| type_name(catalog, param.ty)).collect();
     format!("{}({})", name(catalog, routine), types.join(","))
 }
@@ -111,7 +71,7 @@ fn parameter(catalog: &SessionCatalog, param: &Parameter) -> String {
     if param.name.is_empty() { ty } else { format!("{} {ty}", quote_identifier(&param.name)) }
 }
 
-fn arguments(reader: &Reader<'_>, routine: &RoutineDescriptor, with_defaults: bool) -> String {
+pub(super) fn arguments(reader: &Reader<'_>, routine: &RoutineDescriptor, with_defaults: bool) -> String {
     let shown = routine.params.iter().filter_map(|param| {
         let mode = match param.mode {
             Mode::In if routine.kind == RoutineKind::Procedure => "IN ",
@@ -128,7 +88,7 @@ fn arguments(reader: &Reader<'_>, routine: &RoutineDescriptor, with_defaults: bo
     shown.collect::<Vec<_>>().join(", ")
 }
 
-fn result(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Option<String> {
+pub(super) fn result(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Option<String> {
     let columns = routine.params.iter().filter(|param| param.mode == Mode::Table);
     let columns: Vec<String> = columns.map(|param| parameter(catalog, param)).collect();
     match routine.kind {
@@ -139,7 +99,7 @@ fn result(catalog: &SessionCatalog, routine: &RoutineDescriptor) -> Option<Strin
     }
 }
 
-fn definition(reader: &Reader<'_>, routine: &RoutineDescriptor) -> String {
+pub(super) fn definition(reader: &Reader<'_>, routine: &RoutineDescriptor) -> String {
     let (noun, name) = (routine.kind.noun(), qualified_name(reader.catalog, routine));
     let mut out =
         format!("CREATE OR REPLACE {} {name}({})\n", noun.to_uppercase(), arguments(reader, routine, true));

@@ -14,7 +14,7 @@ pub static TABLES: &[VirtualTable] =
 fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_ACTIVITY);
     let viewer = ctx.viewer()?;
-    for session in ctx.sessions {
+    for session in &ctx.report.sessions {
         let mut row = vec![
             ("datid", Datum::Oid(session.database)),
             ("datname", text(&session.database_name)),
@@ -56,9 +56,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn ssl(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_SSL);
     let viewer = ctx.viewer()?;
-    for session in
-        ctx.node.sessions().iter().filter(|session| viewer.sees_sessions_of(&session.login.session.name))
-    {
+    for session in ctx.session.connections().iter().filter(|session| viewer.sees_sessions_of(&session.user)) {
         let tls = session.tls.as_ref();
         let client = tls.and_then(|tls| tls.client.as_ref());
         // The other ciphers, AES-256 and ChaCha20, have keys of 256 bits.

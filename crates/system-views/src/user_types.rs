@@ -14,7 +14,7 @@ use super::rows::{Rows, oid, optional, text};
 type Values = Vec<(&'static str, Datum)>;
 
 /// The name and the OIDs of a type.
-struct Named<'a> {
+struct TypeIdentity<'a> {
     oid: u32,
     array_oid: u32,
     schema: DescriptorId,
@@ -22,35 +22,42 @@ struct Named<'a> {
     owner: &'a str,
 }
 
-impl<'a> Named<'a> {
-    fn of_type(ty: &'a TypeDescriptor) -> Named<'a> {
-        Named { oid: ty.id.0, array_oid: ty.array_id.0, schema: ty.schema, name: &ty.name, owner: &ty.owner }
+impl<'a> TypeIdentity<'a> {
+    fn of_type(ty: &'a TypeDescriptor) -> TypeIdentity<'a> {
+        TypeIdentity {
+            oid: ty.id.0,
+            array_oid: ty.array_id.0,
+            schema: ty.schema,
+            name: &ty.name,
+            owner: &ty.owner,
+        }
     }
 
-    fn of_table(table: &'a catalog::TableDescriptor) -> Named<'a> {
+    fn of_table(table: &'a catalog::TableDescriptor) -> TypeIdentity<'a> {
         let (oid, array_oid) = (ROW_TYPE_BIT | table.id.0, ROW_ARRAY_BITS | table.id.0);
-        Named { oid, array_oid, schema: table.schema, name: &table.name, owner: &table.owner }
+        TypeIdentity { oid, array_oid, schema: table.schema, name: &table.name, owner: &table.owner }
     }
 
-    fn by_oid(catalog: &'a SessionCatalog, oid: u32) -> Option<Named<'a>> {
+    fn by_oid(catalog: &'a SessionCatalog, oid: u32) -> Option<TypeIdentity<'a>> {
         let (snapshot, id) = (&catalog.snapshot, DescriptorId(oid));
         match snapshot.table_of_type(oid) {
-            Some(table) => Some(Named::of_table(table)),
+            Some(table) => Some(TypeIdentity::of_table(table)),
             None => {
                 let found = snapshot.type_by_id(id).or_else(|| snapshot.type_by_array_id(id));
-                found.filter(|ty| ty.database == catalog.database).map(|ty| Named::of_type(ty))
+                found.filter(|ty| ty.database == catalog.database).map(|ty| TypeIdentity::of_type(ty))
             }
         }
     }
 
-    fn by_name(catalog: &'a SessionCatalog, schema: DescriptorId, name: &str) -> Option<Named<'a>> {
-        let found = catalog.snapshot.user_type(schema, name).map(|ty| Named::of_type(ty));
-        found.or_else(|| catalog.snapshot.table(schema, name).map(|table| Named::of_table(table)))
+    fn by_name(catalog: &'a SessionCatalog, schema: DescriptorId, name: &str) -> Option<TypeIdentity<'a>> {
+        let found = catalog.snapshot.user_type(schema, name).map(|ty| TypeIdentity::of_type(ty));
+        found.or_else(|| catalog.snapshot.table(schema, name).map(|table| TypeIdentity::of_table(table)))
     }
 
     /// Whether the search path finds it.
     fn is_first(&self, catalog: &SessionCatalog) -> bool {
-        let first = catalog.path.iter().find_map(|schema| Named::by_name(catalog, schema.id, self.name));
+        let first =
+            catalog.path.iter().find_map(|schema| TypeIdentity::by_name(catalog, schema.id, self.name));
         first.is_some_and(|first| first.schema == self.schema)
     }
 }
@@ -88,17 +95,18 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
             }
         };
         own.push(("typacl", super::acl::of_object(snapshot, ty.id)));
-        (Named::of_type(ty), (like, own))
+        (TypeIdentity::of_type(ty), (like, own))
     });
-    let tables =
-        snapshot.tables(ctx.catalog.database).map(|table| (Named::of_table(table), composite(table.id)));
+    let tables = snapshot
+        .tables(ctx.catalog.database)
+        .map(|table| (TypeIdentity::of_table(table), composite(table.id)));
     for (named, (like, own)) in types.chain(tables) {
         push_type(ctx, rows, &named, like, own);
     }
 }
 
 /// `like` is the type whose length, alignment and functions it has, unless `own` has others.
-fn push_type(ctx: &VirtualContext<'_>, rows: &mut Rows, named: &Named<'_>, like: Type, own: Values) {
+fn push_type(ctx: &VirtualContext<'_>, rows: &mut Rows, named: &TypeIdentity<'_>, like: Type, own: Values) {
     const ARRAY_FUNCTIONS: [&str; 4] = ["array_in", "array_out", "array_recv", "array_send"];
     let (facts, is_array) = (like.facts(), matches!(like, Type::Array(_)));
     let functions = |names: [&str; 4]| {
@@ -182,18 +190,18 @@ pub fn constraint_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
 
 /// The schema and the name of a user-defined type, a row type or an array of one, as pg_type has them.
 pub fn schema_and_name(catalog: &SessionCatalog, oid: u32) -> Option<(DescriptorId, String)> {
-    let found = Named::by_oid(catalog, oid)?;
+    let found = TypeIdentity::by_oid(catalog, oid)?;
     Some((found.schema, format!("{}{}", if found.oid == oid { "" } else { "_" }, found.name)))
 }
 
 /// pg_type_is_visible; `None` if it is a built-in type.
 pub fn is_visible(catalog: &SessionCatalog, id: DescriptorId) -> Option<bool> {
-    Named::by_oid(catalog, id.0).map(|found| found.is_first(catalog))
+    TypeIdentity::by_oid(catalog, id.0).map(|found| found.is_first(catalog))
 }
 
 /// The result of format_type: with the schema unless the search path finds the type.
 pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
-    let found = Named::by_oid(catalog, id)?;
+    let found = TypeIdentity::by_oid(catalog, id)?;
     let name = match catalog.snapshot.schema_by_id(found.schema) {
         Some(schema) if !found.is_first(catalog) => qualified(&schema.name, found.name),
         _ => quote_identifier(found.name),
@@ -203,7 +211,7 @@ pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
 
 /// The OID of the type with this name in a schema.
 pub fn oid_in(catalog: &SessionCatalog, schema: DescriptorId, name: &str) -> Option<u32> {
-    Named::by_name(catalog, schema, name).map(|found| found.oid)
+    TypeIdentity::by_name(catalog, schema, name).map(|found| found.oid)
 }
 
 /// The OID of a user-defined type for the text of a `::regtype`: `mood`, `s.mood`, `mood[]`, `_mood`.
@@ -214,8 +222,8 @@ pub fn type_oid(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     };
     let parts = name_parts(element);
     let find = |name: &str| match parts.as_slice() {
-        [_] => catalog.path.iter().find_map(|schema| Named::by_name(catalog, schema.id, name)),
-        [schema, _] => Named::by_name(catalog, catalog.schema(schema)?.id, name),
+        [_] => catalog.path.iter().find_map(|schema| TypeIdentity::by_name(catalog, schema.id, name)),
+        [schema, _] => TypeIdentity::by_name(catalog, catalog.schema(schema)?.id, name),
         _ => None,
     };
     let last = parts.last()?;

@@ -5,7 +5,6 @@ use catalog::*;
 use datum::{Batch, Datum, Result, Type};
 use sql::deparse::partition;
 
-use super::definitions::Reader;
 use super::relations::vector;
 use super::rows::{Rows, oid, optional, shown_indexes, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -161,49 +160,52 @@ impl<'a> Node<'a> {
     }
 }
 
-/// Calls `pg_get_partkeydef`, `pg_get_partition_constraintdef` or one of the functions `pg_partition_…`.
-pub fn call(reader: Reader<'_>, name: &str, id: DescriptorId) -> Datum {
-    let snapshot = &*reader.catalog.snapshot;
+/// A relation and the partitioned relations above it.
+fn upwards(snapshot: &Snapshot, id: DescriptorId) -> impl Iterator<Item = Node<'_>> {
+    std::iter::successors(Node::of(snapshot, id), |node| node.parent(snapshot))
+}
+
+fn record(fields: Vec<Datum>, types: &[Type]) -> Datum {
+    Datum::record(fields, types.to_vec())
+}
+
+/// The result of `pg_partition_root`.
+pub fn partition_root(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+    upwards(snapshot, id).last().map_or(Datum::Null, |root| oid(root.oid))
+}
+
+/// The rows of `pg_partition_ancestors`.
+pub fn partition_ancestors(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+    let rows = upwards(snapshot, id).map(|node| record(vec![oid(node.oid)], &[Type::RegClass]));
+    Datum::array(Type::Record, rows.collect())
+}
+
+/// The rows of `pg_partition_tree`.
+pub fn partition_tree(snapshot: &Snapshot, id: DescriptorId) -> Datum {
     let node = Node::of(snapshot, id);
-    let upwards = || std::iter::successors(node, |node| node.parent(snapshot));
-    let record = |fields, types: &[Type]| Datum::record(fields, types.to_vec());
-    match name {
-        "pg_get_partkeydef" => {
-            optional(snapshot.table_by_id(id).and_then(|table| partition::key(table, reader.style(false))))
-        }
-        "pg_partition_root" => upwards().last().map_or(Datum::Null, |root| oid(root.oid)),
-        "pg_partition_ancestors" => Datum::array(
-            Type::Record,
-            upwards().map(|node| record(vec![oid(node.oid)], &[Type::RegClass])).collect(),
-        ),
-        "pg_partition_tree" => {
-            let (mut all, mut rows): (Vec<(Node<'_>, i32)>, _) =
-                (node.map(|node| (node, 0)).into_iter().collect(), Vec::new());
-            while let Some((node, level)) = all.get(rows.len()).copied() {
-                all.extend(node.children(snapshot).map(|child| (child, level + 1)));
-                let parent = node.parent(snapshot).map_or(Datum::Null, |parent| oid(parent.oid));
-                let fields = vec![
-                    oid(node.oid),
-                    parent,
-                    Datum::Bool(!node.table.is_partitioned()),
-                    Datum::Int4(level),
-                ];
-                rows.push(record(fields, &[Type::RegClass, Type::RegClass, Type::Bool, Type::Int4]));
-            }
-            Datum::array(Type::Record, rows)
-        }
-        _ => {
-            let mut conditions = Vec::new();
-            for node in upwards().filter(|node| node.oid == node.table.id) {
-                let Some((own, parent)) = node.table.partition_values().zip(node.parent(snapshot)) else {
-                    continue;
-                };
-                let mut siblings: Vec<_> =
-                    snapshot.children(parent.table).filter_map(|table| table.partition_values()).collect();
-                siblings.sort_by(|a, b| a.order(b));
-                conditions.splice(..0, partition::constraint(parent.table, own, &siblings));
-            }
-            optional((!conditions.is_empty()).then(|| partition::joined(conditions, " AND ")))
-        }
+    let (mut all, mut rows): (Vec<(Node<'_>, i32)>, _) =
+        (node.map(|node| (node, 0)).into_iter().collect(), Vec::new());
+    while let Some((node, level)) = all.get(rows.len()).copied() {
+        all.extend(node.children(snapshot).map(|child| (child, level + 1)));
+        let parent = node.parent(snapshot).map_or(Datum::Null, |parent| oid(parent.oid));
+        let fields =
+            vec![oid(node.oid), parent, Datum::Bool(!node.table.is_partitioned()), Datum::Int4(level)];
+        rows.push(record(fields, &[Type::RegClass, Type::RegClass, Type::Bool, Type::Int4]));
     }
+    Datum::array(Type::Record, rows)
+}
+
+/// The result of `pg_get_partition_constraintdef`.
+pub fn partition_constraint(snapshot: &Snapshot, id: DescriptorId) -> Datum {
+    let mut conditions = Vec::new();
+    for node in upwards(snapshot, id).filter(|node| node.oid == node.table.id) {
+        let Some((own, parent)) = node.table.partition_values().zip(node.parent(snapshot)) else {
+            continue;
+        };
+        let mut siblings: Vec<_> =
+            snapshot.children(parent.table).filter_map(|table| table.partition_values()).collect();
+        siblings.sort_by(|a, b| a.order(b));
+        conditions.splice(..0, partition::constraint(parent.table, own, &siblings));
+    }
+    optional((!conditions.is_empty()).then(|| partition::joined(conditions, " AND ")))
 }

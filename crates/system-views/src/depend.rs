@@ -10,7 +10,6 @@ use datum::{Batch, Datum, Expr, Result, Type};
 use super::relations::{attrdef_oid, mentioned_columns, target_index};
 use super::rows::{Rows, oid, shown_columns, shown_indexes, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
-use crate::expressions::{default_value, over_table};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_DEPEND, depend)];
@@ -118,7 +117,7 @@ impl Edges<'_> {
         }
         for check in &table.checks {
             let from = Object(CONSTRAINT, check.oid, 0);
-            let bound = over_table(&check.expr, table, &self.catalog).ok();
+            let bound = sql::bind_table_expr(&check.expr, table, &self.catalog).ok();
             let columns = bound.iter().flat_map(|expr| columns_of(expr, table));
             self.columns(from, table.id, columns, AUTO);
             self.expression(from, table, bound.as_ref());
@@ -147,11 +146,11 @@ impl Edges<'_> {
         let own = Object(CLASS, table.id, column.id);
         if let Generated::Stored { expr } = &column.generated {
             self.push(from, own, INTERNAL);
-            let bound = over_table(expr, table, &self.catalog).ok();
+            let bound = sql::bind_table_expr(expr, table, &self.catalog).ok();
             self.expression(from, table, bound.as_ref());
         } else if let Some(default) = &column.default {
             self.push(from, own, AUTO);
-            let bound = default_value(default, column.ty, &self.catalog).ok();
+            let bound = sql::bind_default(default, column.ty, &self.catalog).ok();
             self.expression(from, table, bound.as_ref());
         }
     }

@@ -1,7 +1,11 @@
-//! Tables whose rows the node computes: pg_catalog and information_schema.
+//! The rows of pg_catalog and information_schema, and the built-in functions that read the catalog.
 //!
-//! Each one is a [`VirtualTable`]: a [`SystemTable`] and a function that returns its rows for a session. [`TABLES`]
-//! lists them all.
+//! Each table is a [`VirtualTable`]: a [`SystemTable`] and a function that returns its rows for a session. [`TABLES`]
+//! lists them all, and [`FUNCTIONS`] lists the functions.
+//!
+//! The crate is synchronous and does no I/O. Most rows come from a snapshot of the catalog. A table that shows the
+//! session or its node asks a [`SessionState`]. For a table that shows all nodes, the caller first gathers the
+//! [`ClusterReport`] that [`VirtualTable::topic`] names.
 
 mod acl;
 mod activity;
@@ -27,6 +31,7 @@ mod relations;
 mod routine_text;
 mod routines;
 mod rows;
+mod state;
 mod statements;
 mod statistics;
 mod text_search;
@@ -43,31 +48,29 @@ use base::map::HashMap;
 use catalog::system_tables::SystemTable;
 use catalog::{DescriptorId, SessionCatalog};
 use datum::{Batch, Result};
-use proto::SessionStatus;
 
-use crate::node::Node;
-use crate::state::OpenPortal;
+pub use cursors::PG_CURSORS_ID;
+pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name};
+pub use procs::{function_name, functions_named};
+pub use routine_text::{name as routine_name, signature as routine_signature};
+pub use state::{
+    AdvisoryLock, ClusterReport, Connection, Cursor, JobStatus, SessionState, Setting, StatementStatistics,
+    Topic,
+};
+pub use statements::is_reported;
 
 /// The input for the rows of a virtual table.
 pub struct VirtualContext<'a> {
     /// The catalog as the session sees it, including changes of its own transaction.
     pub catalog: &'a SessionCatalog,
-    /// The node: sessions, sequences, metrics.
-    pub node: &'a Node,
     /// The session's role.
     pub user: &'a str,
-    /// The session's own process id.
-    pub pid: i32,
-    /// The sessions of all nodes, for tables that need them.
-    pub sessions: &'a [SessionStatus],
-    /// The statement statistics or the jobs of all nodes, for tables that need them.
-    pub reported: &'a Reported,
-    /// The session's cursors and portals, for pg_cursors.
-    pub portals: &'a [OpenPortal],
+    /// What all nodes have reported on the table's topic.
+    pub report: &'a ClusterReport,
     /// The value that the query requires in the first column. Rows with another value may be omitted.
     pub first_column: Option<DescriptorId>,
-    /// The session, for settings, times, and functions on the catalog (`pg_get_indexdef` …).
-    pub session: &'a dyn datum::expr::Session,
+    /// The session and its node.
+    pub session: &'a dyn SessionState,
 }
 
 type RowsOf = fn(&VirtualContext<'_>) -> Result<Batch>;
@@ -81,9 +84,14 @@ pub struct VirtualTable {
 }
 
 impl VirtualTable {
-    /// Whether its rows depend on the sessions.
-    pub fn needs_sessions(&self) -> bool {
-        matches!(self.table.name, "pg_stat_activity" | "pg_stat_database")
+    /// What all nodes must be asked before its rows are computed.
+    pub fn topic(&self) -> Option<Topic> {
+        match self.table.name {
+            "pg_stat_activity" | "pg_stat_database" => Some(Topic::Sessions),
+            "pg_stat_statements" | "pg_stat_statements_info" => Some(Topic::Statements),
+            "holdfast_jobs" => Some(Topic::Jobs),
+            _ => None,
+        }
     }
 }
 
@@ -92,7 +100,7 @@ const fn virtual_table(table: &'static SystemTable, rows: RowsOf) -> VirtualTabl
 }
 
 /// The virtual table with this id.
-pub(crate) fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
+pub fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
     static BY_OID: LazyLock<HashMap<u32, &VirtualTable>> =
         LazyLock::new(|| TABLES.iter().copied().flatten().map(|found| (found.table.oid, found)).collect());
     BY_OID.get(&id.0).copied()
@@ -124,13 +132,6 @@ pub static TABLES: &[&[VirtualTable]] = &[
     types::TABLES,
     views::TABLES,
 ];
-
-pub(crate) use cursors::PG_CURSORS_ID;
-pub(crate) use functions::{call, named_object, type_name};
-pub(crate) use procs::{function_name, functions_named};
-pub(crate) use routine_text::{name as routine_name, signature as routine_signature};
-pub use statements::Reported;
-pub(crate) use statements::is_reported;
 
 #[cfg(test)]
 mod tests;

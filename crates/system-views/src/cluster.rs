@@ -2,11 +2,11 @@
 
 use catalog::system_tables::pg_catalog::*;
 use catalog::{Descriptor, DescriptorId, RoleDescriptor, system};
-use datum::{Batch, Datum, Result, Type};
+use datum::error::sqlstate;
+use datum::{Batch, Datum, Error, Result, Type};
 
 use super::rows::{Rows, oid, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
-use crate::settings::{DEFINITIONS, Kind, units};
 
 /// The tables of this file.
 pub static TABLES: &[VirtualTable] = &[
@@ -125,7 +125,9 @@ fn guard_verifiers(ctx: &VirtualContext<'_>, table: &str) -> Result<()> {
     let rights = ctx.viewer()?.rights;
     match rights.enforced || rights.user.role.superuser {
         true => Ok(()),
-        false => Err(crate::error::denied(format!("permission denied for table {table}"))),
+        false => {
+            Err(Error::new(sqlstate::INSUFFICIENT_PRIVILEGE, format!("permission denied for table {table}")))
+        }
     }
 }
 
@@ -226,60 +228,22 @@ fn tablespace(_: &VirtualContext<'_>) -> Result<Batch> {
 
 fn settings(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_SETTINGS);
-    for d in DEFINITIONS {
-        let (vartype, unit) = match d.kind {
-            Kind::Bool => ("bool", None),
-            Kind::Int(..) => ("integer", None),
-            Kind::Millis(_) => ("integer", Some("ms")),
-            Kind::Kilobytes => ("integer", Some("kB")),
-            Kind::Real => ("real", None),
-            Kind::Enum(_) => ("enum", None),
-            Kind::Text | Kind::Special => ("string", None),
-            Kind::Fixed => (
-                match d.default {
-                    "on" | "off" => "bool",
-                    number if number.parse::<i64>().is_ok() => "integer",
-                    _ => "string",
-                },
-                None,
-            ),
-        };
-        // pg_settings shows numbers in base units, SHOW with their units.
-        let base = |value: &str| {
-            let number = match d.kind {
-                Kind::Millis(_) => units::TIME.parse(value).ok(),
-                Kind::Kilobytes => units::MEMORY.parse(value).ok(),
-                _ => None,
-            };
-            number.map_or_else(|| value.to_owned(), |n| n.to_string())
-        };
-        let value = setting(ctx, d.name);
-        // Values that only the session itself can set count as defaults.
-        let own = d.kind == Kind::Fixed || d.name == "session_authorization";
-        let limits = match d.kind {
-            Kind::Int(low, high) => Some((low, high)),
-            Kind::Millis(low) => Some((low, i64::from(i32::MAX))),
-            Kind::Kilobytes => Some((64, i64::from(i32::MAX))),
-            _ => None,
-        };
-        let words = match d.kind {
-            Kind::Enum(words) => Datum::array(Type::Text, words.iter().map(text).collect()),
-            _ => Datum::Null,
-        };
+    for setting in ctx.session.settings() {
+        let words = setting.words.map(|words| Datum::array(Type::Text, words.iter().map(text).collect()));
         rows.push([
-            ("name", text(d.name)),
-            ("setting", text(base(&value))),
-            ("unit", optional(unit)),
-            ("category", text(category(d.name))),
-            ("short_desc", text(d.description)),
-            ("context", text(if d.kind == Kind::Fixed { "internal" } else { "user" })),
-            ("vartype", text(vartype)),
-            ("source", text(if value == d.default || own { "default" } else { "session" })),
-            ("min_val", optional(limits.map(|(low, _)| low.to_string()))),
-            ("max_val", optional(limits.map(|(_, high)| high.to_string()))),
-            ("enumvals", words),
-            ("boot_val", text(base(d.default))),
-            ("reset_val", text(base(d.default))),
+            ("name", text(setting.name)),
+            ("setting", text(&setting.value)),
+            ("unit", optional(setting.unit)),
+            ("category", text(category(setting.name))),
+            ("short_desc", text(setting.description)),
+            ("context", text(if setting.is_fixed { "internal" } else { "user" })),
+            ("vartype", text(setting.type_name)),
+            ("source", text(if setting.is_default { "default" } else { "session" })),
+            ("min_val", optional(setting.limits.map(|(low, _)| low.to_string()))),
+            ("max_val", optional(setting.limits.map(|(_, high)| high.to_string()))),
+            ("enumvals", words.unwrap_or(Datum::Null)),
+            ("boot_val", text(&setting.default)),
+            ("reset_val", text(&setting.default)),
         ]);
     }
     Ok(rows.done())

@@ -247,7 +247,7 @@ pub fn proc_by_oid(oid: u32) -> Option<&'static Proc> {
 }
 
 /// The OID, name and parameter types of each built-in function of this name.
-pub(crate) fn functions_named(name: &str) -> Vec<(u32, &'static str, Vec<u32>)> {
+pub fn functions_named(name: &str) -> Vec<(u32, &'static str, Vec<u32>)> {
     PROCS
         .iter()
         .filter(|proc| proc.name == name)
@@ -256,7 +256,7 @@ pub(crate) fn functions_named(name: &str) -> Vec<(u32, &'static str, Vec<u32>)> 
 }
 
 /// The name of the built-in function with this OID.
-pub(crate) fn function_name(oid: u32) -> Option<&'static str> {
+pub fn function_name(oid: u32) -> Option<&'static str> {
     proc_by_oid(oid).map(|proc| proc.name)
 }
 

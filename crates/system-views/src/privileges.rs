@@ -15,14 +15,14 @@ const SYSTEM_COLUMNS: std::ops::RangeInclusive<i64> = -6..=-1;
 
 /// A list such as `SELECT, UPDATE WITH GRANT OPTION`. One of its items is enough.
 #[derive(Default)]
-struct Asked {
+struct PrivilegeList {
     held: Privileges,
     grantable: Privileges,
 }
 
-impl Asked {
-    fn parse(list: &str, known: Privileges) -> Result<Asked> {
-        let mut asked = Asked::default();
+impl PrivilegeList {
+    fn parse(list: &str, known: Privileges) -> Result<PrivilegeList> {
+        let mut asked = PrivilegeList::default();
         for item in list.split(',') {
             let (name, with_option) = split_option(item, &[" WITH GRANT OPTION"]);
             let one = match Privileges::named(&name) {
@@ -94,7 +94,7 @@ impl Inquiry<'_> {
             "tablespace" => on_tablespace(who, object, list)?,
             _ => {
                 let (kind, object) = self.object(what, object)?;
-                let asked = Asked::parse(list, kind.privileges())?;
+                let asked = PrivilegeList::parse(list, kind.privileges())?;
                 object.map(|object| asked.is_met_by(self.rights.privileges(who, &object)))
             }
         };
@@ -176,7 +176,7 @@ impl Inquiry<'_> {
             "sequence" => ObjectKind::Sequence.privileges(),
             _ => ObjectKind::ON_COLUMNS,
         };
-        let asked = Asked::parse(list, known)?;
+        let asked = PrivilegeList::parse(list, known)?;
         let Some(relation) = relation else { return Ok(None) };
         if what == "sequence" && relation.kind != ObjectKind::Sequence {
             return Err(Error::new(
@@ -274,7 +274,7 @@ fn on_tablespace(who: &Authority, tablespace: &Datum, list: &str) -> Result<Opti
     if !exists && tablespace.as_str().is_some() {
         return Err(missing(sqlstate::UNDEFINED_OBJECT, "tablespace", tablespace));
     }
-    Asked::parse(list, Privileges::CREATE)?;
+    PrivilegeList::parse(list, Privileges::CREATE)?;
     Ok(exists.then(|| who.has_role(system::ROOT)))
 }
 

@@ -1,0 +1,70 @@
+//! Functions on the session itself: its user, its connection, its transaction and its statement.
+
+use std::sync::atomic::Ordering;
+
+use catalog::names::split_identifiers;
+use catalog::system;
+use datum::{Datum, Result, Type};
+
+use super::{Call, SessionFunction, function, unsupported};
+
+/// The functions of this file.
+pub(super) static FUNCTIONS: &[SessionFunction] = &[
+    function("cluster_logical_timestamp", |call| call.session.logical_timestamp()),
+    function("current_database", |call| Ok(Datum::text(&call.session.shared.database_name))),
+    function("current_query", |call| Ok(Datum::text(call.session.shared.activity().query))),
+    function("current_schema", current_schema),
+    function("current_schemas", current_schemas),
+    function("current_user", |call| Ok(Datum::text(&call.session.user))),
+    function("follower_read_timestamp", |call| Ok(call.session.follower_read_timestamp())),
+    function("getpgusername", |call| Ok(Datum::text(&call.session.user))),
+    function("inet_client_addr", inet_client_addr),
+    function("inet_client_port", inet_client_port),
+    function("pg_backend_pid", |call| Ok(Datum::Int4(call.session.pid))),
+    function("pg_export_snapshot", |call| call.session.export_snapshot()),
+    function("pg_trigger_depth", pg_trigger_depth),
+    function("session_user", |call| Ok(Datum::text(call.session.shared.session_user()))),
+    function("txid_current", |call| Ok(Datum::Int8(call.session.transaction_ts))),
+    function(datum::domains::SESSION_FUNCTION, domain_value),
+    function(sql::CURRENT_OF, |call| call.session.current_of(call.text(0), call.oid(1), call.oid(2).0)),
+];
+
+fn current_schema(call: &Call<'_>) -> Result<Datum> {
+    Ok(call.session.catalog.current_schema().map_or(Datum::Null, |schema| Datum::text(&schema.name)))
+}
+
+fn current_schemas(call: &Call<'_>) -> Result<Datum> {
+    let [implicit] = call.args()?;
+    let (session, shared) = (call.session, &call.session.shared);
+    let implicit = implicit.as_bool() == Some(true);
+    let schemas = session.catalog.path.iter();
+    let named = split_identifiers(&shared.change_settings(|s| s.get("search_path")).unwrap_or_default());
+    let shown = schemas
+        .filter(|s| match &s.temporary {
+            Some(_) => implicit || named.iter().any(|n| n == "pg_temp" || *n == s.name),
+            None => implicit || s.id != system::PG_CATALOG || named.contains(&s.name),
+        })
+        .map(|s| Datum::text(&s.name));
+    Ok(Datum::array(Type::Name, shown.collect()))
+}
+
+fn inet_client_addr(call: &Call<'_>) -> Result<Datum> {
+    Ok(call.session.shared.peer.rsplit_once(':').map_or(Datum::Null, |(address, _)| Datum::text(address)))
+}
+
+fn inet_client_port(call: &Call<'_>) -> Result<Datum> {
+    let port = call.session.shared.peer.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    Ok(port.map_or(Datum::Null, Datum::Int4))
+}
+
+fn pg_trigger_depth(call: &Call<'_>) -> Result<Datum> {
+    Ok(Datum::Int4(call.session.shared.trigger_depth.load(Ordering::Relaxed)))
+}
+
+/// Casts a value to a domain, and checks the domain's constraints.
+fn domain_value(call: &Call<'_>) -> Result<Datum> {
+    let [value, Datum::Oid(domain), Datum::Bool(explicit)] = call.args else {
+        return Err(unsupported(call.name));
+    };
+    crate::domains::value(call.session, *domain, value, *explicit)
+}

@@ -1,0 +1,170 @@
+//! The table of the built-in functions that need the session or the catalog: current_user, nextval, to_regclass …
+//!
+//! `datum` and the binder declare these functions, and expressions call them by name through
+//! [`datum::expr::Session`]. Those that need only the catalog have their code in `system_views`. The others are in the
+//! files of this module, by topic. A test checks that the table and the declarations have the same names.
+
+mod compatibility;
+mod current_session;
+mod sequences;
+mod server;
+mod waiting;
+
+use std::sync::LazyLock;
+
+use base::map::HashMap;
+use catalog::{DescriptorId, FIRST_USER_ID, system};
+use datum::{Datum, Error, FormatSettings, Result, Type};
+use system_views::{CatalogCall, CatalogFunction};
+
+use crate::state::StatementSession;
+
+/// The lists of functions, one per file.
+static FUNCTIONS: &[&[SessionFunction]] = &[
+    compatibility::FUNCTIONS,
+    current_session::FUNCTIONS,
+    sequences::FUNCTIONS,
+    server::FUNCTIONS,
+    waiting::FUNCTIONS,
+];
+
+/// An entry of the table.
+#[derive(Clone, Copy)]
+enum Builtin {
+    Session(&'static SessionFunction),
+    Catalog(&'static CatalogFunction),
+}
+
+/// All functions, with their names.
+fn entries() -> impl Iterator<Item = (&'static str, Builtin)> {
+    let own = FUNCTIONS.iter().copied().flatten().map(|f| (f.name, Builtin::Session(f)));
+    own.chain(system_views::FUNCTIONS.iter().copied().flatten().map(|f| (f.name, Builtin::Catalog(f))))
+}
+
+/// Calls the function of this name.
+fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum> {
+    static BY_NAME: LazyLock<HashMap<&str, Builtin>> = LazyLock::new(|| entries().collect());
+    match BY_NAME.get(name) {
+        Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
+        Some(Builtin::Catalog(function)) => {
+            let StatementSession { catalog, rights, user, .. } = session;
+            (function.body)(&CatalogCall { name, args, catalog, rights, user, session })
+        }
+        None => Err(unsupported(name)),
+    }
+}
+
+/// A built-in function that needs the session or its node.
+struct SessionFunction {
+    name: &'static str,
+    body: Body,
+}
+
+type Body = fn(&Call<'_>) -> Result<Datum>;
+
+const fn function(name: &'static str, body: Body) -> SessionFunction {
+    SessionFunction { name, body }
+}
+
+/// One call of a [`SessionFunction`].
+struct Call<'a> {
+    session: &'a StatementSession,
+    name: &'a str,
+    args: &'a [Datum],
+}
+
+impl<'a> Call<'a> {
+    /// The first `N` arguments.
+    fn args<const N: usize>(&self) -> Result<&'a [Datum; N]> {
+        self.args.first_chunk().ok_or_else(|| unsupported(self.name))
+    }
+
+    /// An argument as an OID; 0 if it is none.
+    fn oid(&self, at: usize) -> DescriptorId {
+        DescriptorId(self.args.get(at).and_then(|arg| u32::try_from(arg.as_i64()?).ok()).unwrap_or(0))
+    }
+
+    /// An argument as a text; empty if it is none.
+    fn text(&self, at: usize) -> &'a str {
+        self.args.get(at).and_then(Datum::as_str).unwrap_or_default()
+    }
+}
+
+fn unsupported(name: &str) -> Error {
+    Error::unsupported(format!("function {name}()"))
+}
+
+impl datum::expr::Session for StatementSession {
+    fn transaction_timestamp(&self) -> i64 {
+        self.transaction_ts
+    }
+
+    fn statement_timestamp(&self) -> i64 {
+        self.statement_ts
+    }
+
+    fn clock_timestamp(&self) -> i64 {
+        self.recorded.clock(|| self.node.now())
+    }
+
+    fn random(&self) -> f64 {
+        self.recorded.random(|| self.node.env.rng().next_f64())
+    }
+
+    fn random_uuid(&self) -> [u8; 16] {
+        self.recorded.uuid(|| {
+            let mut bytes = self.node.env.rng().next_u128().to_be_bytes();
+            bytes[6] = bytes[6] & 0x0f | 0x40;
+            bytes[8] = bytes[8] & 0x3f | 0x80;
+            bytes
+        })
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        self.shared.change_settings(|settings| settings.get(name))
+    }
+
+    fn set_setting(&self, name: &str, value: &str, local: bool) -> Result<String> {
+        self.set(name, Some(value), local)?;
+        Ok(self.setting(name).unwrap_or_default())
+    }
+
+    fn call(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        call(self, name, args)
+    }
+
+    fn call_routine(&self, args: &[Datum], types: &[Type]) -> Result<std::sync::Arc<[Datum]>> {
+        self.routine(args, types)
+    }
+
+    fn format_settings(&self) -> &FormatSettings {
+        &self.format
+    }
+}
+
+const _: () = assert!(FIRST_USER_ID > system::INFORMATION_SCHEMA.0);
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    /// The names that `datum` and the binder pass to a session.
+    fn declared() -> BTreeSet<&'static str> {
+        datum::functions::session::names().chain(sql::SESSION_FUNCTIONS.iter().copied()).collect()
+    }
+
+    #[test]
+    fn each_declared_function_has_one_entry() {
+        for name in declared() {
+            assert_eq!(super::entries().filter(|(entry, _)| *entry == name).count(), 1, "entries of {name}");
+        }
+    }
+
+    #[test]
+    fn each_entry_is_declared() {
+        let declared = declared();
+        for (name, _) in super::entries() {
+            assert!(declared.contains(name), "{name} is not declared");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Functions on the node and on other sessions.
+
+use base::version::Version;
+use datum::{Datum, Error, Result, Type};
+use proto::SessionSignal;
+
+use super::{Call, SessionFunction, function};
+use crate::waits::Waits;
+
+/// The functions of this file.
+pub(super) static FUNCTIONS: &[SessionFunction] = &[
+    function("pg_blocking_pids", pg_blocking_pids),
+    function("pg_cancel_backend", |call| signal(call, SessionSignal::Cancel)),
+    function("pg_conf_load_time", start_time),
+    function("pg_notify", pg_notify),
+    function("pg_postmaster_start_time", start_time),
+    function("pg_settings_get_flags", pg_settings_get_flags),
+    function("pg_terminate_backend", |call| signal(call, SessionSignal::Terminate)),
+    function("version", |_| Ok(Datum::text(version()))),
+    function(datum::extensions::SECRET_BYTES, secret_bytes),
+    function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
+    function(sql::RESET_STATEMENTS, |call| call.session.reset_statements(call.args)),
+];
+
+fn pg_blocking_pids(call: &Call<'_>) -> Result<Datum> {
+    let [pid] = call.args()?;
+    let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
+    let pids = Waits::new(&call.session.node).blockers(pid);
+    Ok(Datum::array(Type::Int4, pids.into_iter().map(Datum::Int4).collect()))
+}
+
+fn signal(call: &Call<'_>, signal: SessionSignal) -> Result<Datum> {
+    let [pid] = call.args()?;
+    call.session.signal(pid, signal)
+}
+
+fn start_time(call: &Call<'_>) -> Result<Datum> {
+    Ok(Datum::TimestampTz(call.session.node.started))
+}
+
+fn pg_notify(call: &Call<'_>) -> Result<Datum> {
+    call.session.notify(call.text(0), call.text(1));
+    Ok(Datum::Null)
+}
+
+fn pg_settings_get_flags(call: &Call<'_>) -> Result<Datum> {
+    Ok(match crate::settings::definition(call.text(0)) {
+        Some(_) => Datum::array(Type::Text, Vec::new()),
+        None => Datum::Null,
+    })
+}
+
+/// The result of version().
+fn version() -> String {
+    format!(
+        "PostgreSQL {} (Holdfast {}) on {}-{}, 64-bit",
+        crate::settings::SERVER_VERSION,
+        env!("CARGO_PKG_VERSION"),
+        std::env::consts::ARCH,
+        std::env::consts::OS
+    )
+}
+
+fn secret_bytes(call: &Call<'_>) -> Result<Datum> {
+    // The generator of `Env` has a seed of only 64 bits, so secrets come from the operating system.
+    let new = security::token::secret_bytes();
+    let new = new.ok_or_else(|| Error::internal("could not generate random values"))?;
+    Ok(Datum::Uuid(call.session.recorded.uuid(|| new)))
+}
+
+fn may_reset_statements(call: &Call<'_>) -> Result<Datum> {
+    call.session.node.require_version(Version::PLACEMENT, sql::RESET_STATEMENTS).map(|()| Datum::Null)
+}

@@ -1,0 +1,157 @@
+//! What the tables need besides the catalog: the state of the session, of its node, and of all nodes.
+//!
+//! Times are microseconds since 2000-01-01 UTC.
+
+use base::NodeId;
+use catalog::DescriptorId;
+use proto::SessionStatus;
+
+/// The session that reads a table, and its node. Only the tables that show a list ask for it.
+pub trait SessionState: datum::expr::Session {
+    /// The session's settings, by name.
+    fn settings(&self) -> Vec<Setting>;
+    /// The session's cursors and portals.
+    fn cursors(&self) -> Vec<Cursor>;
+    /// When the node started.
+    fn node_started(&self) -> i64;
+    /// The connections of the node's sessions, by process id.
+    fn connections(&self) -> Vec<Connection>;
+    /// The advisory locks that the node's sessions hold or wait for.
+    fn advisory_locks(&self) -> Vec<AdvisoryLock>;
+}
+
+/// A setting of a session, for pg_settings.
+pub struct Setting {
+    /// Its name.
+    pub name: &'static str,
+    /// What it does.
+    pub description: &'static str,
+    /// Its value. A number is in the base unit.
+    pub value: String,
+    /// Its default, in the same form.
+    pub default: String,
+    /// The base unit, such as `ms`.
+    pub unit: Option<&'static str>,
+    /// `bool`, `integer`, `real`, `enum` or `string`.
+    pub type_name: &'static str,
+    /// The lowest and the highest value of an integer.
+    pub limits: Option<(i64, i64)>,
+    /// The values of an enum.
+    pub words: Option<&'static [&'static str]>,
+    /// It cannot be changed.
+    pub is_fixed: bool,
+    /// The value counts as the default.
+    pub is_default: bool,
+}
+
+/// A cursor or a portal, for pg_cursors.
+pub struct Cursor {
+    /// Its name; empty for the unnamed portal.
+    pub name: String,
+    /// Its statement.
+    pub statement: String,
+    /// WITH HOLD
+    pub hold: bool,
+    /// BINARY
+    pub binary: bool,
+    /// SCROLL
+    pub scroll: bool,
+    /// When it was made.
+    pub created: i64,
+}
+
+/// The connection of a session, for pg_stat_ssl.
+pub struct Connection {
+    /// The session's process id.
+    pub pid: i32,
+    /// The role that has logged in.
+    pub user: String,
+    /// Its encryption, if it has one.
+    pub tls: Option<security::Encrypted>,
+}
+
+/// An advisory lock that a session holds or waits for, for pg_locks.
+pub struct AdvisoryLock {
+    /// The database of the lock.
+    pub database: DescriptorId,
+    /// The key as the columns classid, objid and objsubid.
+    pub key: (u32, u32, i16),
+    /// The session's process id.
+    pub pid: i32,
+    /// The name of the mode.
+    pub mode: &'static str,
+    /// When the session began to wait; `None` if it holds the lock.
+    pub waits_since: Option<i64>,
+}
+
+/// What a table shows of all nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topic {
+    /// The sessions.
+    Sessions,
+    /// The statistics of statements.
+    Statements,
+    /// The jobs.
+    Jobs,
+}
+
+/// What the nodes have reported on one [`Topic`]. The fields of the other topics are empty.
+#[derive(Default)]
+pub struct ClusterReport {
+    /// The sessions.
+    pub sessions: Vec<SessionStatus>,
+    /// The statistics of each statement.
+    pub statements: Vec<StatementStatistics>,
+    /// How often statements were dropped for lack of room.
+    pub statement_evictions: u64,
+    /// The last full reset of the statistics, or start of a node.
+    pub statements_since: i64,
+    /// The jobs.
+    pub jobs: Vec<JobStatus>,
+}
+
+/// The statistics of one statement, for pg_stat_statements.
+pub struct StatementStatistics {
+    /// The OID of the current role.
+    pub role: u32,
+    /// The OID of the database.
+    pub database: u32,
+    /// The fingerprint of the statement.
+    pub query_id: u64,
+    /// Its text without constants.
+    pub text: String,
+    /// How often it has succeeded.
+    pub calls: u64,
+    /// The rows that it has returned or changed.
+    pub rows: u64,
+    /// The time of all calls.
+    pub total_ms: f64,
+    /// The shortest call.
+    pub min_ms: f64,
+    /// The longest call.
+    pub max_ms: f64,
+    /// The mean time of a call.
+    pub mean_ms: f64,
+    /// The standard deviation of the times.
+    pub stddev_ms: f64,
+}
+
+/// A piece of long work, for holdfast_jobs.
+pub struct JobStatus {
+    /// Such as `schema change`.
+    pub kind: String,
+    /// What it works on.
+    pub description: String,
+    /// The name of its state.
+    pub state: &'static str,
+    /// How far it is.
+    pub progress: Option<String>,
+    /// The node that does the work; `None` for work of the whole cluster.
+    pub node: Option<NodeId>,
+    /// The process id and the role of its session, if it is a statement.
+    pub session: Option<(i32, String)>,
+    /// When it began, if that is known.
+    pub started: Option<i64>,
+    /// When it ended.
+    pub ended: Option<i64>,
+}
