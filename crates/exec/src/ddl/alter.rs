@@ -1,4 +1,6 @@
 //! ALTER TABLE: columns and constraints. Rows that need another format are copied to a new storage.
+//!
+//! `alter_column` and `alter_identity` have the actions that change an existing column.
 
 use std::sync::Arc;
 
@@ -7,7 +9,6 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::function::Volatility;
 use datum::{Datum, Error, Expr, Result, Type};
-use sql::Renaming;
 use sql::statement::*;
 
 use super::Ddl;
@@ -32,357 +33,44 @@ impl Ddl<'_> {
         let old = self.table(id)?;
         match action {
             AlterAction::AddColumn { column, constraints, if_not_exists } => {
-                if old.columns.iter().any(|c| c.name == column.name && !c.hidden) {
-                    let message =
-                        format!("column \"{}\" of relation \"{}\" already exists", column.name, old.name);
-                    if *if_not_exists {
-                        self.notice(sqlstate::DUPLICATE_COLUMN, format!("{message}, skipping"));
-                        return Ok(());
-                    }
-                    return Err(Error::new(sqlstate::DUPLICATE_COLUMN, message));
-                }
-                self.alter_add_column(&old, column).await?;
-                for constraint in constraints {
-                    self.alter_add_constraint(id, constraint).await?;
-                }
-                Ok(())
+                self.add_named_column(&old, column, constraints, *if_not_exists).await
             }
             AlterAction::DropColumn { name, if_exists, cascade } => {
-                let Some(column) = old.columns.iter().find(|c| c.name == *name && !c.hidden) else {
-                    if *if_exists {
-                        self.notice(
-                            sqlstate::SUCCESSFUL_COMPLETION,
-                            format!(
-                                "column \"{name}\" of relation \"{}\" does not exist, skipping",
-                                old.name
-                            ),
-                        );
-                        return Ok(());
-                    }
-                    return Err(undefined_column(&old, name));
-                };
-                let column = column.id;
-                self.alter_drop_column(&old, column, *cascade).await
+                self.drop_named_column(&old, name, *if_exists, *cascade).await
             }
-            AlterAction::RenameColumn { name, new_name } => {
-                let column = old.columns[ordinal(&old, name).map_err(|_| {
-                    Error::new(sqlstate::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
-                })?]
-                .id;
-                let views = self.views_over(old.id);
-                if old.columns.iter().any(|c| c.name == *new_name && !c.hidden) {
-                    return Err(Error::new(
-                        sqlstate::DUPLICATE_COLUMN,
-                        format!("column \"{new_name}\" of relation \"{}\" already exists", old.name),
-                    ));
-                }
-                let meanings = self.pin_names(&old, &[name, new_name])?;
-                let change = Renaming::Column { table: old.id, column, name: new_name };
-                let views = self.rename_in_views(views, change)?;
-                self.rename_column(&old, name, new_name)?;
-                self.put_views(views)?;
-                self.check_meanings(&meanings)
-            }
+            AlterAction::RenameColumn { name, new_name } => self.alter_rename_column(&old, name, new_name),
             AlterAction::SetDefault { name, default } => {
-                let text = default.as_ref().map(|default| default.text.clone());
-                self.change_column(&old, name, |column| {
-                    column.default = text;
-                    Ok(())
-                })
+                self.set_column_default(&old, name, default.as_ref().map(|default| default.text.as_str()))
             }
             AlterAction::SetNotNull { name, not_null } => {
-                let at = ordinal(&old, name)?;
-                if *not_null {
-                    let mut cx = self.cx();
-                    let mut scan = TableScan::new(&old, &mut cx)?;
-                    while let Some(batch) = scan.next(&mut cx).await? {
-                        if batch.rows().any(|row| row[at].is_null()) {
-                            return Err(contains_nulls(&old, name, &cx));
-                        }
-                    }
-                } else if layout::primary_key_ordinals(&old).contains(&at) {
-                    return Err(Error::new(
-                        sqlstate::INVALID_TABLE_DEFINITION,
-                        format!("column \"{name}\" is in a primary key"),
-                    ));
-                }
-                self.change_column(&old, name, |column| {
-                    column.nullable = !not_null;
-                    Ok(())
-                })
+                self.set_column_not_null(&old, name, *not_null).await
             }
             AlterAction::SetType { name, ty, using } => {
-                let at = ordinal(&old, name)?;
-                let column = old.columns[at].id;
-                // An unchanged type only rewrites the table.
-                if old.columns[at].ty != *ty
-                    && let Some(view) = self.views_over_column(old.id, column).first()
-                {
-                    let view = self.table(*view)?;
-                    return Err(Error::new(
-                        sqlstate::FEATURE_NOT_SUPPORTED,
-                        "cannot alter type of a column used by a view or rule",
-                    )
-                    .detail(format!(
-                        "rule _RETURN on {} depends on column \"{name}\"",
-                        self.describe(view.id)
-                    )));
-                }
-                if old.columns[at].ty != *ty
-                    && let Some((table, policy)) = self.policies_over(old.id, Some(column)).first()
-                {
-                    return Err(Error::new(
-                        sqlstate::FEATURE_NOT_SUPPORTED,
-                        "cannot alter type of a column used in a policy definition",
-                    )
-                    .detail(format!(
-                        "policy {policy} on {} depends on column \"{name}\"",
-                        self.describe(*table)
-                    )));
-                }
-                if old.columns[at].ty != *ty
-                    && let Some(routine) = self.routines_over_column(old.id, column).first()
-                {
-                    let message = "cannot alter type of a column used by a function or procedure";
-                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
-                        .detail(format!("{} depends on column \"{name}\"", self.describe(*routine))));
-                }
-                if let Some((_, trigger)) = self.triggers_over_column(&old, column).first() {
-                    let message = "cannot alter type of a column used in a trigger definition";
-                    return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
-                        "trigger {trigger} on {} depends on column \"{name}\"",
-                        self.describe(id)
-                    )));
-                }
-                if let Generated::Identity { sequence, .. } = old.columns[at].generated
-                    && matches!(ty.ty, Type::Int2 | Type::Int4 | Type::Int8)
-                    && let Some(sequence) = self.catalog().sequence_by_id(sequence).cloned()
-                {
-                    let options = sql::statement::SequenceOptions { ty: Some(ty.ty), ..Default::default() };
-                    self.alter_sequence(&sequence, &options).await?;
-                }
-                let mut new = (*old).clone();
-                new.columns[at].ty = *ty;
-                // Expressions that use the column must still be valid with its new type.
-                let catalog = self.state.session.catalog.clone();
-                let generated = new.columns.iter().filter_map(|column| match &column.generated {
-                    Generated::Stored { expr } => Some(expr),
-                    _ => None,
-                });
-                let predicates = new.indexes.iter().filter_map(|index| index.predicate.as_ref());
-                let keys =
-                    new.indexes.iter().flat_map(|index| &index.keys).filter_map(|key| match &key.what {
-                        IndexKeyKind::Expression(text, _) => Some(text),
-                        IndexKeyKind::Column(_) => None,
-                    });
-                for check in &new.checks {
-                    crate::expressions::over_table(&check.expr, &new, &catalog)?;
-                }
-                let immutable = generated
-                    .map(|text| (text, "generation expression is not immutable"))
-                    .chain(
-                        predicates
-                            .map(|text| (text, "functions in index predicate must be marked IMMUTABLE")),
-                    )
-                    .chain(keys.map(|text| (text, "functions in index expression must be marked IMMUTABLE")));
-                for (text, message) in immutable {
-                    let expr = crate::expressions::over_table(text, &new, &catalog)?;
-                    if expr.columns().contains(&(at as u32))
-                        && expr.declared_volatility() != Volatility::Immutable
-                    {
-                        return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
-                    }
-                }
-                let shape = new.clone();
-                for key in new.indexes.iter_mut().flat_map(|index| &mut index.keys) {
-                    if let IndexKeyKind::Expression(text, ty) = &mut key.what {
-                        let now = crate::expressions::over_table(text, &shape, &catalog)?.ty();
-                        if now != ty.ty {
-                            *ty = now.into();
-                        }
-                    }
-                }
-                // The operators of an exclusion constraint must exist for the new types of its keys.
-                for (key, symbol) in new.indexes.iter().flat_map(|i| i.keys.iter().zip(&i.method.exclusion)) {
-                    let now = match &key.what {
-                        IndexKeyKind::Column(other) if *other != column => continue,
-                        IndexKeyKind::Column(_) => ty.ty,
-                        IndexKeyKind::Expression(_, own) => own.ty,
-                    };
-                    if symbol != "=" && sql::exclusion_operator(symbol, now).is_none() {
-                        let message = format!("operator does not exist: {now} {symbol} {now}");
-                        return Err(Error::new(sqlstate::UNDEFINED_FUNCTION, message)
-                            .detail("An exclusion constraint uses the operator."));
-                    }
-                }
-                let mut columns = Self::same_columns(&old);
-                // An earlier action of this statement may have dropped columns before it.
-                let present = |i: u32| {
-                    let column = bound.columns.get(i as usize).and_then(|c| old.column_ordinal(c.id));
-                    column.map_or(u32::MAX, |at| at as u32)
-                };
-                columns[at] = Some(using.remap_columns(&present));
-                self.rewrite(&old, new, columns).await.map(|_| ())
+                self.set_column_type(&old, bound, name, *ty, using).await
             }
             AlterAction::AddIdentity { name, always, options } => {
-                let at = ordinal(&old, name)?;
-                let column = old.columns[at].clone();
-                if column.nullable {
-                    return Err(Error::new(
-                        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                        format!(
-                            "column \"{name}\" of relation \"{}\" must be declared NOT NULL before identity can be added",
-                            old.name
-                        ),
-                    ));
-                }
-                if matches!(column.generated, Generated::Identity { .. }) || column.default.is_some() {
-                    let what = if column.default.is_some() {
-                        "already has a default value"
-                    } else {
-                        "is already an identity column"
-                    };
-                    return Err(Error::new(
-                        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                        format!("column \"{name}\" of relation \"{}\" {what}", old.name),
-                    ));
-                }
-                let mut options = options.clone();
-                let ty = if column.ty.ty == Type::Numeric { Type::Int8 } else { column.ty.ty };
-                options.ty.get_or_insert(ty);
-                options.owned_by = Some(Some((old.id, column.id)));
-                let sequence = self.free_sequence_name(&old, name);
-                let sequence = self.new_sequence(old.schema, &sequence, &options).await?;
-                let always = *always;
-                self.change_column(&old, name, |column| {
-                    column.generated = Generated::Identity { always, sequence };
-                    column.owned_sequence = Some(sequence);
-                    Ok(())
-                })
+                self.add_identity(&old, name, *always, options).await
             }
             AlterAction::SetIdentity { name, always, options } => {
-                let at = ordinal(&old, name)?;
-                let Generated::Identity { always: before, sequence } = old.columns[at].generated.clone()
-                else {
-                    return Err(not_identity(&old, name));
-                };
-                if let Some(found) = self.catalog().sequence_by_id(sequence).cloned() {
-                    self.alter_sequence(&found, options).await?;
-                }
-                let always = always.unwrap_or(before);
-                self.change_column(&old, name, |column| {
-                    column.generated = Generated::Identity { always, sequence };
-                    Ok(())
-                })
+                self.set_identity(&old, name, *always, options).await
             }
-            AlterAction::DropIdentity { name, if_exists } => {
-                let at = ordinal(&old, name)?;
-                let Generated::Identity { sequence, .. } = old.columns[at].generated.clone() else {
-                    if *if_exists {
-                        self.notice(
-                            sqlstate::SUCCESSFUL_COMPLETION,
-                            format!(
-                                "column \"{name}\" of relation \"{}\" is not an identity column, skipping",
-                                old.name
-                            ),
-                        );
-                        return Ok(());
-                    }
-                    return Err(not_identity(&old, name));
-                };
-                self.change_column(&old, name, |column| {
-                    column.generated = Generated::No;
-                    column.owned_sequence = None;
-                    Ok(())
-                })?;
-                self.drop_relation(sequence, false, &mut Default::default(), &mut Vec::new())
-            }
+            AlterAction::DropIdentity { name, if_exists } => self.drop_identity(&old, name, *if_exists),
             AlterAction::DropExpression { name, if_exists } => {
-                let at = ordinal(&old, name)?;
-                if !matches!(old.columns[at].generated, Generated::Stored { .. }) {
-                    if *if_exists {
-                        return Ok(());
-                    }
-                    return Err(Error::new(
-                        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                        format!(
-                            "column \"{name}\" of relation \"{}\" is not a stored generated column",
-                            old.name
-                        ),
-                    ));
-                }
-                self.change_column(&old, name, |column| {
-                    column.generated = Generated::No;
-                    Ok(())
-                })
+                self.drop_column_expression(&old, name, *if_exists)
             }
             AlterAction::AddConstraint(spec) => self.alter_add_constraint(id, spec).await,
             AlterAction::DropConstraint { name, if_exists, cascade } => {
                 self.alter_drop_constraint(&old, name, *if_exists, *cascade).await
             }
             AlterAction::RenameConstraint { name, new_name } => {
-                if has_constraint(&old, new_name) {
-                    return Err(Error::new(
-                        sqlstate::DUPLICATE_OBJECT,
-                        format!("constraint \"{new_name}\" for relation \"{}\" already exists", old.name),
-                    ));
-                }
-                let mut new = (*old).clone();
-                let checks = new.checks.iter_mut().map(|c| &mut c.name);
-                let keys = new.foreign_keys.iter_mut().map(|k| &mut k.name);
-                let indexes = new.indexes.iter_mut().filter(|i| i.constraint).map(|i| &mut i.name);
-                let Some(found) = checks.chain(keys).chain(indexes).find(|n| **n == *name) else {
-                    return Err(undefined_constraint(&old, name));
-                };
-                *found = new_name.clone();
-                self.put_table(new)?;
-                Ok(())
+                self.rename_table_constraint(&old, name, new_name)
             }
             AlterAction::ValidateConstraint(name) => self.validate_constraint(&old, name).await,
             AlterAction::AlterConstraint { name, deferrable, initially_deferred } => {
                 self.alter_constraint(&old, name, *deferrable, *initially_deferred)
             }
-            AlterAction::Name(change) => {
-                let mut new = (*old).clone();
-                match change {
-                    NameChange::Rename(name) => {
-                        self.is_taken(new.schema, name, false)?;
-                        new.name = name.clone();
-                    }
-                    NameChange::Schema(schema) => {
-                        if self.is_temporary(new.schema) {
-                            return Err(Error::new(
-                                sqlstate::FEATURE_NOT_SUPPORTED,
-                                "cannot move objects into or out of temporary schemas",
-                            ));
-                        }
-                        if *schema != new.schema {
-                            self.is_taken(*schema, &new.name, false)?;
-                        }
-                        new.schema = *schema;
-                    }
-                    NameChange::Owner(owner) => new.owner = self.owner(owner)?,
-                }
-                if (&new.name, new.schema) == (&old.name, old.schema) {
-                    self.put_table(new)?;
-                    return Ok(());
-                }
-                let views = self.move_in_views(id, new.schema, &new.name)?;
-                self.put_table(new)?;
-                self.put_views(views)
-            }
-            AlterAction::SetOptions(options) => {
-                let mut new = (*old).clone();
-                for (name, value) in options {
-                    new.options.retain(|(known, _)| known != name);
-                    new.options.extend(value.clone().map(|value| (name.clone(), value)));
-                }
-                check_audit_option(&new)?;
-                if new.options != old.options {
-                    self.put_table(new)?;
-                }
-                Ok(())
-            }
+            AlterAction::Name(change) => self.change_table_name(&old, change),
+            AlterAction::SetOptions(options) => self.set_table_options(&old, options),
             AlterAction::RowSecurity(on) => {
                 self.put_access(id, Access { row_security: *on, ..self.access(id) })
             }
@@ -395,56 +83,117 @@ impl Ddl<'_> {
         }
     }
 
-    fn change_column(
+    /// ADD COLUMN, with its constraints.
+    async fn add_named_column(
         &mut self,
-        table: &TableDescriptor,
-        name: &str,
-        change: impl FnOnce(&mut ColumnDescriptor) -> Result<()>,
+        old: &Arc<TableDescriptor>,
+        column: &ColumnSpec,
+        constraints: &[ConstraintSpec],
+        if_not_exists: bool,
     ) -> Result<()> {
-        let at = ordinal(table, name)?;
-        let mut new = table.clone();
-        change(&mut new.columns[at])?;
+        if old.columns.iter().any(|c| c.name == column.name && !c.hidden) {
+            let message = format!("column \"{}\" of relation \"{}\" already exists", column.name, old.name);
+            if if_not_exists {
+                self.notice(sqlstate::DUPLICATE_COLUMN, format!("{message}, skipping"));
+                return Ok(());
+            }
+            return Err(Error::new(sqlstate::DUPLICATE_COLUMN, message));
+        }
+        self.alter_add_column(old, column).await?;
+        for constraint in constraints {
+            self.alter_add_constraint(old.id, constraint).await?;
+        }
+        Ok(())
+    }
+
+    /// DROP COLUMN.
+    async fn drop_named_column(
+        &mut self,
+        old: &Arc<TableDescriptor>,
+        name: &str,
+        if_exists: bool,
+        cascade: bool,
+    ) -> Result<()> {
+        let Some(column) = old.columns.iter().find(|c| c.name == name && !c.hidden) else {
+            if if_exists {
+                self.notice(
+                    sqlstate::SUCCESSFUL_COMPLETION,
+                    format!("column \"{name}\" of relation \"{}\" does not exist, skipping", old.name),
+                );
+                return Ok(());
+            }
+            return Err(undefined_column(old, name));
+        };
+        let column = column.id;
+        self.alter_drop_column(old, column, cascade).await
+    }
+
+    /// RENAME CONSTRAINT.
+    fn rename_table_constraint(&mut self, old: &TableDescriptor, name: &str, new_name: &str) -> Result<()> {
+        if has_constraint(old, new_name) {
+            return Err(Error::new(
+                sqlstate::DUPLICATE_OBJECT,
+                format!("constraint \"{new_name}\" for relation \"{}\" already exists", old.name),
+            ));
+        }
+        let mut new = old.clone();
+        let checks = new.checks.iter_mut().map(|c| &mut c.name);
+        let keys = new.foreign_keys.iter_mut().map(|k| &mut k.name);
+        let indexes = new.indexes.iter_mut().filter(|i| i.constraint).map(|i| &mut i.name);
+        let Some(found) = checks.chain(keys).chain(indexes).find(|n| **n == *name) else {
+            return Err(undefined_constraint(old, name));
+        };
+        *found = new_name.to_owned();
         self.put_table(new)?;
         Ok(())
     }
 
-    /// Renames a column, also in all stored expressions.
-    fn rename_column(&mut self, old: &Arc<TableDescriptor>, name: &str, new_name: &str) -> Result<()> {
-        let at = ordinal(old, name)?;
-        let mut new = (**old).clone();
-        new.columns[at].name = new_name.to_owned();
-        let catalog = self.state.session.catalog.clone();
-        // Bound expressions refer to columns by position, so deparsing them yields the new names.
-        let rewrite = |text: &str| -> Result<String> {
-            let expr = crate::expressions::over_table(text, old, &catalog)?;
-            Ok(crate::expressions::deparse(&expr, &new))
-        };
-        let mut checks = new.checks.clone();
-        for check in &mut checks {
-            check.expr = rewrite(&check.expr)?;
-        }
-        let mut indexes = new.indexes.clone();
-        for index in &mut indexes {
-            if let Some(predicate) = &mut index.predicate {
-                *predicate = rewrite(predicate)?;
+    /// RENAME TO, SET SCHEMA and OWNER TO.
+    fn change_table_name(&mut self, old: &TableDescriptor, change: &NameChange) -> Result<()> {
+        let mut new = old.clone();
+        match change {
+            NameChange::Rename(name) => {
+                self.is_taken(new.schema, name, false)?;
+                new.name = name.clone();
             }
-            for key in &mut index.keys {
-                if let IndexKeyKind::Expression(text, _) = &mut key.what {
-                    *text = rewrite(text)?;
+            NameChange::Schema(schema) => {
+                if self.is_temporary(new.schema) {
+                    return Err(Error::new(
+                        sqlstate::FEATURE_NOT_SUPPORTED,
+                        "cannot move objects into or out of temporary schemas",
+                    ));
                 }
+                if *schema != new.schema {
+                    self.is_taken(*schema, &new.name, false)?;
+                }
+                new.schema = *schema;
             }
+            NameChange::Owner(owner) => new.owner = self.owner(owner)?,
         }
-        let mut columns = new.columns.clone();
-        for column in &mut columns {
-            if let Generated::Stored { expr } = &mut column.generated {
-                *expr = rewrite(expr)?;
-            }
+        if (&new.name, new.schema) == (&old.name, old.schema) {
+            self.put_table(new)?;
+            return Ok(());
         }
-        new.checks = checks;
-        new.indexes = indexes;
-        new.columns = columns;
-        self.rename_in_conditions(old, &mut new)?;
+        let views = self.move_in_views(old.id, new.schema, &new.name)?;
         self.put_table(new)?;
+        self.put_views(views)
+    }
+
+    /// SET (…) and RESET (…).
+    fn set_table_options(
+        &mut self,
+        old: &TableDescriptor,
+        options: &[(String, Option<String>)],
+    ) -> Result<()> {
+        let mut new = old.clone();
+        for (name, value) in options {
+            new.options.retain(|(known, _)| known != name);
+            new.options.extend(value.clone().map(|value| (name.clone(), value)));
+        }
+        check_audit_option(&new)?;
+        if new.options != old.options {
+            self.put_table(new)?;
+        }
         Ok(())
     }
 
@@ -822,7 +571,7 @@ impl Ddl<'_> {
     }
 }
 
-fn ordinal(table: &TableDescriptor, name: &str) -> Result<usize> {
+pub(super) fn ordinal(table: &TableDescriptor, name: &str) -> Result<usize> {
     table
         .columns
         .iter()
@@ -841,12 +590,5 @@ pub(super) fn undefined_constraint(table: &TableDescriptor, name: &str) -> Error
     Error::new(
         sqlstate::UNDEFINED_OBJECT,
         format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name),
-    )
-}
-
-fn not_identity(table: &TableDescriptor, name: &str) -> Error {
-    Error::new(
-        sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
-        format!("column \"{name}\" of relation \"{}\" is not an identity column", table.name),
     )
 }

@@ -587,7 +587,7 @@ impl Ddl<'_> {
             owned_by: None,
             counter: id,
         };
-        let sequence = super::misc::apply_sequence_options(fresh, options, true)?;
+        let sequence = super::sequence::apply_sequence_options(fresh, options, true)?;
         self.put(id, Descriptor::Sequence(Arc::new(sequence)))?;
         Ok(id)
     }

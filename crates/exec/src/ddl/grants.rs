@@ -26,34 +26,35 @@ fn is_mistake(error: &Error) -> bool {
 
 /// Privileges that a statement names for one list.
 #[derive(Clone, Copy)]
-struct Wanted {
+struct PrivilegeRequest {
     privileges: Privileges,
     /// ALL PRIVILEGES: it is no surprise if the grantor has only some.
     all: bool,
 }
 
 /// The privilege with this name, or `all`. It must be one of `valid`.
-fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<Wanted> {
+fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<PrivilegeRequest> {
     if name == "all" {
-        return Ok(Wanted { privileges: valid, all: true });
+        return Ok(PrivilegeRequest { privileges: valid, all: true });
     }
     if name == "rule" {
         // PostgreSQL still accepts this former privilege.
-        return Ok(Wanted { privileges: Privileges::NONE, all: false });
+        return Ok(PrivilegeRequest { privileges: Privileges::NONE, all: false });
     }
     let unknown = || Error::new(sqlstate::SYNTAX_ERROR, format!("unrecognized privilege type \"{name}\""));
     let privileges = Privileges::named(name).ok_or_else(unknown)?;
     match valid.has(privileges) {
-        true => Ok(Wanted { privileges, all: false }),
+        true => Ok(PrivilegeRequest { privileges, all: false }),
         false => Err(invalid(format!("invalid privilege type {privileges:?} for {noun}"))),
     }
 }
 
 /// The privileges of a statement that have no columns.
-fn on_whole(change: &GrantChange, valid: Privileges, noun: &str) -> Result<Wanted> {
+fn on_whole(change: &GrantChange, valid: Privileges, noun: &str) -> Result<PrivilegeRequest> {
     let mut names = change.privileges.iter().filter(|(_, columns)| columns.is_empty());
-    names.try_fold(Wanted { privileges: Privileges::NONE, all: false }, |sum, (name, _)| {
-        wanted(name, valid, noun).map(|more| Wanted { privileges: sum.privileges | more.privileges, ..more })
+    names.try_fold(PrivilegeRequest { privileges: Privileges::NONE, all: false }, |sum, (name, _)| {
+        wanted(name, valid, noun)
+            .map(|more| PrivilegeRequest { privileges: sum.privileges | more.privileges, ..more })
     })
 }
 
@@ -301,7 +302,7 @@ impl Ddl<'_> {
         &self,
         object: &Object<'_>,
         change: &'c GrantChange,
-    ) -> Result<Vec<(ColumnId, &'c str, Wanted)>> {
+    ) -> Result<Vec<(ColumnId, &'c str, PrivilegeRequest)>> {
         let mut found = Vec::new();
         for (privilege, columns) in change.privileges.iter().filter(|(_, columns)| !columns.is_empty()) {
             let table = self.catalog().table_by_id(object.id).filter(|_| object.kind == ObjectKind::Table);
@@ -320,7 +321,7 @@ impl Ddl<'_> {
     }
 
     /// Warns if the grantor lacks grant options.
-    fn warn_of_rest(&self, change: &GrantChange, wanted: Wanted, done: Privileges, what: &str) {
+    fn warn_of_rest(&self, change: &GrantChange, wanted: PrivilegeRequest, done: Privileges, what: &str) {
         let amount = match done {
             Privileges::NONE => "no",
             _ if !wanted.all && done != wanted.privileges => "not all",

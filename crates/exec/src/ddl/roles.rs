@@ -52,6 +52,19 @@ impl Ddl<'_> {
         self.catalog().role(name).cloned().ok_or_else(|| undefined_role(name))
     }
 
+    /// Checks that a role exists, so that it can own objects.
+    pub(super) fn owner(&self, name: &str) -> Result<String> {
+        let name = match name {
+            "current_user" | "current_role" => self.user(),
+            "session_user" => self.shared.session_user(),
+            name => name.to_owned(),
+        };
+        if self.catalog().role(&name).is_none() {
+            return Err(undefined_role(&name));
+        }
+        Ok(name)
+    }
+
     fn put_role(&mut self, role: RoleDescriptor) -> Result<()> {
         self.put(role.id, Descriptor::Role(Arc::new(role)))
     }

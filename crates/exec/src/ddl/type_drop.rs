@@ -20,7 +20,7 @@ enum Dependent {
 }
 
 /// A type that is being dropped.
-struct Dropped<'a> {
+struct DropTarget<'a> {
     id: DescriptorId,
     name: &'a str,
     /// What SQL calls the type.
@@ -49,7 +49,7 @@ impl Ddl<'_> {
         let partner = ty.range().and_then(|range| catalog.snapshot.type_by_id(range.partner));
         for one in [ty].into_iter().chain(partner) {
             let (what, shown) = (format!("type {shown}"), self.catalog().shown_name(one.schema, &one.name));
-            let dropped = Dropped { id: one.id, name: &one.name, what, shown, catalog: &catalog };
+            let dropped = DropTarget { id: one.id, name: &one.name, what, shown, catalog: &catalog };
             self.drop_dependents_of_type(&dropped, cascade, named, along).await?;
         }
         if let Some(partner) = partner {
@@ -70,7 +70,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let shown = before.snapshot.shown_name(table.schema, &table.name);
         let kind = if table.kind == RelationKind::Table { "table" } else { "view" };
-        let dropped = Dropped {
+        let dropped = DropTarget {
             id: table.id,
             name: &table.name,
             what: format!("{kind} {shown}"),
@@ -85,7 +85,7 @@ impl Ddl<'_> {
 
     async fn drop_dependents_of_type(
         &mut self,
-        ty: &Dropped<'_>,
+        ty: &DropTarget<'_>,
         cascade: bool,
         named: &mut BTreeSet<DescriptorId>,
         along: &mut Vec<String>,
@@ -132,7 +132,7 @@ impl Ddl<'_> {
     /// The dependents with their descriptions and the names of the types that they have.
     fn dependents_of_type(
         &self,
-        ty: &Dropped<'_>,
+        ty: &DropTarget<'_>,
         named: &BTreeSet<DescriptorId>,
     ) -> Vec<(Dependent, String, String)> {
         let catalog = self.catalog();
@@ -180,7 +180,7 @@ impl Ddl<'_> {
     /// Drops the defaults, constraints, indexes and generated columns whose expressions still name the type.
     async fn drop_expressions_with(
         &mut self,
-        ty: &Dropped<'_>,
+        ty: &DropTarget<'_>,
         cascade: bool,
         named: &BTreeSet<DescriptorId>,
         along: &mut Vec<String>,
