@@ -4,6 +4,7 @@
     python tests/upgrade.py OLD_BINARY NEW_BINARY
 
 The old binary creates the cluster. The nodes are upgraded with `--hold-version`, go back, and are upgraded for good.
+An old binary with the new cluster version needs no `--hold-version`.
 No acknowledged transfer may be lost, and no statement may fail, except with 57P01 at a node that stops.
 """
 
@@ -193,6 +194,29 @@ class Run:
             return
         raise AssertionError(f"{NEW_FEATURE} was accepted")
 
+    def change_schema_through_both(self) -> None:
+        """Schema changes and splits while the first node is new and the third is old."""
+        first, _, third = self.members
+        for key, node, other in ((10, first, third), (30, third, first)):
+            node.query(f"ALTER TABLE account SPLIT AT VALUES ({key})")
+            node.query(f"CREATE TABLE t{key} (id int PRIMARY KEY, n int); CREATE INDEX ON t{key} (n)")
+            other.query(f"INSERT INTO t{key} VALUES (1, 2)")
+            assert node.query(f"SELECT id FROM t{key} WHERE n = 2") == [{"id": 1}]
+
+    def has_new_version(self) -> bool:
+        return all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members)
+
+    def replace_within_version(self) -> None:
+        """Both binaries have the same cluster version, so each node can go back at any time."""
+        for number in (0, 1):
+            self.replace(number, self.new)
+        self.replace(2, self.old, seconds=2 * PLAN_EVERY)
+        self.change_schema_through_both()
+        self.replace(2, self.new)
+        for binary in (self.old, self.new):
+            for number in (2, 1, 0):
+                self.replace(number, binary)
+
     def upgrade(self) -> None:
         first, second, third = self.members
         self.replace(0, self.new, "--hold-version", str(OLD_VERSION))
@@ -207,18 +231,13 @@ class Run:
         self.replace(1, self.new)
         # The leaderships go to the new nodes, so that one of them plans while the third node is old.
         self.replace(2, self.old, seconds=2 * PLAN_EVERY)
-        # Schema changes and splits through both binaries.
-        for key, node, other in ((10, first, third), (30, third, first)):
-            node.query(f"ALTER TABLE account SPLIT AT VALUES ({key})")
-            node.query(f"CREATE TABLE t{key} (id int PRIMARY KEY, n int); CREATE INDEX ON t{key} (n)")
-            other.query(f"INSERT INTO t{key} VALUES (1, 2)")
-            assert node.query(f"SELECT id FROM t{key} WHERE n = 2") == [{"id": 1}]
+        self.change_schema_through_both()
         self.is_held(second, f"its binary has version {OLD_VERSION}")
         third.stop(self.old)
         shutil.copytree(third.data, self.backup)
         third.start(self.new)
         third.wait_until_ready()
-        wait("the new version", lambda: all(f"holdfast_cluster_version {NEW_VERSION}\n" in node.metrics() for node in self.members))
+        wait("the new version", self.has_new_version)
         first.query(NEW_FEATURE)
         self.serves("the cluster has the new version")
 
@@ -274,8 +293,11 @@ def main() -> None:
     run = Run(sys.argv[1], sys.argv[2], folder)
     try:
         run.create()
-        run.upgrade()
-        run.old_binary_is_kept_out()
+        if run.has_new_version():
+            run.replace_within_version()
+        else:
+            run.upgrade()
+            run.old_binary_is_kept_out()
         run.check()
     finally:
         for node in run.nodes:
