@@ -36,6 +36,10 @@ fn commit_of_checkout(root: &Path) -> Option<String> {
         watch(&dot_git);
     }
     let commit = git(root, &["rev-parse", "--verify", "HEAD"])?;
+    if root.join(".git").is_file() {
+        // It names the repository.
+        watch(&root.join(".git"));
+    }
     // These two differ in a worktree.
     let own = root.join(git(root, &["rev-parse", "--git-dir"])?);
     let common = root.join(git(root, &["rev-parse", "--git-common-dir"])?);

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 
-use crate::demo::target_dir;
+use crate::binary::target_dir;
 use crate::shell::{cargo, output, root, run as run_command};
 
 /// Name, the crate whose tests replay what is found, and what gets the bytes.

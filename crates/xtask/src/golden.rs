@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::rocksdb;
 use crate::shell::{root, run as run_command};
+use crate::test::nextest_of;
 
 /// Runs all golden files, those of one crate, or one of them.
 pub fn run(args: &[String]) -> Result<()> {
@@ -23,14 +23,8 @@ pub fn run(args: &[String]) -> Result<()> {
             bail!("crate `{name}` has no golden files; these have: {}", runners()?.join(", "));
         }
     }
-    let mut command = rocksdb::cargo_for(&crates)?;
-    command.env("UPDATE_GOLDENFILES", "1").args(["test", "--no-fail-fast", "--test", "golden"]);
-    for name in &crates {
-        command.args(["--package", name]);
-    }
-    if let Some(file) = file {
-        command.args(["--", file]);
-    }
+    let mut command = nextest_of(&crates)?;
+    command.env("UPDATE_GOLDENFILES", "1").args(["--test", "golden"]).args(file);
     run_command(&mut command)?;
     println!("golden files are up to date; `git diff` shows what has changed");
     Ok(())

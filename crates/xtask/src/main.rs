@@ -4,7 +4,9 @@
 //! otherwise the command says what to install and stops).
 
 mod bench;
+mod binary;
 mod chaos;
+mod compile_time;
 mod demo;
 mod exec_layers;
 mod fuzz;
@@ -16,6 +18,7 @@ mod rocksdb;
 mod setup;
 mod shell;
 mod sim;
+mod stages;
 mod test;
 mod tidy;
 mod upgrade;
@@ -26,9 +29,10 @@ const HELP: &str = "\
 cargo xtask COMMAND
 
   demo [ARGS]   build quickly and run `holdfast demo ARGS`: a cluster to play with, and how to connect
-  test          everything that must pass: check, unit and integration tests, SQL files, drivers, crash tests
+  test          the check before a commit lands: lints, unit and golden tests, a few seeds, a failover, the drivers
+  test --long   all tests, also of clusters, applications, a release binary and its packages
   test CRATE [FILTER]
-                the unit and integration tests of one crate; takes what `cargo test` takes
+                the unit and integration tests of one crate; takes what `cargo nextest run` takes
   pytest [ARGS] the tests with psql and drivers in tests/; takes what pytest takes
   check         format, lints, types of Python and JavaScript, structure (no test is run)
   lint          Python and JavaScript only
@@ -43,12 +47,12 @@ cargo xtask COMMAND
                 see how many seeds it takes to find each known mistake
   sim --seed N [--events] [--log FILTER] [--faults A,B] [--workloads A,B] [--plant NAME]
                 one of them in detail
-  chaos [--minutes N] [--faults kill,pause,…] [--seed N]
+  chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]
                 throughput and CPU time beside PostgreSQL; --help lists the workloads and options
-  upgrade-test BINARY
-                upgrade three real nodes under load, one by one, from an older BINARY to this version
+  upgrade-test OLD [--release | --binary PATH]
+                upgrade three real nodes under load, one by one, from the binary OLD to this version
   build         build the release binary, which takes longer and runs faster
   package [--binary PATH]
                 pack the release binary as a .tar.gz and a .deb, and print their paths
@@ -73,8 +77,8 @@ fn main() -> ExitCode {
         "bench" => bench::run(&rest),
         "chaos" => chaos::run(&rest),
         "upgrade-test" => upgrade::run(&rest),
-        "build" => demo::build().map(|path| println!("{}", path.display())),
         "package" => package::run(&rest),
+        "build" => binary::Binary::Release.build().map(|path| println!("{}", path.display())),
         "setup" => setup::all(),
         "" | "help" | "--help" | "-h" => {
             print!("{HELP}");

@@ -13,8 +13,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::binary::{Binary, target_dir};
+use crate::setup;
 use crate::shell::{has, output, root, run as run_command};
-use crate::{demo, setup};
 
 /// The limit for the stripped release binary.
 const BINARY_BYTES_MAX: u64 = 80_000_000;
@@ -48,8 +49,8 @@ pub fn run(args: &[String]) -> Result<()> {
     // Now, so that a missing tool does not show after the long build.
     install_tools()?;
     let is_release = given.is_none();
-    let binary = given.map_or_else(demo::build, Ok)?;
-    let release = Release::prepare(&binary, demo::target_dir()?.join("package"))?;
+    let binary = given.map_or(Binary::Release, Binary::Given).build()?;
+    let release = Release::prepare(&binary, target_dir()?.join("package"))?;
     let bytes = fs::metadata(&release.binary)?.len();
     eprintln!("the stripped binary has {bytes} bytes");
     ensure!(!is_release || bytes <= BINARY_BYTES_MAX, "the limit is {BINARY_BYTES_MAX} bytes");

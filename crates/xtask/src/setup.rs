@@ -6,7 +6,9 @@ use std::process::Command;
 use anyhow::{Result, bail};
 
 use crate::rocksdb;
-use crate::shell::{cache_dir, has, output, run};
+use crate::shell::{cache_dir, cargo, has, output, run};
+
+const NEXTEST: &str = "cargo-nextest@0.9.143";
 
 /// Everything that any command needs.
 pub fn all() -> Result<()> {
@@ -42,7 +44,22 @@ pub fn test_tools() -> Result<()> {
     if !Path::new("/usr/share/java/postgresql.jar").exists() {
         packages.push("libpostgresql-jdbc-java");
     }
-    apt(&packages)
+    apt(&packages)?;
+    promtool()?;
+    nextest()
+}
+
+/// The runner of the tests in Rust. `cargo test` runs one program at a time, and has no time limit for a test.
+pub fn nextest() -> Result<()> {
+    if output(cargo().args(["nextest", "--version"])).is_ok() {
+        return Ok(());
+    }
+    run(cargo().args(["install", "--locked", NEXTEST]).env_remove("CARGO_TARGET_DIR"))
+}
+
+/// QEMU, to run the binary on older CPUs.
+pub fn emulator() -> Result<()> {
+    if has("qemu-x86_64") { Ok(()) } else { apt(&["qemu-user"]) }
 }
 
 /// Debian packages for benchmarks: Python, and PostgreSQL with its clients.
@@ -56,7 +73,7 @@ pub fn script_tools() -> Result<()> {
 }
 
 /// Unpacks Debian's promtool into the cache. To install its package would also start a Prometheus server.
-pub fn promtool() -> Result<()> {
+fn promtool() -> Result<()> {
     let target = cache_dir()?.join("promtool");
     if has("promtool") || target.is_file() {
         return Ok(());

@@ -25,7 +25,7 @@ pub fn cache_dir() -> Result<PathBuf> {
 
 /// Runs a command to its end, its output going where ours goes.
 pub fn run(command: &mut Command) -> Result<()> {
-    println!("$ {}", show(command));
+    eprintln!("$ {}", show(command));
     let status = command.status().with_context(|| format!("cannot run {}", show(command)))?;
     if !status.success() {
         bail!("{} failed: {status}", show(command));

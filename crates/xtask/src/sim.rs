@@ -7,14 +7,14 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::demo::target_dir;
-use crate::shell::{cargo, output, root, run as run_command};
+use crate::binary::for_tests;
+use crate::shell::{output, root, run as run_command};
 
 /// How many worlds a planted bug may take to be found, if nothing else is said.
 const BUDGET: u64 = 100;
 
 /// What is asked for. Everything else goes to the simulator.
-struct Wanted {
+struct Options {
     seeds: Option<u64>,
     from: u64,
     planted: bool,
@@ -23,23 +23,17 @@ struct Wanted {
 
 /// `sim --seed N [--events] [--log FILTER] …`, `sim --seeds N [--from M] …`, or `sim --planted [--seeds N]`.
 pub fn run(args: &[String]) -> Result<()> {
-    let wanted = parse(args)?;
-    let mut build = cargo();
-    build.args(["build", "--package", "sim"]);
-    if wanted.planted || wanted.rest.iter().any(|word| word.ends_with("plant") || word.ends_with("planted")) {
-        build.args(["--features", "planted-bugs"]);
-    }
-    run_command(&mut build)?;
-    let binary = target_dir()?.join("debug/sim");
-    match wanted.seeds {
-        _ if wanted.planted => search(&binary, &wanted),
-        None => run_command(Command::new(binary).args(&wanted.rest)),
-        Some(count) => many(&binary, wanted.from..wanted.from + count, &wanted.rest),
+    let options = parse(args)?;
+    let binary = for_tests("sim")?;
+    match options.seeds {
+        _ if options.planted => search(&binary, &options),
+        None => run_command(Command::new(binary).args(&options.rest)),
+        Some(count) => many(&binary, options.from..options.from + count, &options.rest),
     }
 }
 
-fn parse(args: &[String]) -> Result<Wanted> {
-    let mut wanted = Wanted { seeds: None, from: 0, planted: false, rest: Vec::new() };
+fn parse(args: &[String]) -> Result<Options> {
+    let mut options = Options { seeds: None, from: 0, planted: false, rest: Vec::new() };
     let mut words = args.iter();
     while let Some(word) = words.next() {
         let mut number = || {
@@ -47,13 +41,13 @@ fn parse(args: &[String]) -> Result<Wanted> {
             text.parse::<u64>().with_context(|| format!("`{text}` is not a number"))
         };
         match word.as_str() {
-            "--seeds" => wanted.seeds = Some(number()?),
-            "--from" => wanted.from = number()?,
-            "--planted" => wanted.planted = true,
-            _ => wanted.rest.push(word.clone()),
+            "--seeds" => options.seeds = Some(number()?),
+            "--from" => options.from = number()?,
+            "--planted" => options.planted = true,
+            _ => options.rest.push(word.clone()),
         }
     }
-    Ok(wanted)
+    Ok(options)
 }
 
 /// Runs these worlds, and says which rare states none of them has reached.
@@ -83,17 +77,17 @@ fn many(binary: &Path, seeds: Range<u64>, rest: &[String]) -> Result<()> {
 }
 
 /// For each planted bug: how many worlds it takes until one is broken.
-fn search(binary: &Path, wanted: &Wanted) -> Result<()> {
-    let seeds = wanted.from..wanted.from + wanted.seeds.unwrap_or(BUDGET);
+fn search(binary: &Path, options: &Options) -> Result<()> {
+    let seeds = options.from..options.from + options.seeds.unwrap_or(BUDGET);
     let mut missed = 0;
     for line in output(Command::new(binary).arg("--list-planted"))?.lines() {
         let mut words = line.split_whitespace().map(str::to_owned);
         let Some(bug) = words.next() else { continue };
         let plant = ["--plant".to_owned(), bug.clone()].into_iter();
         // In worlds where it shows soon, unless others are asked for.
-        let rest: Vec<String> = match wanted.rest.is_empty() {
+        let rest: Vec<String> = match options.rest.is_empty() {
             true => plant.chain(words).collect(),
-            false => plant.chain(wanted.rest.iter().cloned()).collect(),
+            false => plant.chain(options.rest.iter().cloned()).collect(),
         };
         let (mut tried, mut found) = (0, None);
         each(binary, seeds.clone(), &rest, |said, held| {

@@ -1,87 +1,123 @@
-//! `cargo xtask test`: everything that must pass.
+//! `cargo xtask test`: the check before a commit lands, and with `--long` all tests.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 
-use crate::shell::{cache_dir, cargo, root, run};
-use crate::{demo, lint, rocksdb, setup, tidy};
+use crate::binary::{self, Binary};
+use crate::shell::{cache_dir, cargo, output, root, run};
+use crate::stages::{Stages, Stop};
+use crate::{lint, rocksdb, setup, sim, tidy};
 
-/// The simulator's tests look for mistakes that are compiled in.
-const PLANTED_BUGS: [&str; 2] = ["--features", "sim/planted-bugs"];
+/// The folders of `tests/` that run without `--long`. `.config/nextest.toml` says the same for the tests in Rust.
+const QUICK_FOLDERS: &[&str] = &["docs", "drivers", "psql", "programs", "locks"];
 
-/// Every test, or those of one crate.
+/// These run again where each connection leads to another of three nodes.
+const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];
+
+/// `test`, `test --long`, or `test CRATE [ARGS]`.
 pub fn run_tests(args: &[String]) -> Result<()> {
     match args {
-        [] => all(),
-        [name, rest @ ..] => one(name, rest),
+        [] => Stages::run(quick),
+        [flag] if flag == "--long" => Stages::run(long),
+        [flag, ..] if flag.starts_with('-') => bail!("usage: cargo xtask test [--long | CRATE [FILTER]]"),
+        [name, rest @ ..] => run(nextest_of(std::slice::from_ref(name))?.args(rest)),
     }
 }
 
-/// `cargo test` of one crate with these arguments, a filter for example.
-fn one(name: &str, args: &[String]) -> Result<()> {
-    setup::build_tools()?;
-    let mut command = rocksdb::cargo_for(&[name.to_owned()])?;
-    command.args(["test", "--package", name]);
-    if name == "sim" {
-        command.args(PLANTED_BUGS);
-    }
-    run(command.args(args))
-}
-
-/// Check, then every test: unit and integration tests of all crates, then the drivers against a running node.
-fn all() -> Result<()> {
-    setup::build_tools()?;
-    setup::test_tools()?;
-    check()?;
-    run(rocksdb::cargo_with_rocksdb()?.args(["test", "--workspace", "--no-fail-fast"]).args(PLANTED_BUGS))?;
-    end_to_end()
-}
-
-/// Format, lints and structure.
+/// `cargo xtask check`: format, lints and structure.
 pub fn check() -> Result<()> {
-    setup::build_tools()?;
-    run(cargo().args(["fmt", "--all", "--check"]))?;
-    run(cargo().args(["fmt", "--manifest-path", "tests/fuzz/Cargo.toml", "--check"]))?;
-    tidy::run()?;
-    lint::run()?;
-    run(rocksdb::cargo_with_rocksdb()?.args([
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--",
-        "-D",
-        "warnings",
-    ]))
-}
-
-/// Tests that drive the binary from outside: psql, drivers, SQL files. They live in `tests/`.
-fn end_to_end() -> Result<()> {
-    let parallel = |nodes: &str, folders: &[&str]| {
-        run(pytest_command()?.args(["-n", "2"]).args(folders).env("HOLDFAST_NODES", nodes))
-    };
-    parallel("1", &[])?;
-    // The same again where every connection leads to another of three nodes.
-    parallel("3", &["drivers", "programs", "suites", "psql/test_psql.py"])
+    Stages::run(|stages| {
+        stages.require("tools", setup::build_tools)?;
+        lints(stages);
+        Ok(())
+    })
 }
 
 /// `cargo xtask pytest`: some of the tests in `tests/`, chosen by pytest's arguments.
 pub fn pytest(args: &[String]) -> Result<()> {
     setup::build_tools()?;
     setup::test_tools()?;
-    run(pytest_command()?.args(args))
+    run(pytest_with(&binary::for_tests("holdfast")?)?.args(args))
 }
 
-/// Builds the binary, and returns pytest with the environment that the tests need.
-fn pytest_command() -> Result<Command> {
-    setup::promtool()?;
-    run(rocksdb::cargo_with_rocksdb()?.args(["build", "--package", "holdfast"]))?;
+fn quick(stages: &mut Stages) -> Result<(), Stop> {
+    let holdfast = with_rust_tests(stages, "quick")?;
+    stages.check("ten seeds of the simulator", || sim::run(&["--seeds", "10"].map(str::to_owned)));
+    stages.check("clients on one node", || run(parallel(&holdfast, 1)?.args(QUICK_FOLDERS)));
+    Ok(())
+}
+
+fn long(stages: &mut Stages) -> Result<(), Stop> {
+    let holdfast = with_rust_tests(stages, "default")?;
+    stages.check("all tests of the binary", || run(&mut parallel(&holdfast, 1)?));
+    stages.check("clients on three nodes", || run(parallel(&holdfast, 3)?.args(CLIENT_FOLDERS)));
+
+    let release = stages.require("release build", || Binary::Release.build())?;
+    stages.check("clients on the release", || run(parallel(&release, 3)?.args(CLIENT_FOLDERS).arg("crash")));
+    stages.check("packages", || {
+        setup::emulator()?;
+        let paths = output(cargo().args(["xtask", "package"]))?;
+        run(pytest_with(&release)?.arg("package").env("HOLDFAST_PACKAGES", paths.trim_end()))
+    });
+    Ok(())
+}
+
+/// The stages of both commands, with this profile of nextest. Returns the binary that the tests have built.
+fn with_rust_tests(stages: &mut Stages, profile: &str) -> Result<PathBuf, Stop> {
+    stages.require("tools", || setup::build_tools().and_then(|()| setup::test_tools()))?;
+    stages.require("RocksDB", rocksdb::library)?;
+    lints(stages);
+    let workspace = |command: &[&str]| run(rocksdb::cargo_with_rocksdb()?.args(command).arg("--workspace"));
+    let holdfast = stages.require("build", || {
+        workspace(&["nextest", "run", "--no-run"])?;
+        Ok(binary::target_dir()?.join("debug/holdfast"))
+    })?;
+    stages.check("tests in Rust", || workspace(&["nextest", "run", "--profile", profile]));
+    stages.check("examples in comments", || {
+        run(cargo().args(["test", "--doc", "--package", "base", "--package", "golden"]))
+    });
+    Ok(holdfast)
+}
+
+fn lints(stages: &mut Stages) {
+    stages.check("format and structure", || {
+        run(cargo().args(["fmt", "--all", "--check"]))?;
+        run(cargo().args(["fmt", "--manifest-path", "tests/fuzz/Cargo.toml", "--check"]))?;
+        tidy::run()
+    });
+    stages.check("lints of Python and JavaScript", lint::run);
+    stages.check("clippy", || {
+        let clippy = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
+        run(rocksdb::cargo_with_rocksdb()?.args(clippy))
+    });
+}
+
+/// The command that runs the tests of these crates. A filter that matches no test fails.
+pub fn nextest_of(crates: &[String]) -> Result<Command> {
+    setup::build_tools()?;
+    setup::nextest()?;
+    let mut command = rocksdb::cargo_for(crates)?;
+    command.args(["nextest", "run", "--no-tests", "fail"]);
+    for name in crates {
+        command.args(["--package", name]);
+    }
+    Ok(command)
+}
+
+/// pytest with two workers, each with a cluster of this many nodes.
+fn parallel(holdfast: &Path, nodes: u32) -> Result<Command> {
+    let mut command = pytest_with(holdfast)?;
+    command.args(["-n", "2", "--durations", "10"]).env("HOLDFAST_NODES", nodes.to_string());
+    Ok(command)
+}
+
+/// pytest with the environment that the tests need.
+fn pytest_with(holdfast: &Path) -> Result<Command> {
     let mut command = Command::new(python()?);
     command.current_dir(root().join("tests")).args(["-m", "pytest", "-q"]);
-    command
-        .env("HOLDFAST_BIN", demo::target_dir()?.join("debug/holdfast"))
-        .env("HOLDFAST_CACHE", cache_dir()?);
+    command.env("HOLDFAST_BIN", holdfast).env("HOLDFAST_CACHE", cache_dir()?);
     Ok(command)
 }
 

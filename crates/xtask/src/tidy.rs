@@ -11,6 +11,7 @@
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
 //! 10. A function has fewer than 300 lines.
 //! 11. The modules of `exec` keep their layers ([`crate::exec_layers`]).
+//! 12. A crate has one program of integration tests, and the path of a statement is compiled in `exec` only.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,9 +19,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::golden;
 use crate::rocksdb::{ROCKSDB_SYS, config_file};
 use crate::shell::{cargo, has, output, root};
+use crate::{compile_time, golden};
 
 /// The layer of each crate; docs/internals/architecture.md says what each is for.
 const LAYERS: &[(&str, u32)] = &[
@@ -119,6 +120,7 @@ fn judge_all(metadata: &serde_json::Value, broken: &mut Vec<String>) -> Result<(
             broken.push(format!("crate `{name}` has no layer in xtask::tidy"));
             continue;
         };
+        broken.extend(compile_time::test_programs(package));
         let dependencies = package["dependencies"].as_array().into_iter().flatten();
         if !WITHOUT_HACK.contains(&name)
             && !dependencies.clone().any(|other| other["name"] == "workspace-hack")
@@ -183,6 +185,7 @@ fn sources(broken: &mut Vec<String>) -> Result<()> {
         if golden::stray(path.strip_prefix(root()).unwrap_or(&path), &text) {
             broken.push(format!("{shown}: golden files run in the crate's `tests/golden.rs`"));
         }
+        broken.extend(compile_time::unboxed_futures(path.strip_prefix(root()).unwrap_or(&path), &text));
         if is_test(&path) && sleeps_in_real_time(&text) {
             broken.push(format!(
                 "{shown}: a test sleeps in real time: wait for an event, or pause tokio's clock"

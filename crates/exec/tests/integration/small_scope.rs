@@ -1,5 +1,5 @@
 //! Explores every order in which the requests of two or three short sessions reach their ranges, with at most one
-//! injected conflict or lost answer (rung 3). `crates/txn/tests/small_scope` does the same below SQL, with more
+//! injected conflict or lost answer (rung 3). `crates/txn/tests/integration/small_scope.rs` does the same below SQL, with more
 //! faults. Here sessions and ranges are the real ones, so conflicts lead to retries.
 //!
 //! After each run, the committed transactions and the results that their clients have seen must match a serial order

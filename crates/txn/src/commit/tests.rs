@@ -1,4 +1,4 @@
-//! Tests of single events. Whole protocols are enumerated in `tests/small_scope`.
+//! Tests of single events. Whole protocols are enumerated in `tests/integration/small_scope.rs`.
 
 use std::time::Duration;
 
