@@ -53,7 +53,7 @@ pub struct Rights {
     /// Whether privileges are checked.
     pub enforced: bool,
     /// The statement reads AS OF SYSTEM TIME.
-    pub in_past: bool,
+    pub is_as_of: bool,
     database: DescriptorId,
     /// The catalog that decides. A statement that reads the past has the privileges of the present.
     present: Arc<Snapshot>,
@@ -72,8 +72,8 @@ impl Rights {
         enforced: bool,
     ) -> Rights {
         let user = authority(&present, database, user, enforced);
-        let (in_past, read) = (past.is_some(), past.unwrap_or_else(|| present.clone()));
-        Rights { user, enforced, in_past, database, present, read }
+        let (is_as_of, read) = (past.is_some(), past.unwrap_or_else(|| present.clone()));
+        Rights { user, enforced, is_as_of, database, present, read }
     }
 
     /// The same rights in a catalog that the session's own transaction has changed.
@@ -121,7 +121,7 @@ impl Rights {
         id: DescriptorId,
         mut columns: impl Iterator<Item = &'c ColumnId>,
     ) -> bool {
-        let Some(then) = self.read.table_by_id(id).filter(|_| self.in_past) else { return false };
+        let Some(then) = self.read.table_by_id(id).filter(|_| self.is_as_of) else { return false };
         self.present.table_by_id(id).is_none_or(|now| {
             let is_same = |option| now.is_on(option) == then.is_on(option);
             now.kind != then.kind

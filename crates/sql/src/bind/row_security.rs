@@ -226,7 +226,7 @@ impl Binder<'_> {
             let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
             return Err(Error::new(sqlstate::INVALID_OBJECT_DEFINITION, message));
         }
-        if has_subquery && self.catalog.rights().is_some_and(|rights| rights.in_past) {
+        if has_subquery && self.catalog.rights().is_some_and(|rights| rights.is_as_of) {
             // The subquery would read the past too, when the role may have had other rights.
             let what =
                 format!("a read of the past of table \"{}\", whose policy has a subquery,", table.name);
