@@ -161,7 +161,7 @@ enum Outcome {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct Observation {
     reads: Vec<i64>,
     began: usize,
     ended: usize,
@@ -211,10 +211,10 @@ async fn follow(client: &mut Client, number: usize, program: &[Op], reads: &mut 
 
 /// Whether some order of the committed transactions explains their reads and the final rows. Transactions with an
 /// unknown outcome may or may not be part of it.
-fn is_serial(programs: &[&[Op]], seen: &[Seen], last: &BTreeMap<i32, i64>) -> bool {
+fn is_serial(programs: &[&[Op]], seen: &[Observation], last: &BTreeMap<i32, i64>) -> bool {
     fn goes_on(
         programs: &[&[Op]],
-        seen: &[Seen],
+        seen: &[Observation],
         done: &[usize],
         rows: &BTreeMap<i32, i64>,
         last: &BTreeMap<i32, i64>,
@@ -282,7 +282,7 @@ async fn run_once(scenario: &Scenario, choices: &mut Choices, told: Told) -> Res
         client.rows("ALTER TABLE a SPLIT AT VALUES (2), (3)").await;
     }
     let time = Arc::new(Mutex::new(0));
-    let seen = Arc::new(Mutex::new(vec![Seen::default(); scenario.programs.len()]));
+    let seen = Arc::new(Mutex::new(vec![Observation::default(); scenario.programs.len()]));
     let mut clients = Vec::new();
     for program in scenario.programs {
         clients.push((world.client().await, program));
@@ -304,7 +304,7 @@ async fn run_once(scenario: &Scenario, choices: &mut Choices, told: Told) -> Res
             let mut reads = Vec::new();
             let outcome = follow(&mut client, number, program, &mut reads).await;
             let ended = tick();
-            seen.lock()[number] = Seen { reads, began, ended, outcome: Some(outcome) };
+            seen.lock()[number] = Observation { reads, began, ended, outcome: Some(outcome) };
         }));
     }
     let (mut faults, mut trace, mut idle) = (1, Vec::new(), 0);

@@ -14,7 +14,7 @@
 //! | file | |
 //! |---|---|
 //! | `log.rs` | the steps, and what cannot be replayed |
-//! | `recorded_values.rs` | time, random numbers, sequence values: a replay gets the same ones |
+//! | `state/recorded_values.rs` | time, random numbers, sequence values: a replay gets the same ones |
 //! | `recorder.rs`, `digest.rs` | the results |
 //! | [`crate::rmw_prediction`], [`crate::hot_rows`] | prevent conflicts that a replay cannot settle |
 
