@@ -9,6 +9,7 @@ use std::time::Duration;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec::{Credentials, Observer, Startup};
+use futures::future::BoxFuture;
 use security::hba::{Client, ClientCertificate, Method};
 use security::scram::Verifier;
 
@@ -35,25 +36,29 @@ impl Gateway {
     ///
     /// # Errors
     /// 28P01 for a wrong role or password, 28000 if the rules refuse, and as [`exec::Session::open`].
-    pub async fn log_in(&self, startup: Startup, password: Vec<u8>) -> Result<(Pass, Observer)> {
-        let mut delay = Duration::ZERO;
-        let admitted = self.check_password(&startup, password, &mut delay).await;
-        match &admitted {
-            Ok(_) => self.node.observer_logged_in(&startup),
-            Err(error) => self.node.login_refused(&startup, error).await,
-        }
-        // After the audit record, because a client that hangs up ends this wait.
-        tokio::time::sleep(delay).await;
-        admitted.map(|(verifier, observer)| (Pass { startup, verifier }, observer))
+    pub fn log_in(&self, startup: Startup, password: Vec<u8>) -> BoxFuture<'_, Result<(Pass, Observer)>> {
+        Box::pin(async move {
+            let mut delay = Duration::ZERO;
+            let admitted = self.check_password(&startup, password, &mut delay).await;
+            match &admitted {
+                Ok(_) => self.node.observer_logged_in(&startup),
+                Err(error) => self.node.login_refused(&startup, error).await,
+            }
+            // After the audit record, because a client that hangs up ends this wait.
+            tokio::time::sleep(delay).await;
+            admitted.map(|(verifier, observer)| (Pass { startup, verifier }, observer))
+        })
     }
 
     /// The privileges that a pass has now, for a request from this address. `None` if it is no longer valid.
-    pub async fn observer(&self, pass: &Pass, peer: &str) -> Option<Observer> {
-        let roles = self.node.recent_roles().await;
-        let credentials = roles.credentials(pass.user());
-        self.check_rules(&pass.startup, peer, &credentials).ok()?;
-        credentials.password.filter(|verifier| verifier.to_string() == pass.verifier)?;
-        roles.admit(&pass.startup).ok()
+    pub fn observer<'a>(&'a self, pass: &'a Pass, peer: &'a str) -> BoxFuture<'a, Option<Observer>> {
+        Box::pin(async move {
+            let roles = self.node.recent_roles().await;
+            let credentials = roles.credentials(pass.user());
+            self.check_rules(&pass.startup, peer, &credentials).ok()?;
+            credentials.password.filter(|verifier| verifier.to_string() == pass.verifier)?;
+            roles.admit(&pass.startup).ok()
+        })
     }
 
     /// Sets `delay` to the time for which the answer must wait.
