@@ -160,11 +160,12 @@ pub fn apt(packages: &[&str]) -> Result<()> {
         bail!("please install {wanted} (on Debian: sudo apt-get install {wanted}), then try again");
     }
     let apt_get = || {
-        let mut command = Command::new(if root { "apt-get" } else { "sudo" });
+        // Through `env`, because sudo drops the variables of its caller.
+        let mut command = Command::new(if root { "env" } else { "sudo" });
         if !root {
-            command.args(["-n", "apt-get"]);
+            command.args(["-n", "env"]);
         }
-        command.env("DEBIAN_FRONTEND", "noninteractive");
+        command.args(["DEBIAN_FRONTEND=noninteractive", "apt-get"]);
         command
     };
     run(apt_get().args(["update", "-qq"]))?;
