@@ -66,8 +66,14 @@ async fn very_deep_expressions_are_refused() {
 }
 
 /// Queries that read a subquery twice, which reads another one twice, and so on.
-#[tokio::test]
-async fn doubled_queries_are_planned_or_refused() {
+#[test]
+fn doubled_queries_are_planned_or_refused() {
+    // Operators recurse for each level of a plan. The thread of a node has 64 MiB for that, the thread of a test 2 MiB.
+    stacker::grow(8 << 20, run_doubled_queries);
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn run_doubled_queries() {
     let world = World::new().await;
     let mut client = world.client().await;
     let mut query = "SELECT g AS x FROM generate_series(1, 3) AS g".to_owned();
