@@ -14,7 +14,7 @@ use proto::BoxFuture;
 use proto::wire::replication::Proposal;
 
 use crate::proposer::Log;
-use crate::raft::Outcome;
+use crate::raft::{EntryTrace, Outcome};
 
 /// How long an overtaken entry waits at most, in microseconds.
 const DELAY_MAX_US: u64 = 5_000;
@@ -34,12 +34,16 @@ pub(crate) struct FaultyProposer {
     pub(crate) env: Env,
 }
 
-impl Log for FaultyProposer {
-    fn propose(&self, term: u64, proposal: Proposal, done: Box<dyn FnOnce(Outcome) + Send>) {
+/// Gets the outcome of a proposal.
+type Done = Box<dyn FnOnce(Outcome) + Send>;
+
+impl FaultyProposer {
+    /// Calls `propose` now, later or never.
+    fn disturb(&self, done: Done, propose: impl FnOnce(&dyn Log, Done) + Send + 'static) {
         // Without the fault, draw no random number: runs of the simulator without it stay the same.
         let (one_of, rng) = (ONE_OF.get(), self.env.rng());
         if one_of == 0 || rng.below(one_of) > 0 {
-            return self.log.propose(term, proposal, done);
+            return propose(&*self.log, done);
         }
         let (log, delay) = (self.log.clone(), Duration::from_micros(rng.below(DELAY_MAX_US)));
         let is_refused = rng.below(2) == 0;
@@ -50,9 +54,19 @@ impl Log for FaultyProposer {
                 done(Outcome::Refused);
             } else {
                 base::sometimes!("an entry was overtaken by later ones");
-                log.propose(term, proposal, done);
+                propose(&*log, done);
             }
         });
+    }
+}
+
+impl Log for FaultyProposer {
+    fn propose(&self, term: u64, proposal: Proposal, done: Done) {
+        self.disturb(done, move |log, done| log.propose(term, proposal, done));
+    }
+
+    fn propose_traced(&self, term: u64, proposal: Proposal, trace: Arc<EntryTrace>, done: Done) {
+        self.disturb(done, move |log, done| log.propose_traced(term, proposal, trace, done));
     }
 
     fn leader_hint(&self) -> Option<NodeId> {
