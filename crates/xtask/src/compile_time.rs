@@ -1,6 +1,11 @@
 //! The rules of `tidy` that keep code from being compiled more than once.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+
+use anyhow::Result;
+
+use crate::shell::{cargo, output};
 
 /// Each test program is compiled and linked on its own, so a crate has at most these.
 const TEST_PROGRAMS: [&str; 2] = ["integration", "golden"];
@@ -8,6 +13,34 @@ const TEST_PROGRAMS: [&str; 2] = ["integration", "golden"];
 /// Other crates poll the futures of these types, which contain the whole path of a statement.
 const ENTRY_POINTS: [(&str, &str); 3] =
     [("crates/exec/src", "Session"), ("crates/exec/src", "Node"), ("crates/gateway/src", "Gateway")];
+
+/// The third-party crates that [`crate::binary::for_tests`] would compile again, with other features than the tests have.
+pub fn other_features() -> Result<Vec<String>> {
+    // Without macros and build scripts: `cargo tree` confuses their copies of a crate with those of the program.
+    let of_tests = features(&["--workspace", "--edges", "normal,dev,no-proc-macro"])?;
+    let mut broken = Vec::new();
+    for program in ["holdfast", "sim"] {
+        let alone = features(&[
+            "--package",
+            program,
+            "--package",
+            "workspace-hack",
+            "--edges",
+            "normal,no-proc-macro",
+        ])?;
+        let others = alone.difference(&of_tests);
+        broken.extend(
+            others.map(|other| format!("workspace-hack is outdated: `{program}` alone gets {other}")),
+        );
+    }
+    Ok(broken)
+}
+
+/// Each crate of this selection, with its features.
+fn features(selection: &[&str]) -> Result<BTreeSet<String>> {
+    let tree = output(cargo().args(["tree", "--prefix", "none", "--format", "{p} [{f}]"]).args(selection))?;
+    Ok(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect())
+}
 
 /// What is wrong with the test programs of a package, as `cargo metadata` describes it.
 pub fn test_programs(package: &serde_json::Value) -> Vec<String> {

@@ -7,7 +7,7 @@
 //! 5. Fuzz targets link no RocksDB: they are compiled with other flags, and it takes half an hour.
 //! 6. The top folder contains only the files of a list.
 //! 7. No `todo!`, no ignored test, no sleeping test, no unwrap in what ships beyond the lints.
-//! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why.
+//! 8. Each crate has `workspace-hack` as a dev-dependency; its Cargo.toml says why. Its list is up to date.
 //! 9. Golden files run in `tests/golden.rs` of a crate, where `cargo xtask golden` finds them.
 //! 10. A function has fewer than 300 lines.
 //! 11. The modules of `exec` keep their layers ([`crate::exec_layers`]).
@@ -93,6 +93,7 @@ const HOMES: &[(&str, &[&str])] = &[
 pub fn run() -> Result<()> {
     let mut broken = Vec::new();
     crates(&mut broken)?;
+    broken.extend(compile_time::other_features()?);
     sources(&mut broken)?;
     crate::exec_layers::check(&mut broken)?;
     lock_file(&mut broken)?;
