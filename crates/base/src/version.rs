@@ -24,11 +24,13 @@ impl Version {
     pub const PLACEMENT: Version = Version(5);
     /// Passwords, privileges and policies. They are released together with [`Version::PLACEMENT`].
     pub const SECURITY: Version = Version::PLACEMENT;
+    /// What version 0.3.0 adds. `docs/operate/upgrade.md` lists it.
+    pub const RELEASE_0_3: Version = Version(6);
 
     /// The oldest cluster version at which this binary runs.
     pub const OLDEST: Version = Version::INITIAL;
     /// The newest version that this binary knows.
-    pub const NEWEST: Version = Version::PLACEMENT;
+    pub const NEWEST: Version = Version::RELEASE_0_3;
 }
 
 impl fmt::Display for Version {

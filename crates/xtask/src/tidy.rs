@@ -29,6 +29,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("golden", 0),
     ("workspace-hack", 0),
     ("base", 1),
+    ("collation", 1),
+    ("posix-regex", 1),
     ("security", 2),
     ("datum", 2),
     ("import", 3),
@@ -87,6 +89,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("rocksdb", &["storage-rocks"]),
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
+    ("icu_collator", &["collation"]),
 ];
 
 /// Checks all laws.

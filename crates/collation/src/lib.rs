@@ -1,0 +1,1 @@
+//! Compares text by the rules of a language.

@@ -1,0 +1,1 @@
+//! PostgreSQL's regular expressions.
