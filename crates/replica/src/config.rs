@@ -15,7 +15,7 @@ pub struct Config {
     pub beat: Duration,
     /// How old a timestamp is when it is closed. A commit that takes longer must move to a later timestamp.
     pub close_behind: Duration,
-    /// A replica without Raft operations for this long hibernates, at the latest after twice this time. It is longer
+    /// A follower without Raft operations for this long hibernates, at the latest after twice this time. It is longer
     /// than the pause between the heartbeats of a few quiescent ranges, so that small clusters do not hibernate.
     pub hibernate_after: Duration,
     /// How many entries of a range are in flight at once. Further commands wait and share the next entry. A few

@@ -13,8 +13,6 @@ pub enum Bug {
     VoteWithinLease,
     /// Grant votes, and stand for election, although a heartbeat was accepted during a hibernation (H2).
     VoteAfterHibernation,
-    /// Lead again after a restart in the same term (T7a).
-    RestoreLeader,
     /// Purge the log beyond what is durable (T13).
     PurgeBeyondDurable,
     /// Acknowledge an entry that is written but not synced.

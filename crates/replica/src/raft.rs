@@ -11,8 +11,7 @@
 //! What this crate relies on, and what it switches off in openraft (docs/internals/transactions.md, T6, T7, T7a, T13):
 //!   - `leader_id_std`: a term has one leader at most, so a term identifies a leader;
 //!   - `with_leader` on every write: a proposal of an earlier term is refused, not appended;
-//!   - leader restore is off, except after a hibernation (H3): a restarted process never leads in the term that it led
-//!     before;
+//!   - its timers are off, and so is leader restore: only this crate starts an election;
 //!   - automatic step-down is off: leadership moves only by our own transfer;
 //!   - [`Group::truncate`] orders snapshots and purges, not openraft's policy;
 //!   - vote, log and applied state are in our own encodings (`proto::wire::replication`).
@@ -21,13 +20,13 @@ mod campaign;
 mod codec;
 mod commit_notifier;
 mod entry_trace;
-mod first_probe;
 mod group;
 mod instance;
 mod lent_machine;
 mod log_retention;
 mod log_store;
 mod log_writer;
+mod membership;
 mod message;
 mod network;
 mod runtime;

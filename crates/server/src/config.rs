@@ -71,7 +71,7 @@ pub struct Config {
     /// A range's log is truncated when it has this many bytes. A follower that lacks truncated entries needs a
     /// snapshot.
     pub log_bytes_max: u64,
-    /// A replica without Raft operations for this long releases the memory of its Raft instance.
+    /// A follower without Raft operations for this long releases the memory of its Raft instance.
     pub hibernate_after: Duration,
     /// How long a drain goes on accepting sessions after the node has reported that it is not ready.
     pub drain_wait: Duration,

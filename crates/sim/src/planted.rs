@@ -33,7 +33,6 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("apply-in-spite-of-gap", "--faults unruly --workloads bank,counter", || {
         replica::plant(replica::Bug::ApplyInSpiteOfGap)
     }),
-    ("restore-leader", "", || replica::plant(replica::Bug::RestoreLeader)),
     ("learners-renew-lease", "--faults understudy --workloads register", || {
         replica::plant(replica::Bug::LearnersRenewLease)
     }),

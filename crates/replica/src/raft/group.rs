@@ -15,7 +15,7 @@ use openraft::errors::ClientWriteError;
 use openraft::impls::EmptyNode;
 use openraft::raft::{Precondition, TransferLeaderError, VoteRequest, VoteResponse};
 use openraft::type_config::alias::{CommittedLeaderIdOf, SnapshotOf};
-use openraft::{ChangeMembers, ServerState, SnapshotPolicy, StepDownPolicy};
+use openraft::{ChangeMembers, EntryPayload, ServerState, SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use proto::wire::replication::{LogId, Proposal};
 
@@ -25,6 +25,7 @@ use super::entry_trace::EntryTrace;
 use super::instance::{self, Instance, LeadershipWatch, Running};
 use super::log_retention::LogRetention;
 use super::log_store::LogStore;
+use super::membership;
 use super::network::{Head, Message, Peers, Piece, Reply, Request, Response, Transport};
 use super::runtime::scope;
 use super::snapshot::{RangeSnapshot, Staging};
@@ -131,7 +132,7 @@ pub(crate) struct GroupError {
     pub(crate) why: String,
 }
 
-fn raft_config(range: RangeId, config: &Config, bugs: &Bugs) -> openraft::Config {
+fn raft_config(range: RangeId, config: &Config) -> openraft::Config {
     let millis = |d: Duration| u64::try_from(d.as_millis()).unwrap_or(u64::MAX).max(1);
     openraft::Config {
         cluster_name: range.to_string(),
@@ -145,9 +146,10 @@ fn raft_config(range: RangeId, config: &Config, bugs: &Bugs) -> openraft::Config
         // Ranges have no timers in openraft. `Replica::run_election_timer` decides when a follower stands for
         // election.
         enable_tick: false,
+        enable_elect: false,
         enable_pre_vote: Some(true),
-        // T7a: a replica that led before a restart must win an election again.
-        enable_leader_restore: Some(bugs.has(Bug::RestoreLeader)),
+        // T7a: with this, a replica that led before a restart would get votes within its old lease.
+        enable_leader_restore: Some(false),
         // T7a: leadership moves only by our own transfer.
         removed_leader_step_down: StepDownPolicy::Never,
         // `Peer::append` detects followers that have lost their log. The conflicts that it lets pass come from a new,
@@ -157,7 +159,7 @@ fn raft_config(range: RangeId, config: &Config, bugs: &Bugs) -> openraft::Config
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         // openraft allocates this for every range, and our proposer has only a few entries in flight.
-        api_batch_capacity: 16,
+        api_batch_capacity: Some(16),
         ..openraft::Config::default()
     }
 }
@@ -172,8 +174,7 @@ impl Group {
     ) -> Result<Group, GroupError> {
         let range = with.range;
         let error = |why: String| GroupError { range, why };
-        let config =
-            raft_config(range, with.config, &with.bugs).validate().map_err(|e| error(e.to_string()))?;
+        let config = raft_config(range, with.config).validate().map_err(|e| error(e.to_string()))?;
         let foreign_vote = log.vote().is_some_and(|vote| vote.node != with.node);
         let voting_suspended = foreign_vote && !with.bugs.has(Bug::VoteWithinLease);
         let vote_without_log = log.vote().is_some() && log.is_empty();
@@ -187,27 +188,19 @@ impl Group {
             lease: with.lease,
             quiescent: with.quiescent,
             hibernation: Arc::default(),
-            inherited: log.inherited(),
             env: with.env,
         };
         let parts = instance::Parts {
             node: with.node,
-            config,
+            config: Arc::new(config),
             peers,
             log: log.clone(),
             lease: with.config.lease,
             hibernate_after: with.config.hibernate_after,
             hibernating: with.hibernating,
         };
-        let mut suspended = None;
-        let suspend = |raft: &Running| {
-            if voting_suspended {
-                raft.runtime_config().elect(false);
-                suspended = Some(raft.clone());
-            }
-        };
-        let instance = Instance::open(parts, machine, suspend).await.map_err(error)?;
-        let voting_suspended = Mutex::new(suspended);
+        let instance = Instance::open(parts, machine).await.map_err(error)?;
+        let voting_suspended = Mutex::new(if voting_suspended { instance.running().await } else { None });
         let campaign = Mutex::default();
         let (ticks, heartbeats_allowed) = (AtomicBool::new(false), AtomicBool::new(true));
         let staging = Arc::new(with.staging);
@@ -307,18 +300,14 @@ impl Group {
         }
     }
 
-    /// Proposes a change of members. It is refused if this replica does not lead in `term` any more. The caller has
-    /// seen an applied entry of that term. Before that, this change and one of an earlier leader could both be
-    /// committed, by quorums without a common voter.
-    async fn change_members(
+    /// Proposes a change of learners.
+    async fn change_learners(
         &self,
         term: u64,
         change: ChangeMembers<u64, EmptyNode>,
-        keeps_removed: bool,
     ) -> Result<(), GroupError> {
-        let leads = Precondition::CommittedLeaderId { committed_leader_id: term.into() };
         let raft = self.raft().await?;
-        let changing = raft.change_membership_if(change, keeps_removed, [leads]);
+        let changing = raft.change_membership_if(change, true, [leads_in(term)]);
         self.scoped(changing).await.map(drop).map_err(|e| self.error(e))
     }
 
@@ -330,7 +319,7 @@ impl Group {
             // openraft itself would wait only until few log entries are missing. Then an empty replica of a large
             // range with a short log would become a voter that is of no use in a quorum.
             let new = ChangeMembers::AddNodes(BTreeMap::from([(node.0, EmptyNode::new())]));
-            self.change_members(term, new, true).await?;
+            self.change_learners(term, new).await?;
         }
         let voters: BTreeSet<NodeId> = self.all_voters().into_iter().collect();
         let new: Vec<NodeId> = nodes.difference(&voters).copied().collect();
@@ -386,10 +375,23 @@ impl Group {
             self.members().into_iter().filter(|node| !vote_now.contains(node) && !voters.contains(node));
         let learn: BTreeSet<u64> = learn.map(|node| node.0).collect();
         let voters: BTreeSet<u64> = voters.iter().map(|node| node.0).collect();
-        self.change_members(term, voters.into(), false).await?;
+        let raft = self.raft().await?;
+        let reading = raft.with_raft_state(|state| state.membership_state.effective().clone());
+        let first = self.scoped(reading).await.map_err(|e| self.error(e))?;
+        let (mut since, mut members) = (*first.log_id(), first.membership().clone());
+        loop {
+            members = membership::towards(&members, &voters).map_err(|e| self.error(e))?;
+            let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: since };
+            let step =
+                raft.append_membership(members.clone(), EntryPayload::Blank, [leads_in(term), unchanged]);
+            since = Some(self.scoped(step).await.map_err(|e| self.error(e))?.log_id);
+            if members.get_joint_config().len() == 1 {
+                break;
+            }
+        }
         if !learn.is_empty() {
             // The change above removes voters only.
-            self.change_members(term, ChangeMembers::RemoveNodes(learn), false).await?;
+            self.change_learners(term, ChangeMembers::RemoveNodes(learn)).await?;
         }
         Ok(())
     }
@@ -412,11 +414,7 @@ impl Group {
         let mut behind = self.lost_log();
         let stalled = self.log_retention.stalled();
         let others = self.all_voters().into_iter().filter(|node| *node != self.node);
-        let Some(raft) = self.instance.if_running() else {
-            // H1: all followers have the whole log.
-            behind.extend(others.filter(|node| stalled.contains(node)));
-            return behind;
-        };
+        let Some(raft) = self.instance.if_running() else { return behind };
         let metrics = raft.data_metrics();
         let metrics = metrics.borrow_watched();
         let Some(followers) = &metrics.replication else { return behind };
@@ -454,20 +452,21 @@ impl Group {
     pub(crate) async fn step_down(&self, term: u64, target: NodeId) -> Result<(), GroupError> {
         let longer_log = log_id_to(LogId { term: term + 1, index: 0 });
         let mut request = VoteRequest::new(RaftVote::new(term + 1, target.0), Some(longer_log));
-        request.leadership_transfer = true;
+        request.leadership_transfer_from = Some(RaftVote::new_committed(term, self.node.0));
         self.scoped(self.raft().await?.vote(request)).await.map(drop).map_err(|e| self.error(e))
     }
 
     /// The leader.
     pub(crate) fn leadership(&self) -> Leadership {
-        self.instance.role(|role| {
+        let led = self.instance.role(|role| {
             let vote = &role.vote;
             let here = vote.committed && vote.leader_id.voted_for == self.node.0;
-            if here && role.state == ServerState::Leader {
-                return Leadership::Here(vote.leader_id.term);
-            }
-            Leadership::Elsewhere(role.current_leader.map(NodeId).filter(|n| *n != self.node))
-        })
+            (here && role.state == ServerState::Leader).then_some(vote.leader_id.term)
+        });
+        match led {
+            Some(term) => Leadership::Here(term),
+            None => Leadership::Elsewhere(self.instance.leader().filter(|node| *node != self.node)),
+        }
     }
 
     /// Waits for changes of [`Group::leadership`].
@@ -496,16 +495,16 @@ impl Group {
 
     /// Whether the replica must not ask for votes now. See [`Campaign`].
     fn awaits_votes(&self) -> bool {
-        let (term, is_led) = self.instance.role(|role| {
-            let term = (role.state == ServerState::Candidate).then_some(role.vote.leader_id.term);
-            (term, role.current_leader.is_some())
-        });
+        let is_led = self.instance.leader().is_some();
+        let term = self
+            .instance
+            .role(|role| (role.state == ServerState::Candidate).then_some(role.vote.leader_id.term));
         self.campaign.lock().awaits_votes(term, is_led, &self.rng)
     }
 
     /// Asks every follower to acknowledge this leader, which renews its lease.
     pub(crate) async fn heartbeat(&self) -> Result<(), GroupError> {
-        if self.instance.heartbeat() {
+        if self.instance.is_stopped_follower() {
             return Ok(());
         }
         self.scoped(self.raft().await?.trigger().heartbeat()).await.map_err(|e| self.error(e))
@@ -513,7 +512,6 @@ impl Group {
 
     /// A node is reachable again: if this replica leads, it sends to it at once.
     pub(crate) async fn reset_backoff(&self, node: NodeId) {
-        // A leader that hibernates has nothing to send.
         let Some(raft) = self.instance.if_running() else { return };
         if let Err(error) = self.scoped(raft.trigger().reset_backoff([node.0])).await {
             tracing::debug!(range = %self.range, %error, "closed");
@@ -567,9 +565,7 @@ impl Group {
 
     /// T7a: L has passed since the instance was opened, so the replica may vote.
     pub(crate) fn resume_voting(&self) {
-        if let Some(raft) = self.voting_suspended.lock().take() {
-            raft.runtime_config().elect(true);
-        }
+        *self.voting_suspended.lock() = None;
     }
 
     /// Proposes an entry. It is refused if this replica does not lead in `term` any more. Does not wait; entries reach
@@ -619,7 +615,7 @@ impl Group {
     pub(crate) async fn receive(&self, message: Message) -> Option<Reply> {
         let raft = || self.instance.running();
         let response = match message.0 {
-            Request::Vote(_) | Request::PreVote(_) if self.is_voting_suspended() => {
+            Request::Vote(..) | Request::PreVote(_) if self.is_voting_suspended() => {
                 Response::Vote(self.no_vote())
             }
             Request::Transfer(request) if self.is_voting_suspended() => {
@@ -628,10 +624,14 @@ impl Group {
                 Response::Transfer(Err(TransferLeaderError::VoteChanged { expected, actual }))
             }
             Request::Append(r, _) => Response::Append(self.instance.append(r).await?),
-            Request::Vote(r) => {
+            Request::Vote(mut r, transfer) => {
                 let _voting = Voting::begin(&self.campaign);
                 let raft = raft().await?;
-                let declines = self.is_bound() && !r.leadership_transfer;
+                // A term has one leader, so only that of the term before can have sent the candidate.
+                let term_before = r.vote.leader_id.term.checked_sub(1);
+                let leader = self.log.vote().filter(|vote| transfer && Some(vote.term) == term_before);
+                r.leadership_transfer_from = leader.map(vote_to);
+                let declines = self.is_bound() && leader.is_none();
                 let answer = if declines { self.no_vote() } else { self.scoped(raft.vote(r)).await.ok()? };
                 if answer.vote_granted {
                     self.defer_campaign();
@@ -647,9 +647,7 @@ impl Group {
                     self.scoped(raft.pre_vote(r)).await.ok()?
                 })
             }
-            Request::Transfer(r) => {
-                Response::Transfer(self.scoped(raft().await?.handle_transfer_leader(r)).await.ok()?)
-            }
+            Request::Transfer(r) => Response::Transfer(self.instance.transfer(r).await?),
             Request::Piece(Piece { id, number, writes }) => {
                 let staging = self.staging.clone();
                 let taken = self.env.run_blocking(move || staging.take(id, number, &writes)).await;
@@ -724,7 +722,7 @@ impl Group {
         let Some(durable) = durable else { return Ok(self.log.purged()) };
         let upto =
             if ignore_followers { durable.index } else { durable.index.min(self.log_retention.purgeable()) };
-        // H1: a leader keeps its last entry, so that it can hibernate.
+        // A leader keeps its last entry: without one to compare, openraft sends a snapshot to a follower that it probes.
         let kept = self.log.last().filter(|_| matches!(self.leadership(), Leadership::Here(_)));
         let upto = kept.map_or(upto, |last| upto.min(last.index.saturating_sub(1)));
         if self.log.purged().is_some_and(|purged| purged.index >= upto) {
@@ -776,6 +774,13 @@ impl Group {
     pub(crate) async fn shutdown(&self) {
         self.instance.shutdown().await;
     }
+}
+
+/// A change of members is refused if this replica does not lead in `term` any more. The caller has seen an applied entry
+/// of that term. Before that, this change and one of an earlier leader could both be committed, by quorums without a
+/// common voter.
+fn leads_in(term: u64) -> Precondition<Types> {
+    Precondition::CommittedLeaderId { committed_leader_id: term.into() }
 }
 
 fn outcome(result: WriteResult) -> Outcome {

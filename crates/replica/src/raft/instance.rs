@@ -1,7 +1,7 @@
 //! [`Instance`]: the openraft instance of a replica. It runs only while the replica needs it.
 //!
-//! openraft allocates megabytes of queues for each instance. So a replica that has nothing to do *hibernates*: it stops
-//! its instance, and starts a new one on the same log and state machine for the next operation.
+//! An instance has several tasks and their queues. So a follower that has nothing to do *hibernates*: it stops its
+//! instance, and starts a new one on the same log and state machine for the next operation.
 //!
 //! ```text
 //!   running ──unused, settled──► stopping ──► hibernating ──an operation──► starting ──► running
@@ -10,12 +10,11 @@
 //!
 //! Each replica decides this alone, and sends the same messages either way. Operations wait, in their order, while the
 //! instance stops or starts. The rules are in docs/internals/ranges.md:
-//!   - H1: only a settled replica hibernates;                                       [`Shared::settled`]
+//!   - H1: only a settled follower hibernates;                                      [`Shared::settled`]
 //!   - H2: it keeps its promise not to vote (T7a);                                  [`Instance::is_bound`]
-//!   - H3: only a leader that has hibernated continues in its term after a start.   [`Shared::start`]
+//!   - H3: a leader does not hibernate: no instance continues an earlier term.      [`Shared::settled`]
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
@@ -23,7 +22,7 @@ use base::metrics::Gauge;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, TransferLeaderResponse};
 use openraft::storage::RaftStateMachine;
 use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::Mutex;
@@ -34,7 +33,7 @@ use tokio::time::Instant;
 use super::codec::{log_id_to, vote_to};
 use super::lent_machine::{Lender, LentMachine};
 use super::log_store::LogStore;
-use super::network::Peers;
+use super::network::{Appended, Peers};
 use super::runtime::scope;
 use super::state_machine::StateMachine;
 use super::types::{RaftLogId, RaftVote, Types};
@@ -47,7 +46,7 @@ pub(super) type Role = RaftServerMetrics<Types>;
 /// The parameters of an instance.
 pub(super) struct Parts {
     pub(super) node: NodeId,
-    pub(super) config: openraft::Config,
+    pub(super) config: Arc<openraft::Config>,
     pub(super) peers: Peers,
     pub(super) log: LogStore,
     /// L.
@@ -75,6 +74,8 @@ struct Slot {
     used: bool,
     /// When the running instance last accepted a message of a leader.
     heard: Option<Instant>,
+    /// The state after which the running instance has started.
+    woken_from: Option<Settled>,
     /// H2: until then this replica votes for no candidate.
     bound_until: Option<Instant>,
     /// The task that starts, watches and stops the instance. None runs while the replica hibernates.
@@ -97,14 +98,13 @@ enum View {
     Closed(Box<Role>),
 }
 
-/// The state of a replica that has nothing to do.
+/// The state of a follower that has nothing to do.
 #[derive(Clone, Copy)]
 struct Settled {
     /// The vote of the leader.
     vote: RaftVote,
     /// The last entry. It is durable and applied.
     last: RaftLogId,
-    leads: bool,
 }
 
 impl Settled {
@@ -145,21 +145,22 @@ impl LeadershipWatch {
 }
 
 impl Instance {
-    /// Starts the first instance, which applies again the entries that it knows to be committed. `prepare` sees it
-    /// before it runs.
-    pub(super) async fn open(
-        parts: Parts,
-        machine: StateMachine,
-        prepare: impl FnOnce(&Running),
-    ) -> Result<Instance, String> {
+    /// Starts the first instance, which applies again the entries that it knows to be committed.
+    pub(super) async fn open(parts: Parts, machine: StateMachine) -> Result<Instance, String> {
         let lender = Lender::new(machine);
-        let raft = parts.build(&lender, parts.config.clone()).await?;
-        prepare(&raft);
+        let raft = parts.build(&lender).await?;
         parts.scoped(async { raft.run() }).await;
         let view = watch::Sender::new(View::Live(raft.server_metrics()));
         let state = State::Running(raft.clone());
-        let slot =
-            Slot { state, waiting: Vec::new(), used: false, heard: None, bound_until: None, task: None };
+        let slot = Slot {
+            state,
+            waiting: Vec::new(),
+            used: false,
+            heard: None,
+            woken_from: None,
+            bound_until: None,
+            task: None,
+        };
         let shared = Arc::new(Shared { parts, slot: Mutex::new(slot), view });
         let mut slot = shared.slot.lock();
         slot.task = Some(shared.parts.peers.env.spawn("raft-instance", shared.clone().run(raft, lender)));
@@ -198,42 +199,47 @@ impl Instance {
     }
 
     /// Whether the replica hibernates.
+    #[cfg(test)]
     pub(super) fn is_hibernating(&self) -> bool {
         matches!(self.0.slot.lock().state, State::Hibernating(..))
     }
 
-    /// If the replica hibernates: sends heartbeats if it leads, and returns `true`.
-    pub(super) fn heartbeat(&self) -> bool {
-        let Some(settled) = self.0.promise_if(|settled| settled.leads) else { return self.is_hibernating() };
-        let Parts { node, peers, .. } = &self.0.parts;
-        let members: Vec<u64> = self.role(|role| role.membership_config.nodes().map(|(id, _)| *id).collect());
-        for follower in members.into_iter().filter(|member| *member != node.0) {
-            let (shared, answer) =
-                (self.0.clone(), peers.peer(NodeId(follower)).heartbeat(settled.heartbeat()));
-            peers.env.spawn("heartbeat", async move {
-                if answer.await.is_ok_and(|answer| !answer.is_success()) {
-                    // The follower lacks entries, or knows another leader. The instance learns that the same way.
-                    let Some(raft) = shared.running().await else { return };
-                    drop(shared.parts.scoped(raft.trigger().heartbeat()).await);
-                }
-            });
+    /// Whether the replica does not lead, as far as that is known without an instance.
+    pub(super) fn is_stopped_follower(&self) -> bool {
+        matches!(self.0.slot.lock().state, State::Hibernating(..) | State::Changing)
+    }
+
+    /// The leader, if one is known.
+    pub(super) fn leader(&self) -> Option<NodeId> {
+        let (known, hidden) =
+            self.role(|role| (role.current_leader, has_hidden_leader(role).then_some(role.vote)));
+        let recalled = || Some(self.0.woken_under(hidden?)?.vote.leader_id.voted_for);
+        known.or_else(recalled).map(NodeId)
+    }
+
+    /// Handles the request of a leader that transfers its leadership.
+    pub(super) async fn transfer(
+        &self,
+        request: TransferLeaderRequest<Types>,
+    ) -> Option<TransferLeaderResponse<Types>> {
+        let raft = self.running().await?;
+        if let Some(settled) = self.0.woken_under(*request.from_leader()) {
+            // A new instance obeys only a leader that it has heard.
+            self.0.parts.scoped(raft.append_entries(settled.heartbeat())).await.ok()?.ok();
         }
-        true
+        self.0.parts.scoped(raft.handle_transfer_leader(request)).await.ok()
     }
 
     /// Handles entries or a heartbeat of a leader. A heartbeat that changes nothing does not end a hibernation.
-    pub(super) async fn append(
-        &self,
-        message: AppendEntriesRequest<Types>,
-    ) -> Option<AppendEntriesResponse<Types>> {
+    pub(super) async fn append(&self, message: AppendEntriesRequest<Types>) -> Option<Appended> {
         let is_known =
             |settled: &Settled| message.vote == settled.vote && message.prev_log_id == Some(settled.last);
-        if message.entries.is_empty() && self.0.promise_if(is_known).is_some() {
-            return Some(AppendEntriesResponse::Success);
+        if message.entries.is_empty() && self.0.promise_if(is_known) {
+            return Some(Appended::Success);
         }
         let raft = self.running().await?;
-        let answer = self.0.parts.scoped(raft.append_entries(message)).await.ok()?;
-        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+        let answer = Appended::of(&self.0.parts.scoped(raft.append_entries(message)).await.ok()?);
+        if !matches!(answer, Appended::HigherVote(_)) {
             self.0.slot.lock().heard = Some(Instant::now());
         }
         Some(answer)
@@ -266,10 +272,10 @@ impl Parts {
         scope(self.peers.env.rng().next_u64(), work).await
     }
 
-    async fn build(&self, lender: &Lender, config: openraft::Config) -> Result<Running, String> {
+    async fn build(&self, lender: &Lender) -> Result<Running, String> {
         let machine = lender.lend().await.map_err(|e| e.to_string())?;
         let (peers, log) = (self.peers.clone(), self.log.clone());
-        let building = openraft::Raft::build(self.node.0, Arc::new(config), peers, log, machine);
+        let building = openraft::Raft::build(self.node.0, self.config.clone(), peers, log, machine);
         Box::pin(self.scoped(building)).await.map(Arc::new).map_err(|e| e.to_string())
     }
 }
@@ -321,12 +327,18 @@ impl Shared {
     }
 
     /// If the replica hibernates in a state that `fits`: promises not to vote for L, as a heartbeat does.
-    fn promise_if(&self, fits: impl FnOnce(&Settled) -> bool) -> Option<Settled> {
+    fn promise_if(&self, fits: impl FnOnce(&Settled) -> bool) -> bool {
         let slot = &mut *self.slot.lock();
-        let State::Hibernating(settled, _) = &slot.state else { return None };
-        let settled = Some(*settled).filter(fits)?;
-        slot.bound_until = Some(Instant::now() + self.parts.lease);
-        Some(settled)
+        let promises = matches!(&slot.state, State::Hibernating(settled, _) if fits(settled));
+        if promises {
+            slot.bound_until = Some(Instant::now() + self.parts.lease);
+        }
+        promises
+    }
+
+    /// The state after which the running instance has started, if it followed the leader of this vote.
+    fn woken_under(&self, vote: RaftVote) -> Option<Settled> {
+        self.slot.lock().woken_from.filter(|settled| settled.vote.leader_id == vote.leader_id)
     }
 
     /// Ends all use of the instance. Its task stops it.
@@ -395,11 +407,10 @@ impl Shared {
             let Some(settled) = self.settled(raft).await else { continue };
             let slot = &mut *self.slot.lock();
             // A follower without a message of its leader may soon be needed for an election.
-            let Some(heard) = settled.leads.then(Instant::now).or(slot.heard) else { continue };
+            let Some(heard) = slot.heard else { continue };
             // The slot has one reference, and this task the other.
             if !slot.used && matches!(slot.state, State::Running(_)) && Arc::strong_count(raft) == 2 {
                 slot.state = State::Changing;
-                self.parts.peers.hibernation.begins.store(true, Ordering::Release);
                 slot.heard = None;
                 slot.bound_until = slot.bound_until.max(Some(heard + self.parts.lease));
                 let role = self.role(Role::clone);
@@ -411,20 +422,18 @@ impl Shared {
 
     /// H1: the state of the replica, if it has nothing to do.
     async fn settled(&self, raft: &Running) -> Option<Settled> {
+        if self.role(|role| role.state == ServerState::Leader) {
+            return None;
+        }
         // The core answers after all earlier operations.
         let vote = self.parts.scoped(raft.with_raft_state(|state| *state.vote_ref())).await.ok()?;
         let (stored, last) = self.parts.log.settled()?;
-        // The vote of a leader that has restarted is committed only on its disk.
+        // The vote of a new instance may be committed only on its disk.
         if !vote.committed || vote != vote_to(stored) || self.role(|role| role.vote) != vote {
             return None;
         }
-        let node = self.parts.node.0;
-        let settled = Settled { vote, last: log_id_to(last), leads: vote.leader_id.voted_for == node };
-        let is_voter = |role: &Role| role.membership_config.voter_ids().any(|id| id == node);
-        // Without an entry to compare, the next instance would send snapshots to all followers.
-        let has_entry = self.parts.log.purged() < Some(last);
-        let can_lead_again = || has_entry && self.role(is_voter) && is_replicated(raft, settled.last);
-        (!settled.leads || can_lead_again()).then_some(settled)
+        // H3
+        (vote.leader_id.voted_for != self.parts.node.0).then_some(Settled { vote, last: log_id_to(last) })
     }
 
     /// Whether the instance has done nothing while it stopped. If it has, waits until its writes to the log are durable.
@@ -439,14 +448,13 @@ impl Shared {
         false
     }
 
-    /// Starts an instance after an earlier one, and hands it the waiting operations. Without `settled` it starts as
-    /// after a restart of the node. `None` if it is closed.
+    /// Starts an instance after an earlier one, and hands it the waiting operations. `settled` is the state in
+    /// which that one has stopped, if it is known. `None` if it is closed.
     async fn start(&self, settled: Option<Settled>, lender: &Lender) -> Option<Running> {
-        // H3: the log is the same as when this leader stopped, so it uses no index twice.
-        let led = settled.filter(|settled| settled.leads).map(|settled| settled.last);
-        let config =
-            openraft::Config { enable_leader_restore: Some(led.is_some()), ..self.parts.config.clone() };
-        let raft = match self.parts.build(lender, config).await {
+        // H2 knows when the leader was heard last. openraft would count the start as a heartbeat.
+        self.parts.log.hide_lease(settled.is_some());
+        self.slot.lock().woken_from = settled;
+        let raft = match self.parts.build(lender).await {
             Ok(raft) => raft,
             Err(error) => {
                 tracing::error!(range = %self.parts.peers.range, %error, "cannot end the hibernation");
@@ -454,14 +462,10 @@ impl Shared {
                 return None;
             }
         };
-        let hibernation = &self.parts.peers.hibernation;
-        hibernation.ends.store(led.is_some(), Ordering::Release);
-        hibernation.begins.store(false, Ordering::Release);
         self.parts.scoped(async { raft.run() }).await;
-        if has_started(&raft, led).await.is_none() {
+        if has_started(&raft).await.is_none() {
             self.close();
         }
-        hibernation.ends.store(false, Ordering::Release);
         if self.publish(&raft) {
             base::sometimes!("a replica ended its hibernation");
             return Some(raft);
@@ -490,24 +494,16 @@ impl Shared {
     }
 }
 
-/// Waits until a new instance has reported its role. One that has `led` up to an entry also learns again that all members
-/// have it ([`super::network::Hibernation`]). `None` if it has failed.
-async fn has_started(raft: &Running, led: Option<RaftLogId>) -> Option<()> {
-    let (mut role, mut metrics) = (raft.server_metrics(), raft.metrics());
+/// Waits until a new instance has reported its role. `None` if it has failed.
+async fn has_started(raft: &Running) -> Option<()> {
+    let mut role = raft.server_metrics();
     while role.borrow_watched().membership_config.nodes().next().is_none() {
         role.changed().await.ok()?;
-    }
-    while led.is_some_and(|last| !is_replicated(raft, last)) {
-        metrics.changed().await.ok()?;
     }
     Some(())
 }
 
-/// Whether the instance leads, and knows that all members have the log up to `last`.
-fn is_replicated(raft: &Running, last: RaftLogId) -> bool {
-    let metrics = raft.metrics();
-    let metrics = metrics.borrow_watched();
-    let has_all = |matched: &Option<RaftLogId>| *matched == Some(last);
-    metrics.state == ServerState::Leader
-        && metrics.replication.as_ref().is_some_and(|all| all.values().all(has_all))
+/// Whether the vote may be that of a leader, which [`LogStore::hide_lease`] has hidden.
+fn has_hidden_leader(role: &Role) -> bool {
+    !role.vote.committed && matches!(role.state, ServerState::Follower | ServerState::Learner)
 }

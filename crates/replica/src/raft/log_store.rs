@@ -20,7 +20,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::RangeId;
 use base::env::Env;
@@ -49,17 +49,6 @@ const MESSAGE_BYTES: usize = 2 << 20;
 /// The engine whose durable applied index a purge must respect (T13). Only a log without a state machine has none.
 pub(crate) type PurgeGuard = Option<Arc<dyn Engine>>;
 
-/// The last entry before the newest term of a log, and that term. Clones share it.
-#[derive(Clone, Default)]
-pub(super) struct Inherited(Arc<Mutex<Option<(u64, LogId)>>>);
-
-impl Inherited {
-    /// The last entry that the leader of this term has from earlier leaders, if that is known.
-    pub(super) fn by(&self, term: u64) -> Option<LogId> {
-        self.0.lock().filter(|(newest, _)| *newest == term).map(|(_, last)| last)
-    }
-}
-
 /// The Raft log and the vote of one range. Clones are the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore(Arc<Shared>);
@@ -73,7 +62,8 @@ struct Shared {
     bugs: Bugs,
     /// Proposals whose entries the writer waits for.
     announced: AtomicU64,
-    inherited: Inherited,
+    /// See [`LogStore::hide_lease`].
+    hides_lease: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -267,7 +257,7 @@ impl LogStore {
         let tail = Tail { first: next, written: next, ..Tail::default() };
         let state = State { vote, purged, first, last, committed, committed_dirty: false, tail, size };
         let (announced, state) = (AtomicU64::new(0), Mutex::new(state));
-        let inherited = Inherited::default();
+        let hides_lease = AtomicBool::new(false);
         Ok(LogStore(Arc::new(Shared {
             range,
             env,
@@ -276,7 +266,7 @@ impl LogStore {
             guard,
             bugs,
             announced,
-            inherited,
+            hides_lease,
             state,
         })))
     }
@@ -322,9 +312,10 @@ impl LogStore {
         self.0.state.lock().last.is_none()
     }
 
-    /// Tells where the newest term begins.
-    pub(super) fn inherited(&self) -> Inherited {
-        self.0.inherited.clone()
+    /// Whether openraft reads the vote as one for a candidate. An instance that starts with the vote of a leader
+    /// neither votes nor stands for one lease.
+    pub(super) fn hide_lease(&self, hides: bool) {
+        self.0.hides_lease.store(hides, Ordering::Release);
     }
 
     /// The last entry.
@@ -501,8 +492,7 @@ impl RaftLogReader<Types> for LogStore {
 
     async fn read_vote(&mut self) -> Result<Option<RaftVote>, io::Error> {
         let vote = self.vote();
-        if self.0.bugs.has(Bug::VoteWithinLease) {
-            // openraft grants no vote for one lease after a committed vote.
+        if self.0.hides_lease.load(Ordering::Acquire) || self.0.bugs.has(Bug::VoteWithinLease) {
             return Ok(vote.map(|vote| vote_to(Vote { committed: false, ..vote })));
         }
         Ok(vote.map(vote_to))
@@ -526,6 +516,10 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
         let vote = vote_from(vote);
+        if self.vote() == Some(vote) {
+            // After `hide_lease`, the first message of the leader.
+            return Ok(());
+        }
         let (tx, rx) = oneshot::channel();
         let key = keys::raft_state_key(self.0.range, RaftState::Vote);
         let done: Done = Box::new(move |result| drop(tx.send(result.clone())));
@@ -583,9 +577,7 @@ impl RaftLogStorage<Types> for LogStore {
             }
             let bytes = entry_from(&entry).encode();
             state.size.append(id.index, bytes.len() as u64);
-            if let Some(before) = state.last.replace(id).filter(|before| before.term < id.term) {
-                *self.0.inherited.0.lock() = Some((id.term, before));
-            }
+            state.last = Some(id);
             state.tail.entries.push_back(entry);
             encoded.push((id.index, bytes));
         }

@@ -7,8 +7,8 @@ use base::NodeId;
 use base::version::Version;
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
-    TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest,
+    VoteResponse,
 };
 use proto::RangeDescriptor;
 use proto::wire::message::{decode, encode};
@@ -17,8 +17,7 @@ use proto::wire::{Durable, WireError};
 use serde::{Deserialize, Serialize};
 
 use super::codec::{entry_from, entry_to, log_id_from, log_id_to, vote_from, vote_to};
-use super::network::{Head, Message, Piece, Reply, Request, Response};
-use super::types::Types;
+use super::network::{Appended, Head, Message, Piece, Reply, Request, Response};
 
 #[derive(Serialize, Deserialize)]
 enum Sent {
@@ -59,7 +58,7 @@ impl Message {
     pub fn since(&self) -> Version {
         match self.0 {
             Request::Append(..)
-            | Request::Vote(_)
+            | Request::Vote(..)
             | Request::PreVote(_)
             | Request::Transfer(_)
             | Request::Piece(_)
@@ -81,11 +80,9 @@ impl Message {
                 committed: id(&r.leader_commit),
                 quiescent: *quiescent,
             },
-            Request::Vote(r) => Sent::Vote {
-                vote: vote_from(&r.vote),
-                last: id(&r.last_log_id),
-                transfer: r.leadership_transfer,
-            },
+            Request::Vote(r, transfer) => {
+                Sent::Vote { vote: vote_from(&r.vote), last: id(&r.last_log_id), transfer: *transfer }
+            }
             Request::PreVote(r) => Sent::PreVote { vote: vote_from(&r.vote), last: id(&r.last_log_id) },
             Request::Transfer(r) => Sent::Transfer {
                 vote: vote_from(r.from_leader()),
@@ -126,9 +123,7 @@ impl Message {
                 Request::Append(request, quiescent)
             }
             Sent::Vote { vote, last, transfer } => {
-                let mut request = VoteRequest::new(vote_to(vote), id(last));
-                request.leadership_transfer = transfer;
-                Request::Vote(request)
+                Request::Vote(VoteRequest::new(vote_to(vote), id(last)), transfer)
             }
             Sent::PreVote { vote, last } => Request::PreVote(VoteRequest::new(vote_to(vote), id(last))),
             Sent::Transfer { vote, to, last } => {
@@ -159,7 +154,7 @@ impl Reply {
             | Response::Range(_) => Some(self),
             Response::Unapplied | Response::LogLost if understands(Version::PLACEMENT) => Some(self),
             // The entries were accepted. Without this answer the leader would lose its lease.
-            Response::Unapplied => Some(Reply(Response::Append(AppendEntriesResponse::Success))),
+            Response::Unapplied => Some(Reply(Response::Append(Appended::Success))),
             Response::LogLost => None,
         }
     }
@@ -168,12 +163,10 @@ impl Reply {
     pub fn encode(&self) -> Vec<u8> {
         let id = |id: &Option<_>| id.as_ref().map(log_id_from);
         encode(&match &self.0 {
-            Response::Append(AppendEntriesResponse::Success) => Answered::Success,
-            Response::Append(AppendEntriesResponse::PartialSuccess(upto)) => Answered::Partial(id(upto)),
-            Response::Append(AppendEntriesResponse::Conflict) => Answered::Conflict,
-            Response::Append(AppendEntriesResponse::HigherVote(vote)) => {
-                Answered::HigherVote(vote_from(vote))
-            }
+            Response::Append(Appended::Success) => Answered::Success,
+            Response::Append(Appended::Partial(upto)) => Answered::Partial(id(upto)),
+            Response::Append(Appended::Conflict) => Answered::Conflict,
+            Response::Append(Appended::HigherVote(vote)) => Answered::HigherVote(vote_from(vote)),
             Response::Vote(r) => {
                 Answered::Vote { vote: vote_from(&r.vote), last: id(&r.last_log_id), granted: r.vote_granted }
             }
@@ -198,12 +191,12 @@ impl Reply {
     /// If the bytes are no reply.
     pub fn decode(bytes: &[u8]) -> Result<Reply, WireError> {
         let id = |id: Option<LogId>| id.map(log_id_to);
-        let append = |answer: AppendEntriesResponse<Types>| Response::Append(answer);
+        let append = |answer: Appended| Response::Append(answer);
         Ok(Reply(match decode(bytes)? {
-            Answered::Success => append(AppendEntriesResponse::Success),
-            Answered::Partial(upto) => append(AppendEntriesResponse::PartialSuccess(id(upto))),
-            Answered::Conflict => append(AppendEntriesResponse::Conflict),
-            Answered::HigherVote(vote) => append(AppendEntriesResponse::HigherVote(vote_to(vote))),
+            Answered::Success => append(Appended::Success),
+            Answered::Partial(upto) => append(Appended::Partial(id(upto))),
+            Answered::Conflict => append(Appended::Conflict),
+            Answered::HigherVote(vote) => append(Appended::HigherVote(vote_to(vote))),
             Answered::Vote { vote, last, granted } => {
                 Response::Vote(VoteResponse::new(vote_to(vote), id(last), granted))
             }

@@ -18,22 +18,19 @@ use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable}
 use openraft::impls::EmptyNode;
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
 use proto::wire::replication::Applied;
 use proto::{BoxFuture, RangeDescriptor};
 
-use super::codec::log_id_to;
 use super::commit_notifier::{CommitNotifier, RequestAction};
-use super::first_probe::FirstProbe;
 use super::log_retention::LogRetention;
-use super::log_store::Inherited;
 use super::snapshot::{Pieces, RangeSnapshot};
 use super::snapshot_progress::SnapshotProgress;
 use super::snapshot_rate::SnapshotRate;
-use super::types::{RaftVote, Types};
+use super::types::{RaftLogId, RaftVote, Types};
 use crate::closed_ts::Closed;
 use crate::incoming_snapshots::Claim;
 use crate::lease::Lease;
@@ -57,7 +54,8 @@ pub struct Reply(pub(super) Response);
 pub(super) enum Request {
     /// The flag says whether the range is quiescent: its leader will be silent for longer than a lease.
     Append(AppendEntriesRequest<Types>, bool),
-    Vote(VoteRequest<Types>),
+    /// The flag says whether the leader of the term before has transferred its leadership to the candidate.
+    Vote(VoteRequest<Types>, bool),
     PreVote(VoteRequest<Types>),
     Transfer(TransferLeaderRequest<Types>),
     Piece(Piece),
@@ -91,8 +89,30 @@ pub(super) struct Head {
     pub(super) claim: Option<Claim>,
 }
 
+/// What a follower has done with entries or a heartbeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Appended {
+    Success,
+    /// It has the entries up to this one.
+    Partial(Option<RaftLogId>),
+    /// It lacks the entry before them.
+    Conflict,
+    HigherVote(RaftVote),
+}
+
+impl Appended {
+    /// The answer of openraft to a whole request.
+    pub(super) fn of(result: &AppendResult<Types>) -> Appended {
+        match result {
+            Ok(_) => Appended::Success,
+            Err(AppendError::Conflict { .. }) => Appended::Conflict,
+            Err(AppendError::HigherVote(vote)) => Appended::HigherVote(*vote),
+        }
+    }
+}
+
 pub(super) enum Response {
-    Append(AppendEntriesResponse<Types>),
+    Append(Appended),
     /// It was accepted, but the replica does not keep up with applying committed entries.
     Unapplied,
     Vote(VoteResponse<Types>),
@@ -183,7 +203,7 @@ impl Message {
 
     /// Whether a candidate sends it.
     pub(crate) fn asks_for_vote(&self) -> bool {
-        matches!(self.0, Request::Vote(_) | Request::PreVote(_))
+        matches!(self.0, Request::Vote(..) | Request::PreVote(_))
     }
 
     /// If it is a pre-vote request: the candidate.
@@ -217,14 +237,14 @@ impl Reply {
     /// The same reply, from a replica that does not keep up with applying committed entries.
     pub(crate) fn unapplied(self) -> Reply {
         match self.0 {
-            Response::Append(AppendEntriesResponse::Success) => Reply(Response::Unapplied),
+            Response::Append(Appended::Success) => Reply(Response::Unapplied),
             _ => self,
         }
     }
 
     /// Whether it accepts a message of a leader: then this replica follows that leader.
     pub(crate) fn follows(&self) -> bool {
-        matches!(&self.0, Response::Append(answer) if !matches!(answer, AppendEntriesResponse::HigherVote(_)))
+        matches!(&self.0, Response::Append(answer) if !matches!(answer, Appended::HigherVote(_)))
     }
 
     /// Whether it grants a vote or a pre-vote.
@@ -237,7 +257,7 @@ impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             Request::Append(r, _) => write!(f, "append {r}"),
-            Request::Vote(r) => write!(f, "vote {r}"),
+            Request::Vote(r, _) => write!(f, "vote {r}"),
             Request::PreVote(r) => write!(f, "pre-vote {r}"),
             Request::Transfer(r) => write!(f, "transfer {r}"),
             Request::Piece(p) => write!(f, "piece {} of a snapshot", p.number),
@@ -290,11 +310,6 @@ pub(super) struct Hibernation {
     waiting: AtomicUsize,
     /// A request has ended since the last look.
     has_ended: AtomicBool,
-    /// The instance stops. openraft may then repeat its last heartbeat, and would log the answer as an error.
-    pub(super) begins: AtomicBool,
-    /// A leader starts its next instance, which searches for the end of each follower's log. All followers have
-    /// acknowledged the whole log, so its requests succeed without a message, and renew no lease.
-    pub(super) ends: AtomicBool,
 }
 
 impl Hibernation {
@@ -330,7 +345,6 @@ pub(super) struct Peers {
     pub(super) lease: Arc<Lease>,
     pub(super) quiescent: Arc<AtomicBool>,
     pub(super) hibernation: Arc<Hibernation>,
-    pub(super) inherited: Inherited,
     pub(super) log_retention: LogRetention,
     pub(super) snapshot_rate: Arc<SnapshotRate>,
     pub(super) env: Env,
@@ -344,8 +358,8 @@ pub(super) struct Peer {
     lease: Arc<Lease>,
     quiescent: Arc<AtomicBool>,
     hibernation: Arc<Hibernation>,
-    inherited: Inherited,
-    first_probe: FirstProbe,
+    /// It sends only heartbeats.
+    beats: bool,
     log_retention: LogRetention,
     snapshot_rate: Arc<SnapshotRate>,
     env: Env,
@@ -358,12 +372,16 @@ impl RaftNetworkFactory<Types> for Peers {
     type Network = Peer;
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> Peer {
-        self.peer(NodeId(target))
+        self.peer(NodeId(target), false)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, _: &EmptyNode) -> Peer {
+        self.peer(NodeId(target), true)
     }
 }
 
 impl Peers {
-    pub(super) fn peer(&self, node: NodeId) -> Peer {
+    fn peer(&self, node: NodeId, beats: bool) -> Peer {
         let (transport, lease) = (self.transport.clone(), self.lease.clone());
         let (env, rng) = (self.env.clone(), self.env.rng().child());
         let quiescent = self.quiescent.clone();
@@ -374,8 +392,7 @@ impl Peers {
             lease,
             quiescent,
             hibernation: self.hibernation.clone(),
-            inherited: self.inherited.clone(),
-            first_probe: FirstProbe::default(),
+            beats,
             log_retention: self.log_retention.clone(),
             snapshot_rate: self.snapshot_rate.clone(),
             env,
@@ -399,8 +416,8 @@ impl Peer {
         &self,
         rpc: AppendEntriesRequest<Types>,
         within: Duration,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, Unreachable<Types>>> + Send + use<> {
-        use AppendEntriesResponse::{Conflict, PartialSuccess, Success};
+    ) -> impl Future<Output = Result<Appended, Unreachable<Types>>> + Send + use<> {
+        use Appended::{Conflict, Partial, Success};
         let (node, range, term, lease) = (self.node, self.range, rpc.vote.leader_id.term, self.lease.clone());
         let (transport, log_retention) = (self.transport.clone(), self.log_retention.clone());
         // Entries that the follower has acknowledged in this term stay in its log, unless the follower loses data.
@@ -434,30 +451,13 @@ impl Peer {
                 Reply(response @ (Response::Append(_) | Response::Unapplied)) => {
                     log_retention.applies(node, !matches!(response, Response::Unapplied));
                     let answer = if let Response::Append(answer) = response { answer } else { Success };
-                    if matches!(answer, Success | PartialSuccess(_)) {
+                    if matches!(answer, Success | Partial(_)) {
                         lease.acknowledged(term, node, sent);
                     }
                     Ok(answer)
                 }
                 _ => Err(mismatch(node)),
             }
-        }
-    }
-
-    /// Sends a heartbeat of a leader that hibernates.
-    pub(super) fn heartbeat(
-        self,
-        rpc: AppendEntriesRequest<Types>,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, Unreachable<Types>>> + Send + 'static {
-        let (term, last) = (rpc.vote.leader_id.term, rpc.prev_log_id);
-        // H2: the lease runs from now, not from when the caller polls.
-        let sent = self.append(rpc, self.lease.length());
-        async move {
-            let answer = sent.await?;
-            if let (AppendEntriesResponse::Success, Some(last)) = (&answer, last) {
-                self.log_retention.has(self.node, term, last.index);
-            }
-            Ok(answer)
         }
     }
 
@@ -541,53 +541,47 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         mut rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        if self.hibernation.begins.load(Ordering::Acquire) {
-            return Err(Unreachable::from_string("this replica hibernates").into());
-        }
-        if self.hibernation.ends.load(Ordering::Acquire) {
-            return Ok(AppendEntriesResponse::Success);
-        }
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         let _waiting = Waiting::begin(&self.hibernation);
-        let term = rpc.vote.leader_id.term;
-        let inherited = || self.inherited.by(term).map(log_id_to);
-        if let Some(question) = self.first_probe.question(&rpc, inherited)
-            && let Some(last) = question.prev_log_id
-            && self.append(question, REPLY_WAIT_MAX).await? == AppendEntriesResponse::Success
-        {
-            self.first_probe = FirstProbe::Has(last);
-            self.log_retention.has(self.node, term, last.index);
-        }
-        if !self.first_probe.trim(&mut rpc) {
-            return Ok(AppendEntriesResponse::Success);
-        }
+        let (term, prev, all) = (rpc.vote.leader_id.term, rpc.prev_log_id, rpc.last_log_id());
         match self.commit_notifier.judge(&mut rpc) {
             RequestAction::Send => {}
-            RequestAction::Nothing => return Ok(AppendEntriesResponse::Success),
+            RequestAction::Nothing => return Ok(Ok(all)),
             RequestAction::Defer => {
                 self.send_deferred(option.hard_ttl());
-                return Ok(AppendEntriesResponse::Success);
+                return Ok(Ok(all));
             }
         }
         let last = CommitNotifier::last_of(&rpc);
-        let all = last.as_ref().map(|(_, last)| *last).or(rpc.prev_log_id);
         // Until the follower has answered, its log is not known.
         self.commit_notifier.answered(None);
         let answer = if rpc.entries.is_empty() {
-            // openraft stops waiting before a distant follower can answer. The answer still renews the lease.
-            let lost = |_| Unreachable::from_string("closed");
-            self.env.spawn("heartbeat", self.append(rpc, self.lease.length())).await.map_err(lost)??
+            // The answer of a distant follower still renews the lease, also if nobody waits for it any more.
+            let sending = self.env.spawn("heartbeat", self.append(rpc, self.lease.length()));
+            let sent = if self.beats {
+                // openraft sends the next heartbeat only when this one has ended, and it must leave within the lease.
+                tokio::time::timeout(option.hard_ttl(), sending).await.map_err(|e| Unreachable::new(&e))?
+            } else {
+                sending.await
+            };
+            sent.map_err(|_| Unreachable::from_string("closed"))??
         } else {
             self.append(rpc, REPLY_WAIT_MAX).await?
         };
-        if let AppendEntriesResponse::Success = answer {
-            self.commit_notifier.answered(last);
-            // A heartbeat says nothing about a follower whose log is not known yet.
-            if let Some(all) = all {
-                self.log_retention.has(self.node, term, all.index);
+        match (answer, prev) {
+            (Appended::Success, _) => {
+                self.commit_notifier.answered(last);
+                // A heartbeat says nothing about a follower whose log is not known yet.
+                if let Some(all) = all {
+                    self.log_retention.has(self.node, term, all.index);
+                }
+                Ok(Ok(all))
             }
+            (Appended::Partial(upto), _) if (prev..=all).contains(&upto) => Ok(Ok(upto)),
+            (Appended::Conflict, Some(log_id)) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+            (Appended::HigherVote(vote), _) => Ok(Err(AppendError::HigherVote(vote))),
+            (Appended::Partial(_) | Appended::Conflict, _) => Err(mismatch(self.node).into()),
         }
-        Ok(answer)
     }
 
     async fn vote(
@@ -595,7 +589,8 @@ impl RaftNetworkV2<Types> for Peer {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(Request::Vote(rpc), option.hard_ttl()).await? {
+        let transfer = rpc.leadership_transfer_from.is_some();
+        match self.call(Request::Vote(rpc, transfer), option.hard_ttl()).await? {
             Response::Vote(answer) => Ok(answer),
             _ => Err(mismatch(self.node).into()),
         }
@@ -664,7 +659,7 @@ mod tests {
             _: Message,
             _: Duration,
         ) -> BoxFuture<'static, Result<Reply, TransportError>> {
-            Box::pin(async { Ok(Reply(Response::Append(AppendEntriesResponse::Conflict))) })
+            Box::pin(async { Ok(Reply(Response::Append(Appended::Conflict))) })
         }
 
         fn tell_closed(&self, _: NodeId, _: Vec<Closed>) {}
@@ -679,7 +674,6 @@ mod tests {
         let within = Duration::from_secs(1);
         let mut peers = Peers {
             hibernation: Arc::default(),
-            inherited: Inherited::default(),
             range: R1,
             transport: Arc::new(Empty),
             lease: Arc::new(Lease::new(clock.clone(), hybrid, NodeId(1), within)),
@@ -696,7 +690,7 @@ mod tests {
             leader_commit: None,
         };
         let in_time = peer.append(heartbeat(), within).await;
-        assert!(matches!(in_time, Ok(AppendEntriesResponse::Conflict)), "{in_time:?}");
+        assert!(matches!(in_time, Ok(Appended::Conflict)), "{in_time:?}");
         let late = peer.append(heartbeat(), within);
         peers.log_retention.has_snapshot(NodeId(2), 3, 16);
         assert!(late.await.is_err());

@@ -56,7 +56,7 @@ impl AsyncRuntime for Runtime {
     }
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        // Exact: openraft's ticks call this again until their deadline has passed.
+        // Exact: openraft's timers call this again until their deadline has passed.
         if deadline <= Self::Instant::now() {
             Either::Left(ready(()))
         } else {

@@ -9,7 +9,7 @@ use super::types::RaftVote;
 /// A vote request of a candidate whose log is longer than any other.
 pub(crate) fn vote_request(term: u64, node: u64) -> Message {
     let last = log_id_to(proto::wire::replication::LogId { term: term - 1, index: 1_000_000 });
-    Message(Request::Vote(VoteRequest::new(RaftVote::new(term, node), Some(last))))
+    Message(Request::Vote(VoteRequest::new(RaftVote::new(term, node), Some(last)), false))
 }
 
 /// Whether the vote was granted.
@@ -20,11 +20,11 @@ pub(crate) fn granted(reply: Reply) -> bool {
     }
 }
 
-/// The same from the target of a leadership transfer. Voters grant it although they have a leader.
+/// The same from the target of a leadership transfer. Voters grant it although they have a leader of the term before.
 pub(crate) fn vote_in_transfer(node: base::NodeId, term: u64) -> Message {
     let mut message = vote_request(term, node.0);
-    if let Request::Vote(request) = &mut message.0 {
-        request.leadership_transfer = true;
+    if let Request::Vote(_, transfer) = &mut message.0 {
+        *transfer = true;
     }
     message
 }

@@ -27,7 +27,9 @@ impl RaftTypeConfig for Types {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = Vote<Self::LeaderId>;
-    type Payload = openraft::EntryPayload<SharedProposal, u64, EmptyNode>;
+    type Membership = RaftMembership;
+    type MembershipEdit = openraft::ChangeMembers<u64, EmptyNode>;
+    type Payload = openraft::EntryPayload<SharedProposal, RaftMembership>;
     type Entry = openraft::Entry<alias::CommittedLeaderIdOf<Types>, Self::Payload>;
     type AsyncRuntime = Runtime;
     type Responder<T>

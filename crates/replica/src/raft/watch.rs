@@ -173,6 +173,7 @@ mod tests {
             Tests::test_watch_changed_marks_as_seen().await;
             Tests::test_watch_borrow_and_update_marks_seen().await;
             Tests::test_watch_changed_returns_immediately_when_unseen().await;
+            Tests::test_watch_changed_reports_final_value_before_close().await;
             Tests::test_watch_multiple_borrow_then_changed().await;
             Tests::test_watch_wait_loop_pattern().await;
             Tests::test_watch_multiple_receivers().await;

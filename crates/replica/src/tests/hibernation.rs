@@ -1,11 +1,13 @@
-//! Replicas that stop their Raft instance while they are idle (H1 to H3).
+//! Followers that stop their Raft instance while they are idle (H1 to H3).
 
 use std::time::Duration;
 
 use base::NodeId;
 
-use super::three::TestNetwork;
+use super::three::{IDLE, TestNetwork};
 use crate::planted::{Bug, Bugs};
+use crate::raft::Leadership;
+use crate::raft::testing::{granted, vote_request};
 use crate::testing::{Disks, R1, Setup, count, get, increment, steps};
 use crate::{Config, Store};
 
@@ -48,9 +50,17 @@ impl Cluster {
         self.network.all().into_iter().find(|(node, _)| *node != of.node()).unwrap().1
     }
 
-    async fn all_hibernate(&self) {
+    /// H3: followers only.
+    fn hibernate(&self) -> bool {
+        self.network
+            .all()
+            .iter()
+            .all(|(_, store)| hibernates(store) != store.replica(R1).unwrap().is_leading())
+    }
+
+    async fn followers_hibernate(&self) {
         let begun = tokio::time::Instant::now();
-        while !self.network.all().iter().all(|(_, store)| hibernates(store)) {
+        while !self.hibernate() {
             assert!(begun.elapsed() < Duration::from_secs(10), "a replica does not hibernate");
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -64,17 +74,17 @@ impl Cluster {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reads_leave_a_range_hibernating_and_writes_continue_in_the_same_term() {
+async fn reads_leave_followers_hibernating_and_writes_continue_in_the_same_term() {
     for voters in [1, 3] {
         let cluster = Cluster::start(voters, &Bugs::default()).await;
         let leader = cluster.leader().await;
         let (first, mut commits) = (term(&leader), increment(&leader).await.unwrap());
         for round in 0..5 {
-            cluster.all_hibernate().await;
+            cluster.followers_hibernate().await;
             // Only heartbeats renew the lease for so long.
             tokio::time::sleep(Config::default().lease * 3).await;
             leader.send(R1, get("k")).await.unwrap();
-            assert!(cluster.network.all().iter().all(|(_, store)| hibernates(store)));
+            assert!(cluster.hibernate());
             assert!(leader.behind(R1).is_empty());
 
             let begun = tokio::time::Instant::now();
@@ -88,7 +98,7 @@ async fn reads_leave_a_range_hibernating_and_writes_continue_in_the_same_term() 
                 commits = increment(&leader).await.unwrap();
             }
         }
-        cluster.all_hibernate().await;
+        cluster.followers_hibernate().await;
         cluster.assert_applied(commits);
         assert_eq!((term(&leader), cluster.network.snapshots()), (first, 0));
         cluster.network.shutdown().await;
@@ -96,32 +106,32 @@ async fn reads_leave_a_range_hibernating_and_writes_continue_in_the_same_term() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_with_a_truncated_log_hibernates_and_sends_no_snapshots() {
+async fn a_leader_with_a_truncated_log_sends_no_snapshots_to_hibernating_followers() {
     let cluster = Cluster::start(3, &Bugs::default()).await;
     let leader = cluster.leader().await;
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.disks.iter().for_each(|disks| storage::Engine::sync(&disks.data).unwrap());
     let group = leader.replica(R1).unwrap().group().clone();
     assert!(group.truncate(true).await.unwrap().is_some_and(|purged| purged.index > 0));
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     let commits = increment(&leader).await.unwrap();
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.assert_applied(commits);
     assert_eq!(cluster.network.snapshots(), 0);
     cluster.network.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_does_not_hibernate_while_a_follower_lacks_entries() {
+async fn a_hibernating_follower_gets_the_entries_that_it_has_missed() {
     let cluster = Cluster::start(3, &Bugs::default()).await;
     let leader = cluster.leader().await;
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.network.block_range(cluster.follower(&leader).node(), R1);
     let commits = increment(&leader).await.unwrap();
     tokio::time::sleep(Duration::from_secs(20)).await;
-    assert!(!hibernates(&leader));
     cluster.network.heal();
-    cluster.all_hibernate().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    cluster.followers_hibernate().await;
     cluster.assert_applied(commits);
     cluster.network.shutdown().await;
 }
@@ -130,22 +140,41 @@ async fn a_leader_does_not_hibernate_while_a_follower_lacks_entries() {
 async fn a_hibernating_range_replaces_a_lost_leader_and_transfers_its_leadership() {
     let cluster = Cluster::start(3, &Bugs::default()).await;
     let old = cluster.leader().await;
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.network.cut(old.node());
     let begun = tokio::time::Instant::now();
     let new = cluster.leader().await;
     assert!(begun.elapsed() < Duration::from_millis(1_500), "{:?}", begun.elapsed());
-    assert!(hibernates(&old) && old.send(R1, get("k")).await.is_err());
+    assert!(old.send(R1, get("k")).await.is_err());
 
     cluster.network.heal();
-    cluster.all_hibernate().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    cluster.followers_hibernate().await;
     assert!(!old.replica(R1).unwrap().is_leading());
     let begun = tokio::time::Instant::now();
     new.transfer_leaderships(|_| Some(old.node())).await;
     assert_eq!(cluster.leader().await.node(), old.node());
     assert!(begun.elapsed() < Duration::from_millis(100), "{:?}", begun.elapsed());
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.assert_applied(3);
+    cluster.network.shutdown().await;
+}
+
+/// openraft counts the start of an instance as a heartbeat.
+#[tokio::test(start_paused = true)]
+async fn a_follower_that_wakes_knows_its_leader_and_makes_no_new_promise() {
+    let cluster = Cluster::start(3, &Bugs::default()).await;
+    let leader = cluster.leader().await;
+    tokio::time::sleep(IDLE).await;
+    cluster.followers_hibernate().await;
+    let follower = cluster.follower(&leader).replica(R1).unwrap();
+    cluster.network.block_range(leader.node(), R1);
+    tokio::time::sleep(Config::default().lease * 11 / 10).await;
+    assert!(follower.group().is_hibernating());
+    let _awake = follower.group().stay_awake().await;
+    assert_eq!(follower.group().leadership(), Leadership::Elsewhere(Some(leader.node())));
+    let asked = vote_request(term(&leader) + 1, 9);
+    assert!(granted(follower.group().receive(asked).await.unwrap()));
     cluster.network.shutdown().await;
 }
 
@@ -154,7 +183,7 @@ async fn a_hibernating_range_replaces_a_lost_leader_and_transfers_its_leadership
 async fn a_replica_does_not_hibernate_while_it_waits_for_votes() {
     let cluster = Cluster::start(3, &Bugs::default()).await;
     let old = cluster.leader().await;
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     cluster.network.delay(AFTER * 3);
     cluster.network.cut(old.node());
     let begun = tokio::time::Instant::now();
@@ -167,7 +196,7 @@ async fn a_replica_does_not_hibernate_while_it_waits_for_votes() {
 async fn keeps_its_promise(bugs: Bugs) -> bool {
     let cluster = Cluster::start(3, &bugs).await;
     let leader = cluster.leader().await;
-    cluster.all_hibernate().await;
+    cluster.followers_hibernate().await;
     tokio::time::sleep(Config::default().lease * 2).await;
     cluster.network.cut(leader.node());
     let mut is_alone = true;

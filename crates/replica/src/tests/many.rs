@@ -34,7 +34,7 @@ impl TestNetwork {
 
 /// With so many ranges, not every beat looks at all of them.
 #[tokio::test(start_paused = true)]
-async fn thousands_of_idle_ranges_hibernate_and_keep_their_leaders() {
+async fn thousands_of_idle_ranges_keep_their_leaders_and_their_followers_hibernate() {
     let (network, all) = (TestNetwork::default(), 1_100);
     for node in 1..=3 {
         network.open_as(Setup { ranges: all, ..network.setup(NodeId(node)) }, &Disks::default()).await;
@@ -45,12 +45,13 @@ async fn thousands_of_idle_ranges_hibernate_and_keep_their_leaders() {
         let stores = network.all().into_iter();
         stores.flat_map(|(_, store)| (1..=all).map(move |range| store.replica(RangeId(range)).unwrap()))
     };
-    network.until("hibernation", || replicas().all(|replica| replica.group().is_hibernating())).await;
+    let followers_hibernate = || replicas().all(|r| r.is_leading() != r.group().is_hibernating());
+    network.until("hibernation", followers_hibernate).await;
     let terms = || replicas().map(|replica| replica.incarnation().map(|led| led.term())).collect::<Vec<_>>();
     let before = terms();
     network.take_standing_max();
     tokio::time::sleep(QUIESCENT_MAX + IDLE).await;
-    assert!(replicas().all(|replica| replica.is_led() && replica.group().is_hibernating()));
+    assert!(replicas().all(|replica| replica.is_led()) && followers_hibernate());
     assert!(terms() == before && network.take_standing_max() == 0);
     network.shutdown().await;
 }

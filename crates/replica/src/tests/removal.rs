@@ -328,7 +328,8 @@ async fn a_replica_that_waits_for_its_first_snapshot_does_not_vote() {
         _ = set_voters(&cluster, R1, &voters) => panic!("it got no snapshot"),
         () = until("it has an empty replica", || new.replica(R1).is_some()) => {}
     }
-    let asked = crate::raft::testing::vote_in_transfer(leader, 100);
+    let term = cluster.store(leader).replica(R1).unwrap().incarnation().unwrap().term();
+    let asked = crate::raft::testing::vote_in_transfer(leader, term + 1);
     assert!(!crate::raft::testing::granted(new.receive(R1, asked).await.unwrap()));
     cluster.network.shutdown().await;
 }
