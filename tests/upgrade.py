@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable
 from typing import Any
@@ -26,9 +27,11 @@ import psycopg
 from chaos.cluster import own_host
 
 ACCOUNTS = 100
-# The cluster versions of the two binaries, and a statement that needs the new one.
-OLD_VERSION, NEW_VERSION = 4, 5
-NEW_FEATURE = "CREATE TABLE hashed (id int, PRIMARY KEY (id) USING HASH)"
+# The cluster version of the new binary, and a statement that needs it.
+NEW_VERSION = 6
+NEW_FEATURE = "CREATE COLLATION german (provider = icu, locale = 'de')"
+# A new node that stops must get along with old leaders.
+KEEP_QUORUM = ("--drain-quorum-timeout", "1h")
 # The planner of placement calls all nodes once in this many seconds.
 PLAN_EVERY = 5
 
@@ -63,6 +66,7 @@ class Node:
         ready = any(line == "ready\n" for line in self.process.stdout)
         deadline.cancel()
         assert ready, f"the node does not start: see {self.log}"
+        wait("the node has caught up", self.is_ready)
         self.starts += 1
         self.stopping = False
 
@@ -85,9 +89,18 @@ class Node:
             cursor = connection.cursor(row_factory=psycopg.rows.dict_row).execute(statement)
             return cursor.fetchall() if cursor.description else []
 
-    def metrics(self) -> str:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.http}/metrics") as answer:
+    def get(self, path: str) -> str:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{self.http}{path}") as answer:
             return str(answer.read().decode())
+
+    def metrics(self) -> str:
+        return self.get("/metrics")
+
+    def is_ready(self) -> bool:
+        try:
+            return self.get("/readyz") == "ready\n"
+        except urllib.error.HTTPError:
+            return False
 
 
 class Client(threading.Thread):
@@ -135,6 +148,8 @@ class Run:
 
     def __init__(self, old: str, new: str, folder: pathlib.Path) -> None:
         self.old, self.new = old, new
+        # The first release has no metric for it.
+        self.old_version = 4
         # A data directory from before the upgrade.
         self.backup = folder / "backup"
         self.nodes = [Node(folder, number) for number in range(4)]
@@ -146,6 +161,8 @@ class Run:
             node.start(self.old)
         for node in self.members:
             node.wait_until_ready()
+        if found := re.search(r"holdfast_cluster_version (\d+)", self.members[0].metrics()):
+            self.old_version = int(found[1])
         self.members[0].query(f"""
             CREATE TABLE account (id int PRIMARY KEY, n int NOT NULL);
             CREATE TABLE transfer (id int8 PRIMARY KEY, source int, target int);
@@ -183,9 +200,10 @@ class Run:
 
     def is_held(self, node: Node, why: str) -> None:
         status = node.command(self.new, "status")
-        assert f"cluster version {OLD_VERSION}\n" in status and why in status, status
-        assert f"holdfast_cluster_version {OLD_VERSION}\n" in node.metrics()
-        assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
+        assert f"cluster version {self.old_version}\n" in status and why in status, status
+        assert f"holdfast_cluster_version {self.old_version}\n" in node.metrics()
+        if self.old_version == 4:
+            assert "needs cluster version" in node.command(self.new, "decommission", "1", status=1)
         node.query("SHOW RANGE LOG")
         node.query("SHOW HOT RANGES")
         try:
@@ -219,10 +237,11 @@ class Run:
 
     def upgrade(self) -> None:
         first, second, third = self.members
-        self.replace(0, self.new, "--hold-version", str(OLD_VERSION))
-        self.is_held(first, f"its binary has version {OLD_VERSION}")
-        assert "older version" in second.command(self.new, "decommission", "1", status=1)
-        self.replace(1, self.new)
+        self.replace(0, self.new, "--hold-version", str(self.old_version), *KEEP_QUORUM)
+        self.is_held(first, f"its binary has version {self.old_version}")
+        if self.old_version == 4:
+            assert "older version" in second.command(self.new, "decommission", "1", status=1)
+        self.replace(1, self.new, *KEEP_QUORUM)
         self.replace(2, self.new)
         self.is_held(third, "--hold-version")
         for number in (2, 1, 0):
@@ -232,7 +251,7 @@ class Run:
         # The leaderships go to the new nodes, so that one of them plans while the third node is old.
         self.replace(2, self.old, seconds=2 * PLAN_EVERY)
         self.change_schema_through_both()
-        self.is_held(second, f"its binary has version {OLD_VERSION}")
+        self.is_held(second, f"its binary has version {self.old_version}")
         third.stop(self.old)
         shutil.copytree(third.data, self.backup)
         third.start(self.new)
