@@ -6,7 +6,7 @@ metadata:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/component: database
 ---
-# After SIGTERM a node reads `replicas`, to tell a scale-in from a restart.
+# After SIGTERM a node reads its StatefulSet, to tell a restart from a scale-in, a stop of all pods, and a deletion.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -16,7 +16,7 @@ metadata:
     app.kubernetes.io/component: database
 rules:
 - apiGroups: [apps]
-  resources: [statefulsets/scale]
+  resources: [statefulsets, statefulsets/scale]
   resourceNames: [holdfast]
   verbs: [get]
 ---

@@ -10,7 +10,7 @@ spec:
   replicas: 3
   # No pod is ready without a quorum, so OrderedReady would never start the second one.
   podManagementPolicy: Parallel
-  # In a rolling restart, the time for a pod to catch up before the next one stops.
+  # With Parallel, Kubernetes may ignore this, and stop a pod while another is down. The pods then wait by themselves.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -48,7 +48,8 @@ spec:
         labelSelector:
           matchLabels:
             app.kubernetes.io/name: holdfast
-      # A restart needs less than a minute. After a scale-in the node first moves all of its data to the others.
+      # A restart needs less than a minute, and up to five more while a quorum needs the node. After a scale-in the node
+      # first moves all of its data to the others.
       terminationGracePeriodSeconds: 3600
       containers:
       - name: holdfast

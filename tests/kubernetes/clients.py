@@ -9,6 +9,11 @@ import psycopg
 
 PAUSE = 0.02
 SETUP = "CREATE TABLE writes (client text, n int, PRIMARY KEY (client, n))"
+BULK_SETUP = "CREATE TABLE bulk (id int PRIMARY KEY, filler text)"
+# A megabyte for the log.
+BULK_WRITE = """INSERT INTO bulk SELECT id, repeat(md5(random()::text), 128) FROM generate_series(%s::int, %s::int) id
+                ON CONFLICT (id) DO UPDATE SET filler = excluded.filler"""
+BULK_ROWS = 256
 
 
 class Client(threading.Thread):
@@ -60,6 +65,28 @@ class Client(threading.Thread):
         connection = psycopg.connect(self.url, autocommit=True, connect_timeout=10)
         connection.add_notice_handler(notice)
         return connection
+
+
+class BulkWriter(threading.Thread):
+    """Writes a megabyte after the other, so that a node which is away falls far behind."""
+
+    def __init__(self, url: str, number: int) -> None:
+        super().__init__(daemon=True)
+        self.url, self.first = url, number * BULK_ROWS
+        self.stopping = threading.Event()
+        self.megabytes = 0
+        self.failures: list[str] = []
+
+    def run(self) -> None:
+        while not self.stopping.wait(PAUSE):
+            try:
+                with psycopg.connect(self.url, autocommit=True, connect_timeout=10) as connection:
+                    while not self.stopping.wait(PAUSE * 10):
+                        connection.execute(BULK_WRITE, (self.first, self.first + BULK_ROWS - 1))
+                        self.megabytes += 1
+            except psycopg.Error as error:
+                if error.sqlstate != "57P01":
+                    self.failures.append(f"{time.strftime('%T')} {error.sqlstate} {' '.join(str(error).split())}")
 
 
 @dataclasses.dataclass

@@ -19,6 +19,8 @@ IMAGES = DOCUMENTED_IMAGE, BASE_IMAGE, NEXT_IMAGE = (
 EARLIER_IMAGE = "localhost/holdfast:earlier"
 ZONES = {"node-1": "a", "node-2": "b", "node-3": "c", "node-4": "a"}
 GAP_MAX = 1.5
+# Under a heavy load. A lost quorum lasts longer: a pod needs more than this to start again.
+HEAVY_GAP_MAX = 4.0
 ROWS = 10_000_000
 SMALL_MEMORY = ["resources.requests.memory=512Mi", "resources.limits.memory=512Mi"]
 
@@ -26,7 +28,7 @@ Report = Iterator[str]
 
 
 def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, unnoticed: bool = True,
-               old_nodes: bool = False) -> Report:
+               old_nodes: bool = False, gap_max: float = GAP_MAX) -> Report:
     """Clients write from before the event until the cluster is whole. If it must be `unnoticed`, nothing may fail or stall."""
     load = clients.Clients(cluster.url("app"), old_nodes)
     try:
@@ -44,8 +46,8 @@ def under_load(cluster: Cluster, event: Callable[[], object], count: int = 3, un
     assert cluster.sql("SELECT count(*) FROM spread") == [{"count": 1000}]
     if unnoticed:
         assert not outcome.failures, "statements have failed:\n" + "\n".join(outcome.failures[:10])
-        if outcome.gap > GAP_MAX:
-            yield f"FAILED: the gap is longer than {GAP_MAX} s"
+        if outcome.gap > gap_max:
+            yield f"FAILED: the gap is longer than {gap_max} s"
 
 
 def prepare(cluster: Cluster) -> None:
@@ -125,6 +127,71 @@ def roll(cluster: Cluster, change: Callable[[], object]) -> None:
         assert before.isdisjoint(pod["metadata"]["uid"] for pod in cluster.pods().values()), "an old pod is left"
 
     eventually(check)
+
+
+def under_heavy_load(cluster: Cluster, event: Callable[[list[clients.BulkWriter]], object]) -> Report:
+    """`under_load` with two bulk writers more. No statement may fail, so no range may be without a quorum."""
+    cluster.sql(clients.BULK_SETUP)
+    writers = [clients.BulkWriter(cluster.url(), number) for number in range(2)]
+    for writer in writers:
+        writer.start()
+    try:
+        yield from under_load(cluster, lambda: event(writers), gap_max=HEAVY_GAP_MAX)
+    finally:
+        for writer in writers:
+            writer.stopping.set()
+            writer.join(60)
+        cluster.sql("DROP TABLE bulk")
+    yield f"{sum(writer.megabytes for writer in writers)} MB of bulk writes"
+    failures = [failure for writer in writers for failure in writer.failures]
+    assert not failures, "bulk writes have failed:\n" + "\n".join(failures[:10])
+
+
+def heavy(cluster: Cluster) -> Report:
+    """kubectl rollout restart under a heavy write load"""
+    yield from under_heavy_load(cluster, lambda _: roll(cluster, lambda: cluster.kubectl("rollout", "restart", "statefulset/holdfast")))
+
+
+def one_down(cluster: Cluster) -> Report:
+    """The same while a pod is down and misses 80 MB. Another pod gets SIGTERM, and serves until the first has caught up."""
+    def check_waits() -> None:
+        assert "waiting to stop" in cluster.kubectl("logs", "holdfast-2")
+
+    def event(writers: list[clients.BulkWriter]) -> None:
+        machines = cluster.kubectl("get", "nodes", "-o", "jsonpath={.items[*].metadata.name}").split()
+        goal = sum(writer.megabytes for writer in writers) + 80
+
+        def check_missed() -> None:
+            assert sum(writer.megabytes for writer in writers) >= goal, "the bulk writers are too slow"
+
+        # No machine takes the next pod of this name.
+        cluster.kubectl("cordon", *machines)
+        try:
+            cluster.kubectl("delete", "pod", "holdfast-0")
+            eventually(check_missed)
+            cluster.kubectl("rollout", "restart", "statefulset/holdfast")
+            # Some versions of Kubernetes do this by themselves now.
+            cluster.kubectl("delete", "pod", "holdfast-2", "--wait=false")
+            eventually(check_waits, 30)
+            # Longer than a stop takes.
+            time.sleep(15)
+            check_waits()
+        finally:
+            cluster.kubectl("uncordon", *machines)
+
+    yield from under_heavy_load(cluster, lambda writers: roll(cluster, lambda: event(writers)))
+
+
+def stop_all(cluster: Cluster) -> Report:
+    """With no replicas, no pod waits for the others. Then all start again."""
+    begun = time.monotonic()
+    cluster.kubectl("scale", "statefulset/holdfast", "--replicas=0")
+    try:
+        cluster.kubectl("wait", "--for=delete", "pod", "-l", "app.kubernetes.io/name=holdfast", "--timeout=60s")
+        yield f"stopped after {time.monotonic() - begun:.0f} s"
+    finally:
+        cluster.kubectl("scale", "statefulset/holdfast", "--replicas=3")
+    cluster.await_whole()
 
 
 def drain(cluster: Cluster) -> Report:
@@ -295,5 +362,6 @@ def earlier_base(main: Cluster) -> Report:
 
 ALL: dict[str, Callable[[Cluster], Report]] = {
     scenario.__name__.replace("_", "-"): scenario
-    for scenario in [validation, restart, drain, leader, scale, too_few, lost_volume, all_pods, upgrade, earlier_base, memory]
+    for scenario in [validation, restart, heavy, one_down, stop_all, drain, leader, scale, too_few, lost_volume, all_pods, upgrade,
+                     earlier_base, memory]
 }

@@ -101,7 +101,8 @@ def test_the_default_is_secure_and_only_reads_from_kubernetes(chart):
     assert {"name": "certs", "mountPath": variables(rendered)["HOLDFAST_CERTS_DIR"], "readOnly": True} in container["volumeMounts"]
     assert container["securityContext"]["readOnlyRootFilesystem"] and pod(rendered)["securityContext"]["runAsNonRoot"]
     rules = [rule for item in rendered.values() for rule in item.get("rules", [])]
-    assert sorted((rule["resources"], rule["verbs"]) for rule in rules) == [(["nodes"], ["get"]), (["statefulsets/scale"], ["get"])]
+    allowed = sorted((rule["resources"], rule["verbs"]) for rule in rules)
+    assert allowed == [(["nodes"], ["get"]), (["statefulsets", "statefulsets/scale"], ["get"])]
 
 
 def test_the_binary_knows_the_flags_and_variables_of_the_pod(chart):

@@ -168,6 +168,10 @@ pub struct StartOptions {
     /// How long open transactions may take to finish after SIGTERM, before their sessions are ended [default: 20s].
     #[arg(long, env = "HOLDFAST_DRAIN_TIMEOUT", value_name = "DURATION")]
     pub drain_timeout: Option<String>,
+    /// How long the node goes on serving after SIGTERM while one of its ranges would lose its quorum without it [default: 0s;
+    /// with --kubernetes-pod 5min].
+    #[arg(long, env = "HOLDFAST_DRAIN_QUORUM_TIMEOUT", value_name = "DURATION")]
+    pub drain_quorum_timeout: Option<String>,
     /// How long a node may be silent before its replicas are rebuilt on other nodes [default: 5min].
     #[arg(long, env = "HOLDFAST_DEAD_AFTER", value_name = "DURATION")]
     pub dead_after: Option<String>,
@@ -257,6 +261,7 @@ impl StartOptions {
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             drain_wait: self.drain_wait.or(file.drain_wait),
             drain_timeout: self.drain_timeout.or(file.drain_timeout),
+            drain_quorum_timeout: self.drain_quorum_timeout.or(file.drain_quorum_timeout),
             dead_after: self.dead_after.or(file.dead_after),
             range_max_bytes: self.range_max_bytes.or(file.range_max_bytes),
             range_max_requests: self.range_max_requests.or(file.range_max_requests),

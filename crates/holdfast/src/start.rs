@@ -64,6 +64,7 @@ struct NodeSettings {
     gc_ttl: Duration,
     drain_wait: Duration,
     drain_timeout: Duration,
+    drain_quorum_timeout: Duration,
     hold_version: Option<Version>,
     dead_after: Duration,
     locality: Locality,
@@ -111,6 +112,8 @@ impl NodeSettings {
         let size_check_interval =
             options.size_check_interval.as_deref().map(|t| duration("size-check-interval", t)).transpose()?;
         let check_interval = duration("check-interval", options.check_interval.as_deref().unwrap_or("24h"))?;
+        let quorum_default = if options.kubernetes_pod.is_some() { "5min" } else { "0s" };
+        let quorum_timeout = options.drain_quorum_timeout.as_deref().unwrap_or(quorum_default);
         let addr =
             |given: &Option<String>, default: &str| given.clone().unwrap_or_else(|| default.to_owned());
         Ok(NodeSettings {
@@ -130,6 +133,7 @@ impl NodeSettings {
             drain_wait: duration("drain-wait", options.drain_wait.as_deref().unwrap_or("0s"))?,
             // Kubernetes kills a process 30 s after SIGTERM, and the rest of the stop takes some seconds.
             drain_timeout: drain_timeout.unwrap_or(Duration::from_secs(20)),
+            drain_quorum_timeout: duration("drain-quorum-timeout", quorum_timeout)?,
             hold_version,
             dead_after: dead_after.unwrap_or(Duration::from_secs(300)),
             locality,
@@ -266,7 +270,11 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
             () = async { interrupt.recv().await; if terminated { interrupt.recv().await; } } => {}
         }
     };
-    let drained = node.drain(hurry).await;
+    let drained = if terminated && !is_damaged && !settings.drain_quorum_timeout.is_zero() {
+        node.drain_keeping_quorum(hurry, end_of_quorum_wait(&settings, &api)).await
+    } else {
+        node.drain(hurry).await
+    };
     // A node that was told to stop meanwhile does not restart itself.
     let told_to_stop = tokio::select! {
         biased;
@@ -280,6 +288,18 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     drained.map_err(|e| anyhow!("the node did not stop cleanly: {e}"))?;
     drop(rocks);
     Ok(())
+}
+
+/// Resolves when a node that stops waits no longer for the quorums of its ranges.
+async fn end_of_quorum_wait(settings: &NodeSettings, api: &Api) {
+    let all_stop = async {
+        match &settings.pod {
+            Some(pod) => pod.all_stop(api).await,
+            None => std::future::pending().await,
+        }
+    };
+    // Either way the wait is over.
+    drop(tokio::time::timeout(settings.drain_quorum_timeout, all_stop).await);
 }
 
 async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {

@@ -49,6 +49,7 @@ use crate::replica::{Candidates, Replica};
 mod consistency;
 mod create_replica;
 pub mod damaged_engine;
+mod followers;
 mod load;
 pub mod lost_quorum;
 mod merge;
@@ -56,6 +57,7 @@ mod neighbours;
 mod quarantine;
 mod removal;
 
+pub use followers::Followers;
 pub(crate) use neighbours::{Neighbours, is_frozen_on};
 use quarantine::Quarantined;
 pub(crate) use removal::remove_state;

@@ -5,7 +5,8 @@
 //! - Nodes of different versions: `upgrade` for the cluster version, `admin` for admin calls.
 //! - A data directory that is an older copy: `old_copy`, `disk_history`.
 //! - The addresses of the other nodes after a restart: `rediscovery`.
-//! - Calls to other nodes: `peers` for all of them, `range_transport`, `range_status` and `txn_status` on top of it.
+//! - Calls to other nodes: `peers` for all of them, `range_transport`, `range_status`, `leaders` and `txn_status` on
+//!   top of it.
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
 //! - Signals and notifications for sessions at other nodes: `gateways`.
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
@@ -22,6 +23,7 @@ pub mod gateways;
 pub mod identity;
 pub mod inspection;
 pub mod join_service;
+pub(crate) mod leaders;
 pub mod membership;
 pub mod old_copy;
 pub mod peers;

@@ -1,14 +1,16 @@
 //! [`Node`]: starts a node from its configuration and engines, and stops it.
 
+mod catch_up;
 mod health;
+mod quorum_wait;
 mod readiness;
 mod start;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::NodeId;
 use base::env::Env;
+use base::{NodeId, RangeId};
 use futures::FutureExt as _;
 use gateway::Gateway;
 use hybrid_clock::Clock;
@@ -27,6 +29,7 @@ use crate::placement::overview::Overview;
 use crate::repair::Repair;
 use crate::{http, listen};
 
+use quorum_wait::QuorumWait;
 pub use start::Listening;
 
 /// Interval between two checks whether the engines can still be written.
@@ -113,6 +116,7 @@ pub struct Node {
     repair: Repair,
     /// Asks for a look at the files of certificates and rules.
     reload: Arc<tokio::sync::Notify>,
+    quorum_wait: QuorumWait,
 }
 
 /// Ends the tasks of a node whose start fails or that is dropped without a drain. Also breaks a reference cycle: the store
@@ -211,16 +215,43 @@ impl Node {
     /// # Errors
     /// If the last writes cannot be made durable.
     pub async fn drain(self, hurry: impl Future<Output = ()>) -> Result<(), StartError> {
+        self.drain_keeping_quorum(hurry, std::future::ready(())).await
+    }
+
+    /// [`Node::drain`], but the node first serves until each of its ranges keeps a quorum without it. `give_up` ends
+    /// that wait, and so does `hurry`.
+    ///
+    /// # Errors
+    /// As [`Node::drain`].
+    pub async fn drain_keeping_quorum(
+        self,
+        hurry: impl Future<Output = ()>,
+        give_up: impl Future<Output = ()>,
+    ) -> Result<(), StartError> {
+        let (hurry, give_up) = (hurry.shared(), give_up.shared());
+        let wait_for_quorum = || {
+            self.quorum_wait.wait(async {
+                tokio::select! {
+                    biased;
+                    () = give_up.clone() => {}
+                    () = hurry.clone() => {}
+                    () = self.left() => {}
+                    _ = self.failed() => {}
+                }
+            })
+        };
+        wait_for_quorum().await;
         self.health.set_draining();
         self.overview.set_draining();
-        let hurry = hurry.shared();
         if !self.config.drain_wait.is_zero() {
             // Load balancers need a moment to notice. Until then they send new clients here.
             let _ = tokio::time::timeout(self.config.drain_wait, hurry.clone()).await;
         }
         self.stop_accepting.cancel();
         self.gateway.drain();
-        end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry).await;
+        end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry.clone()).await;
+        // Another node may have failed meanwhile.
+        wait_for_quorum().await;
         // Commits whose clients have disconnected, and the resolution of intents. If that takes too long, recovery does
         // it later.
         let _ = tokio::time::timeout(END_TIMEOUT, self.coordinator.settled()).await;
@@ -271,6 +302,14 @@ impl Node {
             tracing::warn!("the leadership of some ranges has not moved to another node in time");
         }
         is_done
+    }
+}
+
+/// The subject of a sentence about `count` ranges, with its verb.
+fn ranges_are(first: RangeId, count: usize) -> String {
+    match count {
+        0 | 1 => format!("range {} is", first.0),
+        _ => format!("range {} and {} more are", first.0, count - 1),
     }
 }
 

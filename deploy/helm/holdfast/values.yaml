@@ -39,7 +39,8 @@ antiAffinity: preferred
 nodeSelector: {}
 tolerations: []
 
-# The longest time for a pod to stop. A restart needs less than a minute, but a scale-in moves all data of the node.
+# The longest time for a pod to stop. A restart needs less than a minute, and up to five more while a quorum needs the
+# node (--drain-quorum-timeout). A scale-in moves all data of the node.
 terminationGracePeriodSeconds: 3600
 
 # Further flags of `holdfast start`, such as --log-json.

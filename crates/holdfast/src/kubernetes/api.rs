@@ -18,8 +18,10 @@ use tokio_rustls::TlsConnector;
 
 /// Where Kubernetes mounts the files of the service account.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-/// The longest delay of a start or a stop by an API server that does not answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The timeout of one request.
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The pause after a transient failure. It is what a busy API server asks for with `Retry-After`.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Kubernetes stores no object above 1.5 MiB.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 
@@ -30,6 +32,39 @@ pub struct Api {
     pub(super) server: Option<(String, String)>,
     /// The directory with `ca.crt`, `token` and `namespace`. Each request reads them, because the token expires.
     pub(super) account: PathBuf,
+}
+
+/// The failures of a request that callers tell apart.
+#[derive(Debug)]
+pub(super) enum Failure {
+    /// The API server is busy, has failed, or cannot be reached.
+    Transient(String),
+    /// The service account does not exist, or may not read the object.
+    Denied(String),
+}
+
+impl std::fmt::Display for Failure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (Failure::Transient(why) | Failure::Denied(why)) = self;
+        f.write_str(why)
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// Repeats a request after transient failures, until it has taken `patience`.
+pub(super) async fn retrying<T>(patience: Duration, request: impl AsyncFn() -> Result<T>) -> Result<T> {
+    let deadline = tokio::time::Instant::now() + patience;
+    loop {
+        let answer = request().await;
+        let failure = answer.as_ref().err().and_then(|error| error.downcast_ref::<Failure>());
+        if !matches!(failure, Some(Failure::Transient(_)))
+            || tokio::time::Instant::now() + RETRY_AFTER > deadline
+        {
+            return answer;
+        }
+        tokio::time::sleep(RETRY_AFTER).await;
+    }
 }
 
 impl Api {
@@ -53,15 +88,22 @@ impl Api {
         let (status, body) = tokio::time::timeout(ANSWER_WITHIN, self.request(host, &addr, path))
             .await
             .unwrap_or_else(|_| Err(anyhow!("no answer within {ANSWER_WITHIN:?}")))
-            .with_context(|| format!("API server {addr}"))?;
+            .map_err(|error| Failure::Transient(format!("API server {addr}: {error:#}")))?;
         let object = serde_json::from_slice::<Value>(&body);
         match status {
             StatusCode::OK => object.map(Some).with_context(|| format!("API server {addr}: not JSON")),
             StatusCode::NOT_FOUND => Ok(None),
-            _ => match object.as_ref().ok().and_then(|status| status["message"].as_str()) {
-                Some(message) => bail!("API server {addr}: {status}: {message}"),
-                None => bail!("API server {addr}: {status}"),
-            },
+            _ => {
+                let why = match object.as_ref().ok().and_then(|status| status["message"].as_str()) {
+                    Some(message) => format!("API server {addr}: {status}: {message}"),
+                    None => format!("API server {addr}: {status}"),
+                };
+                Err(match status.as_u16() {
+                    401 | 403 => Failure::Denied(why).into(),
+                    408 | 429 | 500.. => Failure::Transient(why).into(),
+                    _ => anyhow!(why),
+                })
+            }
         }
     }
 
@@ -125,6 +167,21 @@ mod tests {
         let (mock, other) = (Mock::start("/object", 200, "{}").await, Mock::start("/", 200, "{}").await);
         std::fs::copy(other.api.account.join("ca.crt"), mock.api.account.join("ca.crt")).unwrap();
         assert!(error(&mock).await.contains("invalid peer certificate"));
+    }
+
+    #[tokio::test]
+    async fn only_transient_failures_are_retried() {
+        for (status, attempts) in [(429, 2), (503, 2), (403, 1), (400, 1)] {
+            let (failing, fine) = (Mock::start("/", status, "").await, Mock::start("/", 200, "{}").await);
+            let made = std::cell::Cell::new(0);
+            let request = async || {
+                made.set(made.get() + 1);
+                let mock = if made.get() == 1 { &failing } else { &fine };
+                mock.api.get("/").await
+            };
+            let answer = super::retrying(std::time::Duration::from_secs(60), request).await;
+            assert_eq!((made.get(), answer.is_ok()), (attempts, attempts == 2), "{status}");
+        }
     }
 
     #[tokio::test]

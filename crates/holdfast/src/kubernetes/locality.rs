@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, anyhow};
 use server::placement::Locality;
 
-use super::api::{Api, is_name};
+use super::api::{ANSWER_WITHIN, Api, is_name, retrying};
 use crate::data_dir::DataDir;
 use crate::options::WrongOption;
 
@@ -21,7 +21,7 @@ pub async fn locality(api: &Api, name: &str, dir: &DataDir) -> Result<Locality> 
     }
     let path = dir.locality_note();
     let noted = std::fs::read_to_string(&path).ok().and_then(|text| Locality::parse(&text).ok());
-    match read(api, name).await {
+    match retrying(ANSWER_WITHIN, async || read(api, name).await).await {
         Ok(locality) => {
             tracing::info!(node = name, %locality, "read the locality from Kubernetes");
             if noted.as_ref() != Some(&locality)

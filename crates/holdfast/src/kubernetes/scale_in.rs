@@ -1,4 +1,4 @@
-//! [`Pod`]: decommissions the node when its StatefulSet is scaled in.
+//! [`Pod`]: decommissions the node when its StatefulSet is scaled in, and tells when all pods stop.
 //!
 //! Kubernetes sends the same SIGTERM for a restart and for a pod that it removes for good. The StatefulSet tells them
 //! apart: a pod is surplus if its number is not below `replicas`. Zero replicas stop the whole cluster, so no node leaves.
@@ -11,11 +11,13 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use tokio::time::{sleep, timeout};
 
-use super::api::{Api, is_name};
+use super::api::{Api, Failure, is_name, retrying};
 use crate::options::WrongOption;
 
 /// Interval between two looks at the StatefulSet while the node leaves.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// How long a node that got SIGTERM tries to learn whether it is surplus. It serves meanwhile.
+const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(15);
 /// Timeout of a request to leave or to stay.
 const CHANGE_WITHIN: Duration = Duration::from_secs(5);
 /// A node that has left cannot stay. These attempts last long enough for it to hear that from the planner.
@@ -49,16 +51,37 @@ impl Pod {
         self.leave(async || self.is_surplus(api).await, set_leaving).await;
     }
 
+    /// Resolves when the StatefulSet is scaled to zero or deleted. Then no pod returns, so none waits for another.
+    pub async fn all_stop(&self, api: &Api) {
+        until_stopped(async || self.is_stopped(api).await).await;
+    }
+
     async fn is_surplus(&self, api: &Api) -> Result<bool> {
-        let (namespace, name) = (api.namespace()?, &self.stateful_set);
-        let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}/scale");
-        let Some(scale) = api.get(&path).await? else { return Ok(false) };
-        let replicas = match &scale["spec"]["replicas"] {
-            // The API server omits a zero.
-            serde_json::Value::Null => 0,
-            replicas => replicas.as_u64().context("`replicas` is not a number")?,
-        };
+        let replicas = self.replicas(api).await?;
         Ok(replicas > 0 && self.ordinal >= replicas)
+    }
+
+    async fn is_stopped(&self, api: &Api) -> Result<bool> {
+        if self.replicas(api).await? == 0 {
+            return Ok(true);
+        }
+        // A deletion in the foreground keeps `replicas` until the pods are gone. The role of 0.2.0 may not read this.
+        let whole = api.get(&self.path(api)?).await.ok().flatten();
+        Ok(whole.is_some_and(|set| set["metadata"]["deletionTimestamp"].is_string()))
+    }
+
+    /// Zero if the StatefulSet does not exist.
+    async fn replicas(&self, api: &Api) -> Result<u64> {
+        let Some(scale) = api.get(&format!("{}/scale", self.path(api)?)).await? else { return Ok(0) };
+        match &scale["spec"]["replicas"] {
+            // The API server omits a zero.
+            serde_json::Value::Null => Ok(0),
+            replicas => replicas.as_u64().context("`replicas` is not a number"),
+        }
+    }
+
+    fn path(&self, api: &Api) -> Result<String> {
+        Ok(format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", api.namespace()?, self.stateful_set))
     }
 
     async fn leave(
@@ -66,7 +89,7 @@ impl Pod {
         is_surplus: impl AsyncFn() -> Result<bool>,
         set_leaving: impl AsyncFn(bool) -> Result<(), String>,
     ) {
-        match is_surplus().await {
+        match retrying(FIRST_LOOK_WITHIN, &is_surplus).await {
             Ok(true) => tracing::info!("the StatefulSet was scaled in: decommissioning this node"),
             Ok(false) => return,
             Err(error) => {
@@ -115,6 +138,23 @@ impl Pod {
     }
 }
 
+async fn until_stopped(is_stopped: impl AsyncFn() -> Result<bool>) {
+    let mut was_denied = false;
+    loop {
+        match is_stopped().await {
+            Ok(true) => return tracing::info!("the whole StatefulSet stops: not waiting for other nodes"),
+            // An uninstallation deletes the service account and its role too.
+            Err(error) if matches!(error.downcast_ref(), Some(Failure::Denied(_))) => {
+                if std::mem::replace(&mut was_denied, true) {
+                    return tracing::warn!(%error, "taking the StatefulSet for deleted: not waiting for other nodes");
+                }
+            }
+            Ok(false) | Err(_) => was_denied = false,
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
@@ -149,15 +189,40 @@ mod tests {
         }
     }
 
-    /// The requests of a node, and whether it stops within an hour. `looks` says what the API server answers: `y` for
-    /// surplus, `n`, or `?` for an error; the last one repeats. The cluster refuses the first requests.
+    #[tokio::test]
+    async fn a_stateful_set_without_replicas_is_stopped() {
+        let pod = Pod::named("db-1").unwrap();
+        for (status, body, expected) in
+            [(200, r#"{"spec": {"replicas": 3}}"#, false), (200, r#"{"spec": {}}"#, true), (404, "", true)]
+        {
+            let mock = Mock::start("/apis/apps/v1/namespaces/shop/statefulsets/db/scale", status, body).await;
+            assert_eq!(pod.is_stopped(&mock.api).await.unwrap(), expected, "{status} {body}");
+        }
+    }
+
+    /// What the API server answers: `y`, `n`, `?` for a transient failure, or `!` for a denial. The last one repeats.
+    fn answers(looks: &str) -> impl AsyncFn() -> Result<bool> {
+        let rest = RefCell::new(looks.chars());
+        async move || match rest.borrow_mut().next().or(looks.chars().last()) {
+            Some('?') => Err(anyhow!(Failure::Transient("429".to_owned()))),
+            Some('!') => Err(anyhow!(Failure::Denied("403".to_owned()))),
+            look => Ok(look == Some('y')),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn all_pods_stop_if_the_api_server_says_so_or_keeps_denying() {
+        for (looks, stops) in [("n?y", true), ("!", true), ("n", false), ("?", false), ("!n!n", false)] {
+            let waiting = timeout(Duration::from_secs(3600), until_stopped(answers(looks)));
+            assert_eq!(waiting.await.is_ok(), stops, "{looks}");
+        }
+    }
+
+    /// The requests of a node, and whether it stops within an hour. `looks` are the [`answers`] whether it is surplus.
+    /// The cluster refuses the first requests.
     async fn after_sigterm(looks: &str, refusals: usize) -> (Vec<bool>, bool) {
         let pod = Pod::named("db-3").unwrap();
-        let (rest, requests) = (RefCell::new(looks.chars()), RefCell::new(Vec::new()));
-        let is_surplus = async || match rest.borrow_mut().next().or(looks.chars().last()) {
-            Some('?') => Err(anyhow!("down")),
-            look => Ok(look == Some('y')),
-        };
+        let (is_surplus, requests) = (answers(looks), RefCell::new(Vec::new()));
         let set_leaving = async |leaving| {
             requests.borrow_mut().push(leaving);
             if requests.borrow().len() > refusals { Ok(()) } else { Err("too few nodes".to_owned()) }
@@ -170,6 +235,8 @@ mod tests {
     async fn only_a_surplus_node_waits_until_it_has_left() {
         assert_eq!(after_sigterm("n", 0).await, (vec![], true));
         assert_eq!(after_sigterm("?", 0).await, (vec![], true));
+        assert_eq!(after_sigterm("!y", 0).await, (vec![], true));
+        assert_eq!(after_sigterm("???y", 0).await, (vec![true], false));
         assert_eq!(after_sigterm("y?", 0).await, (vec![true], false));
         assert_eq!(after_sigterm("y", 2).await, (vec![true; 3], false));
     }

@@ -64,6 +64,16 @@ impl Replica {
         if self.is_leading() { self.group.behind(self.progress.expected().max(1)) } else { BTreeSet::new() }
     }
 
+    /// If this replica leads: the voters that lack the entry at this index, or do not keep up with applying.
+    pub(crate) fn lacking(&self, index: u64) -> BTreeSet<NodeId> {
+        self.group.behind(index)
+    }
+
+    /// The voters: one set, or two while they change.
+    pub(crate) fn voters(&self) -> Vec<BTreeSet<NodeId>> {
+        self.group.voters()
+    }
+
     /// Waits until a voter is not [`Replica::unconfirmed`].
     pub(crate) async fn wait_until_confirmed(&self, node: NodeId) {
         while self.unconfirmed().contains(&node) {

@@ -1,6 +1,7 @@
 //! [`CallService`]: answers the calls of other nodes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::NodeId;
 use bytes::Bytes;
@@ -34,6 +35,8 @@ pub struct Handlers {
     pub mover: Mover,
     /// Checks and repairs replicas.
     pub repair: Repair,
+    /// Whether this node stops, or is about to.
+    pub stopping: Arc<AtomicBool>,
 }
 
 /// Answers calls between [`CallService::open`] and [`CallService::close`]. Other calls have no effect, and their callers
@@ -137,6 +140,11 @@ impl Handlers {
             Call::Inspect(question) => self.txns.sql.get().map_or_else(Vec::new, |sql| {
                 Inspected { sql: &sql, ranges: &self.ranges, waits: &self.waits }.answer(question)
             }),
+            Call::Followers(within) => {
+                let network = self.ranges.peers.network();
+                encode(&Box::pin(store.followers(within, |node| network.is_live(node))).await)
+            }
+            Call::IsStopping => encode(&self.stopping.load(Ordering::SeqCst)),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -92,6 +92,10 @@ pub enum Call {
         /// As in [`Call::Range`].
         begun: Option<Timestamp>,
     },
+    /// `Vec<Followers>`: the followers of the ranges that the node leads. They have this long to catch up.
+    Followers(Duration),
+    /// `bool`: whether the node stops, or is about to.
+    IsStopping,
 }
 
 impl Call {
@@ -121,6 +125,7 @@ impl Call {
             | Call::Repair(_)
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
+            Call::Followers(_) | Call::IsStopping => Version::RELEASE_0_3,
         }
     }
 }

@@ -137,6 +137,12 @@ impl RangeStatuses {
         counts
     }
 
+    /// The number of replicas that the zone of a range asks for.
+    pub(crate) fn configured_replicas(&self, range: &RangeDescriptor) -> usize {
+        let zone = self.overview.zones().filter(|zones| zones.boundary_in(&range.span).is_none());
+        zone.map_or(Zone::default().num_replicas, |zones| zones.at(&range.span).num_replicas)
+    }
+
     /// `behind` are the voters that do not keep up; `nodes` is the number of live nodes.
     fn mode(
         &self,
@@ -147,9 +153,7 @@ impl RangeStatuses {
     ) -> RangeMode {
         let all = range.voters().count();
         let live = range.voters().filter(|node| self.peers.is_live(*node) && !behind.contains(node)).count();
-        let zone = self.overview.zones().filter(|zones| zones.boundary_in(&range.span).is_none());
-        let configured =
-            zone.map_or(Zone::default().num_replicas, |zones| zones.at(&range.span).num_replicas);
+        let configured = self.configured_replicas(range);
         if !is_led || live < all / 2 + 1 {
             RangeMode::Floor
         } else if live < all {

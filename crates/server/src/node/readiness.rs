@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::NodeId;
 use replica::Store;
+use tokio::sync::watch;
 
+use super::catch_up::Lag;
 use crate::cluster::peers::Peers;
 use crate::ranges::FIRST_RANGE;
 
@@ -13,6 +15,7 @@ use crate::ranges::FIRST_RANGE;
 pub struct Readiness {
     peers: Peers,
     store: Store,
+    lag: watch::Receiver<Lag>,
     /// Most other nodes have reached this run of the process. Later, a quorum is enough: the failure of one link must not
     /// take the nodes at both of its ends out of service.
     was_reached: AtomicBool,
@@ -20,8 +23,8 @@ pub struct Readiness {
 
 impl Readiness {
     /// For the node with these connections and replicas.
-    pub fn new(peers: Peers, store: Store) -> Readiness {
-        Readiness { peers, store, was_reached: AtomicBool::new(false) }
+    pub fn new(peers: Peers, store: Store, lag: watch::Receiver<Lag>) -> Readiness {
+        Readiness { peers, store, lag, was_reached: AtomicBool::new(false) }
     }
 
     /// Says why the node is not ready.
@@ -34,7 +37,8 @@ impl Readiness {
             running: network.running(),
             is_mutual: &|node| network.is_mutual(node),
         };
-        state.check(&self.was_reached)
+        state.check(&self.was_reached)?;
+        self.lag.borrow().clone().map_or(Ok(()), Err)
     }
 
     /// The nodes of which a majority is needed for any statement: the voters of the first range, which has the catalog.

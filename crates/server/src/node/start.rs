@@ -9,6 +9,7 @@
 //! ```
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use base::env::Env;
@@ -29,7 +30,9 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use super::catch_up::{CatchUp, Lag};
 use super::health;
+use super::quorum_wait::QuorumWait;
 use super::readiness::Readiness;
 use super::{END_TIMEOUT, Identify, Node, StartError, StopOnDrop, failure, poisoned};
 use crate::cluster::call_service::Handlers;
@@ -68,6 +71,9 @@ const UNAVAILABLE_MAX: Duration = Duration::from_millis(500);
 
 /// The duration of a gateway's read lease on the catalog. DDL waits for so long if the gateway has stopped.
 const READ_LEASE: Duration = Duration::from_millis(500);
+
+/// How long a start waits to learn that the node has caught up. One that has missed nothing is then ready at once.
+const CATCH_UP_WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// A node whose ports are open, and that answers health checks. Its engines may take long to open.
 pub struct Listening {
@@ -144,6 +150,7 @@ impl Listening {
                 tasks: vec![http],
                 running,
                 reload: Arc::default(),
+                stopping: Arc::default(),
             };
             start.join_service.set_log_filter(start.config.telemetry.log_filter.clone());
             if let Some(security) = start.config.security.clone() {
@@ -165,7 +172,8 @@ impl Listening {
                 why = member.peers.network().removed() => return Err(StartError::Removed(why)),
                 opened = opening => opened?,
             };
-            Ok(start.serve(sql_port, rpc_addr, http_addr, member, ranges, sql))
+            let lag = start.catch_up(&ranges.status).await;
+            Ok(start.serve(sql_port, (rpc_addr, http_addr), member, ranges, sql, lag))
         })
     }
 }
@@ -181,6 +189,8 @@ struct Start {
     tasks: Vec<JoinHandle<()>>,
     running: StopOnDrop,
     reload: Arc<Notify>,
+    /// Whether this node stops, or is about to.
+    stopping: Arc<AtomicBool>,
 }
 
 /// This node as a member of its cluster.
@@ -348,6 +358,7 @@ impl Start {
         });
         self.join_service.set_repair(repair.clone());
         self.running.calls.open(Handlers {
+            stopping: self.stopping.clone(),
             repair: repair.clone(),
             ranges: status.clone(),
             waits: waits.clone(),
@@ -496,15 +507,25 @@ impl Start {
         self.spawn("upgrade", upgrade.run(self.stop()));
     }
 
+    /// Starts the task that tells whether this node has caught up.
+    async fn catch_up(&mut self, ranges: &RangeStatuses) -> watch::Receiver<Lag> {
+        let ((task, mut lag), stop) = (CatchUp::new(ranges.store.clone(), ranges.peers.clone()), self.stop());
+        self.spawn("catch-up", async move {
+            stop.run_until_cancelled(task.run()).await;
+        });
+        drop(tokio::time::timeout(CATCH_UP_WAIT_MAX, lag.wait_for(Option::is_none)).await);
+        lag
+    }
+
     /// Starts the background tasks, and opens the SQL port for clients.
     fn serve(
         mut self,
         sql_port: Port,
-        rpc_addr: String,
-        http_addr: String,
+        (rpc_addr, http_addr): (String, String),
         member: Member,
         ranges: LocalRanges,
         sql: Sql,
+        lag: watch::Receiver<Lag>,
     ) -> Node {
         let Member { identity, clock, peers, .. } = member;
         let LocalRanges { status, waits, retention, overview, repair, .. } = ranges;
@@ -579,7 +600,7 @@ impl Start {
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());
         self.spawn("sql-listener", accepting);
         let (readiness, failure) =
-            (Readiness::new(Peers::new(network.clone()), store.clone()), store.failure());
+            (Readiness::new(Peers::new(network.clone()), store.clone(), lag), store.failure());
         self.health.set_running(http::Running {
             alive: Box::new(move || failure.borrow().is_none()),
             ready: Box::new(move || readiness.check()),
@@ -588,7 +609,8 @@ impl Start {
 
         let sql_addr = sql_port.addr;
         tracing::info!(%sql_addr, %rpc_addr, %http_addr, node = %identity.node, "serving");
-        let Start { env, config, engines, health, join_service, tasks, running, reload, .. } = self;
+        let Start { env, config, engines, health, join_service, tasks, running, reload, stopping, .. } = self;
+        let quorum_wait = QuorumWait { ranges: status, stopping, rng: env.rng().child() };
         Node {
             sql_addr,
             rpc_addr,
@@ -612,6 +634,7 @@ impl Start {
             overview,
             repair,
             reload,
+            quorum_wait,
         }
     }
 }

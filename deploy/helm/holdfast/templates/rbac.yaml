@@ -5,7 +5,7 @@ metadata:
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 ---
-# After SIGTERM a node reads `replicas`, to tell a scale-in from a restart.
+# After SIGTERM a node reads its StatefulSet, to tell a restart from a scale-in, a stop of all pods, and a deletion.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -14,7 +14,7 @@ metadata:
     {{- include "holdfast.labels" . | nindent 4 }}
 rules:
 - apiGroups: [apps]
-  resources: [statefulsets/scale]
+  resources: [statefulsets, statefulsets/scale]
   resourceNames: [holdfast]
   verbs: [get]
 ---

@@ -1,0 +1,109 @@
+//! [`Leaders`]: what the leaders of all ranges know of their followers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::{NodeId, Span};
+use proto::{ClusterView as _, RangeDescriptor, RangeMode, RangeStatus};
+use replica::{Followers, Store};
+use rpc::CallError;
+
+use super::calls::Call;
+use super::peers::Peers;
+
+/// How long a busy node may take to answer, beyond the time that its followers get.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// The answers of the nodes that could be reached.
+pub(crate) struct Leaders {
+    /// The ranges that have a leader, in key order. One whose leadership moves may be there twice.
+    pub(crate) led: Vec<Followers>,
+    /// The ranges with a replica on this node for whose keys no leader has answered.
+    pub(crate) leaderless: Vec<RangeDescriptor>,
+}
+
+impl Leaders {
+    /// Asks all live nodes. For `within` see [`Store::followers`].
+    pub(crate) async fn ask(store: &Store, peers: &Peers, within: Duration) -> Leaders {
+        let others = peers.live().into_iter().map(|node| async move {
+            let answer = tokio::time::timeout(within + ANSWER_WITHIN, ask_node(peers, node, within)).await;
+            answer.ok().and_then(Result::ok).unwrap_or_default()
+        });
+        let here = store.followers(within, |node| peers.is_live(node));
+        let (mut led, others) = futures::future::join(here, futures::future::join_all(others)).await;
+        led.extend(others.into_iter().flatten());
+        led.sort_by(|a, b| a.descriptor.span.start.cmp(&b.descriptor.span.start));
+        let covered = joined(led.iter().map(|range| &range.descriptor.span));
+        let mut leaderless = store.descriptors().unwrap_or_default();
+        leaderless.retain(|range| {
+            !covered.iter().any(|span| span.start <= range.span.start && range.span.end <= span.end)
+        });
+        Leaders { led, leaderless }
+    }
+}
+
+async fn ask_node(peers: &Peers, node: NodeId, within: Duration) -> Result<Vec<Followers>, CallError> {
+    match peers.call(node, &Call::Followers(within)).await {
+        Err(CallError::TooOld(_)) => {
+            let all: Vec<RangeStatus> = peers.call(node, &Call::Statuses(Span::all())).await?;
+            let led = all.into_iter().filter(|range| range.leaseholder == Some(node));
+            Ok(led.map(|range| from_mode(range.descriptor, range.mode, node, |n| peers.is_live(n))).collect())
+        }
+        answer => answer,
+    }
+}
+
+/// A leader before version 6 says only how well a range is served. In doubt, all of its followers count as behind.
+fn from_mode(
+    descriptor: RangeDescriptor,
+    mode: RangeMode,
+    leader: NodeId,
+    is_live: impl Fn(NodeId) -> bool,
+) -> Followers {
+    let voters: BTreeSet<NodeId> = descriptor.voters().collect();
+    let live = voters.iter().filter(|node| is_live(**node)).count();
+    let is_behind = |node: &NodeId| match mode {
+        RangeMode::Target | RangeMode::Recovery => false,
+        // A quorum keeps up, and no more voters are live.
+        RangeMode::Degraded if live == voters.len() / 2 + 1 => !is_live(*node),
+        RangeMode::Degraded | RangeMode::Floor => *node != leader,
+    };
+    let behind = voters.iter().copied().filter(is_behind).collect();
+    Followers { descriptor, voters: vec![voters], applied: 0, behind }
+}
+
+/// Joins the spans that touch or overlap. They are sorted by their starts.
+fn joined<'a>(spans: impl Iterator<Item = &'a Span>) -> Vec<Span> {
+    let mut all: Vec<Span> = Vec::new();
+    for span in spans {
+        match all.last_mut() {
+            Some(last) if span.end <= last.end => {}
+            Some(last) if span.start <= last.end => last.end = span.end.clone(),
+            _ => all.push(span.clone()),
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use base::RangeId;
+    use proto::ReplicaDescriptor;
+
+    use super::*;
+
+    #[test]
+    fn the_mode_of_an_old_leader_never_clears_a_follower_that_may_be_behind() {
+        let behind = |mode, voters: u64, down: u64| {
+            let replicas = (1..=voters).map(|n| ReplicaDescriptor { node: NodeId(n), voter: true }).collect();
+            let range = RangeDescriptor { id: RangeId(1), span: Span::all(), replicas, generation: 1 };
+            let behind = from_mode(range, mode, NodeId(1), |node| node.0 != down).behind;
+            behind.into_iter().map(|node| node.0).collect::<Vec<_>>()
+        };
+        assert!(behind(RangeMode::Target, 3, 0).is_empty());
+        assert_eq!(behind(RangeMode::Degraded, 3, 0), [2, 3]);
+        assert_eq!(behind(RangeMode::Degraded, 3, 3), [3]);
+        assert_eq!(behind(RangeMode::Floor, 3, 3), [2, 3]);
+        assert_eq!(behind(RangeMode::Degraded, 5, 3), [2, 3, 4, 5]);
+    }
+}
