@@ -115,7 +115,7 @@ impl Expr {
                 let left_value = left.eval_ref(row, ctx, &mut s)?;
                 let right_value = right.eval_ref(row, ctx, &mut t)?;
                 let distinct = if left.ty() == Type::Bpchar {
-                    trimmed(left_value) != trimmed(right_value)
+                    left_value.unpadded() != right_value.unpadded()
                 } else {
                     left_value != right_value
                 };
@@ -179,7 +179,7 @@ impl Expr {
                         Datum::Null => unknown = true,
                         other => {
                             let blank_padded = left.ty() == Type::Bpchar;
-                            if value == other || (blank_padded && trimmed(value) == trimmed(other)) {
+                            if value == other || (blank_padded && value.unpadded() == other.unpadded()) {
                                 return Ok(Datum::Bool(true));
                             }
                         }
@@ -261,14 +261,6 @@ fn is_null_test(value: &Datum) -> bool {
         Datum::Null => true,
         Datum::Record(record) => record.fields.iter().all(|f| matches!(f, Datum::Null)),
         _ => false,
-    }
-}
-
-/// character(n) compares without its padding.
-fn trimmed(value: &Datum) -> Datum {
-    match value {
-        Datum::Text(s) if s.ends_with(' ') => Datum::Text(SmolStr::new(s.trim_end_matches(' '))),
-        other => other.clone(),
     }
 }
 

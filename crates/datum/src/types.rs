@@ -449,6 +449,11 @@ impl ColumnType {
         ColumnType { ty, typmod: length + 4 }
     }
 
+    /// Whether it is `bpchar` without a length, whose equal values can differ in their trailing blanks.
+    pub fn has_any_padding(self) -> bool {
+        self.ty == Type::Bpchar && self.typmod < 0
+    }
+
     /// numeric(precision, scale); the scale may be negative.
     pub const fn numeric(precision: i32, scale: i32) -> ColumnType {
         ColumnType { ty: Type::Numeric, typmod: ((precision << 16) | (scale & 0x7ff)) + 4 }

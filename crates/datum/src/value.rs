@@ -264,6 +264,14 @@ impl Datum {
         }
     }
 
+    /// A value of character(n) as it compares: without its padding.
+    pub fn unpadded(&self) -> Datum {
+        match self {
+            Datum::Text(s) if s.ends_with(' ') => Datum::text(s.trim_end_matches(' ')),
+            other => other.clone(),
+        }
+    }
+
     /// The bytes of bytea.
     pub fn as_bytes(&self) -> Option<&[u8]> {
         if let Datum::Bytea(b) = self { Some(b) } else { None }

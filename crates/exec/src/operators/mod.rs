@@ -28,6 +28,7 @@ pub(crate) mod project;
 mod project_set;
 mod recursive;
 mod routines;
+mod row_keys;
 mod running;
 mod runs;
 pub(crate) mod scan;
@@ -94,7 +95,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Sort { input, keys, presorted, limit } => {
             Box::new(sort::Sort::new(build(input), input.columns.len(), keys, *presorted, limit.as_ref()))
         }
-        PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan.columns.len())),
+        PlanKind::Distinct { input } => Box::new(set_op::SetOp::distinct(build(input), plan)),
         PlanKind::DistinctOn { input, on } => Box::new(distinct::DistinctOn::new(build(input), on)),
         PlanKind::Aggregate { input, group_by, grouping_sets, aggregates, grouping, presorted } => {
             aggregate::build(input, group_by, grouping_sets, aggregates, grouping, presorted)
@@ -114,10 +115,10 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
         PlanKind::Apply { input, inner, kind, bind } => Box::new(apply::Apply::new(input, inner, kind, bind)),
         PlanKind::Append(inputs) => Box::new(append::Append::new(inputs)),
         PlanKind::SetOp { left, right, kind } => {
-            Box::new(set_op::SetOp::new(build(left), build(right), *kind, plan.columns.len()))
+            Box::new(set_op::SetOp::new(build(left), build(right), *kind, plan))
         }
         PlanKind::Recursive { id, start, step, union_all } => {
-            Box::new(recursive::Recursive::new(*id, start, step, *union_all))
+            Box::new(recursive::Recursive::new(plan, *id, start, step, *union_all))
         }
         PlanKind::WorkScan(id) => Box::new(recursive::WorkScan::new(*id)),
         PlanKind::CteScan(index) => Box::new(cte::CteScan::new(*index)),

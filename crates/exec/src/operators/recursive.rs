@@ -7,6 +7,7 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use sql::plan::Plan;
 
+use super::row_keys::RowKeys;
 use super::{BoxOperator, Cx, Next, Operator, build, cte::piece, row_bytes};
 use crate::error::out_of_memory;
 
@@ -15,24 +16,29 @@ pub(super) struct Recursive<'p> {
     step: &'p Plan,
     union_all: bool,
     current: Option<BoxOperator<'p>>,
+    /// The rows of the previous round.
+    work: Option<Arc<Batch>>,
     /// The rows of this round so far: the input of the next one.
     round: Batch,
     round_memory: Option<Reservation>,
     /// UNION: all rows so far.
     seen: HashSet<Vec<Datum>>,
+    keys: RowKeys,
     seen_memory: Option<Reservation>,
 }
 
 impl<'p> Recursive<'p> {
-    pub fn new(id: u32, start: &'p Plan, step: &'p Plan, union_all: bool) -> Recursive<'p> {
+    pub fn new(plan: &Plan, id: u32, start: &'p Plan, step: &'p Plan, union_all: bool) -> Recursive<'p> {
         Recursive {
             id,
             step,
             union_all,
             current: Some(build(start)),
+            work: None,
             round: Batch::new(start.columns.len()),
             round_memory: None,
             seen: HashSet::default(),
+            keys: RowKeys::new(plan),
             seen_memory: None,
         }
     }
@@ -44,9 +50,10 @@ impl<'p> Recursive<'p> {
             let memory = self.seen_memory.get_or_insert_with(|| cx.state.memory.reservation());
             let mut fresh = Batch::new(batch.width());
             for row in batch.rows() {
-                if !self.seen.contains(row) {
+                let key = self.keys.of(row);
+                if !self.seen.contains(&*key) {
                     memory.grow(row_bytes(row) + 32).map_err(out_of_memory)?;
-                    self.seen.insert(row.to_vec());
+                    self.seen.insert(key.into_owned());
                     fresh.push_row(row);
                 }
             }
@@ -64,6 +71,8 @@ impl Operator for Recursive<'_> {
         Box::pin(async move {
             loop {
                 let Some(current) = &mut self.current else { return Ok(None) };
+                // Two copies of an inlined query have one id, and may run in turns.
+                cx.state.work.extend(self.work.clone().map(|rows| (self.id, rows)));
                 if let Some(batch) = current.next(cx).await? {
                     let fresh = self.take(batch, cx)?;
                     if !fresh.is_empty() {
@@ -73,14 +82,14 @@ impl Operator for Recursive<'_> {
                 }
                 cx.yield_point().await?;
                 if self.round.is_empty() {
-                    self.current = None;
+                    (self.current, self.work) = (None, None);
                     cx.state.work.remove(&self.id);
                     return Ok(None);
                 }
                 let width = self.round.width();
                 let round = std::mem::replace(&mut self.round, Batch::new(width));
                 self.round_memory = None;
-                cx.state.work.insert(self.id, Arc::new(round));
+                self.work = Some(Arc::new(round));
                 self.current = Some(build(self.step));
             }
         })

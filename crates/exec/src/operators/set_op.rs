@@ -5,16 +5,17 @@
 
 use base::map::HashMap;
 use datum::{Batch, Datum, Result};
-use sql::plan::SetOpKind;
+use sql::plan::{Plan, SetOpKind};
 
 use super::partitions::{Budget, Partition, Partitions};
+use super::row_keys::RowKeys;
 use super::{BoxOperator, Cx, Next, Operator, row_bytes};
 
 pub(super) struct SetOp<'p> {
     left: BoxOperator<'p>,
     right: Option<BoxOperator<'p>>,
     kind: SetOpKind,
-    width: usize,
+    keys: RowKeys,
     level: u32,
     table: Option<Table>,
     /// The left and the right rows of the partitions that are still to do.
@@ -42,10 +43,11 @@ impl Table {
     }
 
     /// The rows of a left batch that are in the result.
-    async fn filter(&mut self, kind: SetOpKind, width: usize, batch: &Batch, cx: &Cx<'_>) -> Result<Batch> {
-        let mut out = Batch::new(width);
+    async fn filter(&mut self, kind: SetOpKind, keys: &RowKeys, batch: &Batch, cx: &Cx<'_>) -> Result<Batch> {
+        let mut out = Batch::new(batch.width());
         for row in batch.rows() {
-            let keep = match (self.counts.get_mut(row), &mut self.overflow, kind) {
+            let key = keys.of(row);
+            let keep = match (self.counts.get_mut(&*key), &mut self.overflow, kind) {
                 (Some(count), _, SetOpKind::Intersect) => std::mem::take(count) > 0,
                 (Some(_), _, SetOpKind::Except) => false,
                 (Some(count), _, kind) => {
@@ -54,11 +56,11 @@ impl Table {
                     is_matched == matches!(kind, SetOpKind::IntersectAll)
                 }
                 (None, Some((overflow, _)), _) => {
-                    overflow.push(row, row, cx).await?;
+                    overflow.push(&key, row, cx).await?;
                     false
                 }
                 (None, None, SetOpKind::Except) => {
-                    self.insert(row, cx)?;
+                    self.insert(&key, cx)?;
                     true
                 }
                 (None, None, kind) => matches!(kind, SetOpKind::ExceptAll),
@@ -72,17 +74,17 @@ impl Table {
 }
 
 impl<'p> SetOp<'p> {
-    pub fn new(left: BoxOperator<'p>, right: BoxOperator<'p>, kind: SetOpKind, width: usize) -> SetOp<'p> {
-        SetOp { right: Some(right), kind, ..SetOp::distinct(left, width) }
+    pub fn new(left: BoxOperator<'p>, right: BoxOperator<'p>, kind: SetOpKind, plan: &Plan) -> SetOp<'p> {
+        SetOp { right: Some(right), kind, ..SetOp::distinct(left, plan) }
     }
 
     /// Returns each row once.
-    pub fn distinct(left: BoxOperator<'p>, width: usize) -> SetOp<'p> {
+    pub fn distinct(left: BoxOperator<'p>, plan: &Plan) -> SetOp<'p> {
         SetOp {
             left,
             right: None,
             kind: SetOpKind::Except,
-            width,
+            keys: RowKeys::new(plan),
             level: 0,
             table: None,
             pending: Vec::new(),
@@ -95,10 +97,11 @@ impl<'p> SetOp<'p> {
         let Some(mut right) = self.right.take() else { return Ok(table) };
         while let Some(batch) = right.next(cx).await? {
             for row in batch.rows() {
-                match (table.counts.get_mut(row), &mut table.overflow) {
+                let key = self.keys.of(row);
+                match (table.counts.get_mut(&*key), &mut table.overflow) {
                     (Some(count), _) => *count += 1,
-                    (None, Some((_, overflow))) => overflow.push(row, row, cx).await?,
-                    (None, None) => table.insert(row, cx)?,
+                    (None, Some((_, overflow))) => overflow.push(&key, row, cx).await?,
+                    (None, None) => table.insert(&key, cx)?,
                 }
             }
         }
@@ -108,7 +111,7 @@ impl<'p> SetOp<'p> {
 
 impl Operator for SetOp<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
-        let (kind, width) = (self.kind, self.width);
+        let kind = self.kind;
         Box::pin(async move {
             loop {
                 let mut table = match self.table.take() {
@@ -116,7 +119,7 @@ impl Operator for SetOp<'_> {
                     None => self.count_right(cx).await?,
                 };
                 while let Some(batch) = self.left.next(cx).await? {
-                    let out = table.filter(kind, width, &batch, cx).await?;
+                    let out = table.filter(kind, &self.keys, &batch, cx).await?;
                     if !out.is_empty() {
                         self.table = Some(table);
                         return Ok(Some(out));

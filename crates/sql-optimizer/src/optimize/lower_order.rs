@@ -189,6 +189,9 @@ impl Lowering<'_, '_> {
         let Some(keyed) = request.order.iter().map(column).collect::<Option<Vec<_>>>() else {
             return Ok(None);
         };
+        if cols.iter().any(|id| self.planner.cols[*id as usize].ty.has_any_padding()) {
+            return Ok(None);
+        }
         let others = cols.iter().filter(|id| !keyed.contains(id));
         let others =
             others.map(|id| SortKey { expr: self.planner.col(*id), desc: false, nulls_first: false });

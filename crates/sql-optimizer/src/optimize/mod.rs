@@ -26,6 +26,7 @@ mod lower_dml;
 mod lower_group;
 mod lower_join;
 mod lower_order;
+mod padding;
 mod postpone;
 mod prefix;
 mod pruning;
@@ -155,6 +156,7 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
     }
     inline::ctes(&mut planner, &mut root, &mut ctes)?;
     for rel in ctes.iter_mut().map(|cte| &mut cte.rel).chain([&mut root]) {
+        padding::trim_keys(&mut planner, rel);
         pull_up::projections(&planner, rel);
     }
     planner.count_uses(&root);

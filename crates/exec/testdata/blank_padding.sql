@@ -1,0 +1,26 @@
+-- Trailing blanks of character(n) do not count, also where values of different lengths meet.
+CREATE TABLE short (code char(2), n int);
+CREATE TABLE long (code char(5), n int);
+CREATE TABLE free (id int PRIMARY KEY, code bpchar);
+INSERT INTO short VALUES ('a', 1), ('b', 2), (NULL, 3);
+INSERT INTO long VALUES ('a', 4), ('c', 5), (NULL, 6);
+INSERT INTO free VALUES (1, 'a'), (2, 'a  '), (3, 'b '), (4, 'a '), (5, NULL);
+CREATE INDEX ON free (code);
+CREATE VIEW mixed AS SELECT * FROM short UNION ALL SELECT * FROM long;
+SELECT code, sum(n) FROM mixed GROUP BY code ORDER BY code;
+SELECT code, GROUPING(code), count(*) FROM free GROUP BY ROLLUP (code) ORDER BY 1, 2;
+SELECT code, count(*) FROM free GROUP BY code HAVING code = 'a' ORDER BY code LIMIT 1;
+SELECT f.code, (SELECT count(*) FROM long WHERE code = f.code) FROM free f GROUP BY code ORDER BY 1;
+SELECT count(*) FROM (SELECT DISTINCT code FROM free ORDER BY code LIMIT 5) s;
+SELECT DISTINCT ON (code) id FROM free ORDER BY code, id DESC;
+SELECT id FROM free ORDER BY code, id DESC;
+SELECT count(*) FROM (SELECT FROM free ORDER BY code FETCH FIRST 1 ROW WITH TIES) s;
+SELECT count(DISTINCT code), array_agg(id ORDER BY code, id DESC), mode() WITHIN GROUP (ORDER BY code)::text, rank('a ') WITHIN GROUP (ORDER BY code) FROM free;
+SELECT id, count(*) OVER (PARTITION BY code), rank() OVER (ORDER BY code) FROM free ORDER BY id;
+SELECT code::text FROM (SELECT code FROM short UNION SELECT code FROM long) s ORDER BY 1;
+SELECT code FROM short INTERSECT SELECT code FROM long ORDER BY 1;
+SELECT code::text FROM (SELECT code FROM free EXCEPT ALL SELECT code FROM long) s ORDER BY 1;
+WITH RECURSIVE r (code) AS (SELECT 'a'::bpchar UNION SELECT 'a '::bpchar FROM r) SELECT count(*) FROM r;
+SELECT n, id FROM long JOIN free USING (code) ORDER BY 1, 2;
+SELECT id FROM free WHERE code NOT IN (SELECT code FROM long WHERE n < 6) ORDER BY 1;
+SELECT n, (SELECT count(*) FROM free WHERE free.code = long.code) FROM long ORDER BY 1;
