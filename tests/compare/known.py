@@ -22,6 +22,8 @@ KNOWN = [
           statement=r"CASE .*(IN|ANY|ALL) \(", holdfast="^2[12]"),
     # What only Holdfast accepts.
     Known("to_jsonb('a') and the like: Holdfast takes the literal for text", postgres="^42804 could not determine polymorphic"),
+    Known("arrays of two integer types can be compared, as in earlier releases",
+          postgres=r"^42883 operator does not exist: (smallint|integer|bigint)\[\] \S+ (smallint|integer|bigint)\[\]"),
     Known("string_agg(DISTINCT 'a', ',' ORDER BY 'a'): the same literal is the same expression",
           statement="DISTINCT '", postgres="^42P10 in an aggregate with DISTINCT"),
     # What PostgreSQL leaves open.

@@ -10,6 +10,7 @@
 
 mod ordered;
 
+pub(crate) use ordered::HYPOTHETICAL;
 use ordered::KeptRows;
 pub use ordered::SortedInput;
 use smol_str::SmolStr;
@@ -25,6 +26,7 @@ use crate::json::Jsonb;
 use crate::numeric::Numeric;
 use crate::types::Type;
 use crate::value::Datum;
+use crate::window::WindowKind;
 
 pub use crate::functions::registry::AGGREGATES;
 
@@ -34,7 +36,8 @@ pub struct AggregateCall {
     /// The overload.
     pub function: &'static AggregateFunction,
     /// Arguments, over the input row. `count(*)` has none. Ordered-set aggregates: the direct argument if there is
-    /// one, then the one of WITHIN GROUP, whose direction is `order_by`'s first entry.
+    /// one, then the one of WITHIN GROUP, whose direction is `order_by`'s first entry. Hypothetical-set aggregates:
+    /// one direct argument for each entry of `order_by`.
     pub args: Vec<Expr>,
     /// DISTINCT.
     pub distinct: bool,
@@ -64,12 +67,17 @@ pub struct AggregateFunction {
 }
 
 impl AggregateFunction {
-    /// Whether it is written with WITHIN GROUP.
+    /// Whether it picks from the sorted values of its WITHIN GROUP.
     pub fn is_ordered_set(&self) -> bool {
         matches!(
             self.kind,
             AggregateKind::PercentileCont | AggregateKind::PercentileDisc | AggregateKind::Mode
         )
+    }
+
+    /// Whether it gives the rank that a further row would have.
+    pub fn is_hypothetical(&self) -> bool {
+        matches!(self.kind, AggregateKind::Hypothetical(_))
     }
 }
 
@@ -175,9 +183,26 @@ pub enum AggregateKind {
     PercentileDisc,
     /// mode
     Mode,
+    /// The value of this window function for a row that is added to the group.
+    Hypothetical(WindowKind),
 }
 
 impl AggregateCall {
+    /// Its arguments, filter and sort keys.
+    pub fn exprs(&self) -> impl Iterator<Item = &Expr> {
+        self.args.iter().chain(&self.filter).chain(self.order_by.iter().map(|key| &key.0))
+    }
+
+    /// The arguments before WITHIN GROUP, which have one value for a group.
+    pub fn direct_args_mut(&mut self) -> &mut [Expr] {
+        let count = match (self.function.is_hypothetical(), self.function.is_ordered_set()) {
+            (true, _) => self.args.len(),
+            (_, true) => self.args.len().saturating_sub(1),
+            _ => 0,
+        };
+        &mut self.args[..count]
+    }
+
     /// Whether leaseholders may compute it: it has a partial state, keeps no rows, and is immutable throughout.
     pub fn has_partial(&self) -> bool {
         self.function.partial
@@ -203,7 +228,7 @@ impl AggregateCall {
                 vec![Type::Int8, Type::Float8, Type::Float8, Type::Float8, Type::Float8, Type::Float8]
             }
             StringAgg | ByteaAgg | ArrayAgg | JsonAgg | JsonbAgg | JsonObjectAgg | JsonbObjectAgg
-            | PercentileCont | PercentileDisc | Mode | Collect => Vec::new(),
+            | PercentileCont | PercentileDisc | Mode | Collect | Hypothetical(_) => Vec::new(),
         }
     }
 }
@@ -293,7 +318,9 @@ impl Accumulator {
             Regression(_) => State::Moments(Moments::default()),
             StringAgg => State::Text { text: String::new(), any: false },
             ByteaAgg => State::Bytes { bytes: Vec::new(), any: false },
-            ArrayAgg | PercentileCont | PercentileDisc | Mode | Collect => State::Items(Vec::new()),
+            ArrayAgg | PercentileCont | PercentileDisc | Mode | Collect | Hypothetical(_) => {
+                State::Items(Vec::new())
+            }
             JsonAgg | JsonObjectAgg => State::JsonText { text: String::new() },
             JsonbAgg => State::JsonItems(Vec::new()),
             JsonbObjectAgg => State::JsonFields(Vec::new()),

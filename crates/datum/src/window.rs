@@ -200,7 +200,10 @@ impl RangeLimit {
     /// # Errors
     /// 22013 for a negative offset.
     pub fn new(key: &Datum, offset: &Datum, up: bool, ctx: &EvalContext<'_>) -> Result<RangeLimit> {
-        shifted(key, offset, up, ctx).map(RangeLimit)
+        Ok(RangeLimit(match shifted(key, offset, up, ctx)? {
+            Limit::Value(limit) if is_nan(&limit) && !is_nan(key) => Limit::Anywhere,
+            limit => limit,
+        }))
     }
 
     /// Whether another row's key is below or above it.
@@ -214,12 +217,20 @@ enum Limit {
     Value(Datum),
     Below,
     Above,
+    /// Infinity minus infinity. As in PostgreSQL, it reaches all values except NaN.
+    Anywhere,
+}
+
+fn is_nan(value: &Datum) -> bool {
+    value.as_numeric().is_some_and(Numeric::is_nan) || value.as_f64().is_some_and(f64::is_nan)
 }
 
 fn against(value: &Datum, limit: &Limit) -> Ordering {
     match limit {
         Limit::Below => Ordering::Greater,
         Limit::Above => Ordering::Less,
+        Limit::Anywhere if is_nan(value) => Ordering::Greater,
+        Limit::Anywhere => Ordering::Equal,
         Limit::Value(Datum::Timestamp(t)) => match value {
             // Dates move by intervals, which makes timestamps of them.
             Datum::Date(d) => match crate::datetime::date_to_timestamp(*d) {

@@ -148,10 +148,19 @@ impl Parser<'_> {
         }
         let (name, only) = self.relation_name()?;
         let alias = self.alias()?;
-        if self.is(K::TABLESAMPLE) {
-            return Err(Error::unsupported("TABLESAMPLE").at(self.pos() as usize));
+        let sample = if self.eat(K::TABLESAMPLE) { Some(Box::new(self.table_sample()?)) } else { None };
+        Ok(TableRef::Relation { name, only, alias, sample })
+    }
+
+    fn table_sample(&mut self) -> Result<TableSample> {
+        let (method, args) = (self.type_function_name()?, self.paren_list(Self::expr)?);
+        let mut seed = None;
+        if self.eat(K::REPEATABLE) {
+            self.expect_punct(b'(')?;
+            seed = Some(self.expr()?);
+            self.expect_punct(b')')?;
         }
-        Ok(TableRef::Relation { name, only, alias })
+        Ok(TableSample { method, args, seed })
     }
 
     /// A function call in FROM: no operators can follow it.

@@ -209,7 +209,7 @@ impl Parser<'_> {
                 let (name, only) = self.relation_name()?;
                 Ok(SetExpr::Select(Box::new(Select {
                     items: vec![SelectItem { expr: expr(ExprKind::Star(Vec::new()), pos), alias: None }],
-                    from: vec![TableRef::Relation { name, only, alias: None }],
+                    from: vec![TableRef::Relation { name, only, alias: None, sample: None }],
                     ..Select::default()
                 })))
             }

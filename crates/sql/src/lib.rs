@@ -57,7 +57,7 @@ pub use crate::bind::uses::{IDENTITY_NEXTVAL, TableUse, Uses};
 pub use crate::bind::variables::{VariableConflict, Variables};
 pub use crate::bind::writable::{updatable_columns, view_writes};
 pub use crate::bind::{PolicyText, Renaming, ViewText, keys_comparable, rename_in_view};
-pub use crate::logical::is_leakproof;
+pub use crate::logical::{is_leakproof, same_expr};
 pub use crate::stack::with_stack;
 pub use crate::statement::{Statement, StatementKind};
 

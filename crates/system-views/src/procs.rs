@@ -214,7 +214,9 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         strict: false,
         volatility: Volatility::Immutable,
     };
-    let aggregates = all_aggregates().iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'a'));
+    let aggregates = all_aggregates()
+        .iter()
+        .map(|f| Proc { variadic: f.is_hypothetical(), ..plain(f.oid, f.name, f.args, f.ret, 'a') });
     let windows = WINDOW_FUNCTIONS.iter().map(|f| plain(f.oid, f.name, f.args, f.ret, 'w'));
     let io = IO_FUNCTIONS.iter().filter(|(name, _)| functions(name).is_empty()).map(|(name, oid)| Proc {
         oid: *oid,
@@ -333,10 +335,14 @@ fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn aggregate(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_AGGREGATE);
     for f in all_aggregates() {
-        let direct = if f.is_ordered_set() { f.args.len().saturating_sub(1) } else { 0 };
+        let (kind, direct) = match (f.is_hypothetical(), f.is_ordered_set()) {
+            (true, _) => ("h", 1),
+            (_, true) => ("o", f.args.len().saturating_sub(1)),
+            _ => ("n", 0),
+        };
         rows.push([
             ("aggfnoid", Datum::Oid(f.oid)),
-            ("aggkind", text(if f.is_ordered_set() { "o" } else { "n" })),
+            ("aggkind", text(kind)),
             ("aggnumdirectargs", Datum::Int2(direct as i16)),
             ("aggfinalmodify", text("r")),
             ("aggmfinalmodify", text("r")),

@@ -6,11 +6,32 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use super::{Accumulator, AggregateCall, AggregateKind};
+use super::{Accumulator, AggregateCall, AggregateFunction, AggregateKind};
+use crate::builtin::Part;
 use crate::error::{Error, Result, sqlstate};
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, Expr};
+use crate::function::{ArgType, ReturnType};
 use crate::types::Type;
-use crate::value::{Datum, compare_slices};
+use crate::value::Datum;
+use crate::window::WindowKind;
+
+/// The hypothetical-set aggregates. Each takes any number of arguments.
+pub(crate) static HYPOTHETICAL: Part = Part {
+    functions: &[],
+    operators: &[],
+    sets: &[],
+    aggregates: &[
+        hypothetical("rank", 3986, Type::Int8, WindowKind::Rank),
+        hypothetical("percent_rank", 3988, Type::Float8, WindowKind::PercentRank),
+        hypothetical("cume_dist", 3990, Type::Float8, WindowKind::CumeDist),
+        hypothetical("dense_rank", 3992, Type::Int8, WindowKind::DenseRank),
+    ],
+};
+
+const fn hypothetical(name: &'static str, oid: u32, ty: Type, kind: WindowKind) -> AggregateFunction {
+    let (ret, kind) = (ReturnType::Exact(ty), AggregateKind::Hypothetical(kind));
+    AggregateFunction { name, oid, args: &[ArgType::Any], ret, partial: false, kind }
+}
 
 /// The rows that an accumulator keeps.
 #[derive(Clone, Debug, Default)]
@@ -74,18 +95,32 @@ impl AggregateCall {
                 (true, false) => Ordering::Greater,
                 (false, true) if nulls_first => Ordering::Greater,
                 (false, true) => Ordering::Less,
-                (false, false) if desc => y.compare(x),
-                (false, false) => x.compare(y),
+                (false, false) if desc => compare_as(self.order_by.get(i).map(|key| &key.0), y, x),
+                (false, false) => compare_as(self.order_by.get(i).map(|key| &key.0), x, y),
             };
             if order.is_ne() {
                 return order;
             }
         }
-        if self.distinct { compare_slices(self.kept_args(a), self.kept_args(b)) } else { Ordering::Equal }
+        if self.distinct { self.compare_args(self.kept_args(a), self.kept_args(b)) } else { Ordering::Equal }
+    }
+
+    fn compare_args(&self, a: &[Datum], b: &[Datum]) -> Ordering {
+        let mut orders =
+            self.args.iter().zip(a.iter().zip(b)).map(|(arg, (x, y))| compare_as(Some(arg), x, y));
+        orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
     }
 
     fn kept_args<'r>(&self, row: &'r [Datum]) -> &'r [Datum] {
         row.get(self.key_count()..).unwrap_or_default()
+    }
+}
+
+/// The order of two values of an expression.
+fn compare_as(expr: Option<&Expr>, a: &Datum, b: &Datum) -> Ordering {
+    match (a, expr) {
+        (Datum::Text(_), Some(expr)) if expr.ty() == Type::Bpchar => a.unpadded().compare(&b.unpadded()),
+        _ => a.compare(b),
     }
 }
 
@@ -102,7 +137,7 @@ impl Accumulator {
         kept.bytes = 0;
         rows.sort_by(|a, b| call.compare_kept(a, b));
         if call.distinct {
-            rows.dedup_by(|a, b| call.kept_args(a) == call.kept_args(b));
+            rows.dedup_by(|a, b| call.compare_args(call.kept_args(a), call.kept_args(b)).is_eq());
         }
         rows
     }
@@ -119,7 +154,7 @@ pub struct SortedInput<'c> {
     /// The number of rows that have come, and of all rows.
     seen: usize,
     count: usize,
-    /// For DISTINCT and mode: the arguments in the last row.
+    /// For DISTINCT and mode: the arguments in the last row. For dense_rank: that row.
     last: Vec<Datum>,
     state: State,
 }
@@ -137,6 +172,11 @@ enum State {
         fractions: Datum,
         values: BTreeMap<usize, Datum>,
     },
+    /// How many rows come before the hypothetical one. For dense_rank peers count once; for cume_dist its own count too.
+    Hypothetical {
+        kind: WindowKind,
+        before: i64,
+    },
 }
 
 impl<'c> SortedInput<'c> {
@@ -146,6 +186,7 @@ impl<'c> SortedInput<'c> {
             AggregateKind::PercentileCont | AggregateKind::PercentileDisc => {
                 State::Percentile { fractions: Datum::Null, values: BTreeMap::new() }
             }
+            AggregateKind::Hypothetical(kind) => State::Hypothetical { kind, before: 0 },
             _ => State::Plain(Accumulator { kept: None, ..Accumulator::new(call) }),
         };
         SortedInput { call, seen: 0, count, last: Vec::new(), state }
@@ -156,7 +197,7 @@ impl<'c> SortedInput<'c> {
         let (at, args) = (self.seen, self.call.kept_args(row));
         self.seen += 1;
         let compares = self.call.distinct || matches!(self.state, State::Mode { .. });
-        let is_repeated = compares && at > 0 && self.last == args;
+        let is_repeated = compares && at > 0 && self.call.compare_args(&self.last, args).is_eq();
         if compares && !is_repeated {
             args.clone_into(&mut self.last);
         }
@@ -182,6 +223,18 @@ impl<'c> SortedInput<'c> {
                     *wanted = value();
                 }
             }
+            State::Hypothetical { kind, before } => {
+                let order = self.call.compare_kept(row, args);
+                *before += i64::from(match kind {
+                    WindowKind::CumeDist => order.is_le(),
+                    WindowKind::DenseRank => {
+                        let is_peer = at > 0 && self.call.compare_kept(row, &self.last).is_eq();
+                        row.clone_into(&mut self.last);
+                        order.is_lt() && !is_peer
+                    }
+                    _ => order.is_lt(),
+                });
+            }
         }
         Ok(())
     }
@@ -196,6 +249,11 @@ impl<'c> SortedInput<'c> {
         let result = match self.state {
             State::Plain(plain) => plain.result(ctx)?,
             State::Mode { best, .. } => best,
+            State::Hypothetical { kind, before } => match kind {
+                WindowKind::PercentRank => Datum::Float8(before as f64 / self.count.max(1) as f64),
+                WindowKind::CumeDist => Datum::Float8((before + 1) as f64 / (self.count + 1) as f64),
+                _ => Datum::Int8(before + 1),
+            },
             State::Percentile { fractions, values } => {
                 let one = |fraction: &Datum| match fraction.as_f64() {
                     Some(fraction) => {
@@ -211,7 +269,7 @@ impl<'c> SortedInput<'c> {
                 match &fractions {
                     Datum::Array(array) => {
                         let items = array.items.iter().map(one).collect::<Result<Vec<Datum>>>()?;
-                        Datum::array(self.call.ty.element().unwrap_or(Type::Float8), items)
+                        array.with_items(self.call.ty.element().unwrap_or(Type::Float8), items).into()
                     }
                     fraction => one(fraction)?,
                 }

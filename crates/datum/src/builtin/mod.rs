@@ -101,6 +101,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &registry::PART,
     &tid::PART,
     &range::user::PART,
+    &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,
     &crate::search::registry::PART,
     &crate::extensions::registry::PART,

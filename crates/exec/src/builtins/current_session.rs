@@ -30,22 +30,24 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
 ];
 
 fn current_schema(call: &Call<'_>) -> Result<Datum> {
-    Ok(call.session.catalog.current_schema().map_or(Datum::Null, |schema| Datum::text(&schema.name)))
+    Ok(schemas_in_path(call, false).into_iter().next().unwrap_or_default())
 }
 
 fn current_schemas(call: &Call<'_>) -> Result<Datum> {
     let [implicit] = call.args()?;
+    Ok(Datum::array(Type::Name, schemas_in_path(call, implicit.as_bool() == Some(true))))
+}
+
+/// The names of the schemas that are searched. Those that `search_path` does not name come only with `implicit`.
+fn schemas_in_path(call: &Call<'_>, implicit: bool) -> Vec<Datum> {
     let (session, shared) = (call.session, &call.session.shared);
-    let implicit = implicit.as_bool() == Some(true);
     let schemas = session.catalog.path.iter();
     let named = split_identifiers(&shared.change_settings(|s| s.get("search_path")).unwrap_or_default());
-    let shown = schemas
-        .filter(|s| match &s.temporary {
-            Some(_) => implicit || named.iter().any(|n| n == "pg_temp" || *n == s.name),
-            None => implicit || s.id != system::PG_CATALOG || named.contains(&s.name),
-        })
-        .map(|s| Datum::text(&s.name));
-    Ok(Datum::array(Type::Name, shown.collect()))
+    let shown = schemas.filter(|s| match &s.temporary {
+        Some(_) => implicit || named.iter().any(|n| n == "pg_temp" || *n == s.name),
+        None => implicit || s.id != system::PG_CATALOG || named.contains(&s.name),
+    });
+    shown.map(|s| Datum::text(&s.name)).collect()
 }
 
 fn inet_client_addr(call: &Call<'_>) -> Result<Datum> {

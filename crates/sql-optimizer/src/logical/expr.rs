@@ -21,8 +21,16 @@ pub fn expr_cols(expr: &Expr) -> Vec<ColId> {
 
 /// Whether two expressions are the same tree.
 pub fn same_expr(a: &Expr, b: &Expr) -> bool {
+    same_expr_with(a, b, &|i, j| i == j)
+}
+
+/// Whether a column of one expression or tree stands for the same value as a column of another one.
+pub type SameColumn<'f> = &'f dyn Fn(ColId, ColId) -> bool;
+
+/// [`same_expr`] for expressions whose columns may have different ids.
+pub fn same_expr_with(a: &Expr, b: &Expr, same_column: SameColumn<'_>) -> bool {
     let head = match (a, b) {
-        (Expr::Column(i, _), Expr::Column(j, _)) => return i == j,
+        (Expr::Column(i, _), Expr::Column(j, _)) => return same_column(*i, *j),
         (Expr::Param(i, s), Expr::Param(j, t)) | (Expr::Register(i, s), Expr::Register(j, t)) => {
             return i == j && s == t;
         }
@@ -48,7 +56,7 @@ pub fn same_expr(a: &Expr, b: &Expr) -> bool {
         return false;
     }
     let (x, y) = (a.children(), b.children());
-    x.len() == y.len() && x.iter().zip(&y).all(|(a, b)| with_stack(|| same_expr(a, b)))
+    x.len() == y.len() && x.iter().zip(&y).all(|(a, b)| with_stack(|| same_expr_with(a, b, same_column)))
 }
 
 /// Whether it can give another value, or has a side effect, each time it is evaluated.
@@ -106,6 +114,9 @@ pub(crate) fn strip(expr: &Expr) -> &Expr {
 /// A normal form: removes casts and comparisons that change nothing, so that most equivalent expressions become equal.
 pub fn plain(expr: &Expr) -> Expr {
     let expr = strip(expr).map_children(&mut |child| plain(child));
+    if let Expr::Const(value, datum::Type::Varchar) = expr {
+        return Expr::Const(value, datum::Type::Text);
+    }
     let Expr::Call { function, args, .. } = &expr else { return expr };
     match (function.comparison, &args[..]) {
         (Some(Comparison::Eq), [x, Expr::Const(Datum::Bool(true), _)]) => x.clone(),

@@ -5,9 +5,11 @@
 //! is correlated. `optimize::lower` turns ids into positions and outer columns into registers.
 
 mod expr;
+mod same;
 
+pub use expr::{SameColumn, expr_cols, is_leakproof, plain, same_expr, same_expr_with, split_and, volatile};
 pub(crate) use expr::{conjuncts, strip};
-pub use expr::{expr_cols, is_leakproof, plain, same_expr, split_and, volatile};
+pub use same::{same_aggregate, same_subquery, same_window_call};
 
 use std::sync::Arc;
 
@@ -72,9 +74,10 @@ pub struct CteRel {
     /// It is always inlined: NOT MATERIALIZED and not volatile, or it depends on its place.
     pub inline: bool,
     pub writes: bool,
-    /// It reads outer columns or a recursive query around it ([`Rel::With`]).
+    /// It reads outer columns or a recursive query around it. `rel` has been moved into a [`Rel::With`] then, so that
+    /// these count among the outer columns of the query that has the WITH.
     pub dependent: bool,
-    /// It is computed in place, and `rel` has been moved there.
+    /// It depends on its place and cannot be inlined, so it is computed there.
     pub local: bool,
 }
 
@@ -110,7 +113,7 @@ pub enum ApplyUse {
 }
 
 /// What a subquery in a branch of CASE gives.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LazyUse {
     Scalar,
     Exists,

@@ -19,6 +19,12 @@ pub(super) fn ctes(planner: &mut Planner<'_>, root: &mut Rel, ctes: &mut Vec<Cte
     if ctes.is_empty() {
         return Ok(());
     }
+    // An expression can contain only earlier ones.
+    take_out(root, ctes);
+    for at in (0..ctes.len()).rev() {
+        let (earlier, rest) = ctes.split_at_mut(at);
+        take_out(&mut rest[0].rel, earlier);
+    }
     let mut reads = vec![0u32; ctes.len()];
     count(root, &mut reads);
     for cte in ctes.iter() {
@@ -79,6 +85,22 @@ struct CteReplacements {
     renamed: Vec<usize>,
     /// How often it is read.
     reads: Vec<u32>,
+}
+
+/// Moves the expressions that need not be computed in place from the [`Rel::With`] of a tree to their entries.
+fn take_out(rel: &mut Rel, entries: &mut [CteRel]) {
+    with_stack(|| rel.inputs_mut().into_iter().for_each(|input| take_out(input, entries)));
+    let Rel::With { ctes, input } = rel else { return };
+    ctes.retain_mut(|cte| match entries.get_mut(cte.index).filter(|entry| !entry.local) {
+        Some(entry) => {
+            entry.rel = cte.rel.take();
+            false
+        }
+        None => true,
+    });
+    if ctes.is_empty() {
+        *rel = input.take();
+    }
 }
 
 fn relations(rel: &Rel) -> usize {

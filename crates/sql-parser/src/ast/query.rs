@@ -218,7 +218,7 @@ pub enum CteBody {
 #[derive(Clone, Debug)]
 pub enum TableRef {
     /// A table, view or CTE.
-    Relation { name: QName, only: bool, alias: Option<Alias> },
+    Relation { name: QName, only: bool, alias: Option<Alias>, sample: Option<Box<TableSample>> },
     /// A subquery.
     Query { lateral: bool, query: Box<Query>, alias: Option<Alias>, pos: Pos },
     /// Functions.
@@ -239,6 +239,17 @@ pub enum TableRef {
         alias: Option<Alias>,
         pos: Pos,
     },
+}
+
+/// TABLESAMPLE
+#[derive(Clone, Debug)]
+pub struct TableSample {
+    /// SYSTEM or BERNOULLI.
+    pub method: Name,
+    /// The arguments of the method.
+    pub args: Vec<Expr>,
+    /// REPEATABLE
+    pub seed: Option<Expr>,
 }
 
 /// A call in FROM with its column definitions.

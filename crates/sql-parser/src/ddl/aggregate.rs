@@ -53,12 +53,21 @@ impl Parser<'_> {
         self.paren_list(Self::routine_parameter)
     }
 
+    /// Types may follow the name. As in PostgreSQL, those of the aggregate decide which function is meant.
+    fn support_function(&mut self) -> Result<QName> {
+        let name = self.qname()?;
+        if self.is_punct(b'(') {
+            self.paren_list(Self::type_name)?;
+        }
+        Ok(name)
+    }
+
     fn aggregate_option(&mut self, create: &mut CreateAggregate) -> Result<()> {
         let name = self.col_label()?;
         let has_value = self.eat_op("=");
         match name.text.as_str() {
-            "sfunc" | "sfunc1" => create.transition = Some(self.qname()?),
-            "finalfunc" => create.finish = Some(self.qname()?),
+            "sfunc" | "sfunc1" => create.transition = Some(self.support_function()?),
+            "finalfunc" => create.finish = Some(self.support_function()?),
             "stype" | "stype1" => create.state = Some(self.declared_type()?),
             "initcond" | "initcond1" => create.initial = Some(self.option_value()?),
             "finalfunc_extra" => create.finish_extra = !has_value || self.option_value()? == "true",

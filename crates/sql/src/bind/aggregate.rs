@@ -8,9 +8,10 @@ use super::Binder;
 use super::call::{CAST_HINT, full_name, signature};
 use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};
 use super::errors::{no_equality, no_function};
-use super::scope::Clause;
-use crate::logical::same_expr;
-use crate::parse::ast::{FunctionCall, Pos};
+use super::repeated_subqueries::Repetitions;
+use super::scope::{Clause, Level, PendingSubquery};
+use crate::logical::{ColId, expr_cols, same_aggregate, same_expr, varies, volatile};
+use crate::parse::ast::{self, FunctionCall, Pos};
 
 impl Binder<'_> {
     /// An aggregate; `None` if no aggregate of the name takes such arguments but a plain function may.
@@ -20,66 +21,103 @@ impl Binder<'_> {
         name: &str,
         pos: Pos,
     ) -> Result<Option<Expr>> {
-        if self.level().in_aggregate {
-            return Err(Error::new(sqlstate::GROUPING_ERROR, "aggregate function calls cannot be nested")
-                .at(pos as usize));
-        }
-        // Arguments see the rows before grouping, and their subqueries belong there.
-        let pending = std::mem::take(&mut self.level().pending);
-        let depth = self.levels.len();
-        self.level().in_aggregate = true;
-        let outcome = self.aggregate_parts(call, name, pos);
-        self.level().in_aggregate = false;
-        let mine = std::mem::replace(&mut self.level().pending, pending);
-        let Some(bound) = outcome? else { return Ok(None) };
-        // An aggregate belongs to the innermost query level that its columns come from.
-        let mut used = Vec::new();
-        for e in bound.args.iter().chain(&bound.filter).chain(bound.order_by.iter().map(|o| &o.0)) {
-            used.extend(crate::logical::expr_cols(e));
-        }
-        let owner = if used.is_empty() || !mine.is_empty() {
-            depth - 1
-        } else {
-            self.level_of(&used).unwrap_or(depth - 1)
-        };
-        // The clause is the one of the query that the aggregate belongs to. That may be an outer query.
-        let clause = self.levels[owner].clause;
-        if !clause.aggregates() {
-            let message = match clause {
-                Clause::On => "aggregate functions are not allowed in JOIN conditions".to_owned(),
-                Clause::FromFunction => "aggregate functions are not allowed in functions in FROM".to_owned(),
-                other => format!("aggregate functions are not allowed in {}", other.name()),
-            };
-            return Err(Error::new(sqlstate::GROUPING_ERROR, message).at(pos as usize));
-        }
-        if self.levels[owner].in_aggregate {
-            return Err(Error::new(sqlstate::GROUPING_ERROR, "aggregate function calls cannot be nested")
-                .at(pos as usize));
-        }
-        let ty = bound.ty;
+        let (bound, mine) = self.before_grouping(|b| b.aggregate_parts(call, name, pos))?;
+        let Some(bound) = bound else { return Ok(None) };
+        let owner = self.owning_level(bound.exprs(), &mine, "aggregate functions", pos)?;
         // The same call again is the same column.
-        if mine.is_empty() {
-            let found =
-                self.levels[owner].aggs.calls.iter().find(|(_, c, _)| same_call(c, &bound)).map(|c| c.0);
-            if let Some(id) = found {
-                return Ok(Some(self.column(id)));
+        if !bound.exprs().any(volatile) && !mine.iter().any(|subquery| varies(&subquery.inner)) {
+            let aggs = &self.levels[owner].aggs;
+            let repeated = match mine.is_empty() {
+                true => Repetitions::default(),
+                false => Repetitions::among(aggs.pending.iter().chain(&mine)),
+            };
+            let same_column = |a, b| repeated.same_column(a, b);
+            if let Some(known) = aggs.calls.iter().find(|call| same_aggregate(&call.1, &bound, &same_column))
+            {
+                return Ok(Some(self.column(known.0)));
             }
         }
-        let id = self.new_col(name, ColumnType::plain(ty));
-        let level = &mut self.levels[owner];
-        level.aggs.pending.extend(mine);
-        level.aggs.calls.push((id, bound, pos));
+        let id = self.new_col(name, ColumnType::plain(bound.ty));
+        let aggs = &mut self.levels[owner].aggs;
+        aggs.pending.extend(mine);
+        aggs.calls.push((id, bound, pos));
         Ok(Some(self.column(id)))
     }
 
-    /// The innermost level that one of these columns belongs to.
-    fn level_of(&self, ids: &[u32]) -> Option<usize> {
-        self.levels
-            .iter()
-            .enumerate()
-            .rev()
-            .find(|(_, level)| level.items.iter().any(|i| i.cols.iter().any(|c| ids.contains(&c.id))))
-            .map(|(i, _)| i)
+    /// `GROUPING(…)`
+    pub(super) fn grouping(&mut self, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
+        if items.len() > 31 {
+            return Err(Error::new(
+                sqlstate::TOO_MANY_ARGUMENTS,
+                "GROUPING must have fewer than 32 arguments",
+            )
+            .at(pos as usize));
+        }
+        let (args, mine) =
+            self.before_grouping(|b| items.iter().map(|item| b.expr(item)).collect::<Result<Vec<_>>>())?;
+        let owner = self.owning_level(args.iter(), &mine, "grouping operations", pos)?;
+        let is_same = |known: &[Expr]| {
+            known.len() == args.len() && known.iter().zip(&args).all(|(a, b)| same_expr(a, b))
+        };
+        if let Some(known) = self.levels[owner].aggs.grouping.iter().find(|call| is_same(&call.1)) {
+            return Ok(self.column(known.0));
+        }
+        let id = self.new_col("grouping", ColumnType::plain(Type::Int4));
+        let aggs = &mut self.levels[owner].aggs;
+        aggs.pending.extend(mine);
+        aggs.grouping.push((id, args, pos));
+        Ok(self.column(id))
+    }
+
+    /// Binds arguments that see the rows before grouping. Also returns their subqueries, which belong there too.
+    fn before_grouping<T>(
+        &mut self,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<(T, Vec<PendingSubquery>)> {
+        let pending = std::mem::take(&mut self.level().pending);
+        let was_inside = std::mem::replace(&mut self.level().in_aggregate, true);
+        let bound = bind(self);
+        self.level().in_aggregate = was_inside;
+        let mine = std::mem::replace(&mut self.level().pending, pending);
+        Ok((bound?, mine))
+    }
+
+    /// The query level that computes an aggregate: the innermost one that its arguments read, also in their subqueries.
+    fn owning_level<'e>(
+        &self,
+        args: impl Iterator<Item = &'e Expr>,
+        subqueries: &[PendingSubquery],
+        what: &str,
+        pos: Pos,
+    ) -> Result<usize> {
+        let used: Vec<ColId> =
+            args.flat_map(expr_cols).chain(subqueries.iter().flat_map(PendingSubquery::reads)).collect();
+        let inner_call = |level: &Level| used.iter().find_map(|id| level.aggs.place_of(*id));
+        let is_read = |level: &Level| {
+            level.items.iter().flat_map(|item| &item.cols).any(|col| used.contains(&col.id))
+                || inner_call(level).is_some()
+        };
+        let owner = self.levels.iter().rposition(is_read).unwrap_or(self.levels.len() - 1);
+        let level = &self.levels[owner];
+        if !level.clause.aggregates() {
+            let place = if level.clause == Clause::On { "JOIN conditions" } else { level.clause.name() };
+            let message = format!("{what} are not allowed in {place}");
+            return Err(Error::new(sqlstate::GROUPING_ERROR, message).at(pos as usize));
+        }
+        match inner_call(level).or(level.in_aggregate.then_some(pos)) {
+            Some(at) => {
+                Err(Error::new(sqlstate::GROUPING_ERROR, "aggregate function calls cannot be nested")
+                    .at(at as usize))
+            }
+            None => Ok(owner),
+        }
+    }
+
+    /// The FILTER of a call.
+    pub(super) fn aggregate_filter(&mut self, call: &FunctionCall) -> Result<Option<Expr>> {
+        let Some(filter) = &call.filter else { return Ok(None) };
+        let condition = self.in_clause(Clause::Filter, |b| b.expr(filter))?;
+        self.coerce_bool(condition, filter.pos, "FILTER").map(Some)
     }
 
     pub(super) fn aggregate_parts(
@@ -89,6 +127,9 @@ impl Binder<'_> {
         pos: Pos,
     ) -> Result<Option<AggregateCall>> {
         let all = function::aggregates(name);
+        if let Some(function) = all.iter().find(|f| f.is_hypothetical()) {
+            return self.hypothetical_call(function, call, pos).map(Some);
+        }
         let mut args = Vec::with_capacity(call.args.len());
         for arg in &call.args {
             args.push((self.expr(&arg.value)?, arg.value.pos));
@@ -160,12 +201,18 @@ impl Binder<'_> {
                     return Err(no_equality(expr.ty()).at(arg.value.pos as usize));
                 }
             }
+            let repeated = Repetitions::among(&self.level().pending);
+            // The arguments of a user's aggregate are the fields of a row that has the place of the call.
+            let fields: &[Expr] = match (&bound[..], &call.args[..]) {
+                ([Expr::Row(fields, _)], [row]) if row.value.pos == pos => fields,
+                _ => &[],
+            };
             for ((order, _, _), item) in order_by.iter_mut().zip(items) {
                 // Sort by the argument as the function receives it, after coercion.
-                if let Some(at) = written.iter().position(|arg| same_expr(arg, order)) {
+                if let Some(at) = written.iter().position(|arg| repeated.same_expr(arg, order)) {
                     *order = bound[at].clone();
                 }
-                if !bound.iter().any(|arg| same_expr(arg, order)) && !ordered_set {
+                if !bound.iter().chain(fields).any(|arg| repeated.same_expr(arg, order)) && !ordered_set {
                     return Err(Error::new(
                         sqlstate::INVALID_COLUMN_REFERENCE,
                         "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
@@ -174,29 +221,8 @@ impl Binder<'_> {
                 }
             }
         }
-        let filter = match &call.filter {
-            Some(filter) => {
-                let condition = self.in_clause(Clause::Filter, |b| b.expr(filter))?;
-                Some(self.coerce_bool(condition, filter.pos, "FILTER")?)
-            }
-            None => None,
-        };
+        let filter = self.aggregate_filter(call)?;
         let ty = result_type(function.ret, function.args, &wanted);
         Ok(Some(AggregateCall { function, args: bound, distinct: call.distinct, filter, order_by, ty }))
     }
-}
-
-fn same_call(a: &AggregateCall, b: &AggregateCall) -> bool {
-    std::ptr::eq(a.function, b.function)
-        && a.distinct == b.distinct
-        && a.args.len() == b.args.len()
-        && a.args.iter().zip(&b.args).all(|(x, y)| same_expr(x, y))
-        && match (&a.filter, &b.filter) {
-            (None, None) => true,
-            (Some(x), Some(y)) => same_expr(x, y),
-            _ => false,
-        }
-        && a.order_by.len() == b.order_by.len()
-        && a.order_by.iter().zip(&b.order_by).all(|(x, y)| x.1 == y.1 && x.2 == y.2 && same_expr(&x.0, &y.0))
-        && a.args.iter().chain(&a.filter).all(|e| e.volatility() != function::Volatility::Volatile)
 }

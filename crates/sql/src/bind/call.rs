@@ -184,7 +184,12 @@ impl Binder<'_> {
             let name = name.text.as_str();
             let is_window = !function::window_functions(name).is_empty();
             let is_aggregate = !function::aggregates(name).is_empty();
-            if is_window && call.over.is_none() && call.within_group.is_none() {
+            // With arguments, `rank` and its like are aggregates.
+            if is_window
+                && call.over.is_none()
+                && (!is_aggregate || call.args.is_empty())
+                && call.within_group.is_none()
+            {
                 return Err(Error::new(
                     sqlstate::WRONG_OBJECT_TYPE,
                     format!("window function {name} requires an OVER clause"),

@@ -69,7 +69,15 @@ impl Binder<'_> {
 
     pub(super) fn table_ref(&mut self, item: &TableRef) -> Result<(Rel, Vec<ScopeItem>)> {
         with_stack(|| match item {
-            TableRef::Relation { name, alias, only } => self.relation(name, alias.as_ref(), *only),
+            TableRef::Relation { name, alias, only, sample } => {
+                let (rel, items) = self.relation(name, alias.as_ref(), *only)?;
+                match (sample, &items[..]) {
+                    (Some(sample), [item]) => {
+                        Ok((self.sample(rel, item, *only, sample, name[0].pos)?, items))
+                    }
+                    _ => Ok((rel, items)),
+                }
+            }
             TableRef::Query { lateral, query, alias, .. } => self.derived(*lateral, query, alias.as_ref()),
             TableRef::Functions { calls, ordinality, alias, rows_from, pos, .. } => {
                 self.functions(calls, *ordinality, alias.as_ref(), *rows_from, *pos)
@@ -91,7 +99,12 @@ impl Binder<'_> {
         {
             let cols: Vec<ColId> = entry.columns.iter().map(|(n, ty)| self.new_col(n.clone(), *ty)).collect();
             let rel = match entry.kind {
-                CteKind::Scan(index) => Rel::CteScan { index, cols: cols.clone() },
+                CteKind::Scan(index) => {
+                    for (own, source) in cols.iter().zip(self.ctes[index].rel.cols()) {
+                        self.cols[*own as usize].fields = self.cols[source as usize].fields.clone();
+                    }
+                    Rel::CteScan { index, cols: cols.clone() }
+                }
                 CteKind::Silent => {
                     return Err(Error::new(
                         sqlstate::FEATURE_NOT_SUPPORTED,
@@ -294,7 +307,7 @@ impl Binder<'_> {
         if lateral {
             self.lateral = true;
         }
-        let out = self.query(query);
+        let out = self.in_clause(Clause::FromSubquery, |b| b.query(query));
         self.lateral = before;
         if let Some(items) = hidden {
             self.level().items = items;
@@ -366,6 +379,11 @@ impl Binder<'_> {
         };
         let mut item = self.item(Some(&name), cols, alias, pos)?;
         item.scalar = only_scalar && !ordinality;
+        if let Some(alias) =
+            alias.filter(|alias| alias.columns.is_empty() && calls.iter().all(|call| call.columns.is_empty()))
+        {
+            self.note_function_columns(alias.name.pos, &item.cols);
+        }
         Ok((rel, vec![item]))
     }
 

@@ -174,9 +174,10 @@ impl Binder<'_> {
             | Rel::Apply { kind: ApplyUse::Lateral { .. }, .. } => {
                 rel.inputs_mut().into_iter().find_map(|input| with_stack(|| self.hand_up(input, column)))
             }
-            Rel::ProjectSet { input, .. } | Rel::Apply { input, .. } | Rel::Window { input, .. } => {
-                with_stack(|| self.hand_up(input, column))
-            }
+            Rel::ProjectSet { input, .. }
+            | Rel::Apply { input, .. }
+            | Rel::Window { input, .. }
+            | Rel::With { input, .. } => with_stack(|| self.hand_up(input, column)),
             _ => None,
         }
     }
@@ -212,7 +213,8 @@ fn scans_of(rel: &Rel, out: &mut Vec<ColId>) -> std::result::Result<(), &'static
         Rel::Distinct { .. } | Rel::DistinctOn { .. } => Err("DISTINCT clause"),
         Rel::Window { .. } => Err("window functions"),
         Rel::Append { .. } | Rel::SetOp { .. } => Err("UNION/INTERSECT/EXCEPT"),
-        // Tables in subqueries of expressions are not locked.
+        // Tables in WITH, and in subqueries of expressions, are not locked.
+        Rel::With { input, .. } => with_stack(|| scans_of(input, out)),
         Rel::Apply { input, kind, .. } if !matches!(kind, ApplyUse::Lateral { .. }) => {
             with_stack(|| scans_of(input, out))
         }
@@ -224,6 +226,7 @@ fn scans_of(rel: &Rel, out: &mut Vec<ColId>) -> std::result::Result<(), &'static
 fn locked_columns(rel: &Rel, out: &mut Vec<ColId>) {
     out.extend(rel.cols());
     match rel {
+        Rel::With { input, .. } => with_stack(|| locked_columns(input, out)),
         Rel::Apply { input, kind, .. } if !matches!(kind, ApplyUse::Lateral { .. }) => {
             with_stack(|| locked_columns(input, out));
         }

@@ -25,6 +25,7 @@ mod explain;
 mod expr;
 pub(crate) mod extension;
 mod from;
+mod hypothetical;
 mod join;
 pub(crate) mod locking;
 mod members;
@@ -35,10 +36,12 @@ mod populate;
 mod prepare;
 mod query;
 mod ranges;
+mod repeated_subqueries;
 pub(crate) mod routine_body;
 pub(crate) mod routine_call;
 mod routine_overloads;
 mod row_security;
+mod sample;
 pub(crate) mod scope;
 mod statement;
 pub(crate) mod system_time;
@@ -389,6 +392,19 @@ pub(crate) fn attach_all(mut rel: Rel, pending: Vec<PendingSubquery>) -> Rel {
         rel = Rel::Apply { input: Box::new(rel), inner: Box::new(inner), kind };
     }
     rel
+}
+
+/// Takes the subqueries that give these columns, and those that they need in turn. `used` grows by what they read.
+pub(crate) fn take_needed(pending: &mut Vec<PendingSubquery>, used: &mut Vec<ColId>) -> Vec<PendingSubquery> {
+    let mut taken = Vec::new();
+    while let Some(at) = pending.iter().rposition(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)))
+    {
+        let subquery = pending.remove(at);
+        used.extend(subquery.reads());
+        taken.push(subquery);
+    }
+    taken.reverse();
+    taken
 }
 
 /// The column that an Apply appends.

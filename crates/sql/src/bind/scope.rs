@@ -72,12 +72,15 @@ pub(crate) enum Clause {
     OrderBy,
     On,
     FromFunction,
+    FromSubquery,
     Values,
     Limit,
     Offset,
     Returning,
     Set,
     InsertTarget,
+    /// The only row of INSERT … VALUES.
+    InsertRow,
     Check,
     Default,
     IndexExpr,
@@ -108,12 +111,13 @@ impl Clause {
             Clause::OrderBy => "ORDER BY",
             Clause::On => "JOIN/ON",
             Clause::FromFunction => "functions in FROM",
+            Clause::FromSubquery => "FROM clause of their own query level",
             Clause::Values => "VALUES",
             Clause::Limit => "LIMIT",
             Clause::Offset => "OFFSET",
             Clause::Returning => "RETURNING",
             Clause::Set => "UPDATE",
-            Clause::InsertTarget => "INSERT",
+            Clause::InsertTarget | Clause::InsertRow => "INSERT",
             Clause::Check => "check constraints",
             Clause::Default => "DEFAULT expressions",
             Clause::IndexExpr => "index expressions",
@@ -152,7 +156,7 @@ impl Clause {
     }
 
     pub(crate) fn sets(self) -> bool {
-        matches!(self, Clause::Select | Clause::OrderBy | Clause::GroupBy)
+        matches!(self, Clause::Select | Clause::OrderBy | Clause::GroupBy | Clause::InsertRow)
     }
 
     /// `cannot use subquery in …` where not.
@@ -204,8 +208,19 @@ pub(crate) struct Aggregates {
     pub(crate) pending: Vec<PendingSubquery>,
     /// Set-returning functions in GROUP BY.
     pub(crate) sets: Vec<SetCall>,
-    /// The constant output columns that GROUP BY names, each with the position of its key.
-    pub(crate) constants: Vec<(usize, usize)>,
+    /// The output columns that GROUP BY names, each with the position of its key.
+    pub(crate) outputs: Vec<(usize, usize)>,
+}
+
+impl Aggregates {
+    /// The place of the aggregate or GROUPING that gives this column.
+    pub(crate) fn place_of(&self, id: ColId) -> Option<Pos> {
+        let calls = self.calls.iter().map(|call| (call.0, call.2));
+        calls
+            .chain(self.grouping.iter().map(|call| (call.0, call.2)))
+            .find(|call| call.0 == id)
+            .map(|call| call.1)
+    }
 }
 
 /// Calls over one window.
@@ -551,17 +566,19 @@ impl Binder<'_> {
             return self.column(*whole);
         }
         let fields = row.cols.iter().map(|c| self.column(c.id)).collect();
-        let names = row.cols.iter().map(|c| c.name.clone()).collect();
-        let value = self.unless_absent(Expr::Row(fields, Some(names)), &row.absent);
-        // The row has the type of its table, unless an alias renames columns. The text of a stored expression does not
-        // name the table.
+        // The row has the type of its table, and so its names, even if an alias renames columns. The text of a stored
+        // expression does not name the table.
         let is_stored =
             self.stored_text || self.levels.last().is_some_and(|l| l.clause.no_subquery().is_some());
         let table = row.table.filter(|_| !is_stored).and_then(|id| self.catalog.table_by_id(id));
-        let table = table.filter(|table| {
-            let names = table.columns.iter().filter(|c| !c.hidden).map(|c| c.name.as_str());
-            table.kind != RelationKind::Virtual && names.eq(row.cols.iter().map(|c| c.name.as_str()))
-        });
+        let names_of = |table: &catalog::TableDescriptor| -> Arc<[SmolStr]> {
+            table.columns.iter().filter(|c| !c.hidden).map(|c| SmolStr::new(&c.name)).collect()
+        };
+        let table = table
+            .filter(|table| table.kind != RelationKind::Virtual && names_of(table).len() == row.cols.len());
+        let names =
+            table.as_deref().map_or_else(|| row.cols.iter().map(|c| c.name.clone()).collect(), names_of);
+        let value = self.unless_absent(Expr::Row(fields, Some(names)), &row.absent);
         match table {
             Some(table) => Expr::Cast {
                 expr: Box::new(value),

@@ -257,23 +257,13 @@ impl Binder<'_> {
 
     /// `array_agg` of the rows of a call's arguments, and the types of the arguments.
     fn collected_rows(&mut self, call: &FunctionCall, pos: Pos) -> Result<(Expr, Vec<Type>)> {
-        let row = |items: Vec<ast::Expr>| ast::Expr { kind: ExprKind::Row(items), pos };
-        let mut collect = FunctionCall {
+        let row = ExprKind::Row(call.args.iter().map(|arg| arg.value.clone()).collect());
+        let collect = FunctionCall {
             name: vec![named("pg_catalog", pos), named("array_agg", pos)],
-            args: vec![Arg {
-                name: None,
-                value: row(call.args.iter().map(|arg| arg.value.clone()).collect()),
-            }],
+            args: vec![Arg { name: None, value: ast::Expr { kind: row, pos } }],
             star: false,
             ..call.clone()
         };
-        if let (true, [only]) = (call.distinct, collect.order_by.as_mut_slice()) {
-            // DISTINCT can only be ordered by the argument, which is the row now.
-            if only.nulls_first.is_some_and(|first| first != only.desc) {
-                return Err(Error::unsupported("DISTINCT with this order of NULL for a user's aggregate"));
-            }
-            only.expr = row(vec![only.expr.clone()]);
-        }
         let rows = self.call(&collect, pos)?;
         let is_it = |id: &u32| matches!(rows, Expr::Column(own, _) if own == *id);
         let args = self.levels.iter().find_map(|level| {

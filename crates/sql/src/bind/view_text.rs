@@ -86,6 +86,8 @@ pub(crate) struct Mentions {
     grouped_outputs: BTreeMap<Pos, (SmolStr, usize)>,
     /// Literals (true) and columns that are read as another type than their own.
     casts: BTreeMap<Pos, (Type, bool)>,
+    /// Aliases of functions in FROM that name no columns, with the list of these.
+    function_columns: BTreeMap<Pos, String>,
 }
 
 type Edit = (Range<usize>, String);
@@ -342,6 +344,10 @@ impl<'t> ViewText<'t> {
             (pos as usize..pos as usize, format!("{}.", quote_identifier(&owner)))
         };
         out.extend(bare.into_iter().map(prefix));
+        for token in tokens {
+            let end = token.end as usize;
+            out.extend(mentions.function_columns.get(&token.pos).map(|list| (end..end, list.clone())));
+        }
         out
     }
 
@@ -479,6 +485,14 @@ impl Binder<'_> {
     pub(super) fn note_grouped_output(&mut self, name: &Name, index: usize) {
         if let Some(mentions) = self.noted() {
             mentions.grouped_outputs.insert(name.pos, (name.text.clone(), index + 1));
+        }
+    }
+
+    /// The alias of a function: PostgreSQL shows it with its columns.
+    pub(super) fn note_function_columns(&mut self, alias: Pos, cols: &[ScopeCol]) {
+        if let Some(mentions) = self.noted().filter(|_| !cols.is_empty()) {
+            let names: Vec<String> = cols.iter().map(|col| quote_identifier(&col.name)).collect();
+            mentions.function_columns.insert(alias, format!("({})", names.join(", ")));
         }
     }
 

@@ -9,7 +9,7 @@ use super::call::signature;
 use super::coerce::{Candidate, Choice, choose, resolve_polymorphic, result_type};
 use super::errors::no_function;
 use super::scope::{Clause, NamedWindow, WindowGroup};
-use crate::logical::same_expr;
+use crate::logical::{same_expr, same_window_call, volatile};
 use crate::parse::ast::{self, FunctionCall, Pos};
 use crate::plan::{Frame, FrameUnit, SortKey, WindowCall, WindowFunctionKind};
 
@@ -62,6 +62,9 @@ impl Binder<'_> {
         if !call.order_by.is_empty() {
             return refused("aggregate ORDER BY is not implemented for window functions");
         }
+        if call.within_group.is_some() && function::aggregates(name).iter().any(|f| f.is_hypothetical()) {
+            return refused(&format!("OVER is not supported for ordered-set aggregate {name}"));
+        }
         let frame = self.frame(window.frame.as_ref(), &window.order)?;
         let functions = function::window_functions(name);
         let (function, args, filter, ty) = if functions.is_empty() {
@@ -110,6 +113,13 @@ impl Binder<'_> {
                 && g.partition.iter().zip(&window.partition).all(|(a, b)| same_expr(a, b))
                 && same_keys(&g.order, &window.order)
         });
+        // The same call again is the same column, so that DISTINCT can be ordered by it.
+        let is_repeatable = !made.args.iter().chain(&made.filter).any(volatile);
+        let known =
+            same.as_ref().and_then(|group| group.calls.iter().find(|call| same_window_call(&call.1, &made)));
+        if let Some(known) = known.map(|call| call.0).filter(|_| is_repeatable) {
+            return Ok(self.column(known));
+        }
         match same {
             Some(group) => group.calls.push((id, made)),
             None => groups.push(WindowGroup {
@@ -200,7 +210,11 @@ impl Binder<'_> {
         }
         let offset = |b: &mut Self, e: &ast::Expr| -> Result<Expr> {
             let bound = b.in_clause(Clause::WindowFrame, |b| b.expr(e))?;
-            if bound.has_columns() {
+            // Columns of outer queries have one value for the whole window.
+            let outer = &b.levels[..b.levels.len() - 1];
+            let is_outer =
+                |id: &u32| outer.iter().flat_map(|l| &l.items).flat_map(|i| &i.cols).any(|c| c.id == *id);
+            if !bound.columns().iter().all(is_outer) {
                 let unit = spec.unit.name();
                 return Err(Error::new(
                     sqlstate::INVALID_COLUMN_REFERENCE,
@@ -217,6 +231,9 @@ impl Binder<'_> {
                         | Type::Timestamp
                         | Type::TimestampTz
                         | Type::Interval => Type::Interval,
+                        // An offset may be larger than any value of the key's type.
+                        Type::Int2 | Type::Int4 => Type::Int8,
+                        Type::Float4 => Type::Float8,
                         ty if ty.is_numeric() => ty,
                         ty => {
                             return Err(Error::new(

@@ -445,6 +445,9 @@ fn simple(query: &ast::Query) -> std::result::Result<(&ast::Select, &[Name], Opt
         return Err("Views containing LIMIT or OFFSET are not automatically updatable.");
     }
     match select.from.as_slice() {
+        [TableRef::Relation { sample: Some(_), .. }] => {
+            Err("Views containing TABLESAMPLE are not automatically updatable.")
+        }
         [TableRef::Relation { name, alias, .. }] if alias.as_ref().is_none_or(|a| a.columns.is_empty()) => {
             Ok((select, name.as_slice(), alias.as_ref().map(|a| &a.name)))
         }

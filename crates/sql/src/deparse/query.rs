@@ -67,7 +67,10 @@ impl Printer<'_> {
                 self.push(") ROWS WITH TIES");
             } else {
                 self.clause(" LIMIT ", 0, outer);
-                self.expr(limit, Parent::None);
+                match limit.kind {
+                    ExprKind::Null => self.push("ALL"),
+                    _ => self.expr(limit, Parent::None),
+                }
             }
         }
         for locking in &query.locking {
@@ -297,11 +300,15 @@ impl Printer<'_> {
                 self.push(", ");
             }
             match item {
+                GroupItem::Expr(expr @ Expr { kind: ExprKind::Row(_), .. }) => self.group_element(expr),
                 GroupItem::Expr(expr) => self.order_key(expr),
                 GroupItem::Empty => self.push("()"),
                 GroupItem::Rollup(keys) | GroupItem::Cube(keys) => {
                     self.push(if matches!(item, GroupItem::Rollup(_)) { "ROLLUP(" } else { "CUBE(" });
-                    self.list(keys);
+                    for (i, key) in keys.iter().enumerate() {
+                        self.push(if i > 0 { ", " } else { "" });
+                        self.group_element(key);
+                    }
                     self.push(")");
                 }
                 GroupItem::Sets(sets) => {
@@ -310,6 +317,18 @@ impl Printer<'_> {
                     self.push(")");
                 }
             }
+        }
+    }
+
+    /// `(a, b)` is a list of keys here. With ROW, PostgreSQL would read one key.
+    fn group_element(&mut self, element: &Expr) {
+        match &element.kind {
+            ExprKind::Row(keys) => {
+                self.push("(");
+                self.list(keys);
+                self.push(")");
+            }
+            _ => self.expr(element, Parent::None),
         }
     }
 
@@ -323,7 +342,7 @@ impl Printer<'_> {
 
     fn table_ref(&mut self, item: &TableRef) {
         match item {
-            TableRef::Relation { name, only, alias } => {
+            TableRef::Relation { name, only, alias, sample } => {
                 if *only {
                     self.push("ONLY ");
                 }
@@ -332,6 +351,18 @@ impl Printer<'_> {
                     alias.columns.is_empty() && name.last().is_some_and(|last| **last == *alias.name)
                 };
                 self.alias(alias.as_ref().filter(|alias| !same(alias)));
+                if let Some(sample) = sample {
+                    self.push(" TABLESAMPLE ");
+                    self.name(&sample.method);
+                    self.push(" (");
+                    self.list(&sample.args);
+                    self.push(")");
+                    if let Some(seed) = &sample.seed {
+                        self.push(" REPEATABLE (");
+                        self.expr(seed, Parent::None);
+                        self.push(")");
+                    }
+                }
             }
             TableRef::Query { lateral, query, alias, .. } => {
                 self.push(if *lateral { "LATERAL (" } else { "(" });

@@ -123,7 +123,12 @@ impl RecursiveView<'_> {
         };
         let select = ast::Select {
             items: self.create.columns.iter().map(item).collect(),
-            from: vec![ast::TableRef::Relation { name: vec![unplaced(self.name)], only: false, alias: None }],
+            from: vec![ast::TableRef::Relation {
+                name: vec![unplaced(self.name)],
+                only: false,
+                alias: None,
+                sample: None,
+            }],
             ..ast::Select::default()
         };
         ast::Query {

@@ -306,7 +306,7 @@ impl Binder<'_> {
             }
         }
         let mut out: Vec<Vec<Expr>> = Vec::with_capacity(rows.len());
-        self.level().clause = if rows.len() == 1 { Clause::InsertTarget } else { Clause::Values };
+        self.level().clause = if rows.len() == 1 { Clause::InsertRow } else { Clause::Values };
         for row in rows {
             let mut bound = Vec::with_capacity(width);
             for (i, e) in row.iter().enumerate() {
@@ -327,6 +327,12 @@ impl Binder<'_> {
             out.push(bound);
         }
         let pending = std::mem::take(&mut self.level().pending);
+        let sets = std::mem::take(&mut self.level().sets);
+        if !sets.is_empty() {
+            let input = Box::new(crate::bind::query::project_sets(Rel::unit(), sets, pending));
+            let exprs = given.iter().copied().zip(out.into_iter().flatten()).collect();
+            return Ok((Rel::Project { input, exprs }, given));
+        }
         let rel = self.rows_with_pending(&given, out, pending);
         Ok((rel, given))
     }
@@ -354,10 +360,7 @@ impl Binder<'_> {
             for e in &row {
                 used.extend(expr_cols(e));
             }
-            let (mine, rest): (Vec<PendingSubquery>, Vec<PendingSubquery>) = pending
-                .into_iter()
-                .partition(|p| crate::bind::apply_out(&p.kind).is_some_and(|id| used.contains(&id)));
-            pending = rest;
+            let mine = crate::bind::take_needed(&mut pending, &mut used);
             let exprs = row
                 .into_iter()
                 .map(|e| {

@@ -32,16 +32,15 @@ impl Binder<'_> {
         let op = OpName { symbol: "=".into(), schema: None, pos };
         let compared = datum::operand::compared(&left);
         let test = self.operator_call(&op, vec![(compared.clone(), a.pos), (right, b.pos)])?;
-        // The result has the type that the operator takes on the left. A value of unknown type is not coerced.
-        let value = match &test {
-            Expr::Call { args, .. } if !crate::logical::volatile(&left) => args[0].clone(),
-            _ => compared,
+        // The result has the type that the operator takes on the left: `NULLIF(1, 2.5)` is numeric.
+        let taken = match &test {
+            Expr::Call { args, .. } => args[0].clone(),
+            _ => compared.clone(),
         };
-        let value = match value {
-            Expr::Cast { expr, explicit: false, .. } => *expr,
-            other => other,
-        };
+        let (result, value) = (taken.ty(), if crate::logical::volatile(&left) { compared } else { taken });
         let ty = value.ty();
-        Ok(datum::operand::case(left, vec![(test, Expr::Const(Datum::Null, ty))], Some(Box::new(value)), ty))
+        let case =
+            datum::operand::case(left, vec![(test, Expr::Const(Datum::Null, ty))], Some(Box::new(value)), ty);
+        self.coerce(case, pos, result)
     }
 }

@@ -292,29 +292,4 @@ impl Binder<'_> {
             None => call,
         })
     }
-
-    fn grouping(&mut self, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
-        if items.len() > 31 {
-            return Err(Error::new(
-                sqlstate::TOO_MANY_ARGUMENTS,
-                "GROUPING must have fewer than 32 arguments",
-            )
-            .at(pos as usize));
-        }
-        if !self.level().clause.aggregates() {
-            let name = self.level().clause.name();
-            return Err(Error::new(
-                sqlstate::GROUPING_ERROR,
-                format!("grouping operations are not allowed in {name}"),
-            )
-            .at(pos as usize));
-        }
-        let mut args = Vec::with_capacity(items.len());
-        for item in items {
-            args.push(self.expr(item)?);
-        }
-        let out = self.new_col("grouping", ColumnType::plain(Type::Int4));
-        self.level().aggs.grouping.push((out, args, pos));
-        Ok(self.column(out))
-    }
 }

@@ -135,6 +135,7 @@ impl Binder<'_> {
         let ty = self.cols[only as usize].ty;
         let name = self.cols[only as usize].name.clone();
         let out = self.new_col(name, ty);
+        self.cols[out as usize].fields = self.cols[only as usize].fields.clone();
         self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Scalar(out) });
         Ok(self.column(out))
     }

@@ -22,7 +22,7 @@ fn named_by_kind(e: &ast::Expr) -> Option<(String, bool)> {
     let text = |s: &str| Some((s.to_owned(), true));
     let last = |name: &[ast::Name]| name.last().map(|n| (n.text.to_string(), true));
     match &e.kind {
-        ExprKind::Column(name) => last(name),
+        ExprKind::Column(name) | ExprKind::Star(name) => last(name),
         ExprKind::Field(_, name) => text(&name.text),
         ExprKind::Function(call) => last(&call.name),
         ExprKind::Cast(inner, ty) => match named(inner) {

@@ -112,14 +112,20 @@ impl Binder<'_> {
     }
 
     /// Whether a tree reads rows of an iteration of a recursive query around it, directly or through another common
-    /// table expression. `own` holds the recursive queries inside the tree.
-    fn reads_outside(&self, rel: &Rel, own: &mut Vec<u32>) -> bool {
+    /// table expression. `own` holds those that the tree defines itself.
+    fn reads_outside(&self, rel: &Rel, own: &mut Vec<CteKind>) -> bool {
         let before = own.len();
         let reads = match rel {
-            Rel::WorkScan { id, .. } => !own.contains(id),
-            Rel::CteScan { index, .. } => self.ctes[*index].dependent,
+            Rel::WorkScan { id, .. } => !own.contains(&CteKind::Work(*id, 0)),
+            Rel::CteScan { index, .. } => {
+                self.ctes[*index].dependent && !own.contains(&CteKind::Scan(*index))
+            }
             Rel::Recursive { id, .. } => {
-                own.push(*id);
+                own.push(CteKind::Work(*id, 0));
+                false
+            }
+            Rel::With { ctes, .. } => {
+                own.extend(ctes.iter().map(|cte| CteKind::Scan(cte.index)));
                 false
             }
             _ => false,
@@ -129,12 +135,12 @@ impl Binder<'_> {
         reads
     }
 
-    /// Adds the common table expressions of this level that are computed in place.
+    /// Adds the common table expressions of this level that depend on their place.
     pub(super) fn with_local(&mut self, level: &[CteEntry], rel: Rel) -> Rel {
         let mut local = Vec::new();
         for entry in level {
             if let CteKind::Scan(index) = entry.kind
-                && let Some(cte) = self.ctes.get_mut(index).filter(|cte| cte.local)
+                && let Some(cte) = self.ctes.get_mut(index).filter(|cte| cte.dependent)
             {
                 let (name, cols) = (cte.name.clone(), cte.rel.cols());
                 local.push(LocalCte { index, name, cols, rel: cte.rel.take() });

@@ -8,14 +8,27 @@ use super::order::position;
 use super::select::project_sets;
 use crate::bind::call::integer_literal;
 use crate::bind::errors::require_equality;
-use crate::bind::scope::{Clause, PendingSubquery};
-use crate::bind::{Binder, apply_out, attach_all};
+use crate::bind::repeated_subqueries::Repetitions;
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, apply_out, take_needed};
 use crate::logical::{ApplyUse, ColId, Rel, expr_cols, same_expr};
 use crate::parse::ast::{self, ExprKind, GroupItem, NO_POS, Pos};
 use crate::stack::with_stack;
 
 /// Most grouping sets.
 const GROUPING_SETS_MAX: usize = 4096;
+
+/// What expressions above a grouping can read of its input.
+struct GroupKeys<'g> {
+    keys: &'g [(ColId, Expr)],
+    /// The columns of FROM, sorted.
+    from_cols: &'g [ColId],
+    /// The keys that all grouping sets have.
+    common: &'g [(ColId, Expr)],
+    repeated: &'g Repetitions,
+    /// Further columns that are read. They depend on a primary key among the keys.
+    extra: Vec<ColId>,
+}
 
 impl Binder<'_> {
     /// GROUP BY: the expressions, and the sets of positions in them.
@@ -128,14 +141,13 @@ impl Binder<'_> {
 
     fn group_expr(&mut self, e: &ast::Expr, items: &[Item], exprs: &mut Vec<(Expr, Pos)>) -> Result<usize> {
         let at = e.pos as usize;
-        let no_aggregate = |b: &mut Self, expr: &Expr| -> Result<()> {
-            let used = expr_cols(expr);
-            if let Some((_, _, pos)) = b.level().aggs.calls.iter().find(|c| used.contains(&c.0)) {
+        let no_aggregate = |b: &mut Self, used: Vec<ColId>| -> Result<()> {
+            if let Some(pos) = used.iter().find_map(|id| b.level().aggs.place_of(*id)) {
                 return Err(Error::new(
                     sqlstate::GROUPING_ERROR,
                     "aggregate functions are not allowed in GROUP BY",
                 )
-                .at(*pos as usize));
+                .at(pos as usize));
             }
             if b.level().windows.iter().any(|w| w.calls.iter().any(|c| used.contains(&c.0))) {
                 return Err(Error::new(
@@ -155,20 +167,15 @@ impl Binder<'_> {
             }
             Ok(())
         };
-        let mut constant = None;
+        let mut output = None;
         let mut from_item = |b: &mut Self, i: usize| -> Result<Expr> {
             let expr = items[i].expr.clone();
-            constant = matches!(expr, Expr::Const(..) | Expr::Param(..)).then_some(i);
-            no_aggregate(b, &expr)?;
-            // Subqueries of the item are needed before grouping.
-            let used = expr_cols(&expr);
+            output = Some(i);
+            // Subqueries of the item are needed before grouping, with all that they read.
+            let mut used = expr_cols(&expr);
             let level = b.level();
-            let (mine, rest): (Vec<PendingSubquery>, Vec<PendingSubquery>) =
-                std::mem::take(&mut level.pending)
-                    .into_iter()
-                    .partition(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)));
-            level.pending = rest;
-            level.aggs.pending.extend(mine);
+            level.aggs.pending.extend(take_needed(&mut level.pending, &mut used));
+            no_aggregate(b, used)?;
             Ok(expr)
         };
         let expr = if let Some(n) = integer_literal(e) {
@@ -214,22 +221,27 @@ impl Binder<'_> {
                     let mine = std::mem::replace(&mut self.level().pending, waiting);
                     self.level().aggs.pending.extend(mine);
                     let bound = bound?;
-                    no_aggregate(self, &bound)?;
+                    no_aggregate(self, expr_cols(&bound))?;
                     bound
                 }
             }
         };
         let expr = self.resolve_unknown(expr)?;
-        let constants = &mut self.level().aggs.constants;
-        let known = match constant {
-            // Two output columns with the same constant are two keys.
-            Some(item) => constants.iter().find(|(named, _)| *named == item).map(|(_, key)| *key),
-            None => exprs.iter().position(|(x, _)| same_expr(x, &expr)),
+        // As in PostgreSQL, each output column is a key of its own, even if another one has the same expression. An
+        // expression means the first such column.
+        let is_constant = matches!(expr, Expr::Const(..) | Expr::Param(..));
+        let output =
+            output.or_else(|| items.iter().position(|item| !is_constant && same_expr(&item.expr, &expr)));
+        let aggs = &mut self.level().aggs;
+        let repeated = Repetitions::among(&aggs.pending);
+        let known = match output {
+            Some(item) => aggs.outputs.iter().find(|(named, _)| *named == item).map(|(_, key)| *key),
+            None => exprs.iter().position(|(x, _)| repeated.same_expr(x, &expr)),
         };
         if let Some(i) = known {
             return Ok(i);
         }
-        constants.extend(constant.map(|item| (item, exprs.len())));
+        aggs.outputs.extend(output.map(|item| (item, exprs.len())));
         exprs.push((expr, e.pos));
         Ok(exprs.len() - 1)
     }
@@ -240,12 +252,18 @@ impl Binder<'_> {
         rel: Rel,
         from_cols: &[ColId],
         group: Vec<(Expr, Pos)>,
-        sets: Vec<Vec<usize>>,
+        mut sets: Vec<Vec<usize>>,
         items: &mut [Item],
         having: &mut Option<(Expr, Pos)>,
     ) -> Result<Rel> {
         let aggs = std::mem::take(&mut self.level().aggs);
-        let input = project_sets(attach_all(rel, aggs.pending), aggs.sets);
+        let repeated = match aggs.pending.is_empty() {
+            true => Repetitions::default(),
+            false => Repetitions::among(aggs.pending.iter().chain(&self.level().pending)),
+        };
+        // Without keys and aggregates, the result does not depend on the rows.
+        let is_rowless = group.is_empty() && aggs.calls.is_empty();
+        let input = if is_rowless { Rel::unit() } else { project_sets(rel, aggs.sets, aggs.pending) };
         let single = sets.len() == 1;
         let mut keys: Vec<(ColId, Expr)> = Vec::with_capacity(group.len());
         for (expr, _) in group {
@@ -268,12 +286,29 @@ impl Binder<'_> {
             };
             keys.push((id, expr));
         }
+        // A constant is NULL in the sets without it, like any other key. With one set it keeps its unknown type.
+        for (item, key) in aggs.outputs {
+            let (id, expr) = &keys[key];
+            if !single || !matches!(expr, Expr::Const(..) | Expr::Param(..)) {
+                items[item].expr = Expr::Column(*id, expr.ty());
+            }
+        }
+        let in_all_sets = |at: &usize| sets.iter().all(|set| set.contains(at));
+        let common: Vec<(ColId, Expr)> =
+            (0..keys.len()).filter(in_all_sets).map(|at| keys[at].clone()).collect();
+        // A column that kept its id may have been named twice.
+        let mut ids = Vec::new();
+        keys.retain(|(id, _)| {
+            let is_new = !ids.contains(id);
+            ids.push(*id);
+            is_new
+        });
         // GROUPING(…): each argument is one of the expressions.
         let mut grouping = Vec::new();
         for (id, args, pos) in aggs.grouping {
             let mut positions = Vec::new();
             for arg in &args {
-                match keys.iter().position(|(_, k)| same_expr(k, arg)) {
+                match keys.iter().position(|(_, k)| repeated.same_expr(k, arg)) {
                     Some(i) => positions.push(i),
                     None => {
                         return Err(Error::new(
@@ -286,11 +321,16 @@ impl Binder<'_> {
             }
             grouping.push((id, positions));
         }
-        // A constant that GROUP BY names by its position is NULL in the sets without it, like any other key.
-        for (item, key) in aggs.constants.into_iter().filter(|_| !single) {
-            items[item].expr = Expr::Column(keys[key].0, keys[key].1.ty());
+        let mut above =
+            GroupKeys { keys: &keys, from_cols, common: &common, repeated: &repeated, extra: Vec::new() };
+        for (_, call, _) in aggs.calls.iter().filter(|call| call.1.function.is_hypothetical()) {
+            for arg in &call.args {
+                self.regroup(arg, &mut above).map_err(|error| {
+                    error
+                        .detail("Direct arguments of an ordered-set aggregate must use only grouped columns.")
+                })?;
+            }
         }
-        let mut extra: Vec<ColId> = Vec::new();
         let mut level_parts: Vec<&mut Expr> = Vec::new();
         let mut windows = std::mem::take(&mut self.level().windows);
         let mut pending = std::mem::take(&mut self.level().pending);
@@ -312,20 +352,29 @@ impl Binder<'_> {
         for call in &mut set_calls {
             level_parts.extend(call.2.iter_mut());
         }
+        let mut read: Vec<ColId> = Vec::new();
         for part in level_parts {
-            *part = self.regroup(part, &keys, from_cols, single, &mut extra)?;
+            *part = self.regroup(part, &mut above)?;
+            read.extend(expr_cols(part));
         }
-        for p in &mut pending {
-            if let ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } = &mut p.kind {
-                *test = self.regroup(test, &keys, from_cols, single, &mut extra)?;
+        for at in (0..pending.len()).rev() {
+            // A key has taken its place.
+            if apply_out(&pending[at].kind).is_some_and(|id| repeated.contains(id) && !read.contains(&id)) {
+                pending.remove(at);
+                continue;
             }
-            self.regroup_subquery(&mut p.inner, &keys, from_cols, single, &mut extra)?;
+            let p = &mut pending[at];
+            if let ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } = &mut p.kind {
+                *test = self.regroup(test, &mut above)?;
+                read.extend(expr_cols(test));
+            }
+            self.regroup_subquery(&mut p.inner, &mut above)?;
         }
-        for id in extra {
+        for id in above.extra {
             let value = self.column(id);
+            sets.iter_mut().for_each(|set| set.push(keys.len()));
             keys.push((id, value));
         }
-        let mut sets = sets;
         if single {
             sets = vec![(0..keys.len()).collect()];
         }
@@ -344,16 +393,13 @@ impl Binder<'_> {
 
     /// Rewrites an expression above the grouping. Parts that are grouped by become columns of the Aggregate. Other
     /// columns of FROM are errors, unless their table is grouped by its primary key.
-    fn regroup(
-        &self,
-        expr: &Expr,
-        keys: &[(ColId, Expr)],
-        from_cols: &[ColId],
-        single: bool,
-        extra: &mut Vec<ColId>,
-    ) -> Result<Expr> {
+    fn regroup(&self, expr: &Expr, above: &mut GroupKeys<'_>) -> Result<Expr> {
+        let GroupKeys { keys, from_cols, common, repeated, .. } = *above;
+        if matches!(expr, Expr::Column(id, _) if keys.iter().any(|(key, _)| key == id)) {
+            return Ok(expr.clone());
+        }
         if !matches!(expr, Expr::Const(..) | Expr::Param(..))
-            && let Some((id, key)) = keys.iter().find(|(_, k)| same_expr(k, expr))
+            && let Some((id, key)) = keys.iter().find(|(_, k)| repeated.same_expr(k, expr))
         {
             return Ok(Expr::Column(*id, key.ty()));
         }
@@ -361,9 +407,9 @@ impl Binder<'_> {
             if from_cols.binary_search(id).is_err() {
                 return Ok(expr.clone());
             }
-            if single && self.depends_on_key(*id, keys) {
-                if !extra.contains(id) {
-                    extra.push(*id);
+            if self.depends_on_key(*id, common) {
+                if !above.extra.contains(id) {
+                    above.extra.push(*id);
                 }
                 return Ok(expr.clone());
             }
@@ -371,7 +417,7 @@ impl Binder<'_> {
         }
         let mut failed = None;
         let out = with_stack(|| {
-            expr.map_children(&mut |child| match self.regroup(child, keys, from_cols, single, extra) {
+            expr.map_children(&mut |child| match self.regroup(child, above) {
                 Ok(found) => found,
                 Err(e) => {
                     failed.get_or_insert(e);
@@ -385,14 +431,8 @@ impl Binder<'_> {
         }
     }
 
-    fn regroup_subquery(
-        &mut self,
-        inner: &mut Rel,
-        keys: &[(ColId, Expr)],
-        from_cols: &[ColId],
-        single: bool,
-        extra: &mut Vec<ColId>,
-    ) -> Result<()> {
+    fn regroup_subquery(&mut self, inner: &mut Rel, above: &mut GroupKeys<'_>) -> Result<()> {
+        let GroupKeys { keys, from_cols, common, .. } = *above;
         let mut renamed: Vec<(ColId, ColId)> = Vec::new();
         for id in inner.free_cols() {
             if from_cols.binary_search(&id).is_err() {
@@ -404,9 +444,9 @@ impl Binder<'_> {
                         renamed.push((id, *out));
                     }
                 }
-                None if single && self.depends_on_key(id, keys) => {
-                    if !extra.contains(&id) {
-                        extra.push(id);
+                None if self.depends_on_key(id, common) => {
+                    if !above.extra.contains(&id) {
+                        above.extra.push(id);
                     }
                 }
                 None => {

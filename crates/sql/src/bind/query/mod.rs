@@ -12,6 +12,7 @@ mod set_op;
 mod values;
 
 pub(crate) use column_name::column_name;
+pub(crate) use select::project_sets;
 
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};

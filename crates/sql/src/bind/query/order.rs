@@ -7,6 +7,7 @@ use datum::{Error, Expr, Result, Type};
 use super::Item;
 use super::column_name::column_name;
 use crate::bind::call::integer_literal;
+use crate::bind::repeated_subqueries::Repetitions;
 use crate::bind::scope::{Clause, Level};
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, Rel, same_expr};
@@ -92,15 +93,20 @@ impl Binder<'_> {
                 return Ok(first);
             }
         }
+        let known = self.level().pending.len();
         let expr = self.in_clause(Clause::OrderBy, |b| b.expr(e))?;
-        if let Some(i) = items.iter().position(|i| same_expr(&i.expr, &expr)) {
+        let pending = &mut self.level().pending;
+        let repeated =
+            if pending.len() > known { Repetitions::among(&*pending) } else { Repetitions::default() };
+        if let Some(i) = items.iter().position(|i| repeated.same_expr(&i.expr, &expr)) {
+            pending.truncate(known);
             return Ok(i);
         }
         items.push(Item { expr, name: column_name(e).into(), pos: e.pos, hidden: true });
         Ok(items.len() - 1)
     }
 
-    pub(super) fn sort_key(&self, expr: Expr, item: &OrderItem) -> Result<SortKey> {
+    pub(in crate::bind) fn sort_key(&self, expr: Expr, item: &OrderItem) -> Result<SortKey> {
         let ty = expr.ty();
         if !matches!(ty, Type::Unknown | Type::Record) && function::comparison(Comparison::Lt, ty).is_none() {
             return Err(Error::new(

@@ -117,7 +117,8 @@ impl<'n> References<'n> {
 
     fn table(&mut self, table: &TableRef, place: Place) {
         with_stack(|| match table {
-            TableRef::Relation { name, .. } => {
+            TableRef::Relation { name, sample, .. } => {
+                self.exprs(sample.iter().flat_map(|sample| sample.args.iter().chain(&sample.seed)));
                 if let [only] = name.as_slice()
                     && only.text == self.name
                 {

@@ -95,8 +95,9 @@ impl Binder<'_> {
         let (shown, pending): (Vec<PendingSubquery>, Vec<PendingSubquery>) = pending
             .into_iter()
             .partition(|p| is_cut && apply_out(&p.kind).is_some_and(|out| !read_before.contains(&out)));
-        let (late, early): (Vec<PendingSubquery>, Vec<PendingSubquery>) =
-            pending.into_iter().partition(|p| p.reads().iter().any(|id| window_cols.contains(id)));
+        let (after_sets, pending) =
+            readers_of(self.level().sets.iter().map(|call| call.0).collect(), pending);
+        let (late, early) = readers_of(window_cols, pending);
         rel = attach_all(rel, early);
         if let Some((condition, _)) = having {
             rel = Rel::Filter { input: Box::new(rel), conds: vec![condition] };
@@ -111,17 +112,19 @@ impl Binder<'_> {
         }
         rel = attach_all(rel, late);
         let mut sets = std::mem::take(&mut self.level().sets);
-        // With DISTINCT ON, set-returning functions run for the remaining rows, unless its expressions read their
-        // results.
+        // With DISTINCT ON and ORDER BY, set-returning functions run for the remaining rows, unless one of these clauses
+        // reads their results. Without ORDER BY, PostgreSQL runs them first.
         let is_set = |id: &ColId| sets.iter().any(|call| call.0 == *id);
         let is_key = |i: usize| distinct_on.contains(&i) || order.iter().any(|(at, _)| *at == i);
         let is_late_set = matches!(select.distinct, Distinct::On(_))
+            && !order.is_empty()
+            && after_sets.is_empty()
             && !items
                 .iter()
                 .enumerate()
                 .any(|(i, item)| is_key(i) && expr_cols(&item.expr).iter().any(is_set));
         let late_sets = if is_late_set { std::mem::take(&mut sets) } else { Vec::new() };
-        rel = project_sets(rel, sets);
+        rel = project_sets(rel, sets, after_sets);
         let made_late: Vec<ColId> = late_sets
             .iter()
             .map(|call| call.0)
@@ -142,6 +145,9 @@ impl Binder<'_> {
         let mut ids: Vec<ColId> = Vec::with_capacity(items.len());
         for (item, late) in items.iter().zip(&late) {
             let id = self.column_for(item.name.as_str(), &item.expr);
+            if self.cols[id as usize].ty.typmod >= 0 && is_cast_to_plain_type(select, item) {
+                self.cols[id as usize].ty.typmod = -1;
+            }
             ids.push(id);
             if !late {
                 exprs.push((id, item.expr.clone()));
@@ -171,7 +177,7 @@ impl Binder<'_> {
         let (mut rel, keys) =
             self.sort_and_distinct(rel, &select.distinct, &row_order, &items, &ids, visible)?;
         if late.contains(&true) {
-            rel = project_sets(attach_all(rel, shown), late_sets);
+            rel = project_sets(rel, late_sets, shown);
             let value = |((id, item), late): ((&ColId, &Item), &bool)| {
                 (*id, if *late { item.expr.clone() } else { self.column(*id) })
             };
@@ -393,18 +399,45 @@ impl Binder<'_> {
     }
 }
 
-/// Adds set-returning functions to a relation, inner calls first.
-pub(super) fn project_sets(mut rel: Rel, mut calls: Vec<SetCall>) -> Rel {
-    while !calls.is_empty() {
-        let waiting: Vec<ColId> = calls.iter().map(|c| c.0).collect();
+/// Whether an item is written as `price::numeric`. That cast computes nothing, but its result has no modifier.
+fn is_cast_to_plain_type(select: &ast::Select, item: &Item) -> bool {
+    let is_it = |own: &ast::SelectItem| {
+        own.expr.pos == item.pos
+            && matches!(&own.expr.kind, ExprKind::Cast(_, ty) if ty.modifiers.is_empty() && ty.interval_fields < 0)
+    };
+    matches!(item.expr, Expr::Column(..)) && select.items.iter().any(is_it)
+}
+
+/// Adds set-returning functions and subqueries to a relation, each after those whose results it reads.
+pub(crate) fn project_sets(
+    mut rel: Rel,
+    mut calls: Vec<SetCall>,
+    mut subqueries: Vec<PendingSubquery>,
+) -> Rel {
+    loop {
+        let mut waiting: Vec<ColId> = calls.iter().map(|c| c.0).collect();
+        let (later, now) = readers_of(waiting.clone(), subqueries);
+        (rel, subqueries) = (attach_all(rel, now), later);
+        waiting.extend(subqueries.iter().filter_map(|p| apply_out(&p.kind)));
         let (later, now): (Vec<_>, Vec<_>) = calls
             .into_iter()
             .partition(|c| c.2.iter().any(|a| expr_cols(a).iter().any(|id| waiting.contains(id))));
         if now.is_empty() {
-            break;
+            return rel;
         }
         rel = Rel::ProjectSet { input: Box::new(rel), calls: now };
         calls = later;
     }
-    rel
+}
+
+/// The subqueries that need one of these columns, also through other subqueries; and the rest.
+fn readers_of(
+    mut cols: Vec<ColId>,
+    subqueries: Vec<PendingSubquery>,
+) -> (Vec<PendingSubquery>, Vec<PendingSubquery>) {
+    subqueries.into_iter().partition(|subquery| {
+        let reads = !cols.is_empty() && subquery.reads().iter().any(|id| cols.contains(id));
+        cols.extend(apply_out(&subquery.kind).filter(|_| reads));
+        reads
+    })
 }

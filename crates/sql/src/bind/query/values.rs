@@ -3,10 +3,10 @@
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
-use crate::bind::scope::{Clause, Level, PendingSubquery};
-use crate::bind::{Binder, apply_out, attach_all};
+use crate::bind::scope::{Clause, Level};
+use crate::bind::{Binder, attach_all, take_needed};
 use crate::logical::{ColId, Rel, expr_cols};
-use crate::parse::ast::{self, NO_POS, Pos};
+use crate::parse::ast::{self, ExprKind, NO_POS, Pos};
 
 impl Binder<'_> {
     /// VALUES as a query.
@@ -17,21 +17,40 @@ impl Binder<'_> {
         out
     }
 
+    /// A row of VALUES, with the place of each value. `t.*` and `(row).*` stand for their columns.
+    fn values_row(&mut self, row: &[ast::Expr]) -> Result<Vec<(Expr, Pos)>> {
+        let mut out = Vec::with_capacity(row.len());
+        for e in row {
+            match &e.kind {
+                ExprKind::Star(name) if !name.is_empty() => {
+                    let cols = self.resolve_star(name, e.pos)?.cols;
+                    self.note_star(e.pos, &cols);
+                    out.extend(cols.iter().map(|col| (self.column(col.id), e.pos)));
+                }
+                ExprKind::FieldStar(inner) => {
+                    let whole = self.expr(inner)?;
+                    out.extend(self.all_fields(whole, e.pos)?.into_iter().map(|(_, field)| (field, e.pos)));
+                }
+                _ => out.push((self.expr(e)?, e.pos)),
+            }
+        }
+        Ok(out)
+    }
+
     fn values_inner(&mut self, rows: &[Vec<ast::Expr>]) -> Result<Rel> {
-        let width = rows.first().map_or(0, Vec::len);
         self.level().clause = Clause::Values;
         let mut bound: Vec<Vec<Expr>> = Vec::with_capacity(rows.len());
+        let mut places: Vec<Vec<Pos>> = Vec::with_capacity(rows.len());
         for row in rows {
-            if row.len() != width {
+            let (values, at): (Vec<Expr>, Vec<Pos>) = self.values_row(row)?.into_iter().unzip();
+            if bound.first().is_some_and(|first| first.len() != values.len()) {
                 return Err(Error::new(sqlstate::SYNTAX_ERROR, "VALUES lists must all be the same length")
                     .at(row.first().map_or(NO_POS, |e| e.pos) as usize));
             }
-            let mut out = Vec::with_capacity(width);
-            for e in row {
-                out.push(self.expr(e)?);
-            }
-            bound.push(out);
+            bound.push(values);
+            places.push(at);
         }
+        let width = bound.first().map_or(0, Vec::len);
         let mut cols = Vec::with_capacity(width);
         for i in 0..width {
             let all_unknown = bound.iter().all(|r| r[i].ty() == Type::Unknown);
@@ -40,15 +59,15 @@ impl Binder<'_> {
                 Type::Unknown
             } else {
                 let pairs: Vec<(&Expr, Pos)> =
-                    bound.iter().zip(rows).map(|(b, r)| (&b[i], r[i].pos)).collect();
+                    bound.iter().zip(&places).map(|(b, at)| (&b[i], at[i])).collect();
                 let ty = self.common_type(&pairs, "VALUES")?;
                 let first = self.typmod(&bound[0][i]);
                 if bound.iter().all(|r| r[i].ty() == ty && self.typmod(&r[i]) == first) {
                     typmod = first;
                 }
-                for (b, r) in bound.iter_mut().zip(rows) {
+                for (b, at) in bound.iter_mut().zip(&places) {
                     let old = std::mem::replace(&mut b[i], Expr::bool(false));
-                    b[i] = self.coerce(old, r[i].pos, ty)?;
+                    b[i] = self.coerce(old, at[i], ty)?;
                 }
                 ty
             };
@@ -67,17 +86,13 @@ impl Binder<'_> {
             let input = attach_all(Rel::unit(), pending);
             return Ok(Rel::Project { input: Box::new(input), exprs: cols.into_iter().zip(row).collect() });
         }
-        let pending = base.unwrap_or_default();
+        let mut pending = base.unwrap_or_default();
         for row in bound {
             let mut used: Vec<ColId> = Vec::new();
             for e in &row {
                 used.extend(expr_cols(e));
             }
-            let mine: Vec<PendingSubquery> = pending
-                .iter()
-                .filter(|p| apply_out(&p.kind).is_some_and(|id| used.contains(&id)))
-                .map(|p| PendingSubquery { inner: p.inner.clone(), kind: p.kind.clone() })
-                .collect();
+            let mine = take_needed(&mut pending, &mut used);
             let input = attach_all(Rel::unit(), mine);
             let exprs: Vec<(ColId, Expr)> = row
                 .into_iter()
