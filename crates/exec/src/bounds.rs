@@ -1,14 +1,87 @@
 //! Converts the bounds of an index scan to spans of keys.
+//!
+//! A bound is computed before any row is read, so it could fail where a filter would not: `$1 ~ '^\d+$' AND id =
+//! $1::int`. Therefore each function here checks the [`Preconditions`] first.
 
 use std::borrow::Cow;
 
 use base::{Key, Span};
+use datum::function::Volatility;
 use datum::key_bound::{self, End};
 use datum::{Datum, EvalContext, Expr, Result, RowLayout};
 use sql::plan::KeyBounds;
 
-/// The spans of an index that satisfy one of the bounds: in key order, without overlap.
-pub(crate) fn spans(layout: &RowLayout, bounds: &[KeyBounds], eval: &EvalContext<'_>) -> Result<Vec<Span>> {
+/// The conditions that need no row of the index. If one is not true, nothing matches, and no bound is computed.
+#[derive(Default)]
+pub(crate) struct Preconditions<'e>(Vec<&'e Expr>);
+
+impl<'e> Preconditions<'e> {
+    /// Those in the filter of a scan with these bounds.
+    pub fn of_scan(bounds: &[KeyBounds], filter: Option<&'e Expr>) -> Preconditions<'e> {
+        let can_fail = || {
+            bounds.iter().any(|bound| {
+                let ends = bound.lower.iter().chain(&bound.upper).map(|end| &end.value);
+                !bound.eq.iter().chain(&bound.any).chain(ends).all(sql::is_leakproof)
+            })
+        };
+        let mut found = Preconditions::default();
+        found.add(filter, 0, &can_fail);
+        found
+    }
+
+    /// Those of a lookup: in the filter of the table, and in a join condition whose first `width` columns are known.
+    pub fn of_lookup(
+        keys: &[Expr],
+        filter: Option<&'e Expr>,
+        on: Option<&'e Expr>,
+        width: usize,
+    ) -> Preconditions<'e> {
+        let can_fail = || !keys.iter().all(sql::is_leakproof);
+        let mut found = Preconditions::default();
+        found.add(filter, 0, &can_fail);
+        found.add(on.filter(|_| can_fail()), width, &can_fail);
+        found
+    }
+
+    /// A user's function is called once more for this, so it counts only if a bound can fail.
+    fn add(&mut self, condition: Option<&'e Expr>, width: usize, can_fail: &dyn Fn() -> bool) {
+        let Some(condition) = condition else { return };
+        if let Expr::And(parts) = condition {
+            return parts.iter().for_each(|part| self.add(Some(part), width, can_fail));
+        }
+        let needs_row = condition.any(&|part| matches!(part, Expr::Column(at, _) if *at as usize >= width));
+        if !needs_row
+            && condition.volatility() != Volatility::Volatile
+            && (!condition.calls_routine() || can_fail())
+        {
+            self.0.push(condition);
+        }
+    }
+
+    /// Whether one of them is false or NULL. One that fails is left to the filter, which may never reach it.
+    pub fn exclude_all(&self, row: &[Datum], eval: &EvalContext<'_>) -> Result<bool> {
+        for condition in &self.0 {
+            match condition.eval_bool(row, eval) {
+                Ok(false) => return Ok(true),
+                // The caller may have to run the function, and call again.
+                Err(error) if condition.calls_routine() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The spans of an index that satisfy one of the bounds: in key order, without overlap. `filter` is that of the scan.
+pub(crate) fn spans(
+    layout: &RowLayout,
+    bounds: &[KeyBounds],
+    filter: Option<&Expr>,
+    eval: &EvalContext<'_>,
+) -> Result<Vec<Span>> {
+    if Preconditions::of_scan(bounds, filter).exclude_all(&[], eval)? {
+        return Ok(Vec::new());
+    }
     let bounds = unfolded(bounds, eval)?;
     let mut spans = Vec::with_capacity(bounds.len());
     for bound in &*bounds {
@@ -37,15 +110,19 @@ pub(crate) fn spans(layout: &RowLayout, bounds: &[KeyBounds], eval: &EvalContext
 pub(crate) fn points(
     layout: &RowLayout,
     bounds: &[KeyBounds],
+    filter: Option<&Expr>,
     eval: &EvalContext<'_>,
 ) -> Result<Option<Vec<Key>>> {
+    if Preconditions::of_scan(bounds, filter).exclude_all(&[], eval)? {
+        return Ok(Some(Vec::new()));
+    }
     let bounds = unfolded(bounds, eval)?;
     if bounds.is_empty() || bounds.iter().any(|b| b.eq.len() != layout.key.len()) {
         return Ok(None);
     }
     let mut keys = Vec::with_capacity(bounds.len());
     for bound in &*bounds {
-        if let Some(values) = key_values(layout, &bound.eq, &[], eval)? {
+        if let Some(values) = equal_values(layout, &bound.eq, &[], eval)? {
             keys.push(Key::from(layout.encode_key_prefix(&values)?));
         }
     }
@@ -58,6 +135,16 @@ pub(crate) fn points(
 
 /// The values of the first key columns that equal these expressions over a row. `None` if no key can have them.
 pub(crate) fn key_values(
+    layout: &RowLayout,
+    exprs: &[Expr],
+    preconditions: &Preconditions<'_>,
+    row: &[Datum],
+    eval: &EvalContext<'_>,
+) -> Result<Option<Vec<Datum>>> {
+    if preconditions.exclude_all(row, eval)? { Ok(None) } else { equal_values(layout, exprs, row, eval) }
+}
+
+fn equal_values(
     layout: &RowLayout,
     exprs: &[Expr],
     row: &[Datum],
@@ -107,7 +194,7 @@ fn spans_of(
         spans.push(Span::prefix(Key::from(layout.prefix.clone())));
         return Ok(());
     }
-    let Some(values) = key_values(layout, &bound.eq, &[], eval)? else { return Ok(()) };
+    let Some(values) = equal_values(layout, &bound.eq, &[], eval)? else { return Ok(()) };
     for prefix in layout.key_prefixes(&values)? {
         spans.extend(span(layout, prefix, values.len(), bound, eval)?);
     }

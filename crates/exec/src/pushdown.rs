@@ -70,16 +70,6 @@ fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     }
 }
 
-/// Whether a filter (after `fold`) excludes all rows.
-pub(crate) fn is_never(filter: &Expr, eval: &EvalContext<'_>) -> bool {
-    match filter {
-        Expr::And(parts) => parts.iter().any(|part| is_never(part, eval)),
-        other if other.has_columns() || other.volatility() == Volatility::Volatile => false,
-        other if other.calls_routine() => false,
-        other => matches!(other.eval(&[], eval), Ok(Datum::Bool(false) | Datum::Null)),
-    }
-}
-
 /// The two parts of a filter.
 #[derive(Default)]
 pub(crate) struct Split {

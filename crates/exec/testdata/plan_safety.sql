@@ -50,3 +50,11 @@ SELECT count(*) FROM few JOIN guarded g ON g.k = few.id WHERE ok AND v::int > 0;
 SELECT id FROM guarded WHERE ok AND v::int > 0 ORDER BY k, v LIMIT 2;
 -- A value that is compared with the primary key is not computed if the index has no row.
 SELECT (SELECT count(*) FROM guarded WHERE k = 999 AND id > m.val::int) FROM many m WHERE id = 1;
+-- A guard also protects a bound if it calls a function, or stands above a join.
+CREATE FUNCTION is_number(text) RETURNS bool STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN $1 ~ '^\d+$'; END $$;
+CREATE FUNCTION first_id() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN 2990; END $$;
+SELECT count(*) FROM many WHERE id > first_id();
+SELECT val, (SELECT count(*) FROM evens WHERE is_number(m.val) AND id = m.val::int) FROM many m WHERE id < 3 ORDER BY id;
+SELECT val, (SELECT count(*) FROM few, evens WHERE m.val ~ '^\d+$' AND evens.id = m.val::int) FROM many m WHERE id < 3 ORDER BY id;
+SELECT val, (SELECT count(*) FROM few LEFT JOIN evens ON evens.id = m.val::int WHERE m.val ~ '^\d+$') FROM many m WHERE id < 3 ORDER BY id;
+SELECT val, (SELECT count(*) FROM few JOIN evens USING (id) WHERE m.val ~ '^\d+$' AND few.id = m.val::int) FROM many m WHERE id < 3 ORDER BY id;

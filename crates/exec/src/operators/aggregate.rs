@@ -7,7 +7,7 @@ use datum::aggregate::AggregateCall;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
 use proto::ScanRows;
-use sql::plan::{Plan, PlanKind, Scan, SortKey};
+use sql::plan::{KeyBounds, Plan, PlanKind, Scan, SortKey};
 use txn::ScanOptions;
 
 use super::arguments::Arguments;
@@ -79,7 +79,13 @@ impl Aggregate<'_> {
         let calls: Vec<AggregateCall> =
             self.aggregates.iter().map(|call| arguments.take_from(call)).collect();
         let sets = if is_plain { vec![all] } else { self.grouping_sets.to_vec() };
-        let groups = |set: &Vec<usize>| (set.clone(), Groups::new(set.len(), &calls, Input::Rows, cx));
+        let groups = |set: &Vec<usize>| {
+            let mut calls = calls.clone();
+            for arg in calls.iter_mut().flat_map(AggregateCall::direct_args_mut) {
+                *arg = within_set(arg, self.group_by, set);
+            }
+            (set.clone(), Groups::new(set.len(), &calls, Input::Rows, cx))
+        };
         let mut sets: Vec<_> = sets.iter().rev().map(groups).collect();
         let (mut values, mut key) = (Vec::new(), Vec::new());
         let operator =
@@ -128,6 +134,17 @@ impl Aggregate<'_> {
     }
 }
 
+/// An expression over the keys of a group, in which the keys that its grouping set lacks are NULL.
+fn within_set(expr: &Expr, keys: &[Expr], set: &[usize]) -> Expr {
+    if expr.is_const() || set.iter().any(|at| sql::same_expr(&keys[*at], expr)) {
+        expr.clone()
+    } else if keys.iter().any(|key| sql::same_expr(key, expr)) {
+        Expr::Const(Datum::Null, expr.ty())
+    } else {
+        sql::with_stack(|| expr.map_children(&mut |child| within_set(child, keys, set)))
+    }
+}
+
 impl Operator for Aggregate<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
@@ -157,12 +174,12 @@ impl Operator for Aggregate<'_> {
 }
 
 /// An aggregation whose partial states are computed at the leaseholders.
-struct PushedAggregate {
-    spans: Vec<base::Span>,
+struct PushedAggregate<'p> {
+    bounds: &'p [KeyBounds],
     program: Arc<Program>,
 }
 
-impl PushedAggregate {
+impl<'p> PushedAggregate<'p> {
     /// The scan below an aggregation, and its output columns as expressions over the table's row.
     fn scan(input: &Plan) -> Option<(&Scan, Option<&[Expr]>)> {
         match &input.kind {
@@ -177,11 +194,11 @@ impl PushedAggregate {
     }
 
     fn new(
-        input: &Plan,
+        input: &'p Plan,
         group_by: &[Expr],
         aggregates: &[AggregateCall],
         cx: &Cx<'_>,
-    ) -> Result<Option<PushedAggregate>> {
+    ) -> Result<Option<PushedAggregate<'p>>> {
         let Some((scan, exprs)) = Self::scan(input) else { return Ok(None) };
         let is_ordered = scan.table.index(scan.index).is_some_and(|index| index.is_ordered());
         if scan.skips_locked || scan.limit.is_some() || !is_ordered || scan.table.is_unpopulated() {
@@ -223,23 +240,24 @@ impl PushedAggregate {
         let possible = groups.iter().all(here)
             && filter.iter().all(here)
             && calls.iter().all(|call| call.has_partial() && call.args.iter().chain(&call.filter).all(here));
-        // The scan does not compute its bounds then, and they may fail.
-        if !possible || filter.as_ref().is_some_and(|filter| pushdown::is_never(filter, &eval)) {
+        if !possible {
             return Ok(None);
         }
         let index = layout.row_layout(scan.index)?;
-        let spans = crate::bounds::spans(index, &scan.bounds, &eval)?;
         let program = Program {
             layout: index.clone(),
             filter,
             output: Output::Partial { group_by: groups, aggregates: calls },
         };
-        Ok(Some(PushedAggregate { spans, program: Arc::new(program) }))
+        Ok(Some(PushedAggregate { bounds: &scan.bounds, program: Arc::new(program) }))
     }
 
     async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Groups> {
         let mut groups = Groups::new(key_width, aggregates, Input::States, cx);
-        for span in self.spans {
+        let Program { layout, filter, .. } = &*self.program;
+        let spans =
+            cx.waiting(|cx| crate::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval())).await?;
+        for span in spans {
             let options = ScanOptions { program: Some(self.program.clone()), ..ScanOptions::default() };
             let mut stream = cx.txn.scan(span, options);
             while let Some(page) = cx.txn.next_page(&mut stream).await? {

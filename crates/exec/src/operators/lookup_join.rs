@@ -14,6 +14,7 @@ use sql::plan::{JoinKind, Plan, Scan};
 use super::filter::filter_batch;
 use super::scan::{self, Fetcher};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
+use crate::bounds::{Preconditions, key_values};
 use crate::pushdown;
 
 pub(super) struct LookupJoin<'p> {
@@ -23,6 +24,7 @@ pub(super) struct LookupJoin<'p> {
     kind: JoinKind,
     keys: &'p [Expr],
     residual: Option<&'p Expr>,
+    preconditions: Preconditions<'p>,
     open: Option<Open>,
     current: Option<Current>,
 }
@@ -40,8 +42,6 @@ struct Current {
 struct Open {
     layout: Arc<TableLayout>,
     source: Source,
-    /// The filter excludes all rows. It may be the guard of keys that cannot be computed.
-    is_empty: bool,
     /// All rows of some keys of the current batch, and their size.
     found: HashMap<Vec<Datum>, Arc<Batch>>,
     found_bytes: u64,
@@ -71,6 +71,12 @@ impl<'p> LookupJoin<'p> {
             kind,
             keys,
             residual,
+            preconditions: Preconditions::of_lookup(
+                keys,
+                right.filter.as_ref(),
+                residual,
+                left.columns.len(),
+            ),
             open: None,
             current: None,
         }
@@ -80,7 +86,6 @@ impl<'p> LookupJoin<'p> {
         let layout = cx.layout(&self.right.table)?;
         let filter =
             self.right.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
-        let is_empty = filter.as_ref().is_some_and(|filter| pushdown::is_never(filter, &cx.eval()));
         let primary = catalog::layout::is_primary_index(&self.right.table, self.right.index);
         let source = if primary && self.keys.len() == layout.primary.key.len() {
             // Rows are matched by their primary keys, so these are needed even if they are not in the output.
@@ -92,7 +97,7 @@ impl<'p> LookupJoin<'p> {
             let one_decides = self.is_semi() && self.residual.is_none();
             Source::Index { scan, limit: one_decides.then_some(1) }
         };
-        Ok(Open { layout, source, is_empty, found: HashMap::default(), found_bytes: 0, has_more: false })
+        Ok(Open { layout, source, found: HashMap::default(), found_bytes: 0, has_more: false })
     }
 }
 
@@ -149,9 +154,9 @@ impl LookupJoin<'_> {
     async fn read_left(&mut self, open: &mut Open, cx: &mut Cx<'_>) -> Result<Option<Current>> {
         let Some(batch) = self.left.next(cx).await? else { return Ok(None) };
         let (index, exprs) = (open.layout.row_layout(self.right.index)?, self.keys);
-        let mut keys = vec![None; batch.len()];
-        for (row, key) in batch.rows().zip(&mut keys).filter(|_| !open.is_empty) {
-            *key = cx.waiting(|cx| crate::bounds::key_values(index, exprs, row, &cx.eval())).await?;
+        let (mut keys, preconditions) = (vec![None; batch.len()], &self.preconditions);
+        for (row, key) in batch.rows().zip(&mut keys) {
+            *key = cx.waiting(|cx| key_values(index, exprs, preconditions, row, &cx.eval())).await?;
         }
         open.begin(self.right, &keys, cx).await?;
         Ok(Some(Current { batch, keys, at: 0, matched: false }))

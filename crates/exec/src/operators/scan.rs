@@ -23,6 +23,7 @@ use txn::{ScanOptions, ScanStream};
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_count};
+use crate::bounds::{self, Preconditions};
 use crate::error::not_obtained_in;
 use crate::hot_rows::{AccessPath, Guard};
 use crate::pushdown;
@@ -148,7 +149,9 @@ impl Open {
         if let Some(inverted) = layout.inverted.iter().find(|index| index.id == plan.index) {
             // Without candidates, the whole table is read.
             index_id = plan.table.indexes[0].id;
-            if let Some(filter) = filter.as_ref().filter(|filter| !pushdown::is_never(filter, &cx.eval())) {
+            if let Some(filter) = &filter
+                && !Preconditions::of_scan(&[], Some(filter)).exclude_all(&[], &cx.eval())?
+            {
                 let search =
                     super::inverted_scan::candidates(&layout, inverted, filter, plan.skips_locked, cx);
                 candidates = Box::pin(search).await?;
@@ -156,12 +159,11 @@ impl Open {
         }
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
-        // For the values of an outer query, the filter may exclude all rows.
-        let points = match &filter {
-            Some(filter) if pushdown::is_never(filter, &cx.eval()) => Some(Vec::new()),
-            _ if candidates.is_some() => candidates,
-            _ if primary => cx.waiting(|cx| crate::bounds::points(index, &plan.bounds, &cx.eval())).await?,
-            _ => None,
+        let points = match candidates {
+            None if primary => {
+                cx.waiting(|cx| bounds::points(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?
+            }
+            candidates => candidates,
         };
 
         if let Some(mut keys) = points {
@@ -185,7 +187,8 @@ impl Open {
             });
         }
 
-        let mut spans = cx.waiting(|cx| crate::bounds::spans(index, &plan.bounds, &cx.eval())).await?;
+        let mut spans =
+            cx.waiting(|cx| bounds::spans(index, &plan.bounds, filter.as_ref(), &cx.eval())).await?;
         if plan.reverse {
             spans.reverse();
         }

@@ -16,7 +16,6 @@ use super::output::Output;
 use super::portal::{Bound, Portal};
 use crate::api::Completion;
 use crate::kv::Txn;
-use crate::pushdown::is_never;
 
 /// A query that reads one row by its primary key, without operators.
 pub(super) struct PointRead {
@@ -78,13 +77,8 @@ impl PointRead {
     async fn read(&self, params: &[Datum], txn: &mut Txn) -> Result<Option<Batch>> {
         let eval = || EvalContext { params, ..EvalContext::none() };
         // A NULL gives no key.
-        let keys = match crate::bounds::points(&self.layout.primary, &self.key, &eval()) {
-            // The filter may be the guard of a key that cannot be computed.
-            Err(_) if self.filter.as_ref().is_some_and(|filter| is_never(filter, &eval())) => {
-                return Ok(None);
-            }
-            keys => keys?.unwrap_or_default(),
-        };
+        let keys = crate::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
+            .unwrap_or_default();
         let values = txn.get(&keys, None).await?;
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };
         let mut row = Vec::with_capacity(self.layout.table.columns.len());

@@ -17,6 +17,7 @@ use super::output::Output;
 use super::portal::{Bound, Portal, Progress};
 use super::{Block, Session};
 use crate::api::Completion;
+use crate::bounds::Preconditions;
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
@@ -200,10 +201,12 @@ fn all_immutable<'e>(exprs: impl IntoIterator<Item = &'e Expr>, cx: &Cx<'_>) -> 
     Ok(Some(out))
 }
 
-/// `None` if there is no such key, or if it cannot be computed. The operators then decide whether that is an error.
+/// `None` if there is no such key, or if it cannot be computed here. The operators then run the statement.
 fn key_of(table: &Arc<TableDescriptor>, eq: &[Expr], cx: &Cx<'_>) -> Result<Option<Key>> {
     let layout = cx.layout(table)?;
-    let values = crate::bounds::key_values(&layout.primary, eq, &[], &cx.eval()).ok().flatten();
+    let values = crate::bounds::key_values(&layout.primary, eq, &Preconditions::default(), &[], &cx.eval())
+        .ok()
+        .flatten();
     values.map(|values| layout.key_of(&values)).transpose()
 }
 

@@ -11,7 +11,7 @@ use super::estimate::sort_cost;
 use super::key_ranges::{Ranges, Union};
 use super::sargs::{self, Sarg, Test, narrow};
 use super::special_indexes::SpecialIndexes;
-use crate::logical::{ColId, expr_cols, is_leakproof, strip};
+use crate::logical::{ColId, expr_cols, strip};
 use crate::plan::{KeyBounds, SortKey};
 
 /// Cost of a seek in an index, in rows scanned.
@@ -184,15 +184,12 @@ fn path(
         let predicate = wanted.special.predicate(index.id).iter();
         (rows * planner.selectivity_of_all(predicate.chain(conds.iter().copied()))).max(1.0)
     };
-    // A filter would not compute a value for the primary key unless a row has the declared keys.
-    let is_safe =
-        |sarg: &&Sarg| !columns[declared..].contains(&sarg.column) || is_leakproof(&wanted.conds[sarg.cond]);
-    let mut ranges = Ranges::of(&columns, sargs.iter().filter(is_safe));
+    let mut ranges = Ranges::of(&columns, declared, sargs.iter());
     let own = ranges.used.iter().filter(|at| !in_predicate.contains(at));
     let mut matched = rows_with(&own.map(|at| &wanted.conds[*at]).collect::<Vec<_>>());
     for union in unions {
         if !ranges.used.contains(&union.cond)
-            && let Some((mut parts, narrowing)) = union.ranges(wanted, &columns, sargs)
+            && let Some((mut parts, narrowing)) = union.ranges(wanted, &columns, declared, sargs)
         {
             let found = narrowing.iter().map(|conds| rows_with(conds)).sum::<f64>().min(matched);
             let is_deeper = parts.depth() > ranges.depth() && parts.bounds.len() <= FEW_PARTS;

@@ -5,7 +5,7 @@ use datum::{Expr, Type};
 
 use super::Planner;
 use super::sargs::{Cast, fit, is_alike};
-use crate::logical::{ColId, expr_cols, is_leakproof, strip, volatile};
+use crate::logical::{ColId, expr_cols, strip, volatile};
 
 /// The conditions that follow from the equations between columns in `on`, and from the conditions `known`.
 /// `is_input` tells the columns of the join from outer ones.
@@ -19,12 +19,8 @@ pub(super) fn implied(
         Expr::Column(id, _) if is_input(*id) => Some(*id),
         _ => None,
     };
-    // A condition such as `$1 <> 0` may keep a value from failing, and it does not come along.
-    let reads_input = |expr: &Expr| expr_cols(expr).into_iter().any(is_input);
-    let has_guard = !known.iter().all(reads_input);
-    let is_value = |expr: &Expr| {
-        !reads_input(expr) && !volatile(expr) && !expr.calls_routine() && (!has_guard || is_leakproof(expr))
-    };
+    let is_value =
+        |expr: &Expr| !expr_cols(expr).into_iter().any(is_input) && !volatile(expr) && !expr.calls_routine();
     let mut fixed: Vec<(ColId, &Expr)> = Vec::new();
     for (own, value) in known.iter().flat_map(sides).filter(|(_, value)| is_value(value)) {
         fixed.extend(

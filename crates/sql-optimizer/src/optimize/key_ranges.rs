@@ -11,7 +11,6 @@ use datum::Expr;
 
 use super::access::ScanRequest;
 use super::sargs::{self, Sarg, Test};
-use crate::logical::is_leakproof;
 use crate::plan::KeyBounds;
 
 /// Most parts of one scan. A list that would exceed this becomes an array, and an OR becomes a filter.
@@ -32,10 +31,19 @@ pub(super) struct Ranges {
 
 impl Ranges {
     /// The parts of an index with these key columns. Of two equalities, the first is used.
-    pub(super) fn of<'s>(columns: &[usize], sargs: impl Iterator<Item = &'s Sarg> + Clone) -> Ranges {
+    ///
+    /// The columns after the `declared` ones are the primary key. A filter would not compute a value for them unless a
+    /// row has the declared keys, so a value that can fail is not used.
+    pub(super) fn of<'s>(
+        columns: &[usize],
+        declared: usize,
+        sargs: impl Iterator<Item = &'s Sarg> + Clone,
+    ) -> Ranges {
         let mut out = Ranges { bounds: vec![KeyBounds::default()], used: Vec::new(), enforced: Vec::new() };
-        for column in columns {
-            let own = || sargs.clone().filter(|sarg| sarg.column == *column);
+        for (at, column) in columns.iter().enumerate() {
+            let own = || {
+                sargs.clone().filter(move |sarg| sarg.column == *column && (at < declared || !sarg.can_fail))
+            };
             let parts = out.bounds.len();
             let values = |sarg: &'s Sarg| match &sarg.test {
                 Test::Equal(value) => Some((sarg, std::slice::from_ref(value))),
@@ -108,7 +116,7 @@ impl<'e> Union<'e> {
                 let mut sargs = sargs::of(wanted, conds.iter().copied(), wanted.conds.len());
                 // The bounds of all branches are computed, also behind a guard such as `$1 <> 0`.
                 if !conds.iter().all(|cond| wanted.reads_table(cond)) {
-                    sargs.retain(|sarg| is_leakproof(conds[sarg.cond - wanted.conds.len()]));
+                    sargs.retain(|sarg| !sarg.can_fail);
                 }
                 (!sargs.is_empty()).then_some((conds, sargs))
             };
@@ -126,13 +134,14 @@ impl<'e> Union<'e> {
         &self,
         wanted: &ScanRequest<'e>,
         columns: &[usize],
+        declared: usize,
         others: &[Sarg],
     ) -> Option<(Ranges, Vec<Vec<&'e Expr>>)> {
         let first = wanted.conds.len();
         let mut all = Ranges { bounds: Vec::new(), used: vec![self.cond], enforced: (0..first).collect() };
         let mut narrowing = Vec::with_capacity(self.branches.len());
         for (conds, sargs) in &self.branches {
-            let Ranges { bounds, used, enforced } = Ranges::of(columns, sargs.iter().chain(others));
+            let Ranges { bounds, used, enforced } = Ranges::of(columns, declared, sargs.iter().chain(others));
             if used.iter().all(|cond| *cond < first) || all.bounds.len() + bounds.len() > PARTS_MAX {
                 return None;
             }

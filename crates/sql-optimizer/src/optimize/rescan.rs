@@ -128,7 +128,7 @@ impl Lowering<'_, '_> {
 }
 
 /// Adds the columns of a tree whose computation can fail.
-fn risky_columns(rel: &Rel, out: &mut Vec<ColId>) {
+pub(super) fn risky_columns(rel: &Rel, out: &mut Vec<ColId>) {
     with_stack(|| rel.inputs().into_iter().for_each(|input| risky_columns(input, out)));
     match rel {
         Rel::Project { exprs, .. } | Rel::Aggregate { group: exprs, .. } => {

@@ -3,12 +3,16 @@
 //!
 //! A condition is moved only if it is not volatile. It does not move into the nullable side of an outer join, because
 //! that would change which rows are matched. No condition moves below a limit, a set-returning projection or a lock.
+//!
+//! A condition that reads no input of a join, such as `$1 <> 0`, may be the guard of another one. It goes to each input
+//! that has a condition which can fail. The scans check it before they compute their bounds.
 
 use base::map::{HashMap, HashSet};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
 use sql_parser::stack::with_stack;
 
+use super::rescan::risky_columns;
 use super::{Planner, equalities, filtered, join_order, nodes, postpone, pull_up, stays_small, subquery};
 use crate::logical::{ApplyUse, ColId, Rel, conjuncts, expr_cols, is_leakproof, strip, volatile};
 use crate::plan::JoinKind;
@@ -82,7 +86,6 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
             let (down, up) = split(conds, |c| {
                 let columns = expr_cols(c);
                 plain
-                    && !columns.is_empty()
                     && stays_small(c, &sizes)
                     && !columns.iter().any(made)
                     && columns.iter().all(|id| group_of(*id).is_none_or(|e| !volatile(&e)))
@@ -102,11 +105,9 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
                 .collect();
             let own = Columns::of(&input);
             let (down, up) = split(conds, |c| {
-                let columns = expr_cols(c);
-                !columns.is_empty()
-                    && columns.iter().all(|id| {
-                        parts.contains(id) || (!own.contains(*id) && !calls.iter().any(|k| k.0 == *id))
-                    })
+                expr_cols(c)
+                    .iter()
+                    .all(|id| parts.contains(id) || (!own.contains(*id) && !calls.iter().any(|k| k.0 == *id)))
             });
             let input = boxed(planner, input, down);
             filtered(Rel::Window { input, partition, order, calls }, up)
@@ -133,7 +134,13 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
         }
         Rel::Barrier { input } => {
             planner.has_barriers = true;
-            let (down, up) = split(conds, is_leakproof);
+            // A comparison can fail after all if its column is a cast. Below a join it would see hidden rows.
+            let mut risky = Vec::new();
+            if !is_one_table(&input) {
+                risky_columns(&input, &mut risky);
+            }
+            let (down, up) =
+                split(conds, |c| is_leakproof(c) && !expr_cols(c).iter().any(|id| risky.contains(id)));
             let input = boxed(planner, input, down);
             // Without a condition above it, nothing has to be kept apart: joins can look up rows in the input.
             if up.is_empty() { *input } else { filtered(Rel::Barrier { input }, up) }
@@ -161,6 +168,16 @@ fn push_into(planner: &mut Planner<'_>, rel: Rel, conds: Vec<Expr>) -> Rel {
             }
             filtered(other, conds)
         }
+    }
+}
+
+/// Whether all conditions of a tree end up in the filter of one scan, where those that come from above are the last.
+fn is_one_table(mut rel: &Rel) -> bool {
+    loop {
+        rel = match rel {
+            Rel::Project { input, .. } | Rel::Filter { input, .. } | Rel::Sort { input, .. } => input,
+            other => return matches!(other, Rel::Scan { .. }),
+        };
     }
 }
 
@@ -345,6 +362,7 @@ fn join(
             let (down, up) = split(conds, |c| !r.touches(c));
             let (mut into_right, on) = split(on, |c| !l.touches(c));
             into_right.extend(implied_on_right(planner, &on, &down, &l, &r));
+            add_guards(&mut into_right, &on, &down, &l);
             let left = Box::new(push(planner, left, down));
             let right = Box::new(push(planner, right, into_right));
             filtered(Rel::Join { left, right, kind, on }, up)
@@ -362,12 +380,21 @@ fn join(
             } else {
                 let (mut into_right, on) = split(on, |c| !l.touches(c));
                 into_right.extend(implied_on_right(planner, &on, &down, &l, &Columns::of(&right)));
+                add_guards(&mut into_right, &on, &down, &l);
                 (into_right, on)
             };
             let left = Box::new(push(planner, left, down));
             let right = Box::new(push(planner, right, into_right));
             filtered(Rel::Join { left, right, kind, on }, up)
         }
+    }
+}
+
+/// Puts the conditions of the left side that read none of its columns before those of the right side, if one of these
+/// or of the join can fail.
+fn add_guards(right: &mut Vec<Expr>, on: &[Expr], left: &[Expr], l: &Columns) {
+    if !right.iter().chain(on).all(is_leakproof) {
+        right.splice(..0, left.iter().filter(|cond| !l.touches(cond)).cloned());
     }
 }
 
@@ -407,6 +434,10 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
     let mut conds: Vec<Expr> = conds.into_iter().flat_map(common_parts).collect();
     let is_input = |id: ColId| columns.iter().any(|leaf| leaf.contains(id));
     conds.extend(equalities::implied(planner, &conds, &conds, &is_input));
+    let failing: Vec<&Expr> = conds.iter().filter(|cond| !is_leakproof(cond)).collect();
+    let guarded: Vec<usize> = (0..columns.len())
+        .filter(|at| *at == 0 || failing.iter().any(|cond| columns[*at].touches(cond)))
+        .collect();
     for cond in conds {
         if volatile(&cond) {
             up.push(cond);
@@ -415,8 +446,7 @@ fn inner(planner: &mut Planner<'_>, leaves: Vec<Rel>, conds: Vec<Expr>) -> Rel {
         let touched: Vec<usize> = (0..columns.len()).filter(|i| columns[*i].touches(&cond)).collect();
         match &touched[..] {
             [one] => own[*one].push(cond),
-            // A condition on outer columns and constants only is checked once, at the first leaf.
-            [] => own[0].push(cond),
+            [] => guarded.iter().for_each(|at| own[*at].push(cond.clone())),
             several => {
                 for leaf in several {
                     let is_own =

@@ -7,7 +7,7 @@ use sql_parser::stack::with_stack;
 
 use super::access::ScanRequest;
 use super::prefix;
-use crate::logical::{strip, volatile};
+use crate::logical::{is_leakproof, strip, volatile};
 use crate::plan::KeyBound;
 
 /// A bound on one column.
@@ -19,6 +19,8 @@ pub(super) struct Sarg {
     pub(super) test: Test,
     /// It says all that its condition says. Otherwise the filter must check the condition too.
     pub(super) is_exact: bool,
+    /// Computing its value can raise an error.
+    pub(super) can_fail: bool,
 }
 
 /// What is known about the column. The values may have another type than the column ([`key_bound`]).
@@ -58,7 +60,8 @@ pub(super) fn of<'e>(
     let mut all = Vec::new();
     for (expr, cond) in conds.into_iter().zip(first..) {
         if let Some((column, tests, is_exact)) = tests(wanted, expr) {
-            all.extend(tests.into_iter().map(|test| Sarg { cond, column, test, is_exact }));
+            let can_fail = !is_leakproof(expr);
+            all.extend(tests.into_iter().map(|test| Sarg { cond, column, test, is_exact, can_fail }));
         }
     }
     all.sort_by_key(|sarg| !sarg.is_exact);
