@@ -7,6 +7,7 @@ mod distribution;
 mod first_release;
 mod reader;
 mod routine;
+mod second_release;
 mod sections;
 mod table_sections;
 mod triggers;
@@ -20,6 +21,7 @@ use crate::descriptor::*;
 use crate::zone::ZoneConfig;
 pub use first_release::unknown_to_first_release;
 use reader::Reader;
+pub use second_release::unknown_to_second_release;
 use writer::Writer;
 
 const VERSION: u8 = 1;

@@ -342,14 +342,11 @@ fn call(function: &'static Function, args: &[Expr], row: &[Datum], ctx: &EvalCon
             if function.strict && values.iter().any(Datum::is_null) {
                 return Ok(Datum::Null);
             }
-            let value = match function.typed {
-                None => (function.eval)(&values, ctx),
-                Some(typed) => {
-                    let types: SmallVec<[Type; 8]> = args.iter().map(Expr::ty).collect();
-                    typed(&values, &types, ctx)
-                }
-            };
-            value?.bounded()
+            if function.typed.is_none() {
+                return (function.eval)(&values, ctx)?.bounded();
+            }
+            let types: SmallVec<[Type; 8]> = args.iter().map(Expr::ty).collect();
+            function.call(&values, &types, ctx)
         }
     }
 }

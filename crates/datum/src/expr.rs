@@ -12,6 +12,7 @@ use std::sync::Arc;
 use crate::error::Result;
 use crate::eval::ConstantSet;
 use crate::function::{Function, Volatility};
+use crate::semantics::Semantics;
 use crate::types::{ColumnType, Type};
 use crate::value::{Datum, FieldNames};
 
@@ -172,6 +173,16 @@ pub trait Session: Send + Sync {
     fn format_settings(&self) -> &FormatSettings {
         default_settings()
     }
+    /// The meaning of the statements that it runs. It is the legacy one in a routine that a legacy expression calls.
+    fn semantics(&self) -> Semantics {
+        Semantics::Current
+    }
+    /// The meaning of the expressions that it stores. It is the legacy one below cluster version 6.
+    fn stored_semantics(&self) -> Semantics {
+        Semantics::Current
+    }
+    /// The binder has met something that version 0.2.0 lacks. Below cluster version 6 the text must not be stored.
+    fn note_new_feature(&self, _what: &str) {}
 }
 
 use crate::settings::FormatSettings;

@@ -19,6 +19,7 @@ use crate::error::Result;
 use crate::expr::EvalContext;
 use crate::functions::registry;
 use crate::functions::series::{Series, SetRows};
+use crate::semantics::{Semantics, legacy};
 use crate::types::Type;
 use crate::value::Datum;
 use crate::window::WindowFunction;
@@ -226,7 +227,8 @@ impl SetFunction {
         if self.strict && args.iter().any(|a| matches!(a, Datum::Null)) {
             return Ok(Vec::new());
         }
-        (self.eval)(args, ctx)
+        // A plan has only the name of such a function, and only a routine can call one in the legacy meaning.
+        ctx.session.semantics().scope(|| (self.eval)(args, ctx))
     }
 
     /// The same rows. Those of a series are produced one by one.
@@ -245,6 +247,9 @@ impl Function {
             return Ok(Datum::Null);
         }
         let value = match self.typed {
+            Some(_) if let Some(corrected) = legacy::corrected(self) => {
+                Semantics::Legacy.scope(|| corrected.call(args, types, ctx))
+            }
             Some(typed) => typed(args, types, ctx),
             None => (self.eval)(args, ctx),
         };

@@ -31,9 +31,11 @@ pub mod numeric;
 pub mod operand;
 pub mod partition_hash;
 pub mod program;
+pub mod released;
 pub mod routine;
 pub mod row;
 pub mod search;
+pub mod semantics;
 pub mod settings;
 #[cfg(test)]
 mod testing;

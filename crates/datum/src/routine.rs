@@ -6,7 +6,7 @@
 //! | | value | type |
 //! |---|---|---|
 //! | 0 | the id of the routine | oid |
-//! | 1 | its name, for EXPLAIN | text |
+//! | 1 | its name, for EXPLAIN | text, or name if the routine runs in the legacy meaning |
 //! | 2 | NULL, or a row with the columns that the caller expects; its values are their modifiers | that of the result |
 //!
 //! A call needs a transaction, so it is never immutable for [`Expr::volatility`]: it is not folded, and not sent to a
@@ -15,6 +15,7 @@
 use crate::error::Result;
 use crate::expr::{EvalContext, Expr};
 use crate::function::{ArgType, Function, ReturnType, Volatility};
+use crate::semantics::Semantics;
 use crate::types::Type;
 use crate::value::Datum;
 
@@ -61,6 +62,18 @@ pub fn arguments(id: u32, name: &str, result: (Datum, Type), args: Vec<Expr>) ->
         Expr::Const(result.0, result.1),
     ];
     header.into_iter().chain(args).collect()
+}
+
+/// Sets the meaning in which the routine runs. `args` come from [`arguments`].
+pub fn set_semantics(args: &mut [Expr], semantics: Semantics) {
+    if let Some(Expr::Const(_, ty)) = args.get_mut(1) {
+        *ty = if semantics == Semantics::Legacy { Type::Name } else { Type::Text };
+    }
+}
+
+/// The meaning in which the routine runs, from the types of the arguments with the header.
+pub fn semantics(types: &[Type]) -> Semantics {
+    if types.get(1) == Some(&Type::Name) { Semantics::Legacy } else { Semantics::Current }
 }
 
 /// A call that returns one value. `args` come from [`arguments`].

@@ -53,5 +53,5 @@ fn spread(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum
     };
     let element = array_type.element().ok_or_else(malformed)?;
     let types: Vec<Type> = first_types.iter().copied().chain(items.iter().map(|_| element)).collect();
-    function.call(&[first, items].concat(), &types, ctx)
+    ctx.session.semantics().scope(|| function.call(&[first, items].concat(), &types, ctx))
 }

@@ -2,6 +2,7 @@
 //! index predicates.
 
 use catalog::{SessionCatalog, TableDescriptor};
+use datum::semantics::Semantics;
 use datum::{ColumnType, Expr, Result};
 
 /// Binds an expression over a table's row.
@@ -15,10 +16,15 @@ pub(crate) fn default_value(text: &str, ty: ColumnType, catalog: &SessionCatalog
 }
 
 /// Converts a bound expression to text that binds to the same expression.
-pub(crate) fn deparse(expr: &Expr, table: &TableDescriptor) -> String {
+fn deparse(expr: &Expr, table: &TableDescriptor) -> String {
     let column = |ordinal: u32| {
         table.columns.get(ordinal as usize).map(|c| catalog::names::quote(&c.name)).unwrap_or_default()
     };
     // Sequences are written as OIDs, because they may be renamed.
     sql::deparse::expression(expr, sql::deparse::Names { column: &column, object: &|_, _| None })
+}
+
+/// The same for a changed form of the stored text `old`. It keeps its meaning.
+pub(crate) fn rewritten(old: &str, expr: &Expr, table: &TableDescriptor) -> String {
+    Semantics::of_text(old).mark(&deparse(expr, table))
 }

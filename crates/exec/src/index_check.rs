@@ -115,6 +115,23 @@ pub fn indexed_tables(node: &Node) -> BoxFuture<'_, Result<Vec<IndexedTable>>> {
     })
 }
 
+/// The objects that keep the meaning of version 0.2.0, each with the name of its database.
+///
+/// # Errors
+/// If the catalog cannot be read.
+pub fn legacy_objects(node: &Node) -> BoxFuture<'_, Result<Vec<(String, system_views::LegacyObject)>>> {
+    Box::pin(async move {
+        let (_, snapshot) = node.read_now().await?;
+        let mut all = Vec::new();
+        for database in snapshot.databases() {
+            let catalog = SessionCatalog::new(snapshot.clone(), database.id, &database.owner, "public", None);
+            let objects = system_views::legacy_objects(&catalog);
+            all.extend(objects.into_iter().map(|object| (database.name.clone(), object)));
+        }
+        Ok(all)
+    })
+}
+
 /// Compares the indexes of a table with its rows. A table that was dropped has no problems. `bytes_per_second`
 /// limits the scans; 0 means no limit.
 ///

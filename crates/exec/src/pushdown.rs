@@ -3,9 +3,13 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
+use datum::aggregate::AggregateCall;
 use datum::expr::InList;
 use datum::function::{Comparison, Function, Volatility};
-use datum::{Datum, EvalContext, Expr, Result, Type};
+use datum::{Datum, EvalContext, Expr, Result, Type, released};
+
+use crate::node::Node;
 
 /// With fewer values than this, a linear search is as fast as a set.
 const SET_MIN: usize = 9;
@@ -70,6 +74,17 @@ fn fold_stable(expr: &Expr, eval: &EvalContext<'_>) -> Result<Expr> {
     }
 }
 
+/// Whether a leaseholder can evaluate an expression (after `fold`). During an upgrade it may run version 0.2.0.
+pub(crate) fn can_send(expr: &Expr, node: &Node) -> bool {
+    expr.is_immutable() && (node.version.is_active(Version::RELEASE_0_3) || released::has_expression(expr))
+}
+
+/// Whether a leaseholder can compute the partial states of an aggregate.
+pub(crate) fn can_send_aggregate(call: &AggregateCall, node: &Node) -> bool {
+    let is_released = || released::has_function(call.function.oid, call.function.name);
+    call.has_partial() && (node.version.is_active(Version::RELEASE_0_3) || is_released())
+}
+
 /// The two parts of a filter.
 #[derive(Default)]
 pub(crate) struct Split {
@@ -80,9 +95,9 @@ pub(crate) struct Split {
 }
 
 /// Splits a filter (after `fold`) into the part that can be pushed down and the rest.
-pub(crate) fn split(filter: Expr, available: impl Fn(u32) -> bool) -> Split {
+pub(crate) fn split(filter: Expr, node: &Node, available: impl Fn(u32) -> bool) -> Split {
     let pushable =
-        |expr: &Expr| expr.is_immutable() && expr.columns().iter().all(|column| available(*column));
+        |expr: &Expr| can_send(expr, node) && expr.columns().iter().all(|column| available(*column));
     if pushable(&filter) {
         return Split { pushed: Some(filter), kept: None };
     }

@@ -43,7 +43,7 @@ fn partitioned(ctx: &VirtualContext<'_>) -> Result<Batch> {
             columns.push(Datum::Int2(match part {
                 IndexKeyKind::Column(id) => *id as i16,
                 IndexKeyKind::Expression(text, _) => {
-                    expressions.push(text.as_str());
+                    expressions.push(datum::semantics::unmarked(text));
                     0
                 }
             }));

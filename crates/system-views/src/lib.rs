@@ -22,6 +22,7 @@ mod functions;
 mod grants;
 mod information_schema;
 mod inheritance;
+mod legacy_objects;
 mod locks;
 mod policies;
 mod privileges;
@@ -51,6 +52,7 @@ use datum::{Batch, Result};
 
 pub use cursors::PG_CURSORS_ID;
 pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name};
+pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use state::{

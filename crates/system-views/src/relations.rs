@@ -2,6 +2,7 @@
 
 use catalog::system_tables::pg_catalog::*;
 use catalog::{Generated, IndexKeyKind, ReferentialAction, RelationKind, TableDescriptor, constraint_of};
+use datum::semantics::unmarked;
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Relation, Rows, oid, shown_columns, shown_indexes, text};
@@ -243,7 +244,7 @@ fn attrdef(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     ("oid", attrdef_oid(table, c.id)),
                     ("adrelid", oid(table.id)),
                     ("adnum", Datum::Int2(c.id as i16)),
-                    ("adbin", text(expr)),
+                    ("adbin", text(unmarked(expr))),
                 ]);
             }
         }
@@ -282,7 +283,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 .keys
                 .iter()
                 .filter_map(|key| match &key.what {
-                    IndexKeyKind::Expression(expr, _) => Some(expr.as_str()),
+                    IndexKeyKind::Expression(expr, _) => Some(unmarked(expr)),
                     IndexKeyKind::Column(_) => None,
                 })
                 .collect();
@@ -308,7 +309,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     "indexprs",
                     super::rows::optional((!expressions.is_empty()).then(|| expressions.join(", "))),
                 ),
-                ("indpred", super::rows::optional(i.predicate.as_deref())),
+                ("indpred", super::rows::optional(i.predicate.as_deref().map(unmarked))),
             ]);
         }
     }
@@ -380,7 +381,7 @@ fn constraint(ctx: &VirtualContext<'_>) -> Result<Batch> {
             row.extend([
                 ("oid", oid(check.oid)),
                 ("conkey", columns(&mut mentioned.into_iter())),
-                ("conbin", text(&check.expr)),
+                ("conbin", text(unmarked(&check.expr))),
                 ("convalidated", Datum::Bool(!check.not_valid)),
             ]);
             rows.push(row);

@@ -182,7 +182,7 @@ pub fn constraint_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
                 ("confupdtype", text(" ")),
                 ("confdeltype", text(" ")),
                 ("confmatchtype", text(" ")),
-                ("conbin", text(&check.expr)),
+                ("conbin", text(datum::semantics::unmarked(&check.expr))),
             ]);
         }
     }

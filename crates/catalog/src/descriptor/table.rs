@@ -208,6 +208,15 @@ pub struct IndexDescriptor {
 }
 
 impl IndexDescriptor {
+    /// The expressions of its keys, and its predicate.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let keys = self.keys.iter_mut().filter_map(|key| match &mut key.what {
+            IndexKeyKind::Expression(text, _) => Some(text),
+            IndexKeyKind::Column(_) => None,
+        });
+        keys.chain(&mut self.predicate)
+    }
+
     /// Whether committed rows have different keys.
     pub fn is_declared_unique(&self) -> bool {
         self.unique || self.rules.deferrable && !self.is_exclusion()

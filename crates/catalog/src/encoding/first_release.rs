@@ -31,7 +31,7 @@ pub fn unknown_to_first_release(descriptor: &Descriptor) -> Result<Option<&'stat
     Ok((sections.done().len() > 1).then_some("this feature of a table"))
 }
 
-fn types_of(table: &TableDescriptor) -> impl Iterator<Item = ColumnType> {
+pub(super) fn types_of(table: &TableDescriptor) -> impl Iterator<Item = ColumnType> {
     let keys = table.indexes.iter().flat_map(|index| &index.keys).filter_map(|key| match key.what {
         IndexKeyKind::Expression(_, ty) => Some(ty),
         IndexKeyKind::Column(_) => None,

@@ -27,7 +27,9 @@ impl Reader<'_> {
     /// Reads all sections into the table.
     pub fn sections(&mut self, mut table: TableDescriptor) -> Result<TableDescriptor> {
         while !self.is_at_end() {
-            match self.byte()? {
+            let section = self.byte()?;
+            self.section_tags.push(section);
+            match section {
                 tag @ (INDEX_METHOD..=MATERIALIZED | EXCLUSION) => self.table_section(tag, &mut table)?,
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,

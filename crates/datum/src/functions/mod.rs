@@ -42,6 +42,7 @@ use crate::datetime::Interval;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::EvalContext;
 use crate::numeric::Numeric;
+use crate::semantics::Semantics;
 use crate::types::{ColumnType, Type};
 use crate::value::Datum;
 pub(crate) use crate::value_limit::{too_large, value_bytes_max};
@@ -346,6 +347,9 @@ pub(crate) fn cast_value(
     if from.is_object() && to.ty.is_textual() {
         let value = ctx.session.call(object_out(from), &[value])?;
         return crate::cast::cast(value, Type::Text, to, explicit, ctx.settings());
+    }
+    if from.innermost().is_textual() && ctx.session.semantics() == Semantics::Legacy {
+        return Semantics::Legacy.scope(|| crate::cast::cast(value, from, to, explicit, ctx.settings()));
     }
     crate::cast::cast(value, from, to, explicit, ctx.settings())
 }

@@ -13,6 +13,7 @@ use crate::error::{Error, Result, sqlstate};
 use crate::functions::regexp_engine::{Captures, Flags, Match, Regex};
 use crate::functions::text::count;
 use crate::functions::{gather, invalid, pattern, scalars, too_large, value_bytes_max};
+use crate::semantics::Semantics;
 use crate::types::Type;
 use crate::value::Datum;
 
@@ -48,6 +49,24 @@ scalars! {
     regexp_substr(s: txt, p: txt, start: i4, n: i4, flags: txt, group: i4) => substr(s, p, start, n, flags, group);
     regexp_split_to_array_no_flags(s: txt, p: txt) => split_array(s, p, "");
     regexp_split_to_array(s: txt, p: txt, flags: txt) => split_array(s, p, flags);
+}
+
+/// Whether the same texts match a pattern as in version 0.2.0. It is so without classes, escapes and options.
+pub(crate) fn has_same_matches(pattern: &str) -> bool {
+    let mut escaped = pattern.split('\\').skip(1);
+    escaped.all(|rest| rest.starts_with(|c: char| c.is_ascii_punctuation() && !"<>-".contains(c)))
+        && !["[:", "[.", "[=", "(?", "***", "--"].iter().any(|special| pattern.contains(special))
+        && [Semantics::Current, Semantics::Legacy]
+            .iter()
+            .all(|each| each.scope(|| compile(pattern, "").is_ok()))
+}
+
+/// Whether it also finds the same part of each text. It is so without alternatives and groups, and with one greedy
+/// quantifier at most.
+pub(crate) fn has_same_first_match(pattern: &str) -> bool {
+    !pattern.contains(['|', '('])
+        && pattern.matches(['*', '+', '?', '{']).count() <= 1
+        && has_same_matches(pattern)
 }
 
 pub(super) fn bad(what: &str) -> Error {

@@ -9,6 +9,7 @@ use crate::aggregate::{AggregateCall, AggregateFunction};
 use crate::codec::take_varint;
 use crate::expr::{InList, with_stack};
 use crate::function::{self, ArgType, Function};
+use crate::semantics::legacy;
 use crate::{Datum, Expr, Type};
 
 /// Most levels of an expression. Statements can make deep ones, such as a sum of thousands of terms.
@@ -67,7 +68,7 @@ fn put_expr(expr: &Expr, out: &mut Vec<u8>) {
         }
         Expr::Call { function, args, ty } => {
             out.push(CALL);
-            put_function(function.name, function.args, function.variadic, out);
+            put_called(expr, function, out);
             put_list(args, out);
             ty.put(out);
         }
@@ -119,7 +120,7 @@ fn put_expr(expr: &Expr, out: &mut Vec<u8>) {
         Expr::AnyAll { left, function, array, all } => {
             out.push(ANY_ALL);
             left.put(out);
-            put_function(function.name, function.args, function.variadic, out);
+            put_called(expr, function, out);
             array.put(out);
             all.put(out);
         }
@@ -249,6 +250,18 @@ const ANY_NON_ARRAY: u8 = 5;
 const ANY_RANGE: u8 = 6;
 const ANY_MULTIRANGE: u8 = 7;
 
+/// Follows the name of a corrected function. The name alone means what it has meant to the nodes of version 0.2.0, which
+/// send it in the checks and generated columns of their updates.
+const CORRECTED: &str = " 6";
+
+fn put_called(call: &Expr, function: &Function, out: &mut Vec<u8>) {
+    if legacy::has_changed(call) {
+        put_function(&format!("{}{CORRECTED}", function.name), function.args, function.variadic, out);
+    } else {
+        put_function(function.name, function.args, function.variadic, out);
+    }
+}
+
 fn put_function(name: &str, args: &[ArgType], variadic: bool, out: &mut Vec<u8>) {
     super::put_slice(out, name.as_bytes());
     variadic.put(out);
@@ -291,9 +304,11 @@ fn take_signature<'a>(input: &mut &'a [u8]) -> Decoded<(&'a str, bool, Vec<ArgTy
 
 fn take_function(input: &mut &[u8]) -> Decoded<&'static Function> {
     let (name, variadic, args) = take_signature(input)?;
-    let overloads = function::functions(name).iter();
+    let corrected = name.strip_suffix(CORRECTED);
+    let overloads = function::functions(corrected.unwrap_or(name)).iter();
     let mut fitting = overloads.filter(|f| f.variadic == variadic && f.args == args);
-    fitting.next().ok_or(DecodeError("function is unknown to this version"))
+    let function = fitting.next().ok_or(DecodeError("function is unknown to this version"))?;
+    Ok(if corrected.is_some() { function } else { legacy::twin(function) })
 }
 
 fn take_aggregate(input: &mut &[u8]) -> Decoded<&'static AggregateFunction> {
@@ -337,7 +352,7 @@ mod tests {
             let mut bytes = Vec::new();
             put_function(function.name, function.args, function.variadic, &mut bytes);
             let found = take_function(&mut &bytes[..]).expect("it is there");
-            assert!(std::ptr::eq(found, function), "{function:?} and {found:?}");
+            assert!(std::ptr::eq(found, legacy::twin(function)), "{function:?} and {found:?}");
         }
         for function in AGGREGATES {
             let mut bytes = Vec::new();

@@ -13,7 +13,9 @@ mod waiting;
 use std::sync::LazyLock;
 
 use base::map::HashMap;
+use base::version::Version;
 use catalog::{DescriptorId, FIRST_USER_ID, system};
+use datum::semantics::Semantics;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use system_views::{CatalogCall, CatalogFunction};
 
@@ -139,6 +141,18 @@ impl datum::expr::Session for StatementSession {
 
     fn format_settings(&self) -> &FormatSettings {
         &self.format
+    }
+
+    fn semantics(&self) -> Semantics {
+        self.semantics
+    }
+
+    fn stored_semantics(&self) -> Semantics {
+        if self.node.version.is_active(Version::RELEASE_0_3) { Semantics::Current } else { Semantics::Legacy }
+    }
+
+    fn note_new_feature(&self, what: &str) {
+        self.new_feature.lock().get_or_insert_with(|| what.to_owned());
     }
 }
 

@@ -49,7 +49,7 @@ impl Ddl<'_> {
         // Bound expressions refer to columns by position, so deparsing them yields the new names.
         let rewrite = |text: &str| -> Result<String> {
             let expr = crate::expressions::over_table(text, old, &catalog)?;
-            Ok(crate::expressions::deparse(&expr, &new))
+            Ok(crate::expressions::rewritten(text, &expr, &new))
         };
         let mut checks = new.checks.clone();
         for check in &mut checks {

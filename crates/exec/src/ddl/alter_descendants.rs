@@ -10,7 +10,7 @@ use sql::statement::*;
 use super::Ddl;
 use super::inheritance::{mismatch, shared_checks, wrong_type};
 use super::partitions::patterns;
-use crate::expressions::{default_value, deparse, over_table};
+use crate::expressions::{default_value, over_table, rewritten};
 
 fn invalid(message: impl Into<String>) -> Error {
     Error::new(sqlstate::INVALID_TABLE_DEFINITION, message.into())
@@ -260,7 +260,7 @@ impl Ddl<'_> {
             let (Some(mut key), new) = (old.inheritance.key.clone(), self.table(old.id)?) else { continue };
             for part in &mut key.parts {
                 if let IndexKeyKind::Expression(text, _) = part {
-                    *text = deparse(&over_table(text, old, &self.state.session.catalog)?, &new);
+                    *text = rewritten(text, &over_table(text, old, &self.state.session.catalog)?, &new);
                 }
             }
             self.change_table(old.id, |table| table.inheritance.key = Some(key))?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use catalog::*;
 use datum::error::sqlstate;
+use datum::semantics::unmarked;
 use datum::{Error, Result};
 use sql::statement::{IndexKeySpecKind, InheritanceChange, NewInheritance};
 
@@ -256,7 +257,12 @@ impl Ddl<'_> {
     ) -> Result<bool> {
         let (table, name) = (self.table(child)?, &check.name);
         let exists = has_constraint(&table, name);
-        if exists && !table.checks.iter().any(|own| own.name == *name && own.expr == check.expr) {
+        if exists
+            && !table
+                .checks
+                .iter()
+                .any(|own| own.name == *name && unmarked(&own.expr) == unmarked(&check.expr))
+        {
             let message = format!("constraint \"{name}\" for relation \"{}\" already exists", table.name);
             return Err(Error::new(sqlstate::DUPLICATE_OBJECT, message));
         }
@@ -324,7 +330,11 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
         }
         let problem = match (&column.generated, &own.generated) {
             _ if own.nullable && !column.nullable => "must be marked NOT NULL",
-            (Generated::Stored { .. }, own) if *own == column.generated => continue,
+            (Generated::Stored { expr }, Generated::Stored { expr: own })
+                if unmarked(own) == unmarked(expr) =>
+            {
+                continue;
+            }
             (Generated::Stored { .. }, Generated::Stored { .. }) => "has a conflicting generation expression",
             (Generated::Stored { .. }, _) => "must be a generated column",
             _ => continue,
@@ -338,7 +348,7 @@ pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> R
             return Err(not_valid_conflict(name, "child table", child));
         }
         let own = own.ok_or_else(|| mismatch(format!("child table is missing constraint \"{name}\"")))?;
-        if own.expr != check.expr {
+        if unmarked(&own.expr) != unmarked(&check.expr) {
             return Err(mismatch(format!(
                 "child table \"{table}\" has different definition for check constraint \"{name}\""
             )));

@@ -411,8 +411,16 @@ fn translated(
     Ok(index)
 }
 
+fn without_marks(index: &IndexDescriptor) -> IndexDescriptor {
+    let mut index = index.clone();
+    index.texts_mut().for_each(|text| *text = datum::semantics::unmarked(text).to_owned());
+    index
+}
+
 /// Whether an index of a partition does what this index of the parent says.
 fn can_be_part(own: &IndexDescriptor, pattern: &IndexDescriptor) -> bool {
+    // Each partition evaluates the expressions of its own index, so their meanings may differ.
+    let (own, pattern) = (&without_marks(own), &without_marks(pattern));
     (&own.keys, &own.include, &own.predicate, &own.method, own.unique)
         == (&pattern.keys, &pattern.include, &pattern.predicate, &pattern.method, pattern.unique)
         && own.rules == pattern.rules

@@ -128,7 +128,8 @@ impl Ddl<'_> {
             self.refresh();
             self.shared.change_settings(|now| *now = settings);
         }
-        self.state.calls.runner.validate(routine, &self.state.session)
+        self.state.calls.runner.validate(routine, &self.state.session)?;
+        self.state.session.check_storable()
     }
 }
 

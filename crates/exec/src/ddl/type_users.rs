@@ -212,7 +212,7 @@ impl Ddl<'_> {
             // The statement may have renewed a text already, because of another type.
             for text in texts(&mut new).into_iter().filter(|text| was.contains(text)) {
                 if let Some(expr) = renewal.of(&expressions::over_table(text, table, before)?)? {
-                    (*text, is_new) = (expressions::deparse(&expr, table), true);
+                    (*text, is_new) = (expressions::rewritten(text, &expr, table), true);
                 }
             }
             for trigger in
@@ -240,7 +240,8 @@ impl Ddl<'_> {
                             column: &|_| sql::DOMAIN_VALUE.into(),
                             object: &|_, _| None,
                         };
-                        *text = sql::deparse::expression(&expr, names);
+                        *text = datum::semantics::Semantics::of_text(text)
+                            .mark(&sql::deparse::expression(&expr, names));
                     }
                 }
             }
@@ -275,13 +276,7 @@ fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
             out.push(expr);
         }
     }
-    for index in &mut table.indexes {
-        out.extend(&mut index.predicate);
-        out.extend(index.keys.iter_mut().filter_map(|key| match &mut key.what {
-            IndexKeyKind::Expression(text, _) => Some(text),
-            IndexKeyKind::Column(_) => None,
-        }));
-    }
+    out.extend(table.indexes.iter_mut().flat_map(|index| index.texts_mut()));
     out
 }
 

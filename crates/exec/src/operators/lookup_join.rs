@@ -92,8 +92,15 @@ impl<'p> LookupJoin<'p> {
             let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
             Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }
         } else {
-            let scan =
-                scan::Open::of_index(self.right, layout.clone(), self.right.index, filter, None, false)?;
+            let scan = scan::Open::of_index(
+                self.right,
+                layout.clone(),
+                self.right.index,
+                filter,
+                None,
+                false,
+                cx.node,
+            )?;
             let one_decides = self.is_semi() && self.residual.is_none();
             Source::Index { scan, limit: one_decides.then_some(1) }
         };

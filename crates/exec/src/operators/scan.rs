@@ -196,7 +196,7 @@ impl Open {
             true => plan.first_rows.unwrap_or(0).max(SKIP_LOCKED_ROWS),
             false => limit.or(plan.first_rows).unwrap_or(0),
         };
-        let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked)?;
+        let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked, cx.node)?;
         open.restart(spans, limit, first_rows);
         Ok(open)
     }
@@ -215,6 +215,7 @@ impl Open {
         filter: Option<Expr>,
         lock: Option<LockOptions>,
         untracked: bool,
+        node: &crate::node::Node,
     ) -> Result<Open> {
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
         let index = layout.row_layout(index_id)?;
@@ -223,7 +224,7 @@ impl Open {
             Some(index) => index.covered.get(column as usize).copied().unwrap_or(false),
         };
         let split = match filter {
-            Some(filter) => pushdown::split(filter, covered),
+            Some(filter) => pushdown::split(filter, node, covered),
             None => pushdown::Split::default(),
         };
         let needed = plan

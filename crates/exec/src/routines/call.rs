@@ -47,6 +47,7 @@ pub(super) async fn call_trigger(
         result: Type::Record,
         columns: None,
         trigger: Some(data),
+        semantics: datum::semantics::Semantics::Current,
     };
     let rows = invoke(NestedSession::enter(cx)?.session(), &call).await?;
     Ok(rows.into_iter().next().unwrap_or(Datum::Null))
@@ -148,6 +149,7 @@ pub(crate) fn invocation(
     args: &[Datum],
     types: &[Type],
 ) -> Result<Invocation<'static>> {
+    let semantics = datum::routine::semantics(types);
     let ([Datum::Oid(id), _, expected, values @ ..], Some([result, types @ ..])) =
         (args, types.get(HEADER - 1..))
     else {
@@ -184,5 +186,5 @@ pub(crate) fn invocation(
         }
         _ => None,
     };
-    Ok(Invocation { routine, args, types, result: *result, columns, trigger: None })
+    Ok(Invocation { routine, args, types, result: *result, columns, trigger: None, semantics })
 }

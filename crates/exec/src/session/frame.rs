@@ -131,6 +131,7 @@ impl<'a> Frame<'a> {
             is_qualified: routine.has_standard_body,
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
+            semantics: call.semantics,
         };
         let outer = std::mem::replace(&mut session.nesting, nesting);
         let volatile = routine.volatility == Volatility::Volatile;

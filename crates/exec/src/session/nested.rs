@@ -27,6 +27,8 @@ pub(super) struct Nesting {
     pub is_qualified: bool,
     /// A procedure or DO block that starts now may commit and roll back.
     pub may_commit: bool,
+    /// The meaning of its statements.
+    pub semantics: datum::semantics::Semantics,
 }
 
 /// A nested session that has the transaction. Dropping it gives the transaction back, also if the statement is

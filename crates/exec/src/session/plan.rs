@@ -149,6 +149,13 @@ impl Session {
                 "a stored query of pg_stat_statements or holdfast_jobs",
             )?;
         }
+        let stores_text = match &statement {
+            Statement::CreateTableAs(create) => create.materialized.is_some(),
+            _ => matches!(parsed.kind(), StatementKind::Ddl(_)),
+        };
+        if stores_text {
+            session.check_storable()?;
+        }
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &session.rights).err();
         let objects = self.audit_objects(&statement, &uses, &session);

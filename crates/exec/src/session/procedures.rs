@@ -39,6 +39,7 @@ impl Session {
             result: Type::Void,
             columns: None,
             trigger: None,
+            semantics: datum::semantics::Semantics::Current,
         };
         self.run_routine(&invocation).await.map(drop)
     }

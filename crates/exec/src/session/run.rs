@@ -538,6 +538,7 @@ impl Session {
             self.recorded.clone(),
         );
         session.read_only = self.read_only;
+        session.semantics = self.nesting.semantics;
         session.may_export =
             self.read_only && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());

@@ -21,7 +21,7 @@ use crate::bounds::Preconditions;
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
-use crate::pushdown::fold;
+use crate::pushdown::{can_send, fold};
 use crate::state::Tx;
 
 /// A change that is ready to be sent.
@@ -193,7 +193,7 @@ fn all_immutable<'e>(exprs: impl IntoIterator<Item = &'e Expr>, cx: &Cx<'_>) -> 
     let mut out = Vec::new();
     for expr in exprs {
         let expr = fold(expr, &eval)?;
-        if !expr.is_immutable() {
+        if !can_send(&expr, cx.node) {
             return Ok(None);
         }
         out.push(expr);

@@ -17,6 +17,8 @@ pub(crate) struct Invocation<'a> {
     /// The columns of the result, if it is a row and they are known.
     pub columns: Option<Vec<(String, ColumnType)>>,
     pub trigger: Option<&'a TriggerData>,
+    /// The meaning of the routine's statements.
+    pub semantics: datum::semantics::Semantics,
 }
 
 /// The event for which a trigger function is called.

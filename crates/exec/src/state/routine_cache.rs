@@ -26,6 +26,7 @@ struct Variant {
     columns: Option<Vec<(String, ColumnType)>>,
     /// The table, its version, and the name of the trigger.
     trigger: Option<(DescriptorId, u64, String)>,
+    semantics: datum::semantics::Semantics,
     value: Arc<dyn Any + Send + Sync>,
 }
 
@@ -33,6 +34,7 @@ impl Variant {
     fn serves(&self, call: &Invocation<'_>) -> bool {
         let trigger = call.trigger.map(|data| (data.table.id, data.table.version, &data.name));
         Arc::ptr_eq(&self.routine, &call.routine)
+            && self.semantics == call.semantics
             && (&self.types, self.result, &self.columns) == (&call.types, call.result, &call.columns)
             && self.trigger.as_ref().map(|(table, version, name)| (*table, *version, name)) == trigger
     }
@@ -70,6 +72,7 @@ impl RoutineCache {
             result: call.result,
             columns: call.columns.clone(),
             trigger: call.trigger.map(|data| (data.table.id, data.table.version, data.name.clone())),
+            semantics: call.semantics,
             value: value.clone(),
         });
         Ok(value)

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use catalog::access::{Privileges, Rights};
 use catalog::{DescriptorId, SessionCatalog};
 use datum::error::sqlstate;
+use datum::semantics::Semantics;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use parking_lot::Mutex;
 use proto::{Notification, SessionSignal};
@@ -75,6 +77,10 @@ pub(crate) struct StatementSession {
     pub statement_ts: i64,
     /// The transaction is read-only.
     pub read_only: bool,
+    /// The meaning of its expressions.
+    pub semantics: Semantics,
+    /// The first thing that the binder has met and version 0.2.0 lacks.
+    pub new_feature: Mutex<Option<String>>,
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
     /// The transaction is read-only, and has neither written nor locked anything.
@@ -119,6 +125,8 @@ impl StatementSession {
             transaction_ts,
             statement_ts,
             read_only: false,
+            semantics: Semantics::Current,
+            new_feature: Mutex::default(),
             snapshot: None,
             may_export: false,
             notifications: Mutex::default(),
@@ -132,6 +140,13 @@ impl StatementSession {
     /// The context for binding statements and expressions. `params`: the parameter types that are known.
     pub fn bind_context<'a>(&'a self, params: &'a [Option<Type>]) -> BindContext<'a> {
         BindContext { params, settings: &self.format, session: self, user: &self.user }
+    }
+
+    /// Returns 55000 if a node of the cluster may be unable to bind what this session has bound.
+    pub fn check_storable(&self) -> Result<()> {
+        let Some(what) = self.new_feature.lock().take() else { return Ok(()) };
+        let allowed = self.node.require_version(Version::RELEASE_0_3, "this definition");
+        allowed.map_err(|error| error.detail(format!("Version 0.2.0 does not have the {what}.")))
     }
 
     /// How long to wait for a row lock.

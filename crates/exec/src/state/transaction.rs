@@ -483,12 +483,15 @@ impl Tx {
         Ok(at)
     }
 
-    /// During an upgrade, the catalog must stay readable for the nodes of the first release.
+    /// During an upgrade, the catalog must stay readable for the nodes of earlier releases.
     fn check_cluster_version(&self, node: &Node) -> Result<()> {
-        if node.version.is_active(Version::PLACEMENT) {
+        if node.version.is_active(Version::RELEASE_0_3) {
             return Ok(());
         }
         for descriptor in self.changed.iter().filter_map(|id| self.catalog.get(*id)) {
+            if let Some(feature) = encoding::unknown_to_second_release(descriptor)? {
+                node.require_version(Version::RELEASE_0_3, feature)?;
+            }
             if let Some(feature) = encoding::unknown_to_first_release(descriptor)? {
                 node.require_version(Version::PLACEMENT, feature)?;
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use base::Key;
 use clap::{Args, ValueEnum};
+use server::cluster::admin::AdminError;
 use server::cluster::join_service::Question;
 use server::repair::{RangeReport, RepairAnswer, RepairQuestion, TableReport, Verdict};
 
@@ -51,6 +52,7 @@ pub async fn run(options: &Options) -> Result<()> {
         if options.only != Some(Part::Replicas) {
             check_tables(node, &mut tables).await?;
             summarize("tables with indexes", &tables);
+            list_legacy_objects(node).await?;
         }
         Ok::<(), anyhow::Error>(())
     };
@@ -101,6 +103,28 @@ async fn check_tables(node: &NodeOptions, verdicts: &mut Vec<Verdict>) -> Result
         let RepairAnswer::Table(report) = answer else { return Err(unexpected(&node.rpc_addr)) };
         show_table(&name, &report);
         verdicts.push(report.verdict());
+    }
+    Ok(())
+}
+
+/// Lists the objects that keep the meaning of version 0.2.0. They are consistent, so the exit status does not change.
+async fn list_legacy_objects(node: &NodeOptions) -> Result<()> {
+    let objects = match ask_repair(node, RepairQuestion::LegacyObjects, CHECK_WITHIN).await {
+        Ok(RepairAnswer::LegacyObjects(objects)) => objects,
+        Ok(_) => return Err(unexpected(&node.rpc_addr)),
+        // That node knows only one meaning.
+        Err(error) if matches!(error.downcast_ref(), Some(AdminError::TooOld { .. })) => return Ok(()),
+        Err(error) => return Err(error),
+    };
+    for (object, rebuild) in &objects {
+        say(format_args!("{object} keeps the meaning of version 0.2.0; to rebuild it:"));
+        say(format_args!("  {rebuild}"));
+    }
+    if !objects.is_empty() {
+        say(format_args!(
+            "objects with the meaning of version 0.2.0: {}; rebuild them at cluster version 6",
+            objects.len()
+        ));
     }
     Ok(())
 }

@@ -73,6 +73,7 @@ impl Question {
             | Question::Join { .. }
             | Question::Nodes
             | Question::Drain => Version::INITIAL,
+            Question::Repair(RepairQuestion::LegacyObjects) => Version::RELEASE_0_3,
             Question::Placement
             | Question::SetLeaving(..)
             | Question::Versions

@@ -52,6 +52,8 @@ pub enum RepairQuestion {
     Stage(Assignment),
     /// All survivors have stored the plan with this new cluster id: the node stops, and its next start carries it out.
     Commit(u128),
+    /// Asks for the objects whose expressions keep the meaning of version 0.2.0.
+    LegacyObjects,
 }
 
 /// The answer to a [`RepairQuestion`].
@@ -69,6 +71,8 @@ pub enum RepairAnswer {
     Survey(Survey),
     /// Answers [`RepairQuestion::Stage`] and [`RepairQuestion::Commit`].
     Stored,
+    /// Answers [`RepairQuestion::LegacyObjects`]: each object, and the statements that rebuild it.
+    LegacyObjects(Vec<(String, String)>),
 }
 
 impl Repair {
@@ -100,6 +104,7 @@ impl Repair {
         Ok(match question {
             RepairQuestion::CheckRanges(from) => RepairAnswer::Ranges(self.check_ranges(from).await?),
             RepairQuestion::Tables => RepairAnswer::Tables(self.tables().await?),
+            RepairQuestion::LegacyObjects => RepairAnswer::LegacyObjects(self.legacy_objects().await?),
             RepairQuestion::CheckTable(id, name) => {
                 RepairAnswer::Table(self.check_table(id, &name, Pace::Requested).await)
             }

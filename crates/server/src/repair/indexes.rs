@@ -1,7 +1,7 @@
 //! Runs and reports the comparison of a table with its indexes ([`exec::index_check`]). Nothing is repaired: only a
 //! person can tell whether the rows or the entries are right.
 
-use exec::index_check::{check_indexes, indexed_tables};
+use exec::index_check::{check_indexes, indexed_tables, legacy_objects};
 use exec::jobs::Job;
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,16 @@ impl Repair {
         let tables = indexed_tables(&sql).await;
         let tables = tables.map_err(|error| format!("cannot read the catalog: {error}"))?;
         Ok(tables.into_iter().map(|table| (table.id, table.name)).collect())
+    }
+
+    /// The objects that keep the meaning of version 0.2.0, and the statements that rebuild them.
+    pub(super) async fn legacy_objects(&self) -> Result<Vec<(String, String)>, String> {
+        let sql = self.sql.get().ok_or(NO_SQL)?;
+        let all = legacy_objects(&sql).await.map_err(|error| format!("cannot read the catalog: {error}"))?;
+        Ok(all
+            .into_iter()
+            .map(|(database, it)| (format!("{} in database {database}", it.name), it.rebuild))
+            .collect())
     }
 
     /// Checks the indexes of a table, and logs the problems.

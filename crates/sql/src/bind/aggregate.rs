@@ -188,6 +188,7 @@ impl Binder<'_> {
             }
             Choice::None => return Ok(None),
         };
+        self.note_built_in(function.oid, function.name);
         let wanted = resolve_polymorphic(function.args, &types)
             .ok_or_else(|| Error::internal("the chosen aggregate does not accept the arguments"))?;
         let mut bound = Vec::with_capacity(args.len());

@@ -44,6 +44,7 @@ impl Binder<'_> {
             Choice::One(index) => {
                 let function = all[index].function;
                 self.use_operator(&all[index], op);
+                self.note_built_in(function.oid, function.name);
                 let resolved = resolve_polymorphic(function.args, types)
                     .ok_or_else(|| Error::internal("the chosen operator does not accept the operands"))?;
                 Ok((function, resolved))
@@ -71,7 +72,7 @@ impl Binder<'_> {
             out.push(self.coerce(expr, pos, *ty)?);
         }
         let ty = result_type(function.ret, function.args, &wanted);
-        Ok(Expr::Call { function, args: out, ty })
+        Ok(self.with_semantics(Expr::Call { function, args: out, ty }))
     }
 
     /// A function of pg_catalog that SQL has a syntax of its own for.
@@ -117,6 +118,7 @@ impl Binder<'_> {
             Choice::One(index) => {
                 let function = &all[index];
                 self.use_member(function.oid, Some((pos, pos)));
+                self.note_built_in(function.oid, function.name);
                 let wanted = resolve_polymorphic(function.args, &types)
                     .ok_or_else(|| Error::internal("the chosen function does not accept the arguments"))?;
                 let mut out = Vec::with_capacity(args.len());
@@ -124,7 +126,7 @@ impl Binder<'_> {
                     out.push(self.coerce(expr, at, *ty)?);
                 }
                 let ty = result_type(function.ret, function.args, &wanted);
-                Ok(Some(Expr::Call { function, args: out, ty }))
+                Ok(Some(self.with_semantics(Expr::Call { function, args: out, ty })))
             }
             Choice::Several => Err(Error::new(
                 sqlstate::AMBIGUOUS_FUNCTION,
@@ -317,6 +319,7 @@ impl Binder<'_> {
             .collect();
         match choose(&candidates, types, false) {
             Choice::One(index) => {
+                self.note_built_in(all[index].oid, name);
                 Ok(resolve_polymorphic(all[index].args, types).map(|wanted| (&all[index], wanted)))
             }
             Choice::Several => Err(Error::new(

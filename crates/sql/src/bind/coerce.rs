@@ -506,7 +506,7 @@ impl Binder<'_> {
         }
         // The fields of the interval type give the unit of a number without a unit.
         let read = if to.ty == Type::Interval { to } else { ColumnType::plain(to.ty) };
-        let plain = datum::text::from_text(text, read, self.ctx.settings)?;
+        let plain = self.semantics.scope(|| datum::text::from_text(text, read, self.ctx.settings))?;
         let value = if to.typmod >= 0 { cast::apply_typmod(plain, to, explicit)? } else { plain };
         Ok(if to.typmod >= 0 && explicit {
             // Keeps the modifier known; folding takes the cast away.

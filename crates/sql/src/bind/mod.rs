@@ -43,6 +43,7 @@ mod routine_overloads;
 mod row_security;
 mod sample;
 pub(crate) mod scope;
+pub(crate) mod semantics;
 mod statement;
 pub(crate) mod system_time;
 pub(crate) mod table;
@@ -69,6 +70,7 @@ use catalog::access::Privileges;
 use catalog::{CatalogView, DescriptorId, SchemaDescriptor, TableDescriptor};
 use coerce::Coercion;
 use datum::error::sqlstate;
+use datum::semantics::Semantics;
 use datum::{ColumnType, Error, Expr, Result, Type};
 use scope::{Clause, Level, PendingSubquery};
 use smol_str::SmolStr;
@@ -130,6 +132,10 @@ pub(crate) struct Binder<'a> {
     pub(crate) allow_into: bool,
     /// What is bound is kept in the catalog as text: see [`Binder::find_type`].
     pub(crate) stored_text: bool,
+    /// The meaning of what is bound now.
+    pub(crate) semantics: Semantics,
+    /// The meaning of the checks, index expressions, generated columns and partition keys that the statement creates.
+    pub(crate) stored_semantics: Semantics,
     /// Collects what the text names, if the caller needs that.
     pub(crate) mentions: Option<Box<view_text::Mentions>>,
     /// What the statement needs privileges for.
@@ -199,6 +205,8 @@ impl<'a> Binder<'a> {
             source,
             allow_into: false,
             stored_text: false,
+            semantics: ctx.session.semantics(),
+            stored_semantics: ctx.session.stored_semantics(),
             mentions: None,
             uses: uses::Uses::default(),
             views: ViewState::default(),
@@ -294,6 +302,9 @@ impl<'a> Binder<'a> {
     }
 
     pub(crate) fn depend(&mut self, table: &TableDescriptor) {
+        if table.id.0 < catalog::FIRST_USER_ID && !datum::released::has_relation(table.id.0) {
+            self.ctx.session.note_new_feature(&format!("relation {}", table.name));
+        }
         if !self.depends.iter().any(|(id, _)| *id == table.id) {
             self.depends.push((table.id, table.version));
         }

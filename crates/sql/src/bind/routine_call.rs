@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use catalog::{DescriptorId, RoutineDescriptor, RoutineKind, RoutineType, system};
 use datum::error::sqlstate;
+use datum::semantics::Semantics;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type, function, routine};
 
 use super::Binder;
@@ -29,6 +30,7 @@ struct RoutineApplication {
     result: Type,
     /// Those of a result that is a row, if they are known.
     columns: Option<Columns>,
+    semantics: Semantics,
 }
 
 enum Callee {
@@ -51,7 +53,10 @@ impl RoutineApplication {
                 Some(names.collect()),
             )
         });
-        routine::arguments(self.routine.id.0, &self.routine.name, (expected, self.result), self.args)
+        let mut args =
+            routine::arguments(self.routine.id.0, &self.routine.name, (expected, self.result), self.args);
+        routine::set_semantics(&mut args, self.semantics);
+        args
     }
 }
 
@@ -351,7 +356,13 @@ impl Binder<'_> {
         let result = resolve(callee.returns)?;
         let types = callee.params.iter().map(|param| resolve(param.ty)).collect::<Result<Vec<Type>>>()?;
         let columns = self.result_columns(&callee, &types, result);
-        Ok(RoutineApplication { routine: callee, args, result, columns })
+        Ok(RoutineApplication {
+            semantics: self.semantics_of(&callee),
+            routine: callee,
+            args,
+            result,
+            columns,
+        })
     }
 
     /// The columns of a routine's result, if it is a row of known ones. `types` has the type of each parameter.

@@ -9,12 +9,14 @@ use catalog::{
 use datum::error::sqlstate;
 use datum::expr::NoSession;
 use datum::function::Volatility;
+use datum::semantics::Semantics;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
 use super::Binder;
 use super::from::without_position;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
+use super::semantics::needs_mark;
 use super::uses::NEXT_IDENTITY;
 use crate::BindContext;
 use crate::logical::SpecialIndex;
@@ -58,7 +60,7 @@ pub const DOMAIN_VALUE: &str = "value";
 /// # Errors
 /// Those of binding.
 pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView) -> Result<Expr> {
-    alone(catalog, |b| b.over_row("", &[(DOMAIN_VALUE.into(), base)], &parse_expr(text)?, Clause::Check))
+    alone(catalog, |b| b.text_over_row("", &[(DOMAIN_VALUE.into(), base)], text))
 }
 
 /// Binds the value of a column that a statement does not set.
@@ -108,17 +110,36 @@ impl Binder<'_> {
 
     /// Stored text over a table's row; columns are positions.
     pub(crate) fn stored(&mut self, text: &str, table: &TableDescriptor) -> Result<Expr> {
-        let parsed = parse_expr(text).map_err(without_position)?;
         let columns: Vec<(SmolStr, ColumnType)> =
             table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
         let before = std::mem::replace(&mut self.stored_text, true);
-        let bound = self.over_row(&table.name, &columns, &parsed, Clause::Check);
+        let bound = self.text_over_row(&table.name, &columns, text);
         self.stored_text = before;
         bound.map_err(without_position)
     }
 
+    fn text_over_row(&mut self, table: &str, columns: &[(SmolStr, ColumnType)], text: &str) -> Result<Expr> {
+        let parsed = parse_expr(text)?;
+        self.in_semantics(Semantics::of_text(text), |b| {
+            b.bind_over_row(table, columns, &parsed, Clause::Check)
+        })
+    }
+
     /// Binds syntax over a row of these columns; columns are positions.
     pub(crate) fn over_row(
+        &mut self,
+        table: &str,
+        columns: &[(SmolStr, ColumnType)],
+        e: &ast::Expr,
+        clause: Clause,
+    ) -> Result<Expr> {
+        let is_stored =
+            matches!(clause, Clause::Check | Clause::Generated | Clause::IndexExpr | Clause::IndexPredicate);
+        let semantics = if is_stored { self.stored_semantics } else { self.semantics };
+        self.in_semantics(semantics, |b| b.bind_over_row(table, columns, e, clause))
+    }
+
+    fn bind_over_row(
         &mut self,
         table: &str,
         columns: &[(SmolStr, ColumnType)],
@@ -253,6 +274,7 @@ impl Binder<'_> {
                 object: &|_, _| None,
             },
         );
+        let text = if needs_mark(&bound, &text) { self.stored_semantics.mark(&text) } else { text };
         BoundText { text, expr: bound }
     }
 

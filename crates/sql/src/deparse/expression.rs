@@ -128,6 +128,9 @@ impl Show<'_> {
     }
 
     fn show_here(&mut self, expr: &Expr, implicit: bool) {
+        if let Some(cast) = datum::semantics::legacy::written_cast(expr) {
+            return self.show(&cast, implicit);
+        }
         if let Some(check) = datum::domains::as_check_call(expr) {
             if check.to.named_domain().is_none() || !(check.explicit || implicit) {
                 return self.show(check.value, implicit);

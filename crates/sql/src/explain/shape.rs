@@ -648,7 +648,7 @@ impl<'p> Shape<'p> {
                 let column = scan.table.columns.iter().find(|c| c.id == *id)?;
                 Some(self.qualified(&column.name, Some((scan.table.id, column.id))))
             }
-            IndexKeyKind::Expression(expr, _) => Some(expr.clone()),
+            IndexKeyKind::Expression(expr, _) => Some(datum::semantics::unmarked(expr).to_owned()),
         };
         let name = |i: usize| key(i).unwrap_or_else(|| format!("#{i}"));
         let value = |expr: &Expr| self.show(expr, &[]);
@@ -779,7 +779,7 @@ impl<'p> Shape<'p> {
                     let column = table.columns.iter().find(|c| c.id == *id);
                     column.map_or_else(String::new, |c| self.qualified(&c.name, Some((table.id, c.id))))
                 }
-                IndexKeyKind::Expression(expr, _) => expr.clone(),
+                IndexKeyKind::Expression(expr, _) => datum::semantics::unmarked(expr).to_owned(),
             };
             format!("({name} = {})", self.show(key, &[left]))
         });

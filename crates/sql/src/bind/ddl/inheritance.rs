@@ -305,7 +305,7 @@ fn notice(message: String) -> Error {
 
 fn generation(column: &ColumnSpec) -> Option<&str> {
     match &column.generated {
-        GeneratedSpec::Stored(expr) => Some(&expr.text),
+        GeneratedSpec::Stored(expr) => Some(datum::semantics::unmarked(&expr.text)),
         _ => None,
     }
 }

@@ -295,7 +295,7 @@ impl Binder<'_> {
         let ty = ty.ok_or_else(|| Error::internal("a bound has more values than the key"))?;
         let Some(value) = self.try_coerce(bound, e.pos, ty, Coercion::Assignment)? else {
             let name = match key.parts.get(at) {
-                Some(IndexKeyKind::Expression(text, _)) => text.as_str(),
+                Some(IndexKeyKind::Expression(text, _)) => datum::semantics::unmarked(text),
                 Some(IndexKeyKind::Column(id)) => {
                     parent.columns.iter().find(|c| c.id == *id).map_or("", |c| &c.name)
                 }

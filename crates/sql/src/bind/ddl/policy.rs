@@ -63,7 +63,8 @@ impl Binder<'_> {
         let (mentions, bound) = (self.mentions.take().unwrap_or_default(), bound?);
         if bound.subqueries.is_empty() {
             let columns: Vec<_> = table.columns.iter().map(|c| (c.name.as_str().into(), c.ty)).collect();
-            return Ok(self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns).text);
+            let shown = self.bound_text(bound.condition.remap_columns(&|id| id - bound.first), &columns);
+            return Ok(datum::semantics::unmarked(&shown.text).to_owned());
         }
         let is_temporary = |id| {
             let schema =

@@ -189,7 +189,7 @@ impl Binder<'_> {
                 value = coerced;
             }
         }
-        Ok(self.bound_text(value, &[]).text)
+        Ok(datum::semantics::unmarked(&self.bound_text(value, &[]).text).to_owned())
     }
 
     /// Sets the result from RETURNS and the OUT parameters.

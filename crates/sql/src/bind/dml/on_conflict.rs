@@ -191,7 +191,9 @@ impl Binder<'_> {
                     Some(e) => Some(self.over_row(name, &columns, e, Clause::IndexPredicate)?),
                     None => None,
                 };
-                let same = |a: &Expr, b: &Expr| same_expr(&plain(a), &plain(b));
+                // The target names an index by its definition, whichever meaning the index has.
+                let same =
+                    |a: &Expr, b: &Expr| same_expr(&plain(&a.without_legacy()), &plain(&b.without_legacy()));
                 for index in table
                     .indexes
                     .iter()

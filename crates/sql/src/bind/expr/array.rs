@@ -112,7 +112,7 @@ impl Binder<'_> {
         } else {
             self.coerce(r, array.pos, wanted)?
         };
-        Ok(Expr::AnyAll { left: Box::new(l), function, array: Box::new(r), all })
+        Ok(self.with_semantics(Expr::AnyAll { left: Box::new(l), function, array: Box::new(r), all }))
     }
 
     pub(super) fn subscript(

@@ -261,7 +261,7 @@ impl Binder<'_> {
         // An error in a literal's text has the position of the literal.
         let at = if matches!(bound, Expr::Const(_, Type::Unknown)) { inner.pos } else { pos };
         match self.try_coerce(bound, at, to, Coercion::Explicit)? {
-            Some(found) => Ok(found),
+            Some(found) => Ok(self.with_semantics(found)),
             None => Err(Error::new(
                 sqlstate::CANNOT_COERCE,
                 format!("cannot cast type {from} to {}", self.catalog.type_name(to)),

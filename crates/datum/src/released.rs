@@ -1,0 +1,111 @@
+//! The functions, types and expressions that a node of version 0.2.0 knows.
+//!
+//! Below cluster version 6 nothing else is sent to a leaseholder, or stored in the catalog. These are lists of what is
+//! old, so whatever is added counts as new without a change here.
+
+use std::ops::RangeInclusive;
+use std::sync::LazyLock;
+
+use crate::semantics::legacy;
+use crate::{Expr, Type};
+
+/// The OIDs in `pg_proc`, `pg_type` and `pg_class` of version 0.2.0 with all its extensions, as a paragraph each.
+const OIDS: &str = include_str!("released_oids.txt");
+
+/// Its functions without an OID.
+const FUNCTION_NAMES: &[&str] = &[
+    "_pg_expandarray",
+    "cluster_logical_timestamp",
+    "current_catalog",
+    "current_date",
+    "current_role",
+    "current_time",
+    "current_timestamp",
+    "follower_read_timestamp",
+    "inet_client_addr",
+    "inet_server_addr",
+    "is_normalized",
+    "jsonb_insert",
+    "jsonb_set",
+    "jsonb_set_lax",
+    "localtime",
+    "localtimestamp",
+    "make_interval",
+    "normalize",
+    "parse_ident",
+    "pg_get_sequence_data",
+    "pg_terminate_backend",
+    "user",
+    "with_max_staleness",
+    "with_min_timestamp",
+];
+
+/// Whether version 0.2.0 has this function, aggregate or window function.
+pub fn has_function(oid: u32, name: &str) -> bool {
+    if oid == 0 { FUNCTION_NAMES.contains(&name) } else { is_listed("functions", oid) }
+}
+
+/// Whether it has this type, and all types that it is made of.
+pub fn has_type(ty: Type) -> bool {
+    match ty {
+        Type::Array(element) => has_type(*element),
+        Type::Enum(_) => true,
+        Type::Composite(composite) => composite.fields().iter().all(|field| has_type(field.ty.ty)),
+        Type::Range(range) => has_type(range.definition().subtype),
+        built_in => is_listed("types", built_in.oid()),
+    }
+}
+
+/// Whether it has this system table or view.
+pub fn has_relation(oid: u32) -> bool {
+    is_listed("relations", oid)
+}
+
+/// Whether a leaseholder of version 0.2.0 can decode an expression, and gets the same result.
+pub fn has_expression(expr: &Expr) -> bool {
+    !expr.any(&|part| !has_node(part) || !has_type(part.ty()) || legacy::has_changed(part))
+}
+
+fn has_node(node: &Expr) -> bool {
+    if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = node {
+        return has_function(function.oid, function.name);
+    }
+    matches!(
+        node,
+        Expr::Const(..)
+            | Expr::Column(..)
+            | Expr::Param(..)
+            | Expr::Register(..)
+            | Expr::And(_)
+            | Expr::Or(_)
+            | Expr::Not(_)
+            | Expr::IsNull(_)
+            | Expr::IsDistinct { .. }
+            | Expr::Case { .. }
+            | Expr::Coalesce(..)
+            | Expr::MinMax { .. }
+            | Expr::Cast { .. }
+            | Expr::In { .. }
+            | Expr::Array(..)
+            | Expr::Subscript { .. }
+            | Expr::Slice { .. }
+            | Expr::Row(..)
+            | Expr::Field(..)
+    )
+}
+
+fn is_listed(list: &str, oid: u32) -> bool {
+    static LISTS: LazyLock<Vec<(&str, Vec<RangeInclusive<u32>>)>> = LazyLock::new(|| {
+        let range = |word: &str| {
+            let (first, last) = word.split_once('-').unwrap_or((word, word));
+            Some(first.parse().ok()?..=last.parse().ok()?)
+        };
+        let lists = OIDS.split("\n\n").filter_map(|paragraph| paragraph.split_once(':'));
+        lists.map(|(name, words)| (name, words.split_whitespace().filter_map(range).collect())).collect()
+    });
+    LISTS.iter().filter(|(name, _)| *name == list).any(|(_, ranges)| {
+        ranges
+            .get(ranges.partition_point(|range| *range.end() < oid))
+            .is_some_and(|range| range.contains(&oid))
+    })
+}

@@ -1,0 +1,95 @@
+//! Binding in the legacy meaning ([`datum::semantics`]), and the marks of stored texts.
+
+use catalog::{CatalogView, IndexDescriptor, RoutineDescriptor, TableDescriptor};
+use datum::semantics::{Semantics, corrections, legacy};
+use datum::{Expr, Result, Type, function, released};
+
+use super::Binder;
+use super::table::bind_table_expr;
+use crate::parse::keywords::K;
+use crate::parse::lexer::{self, Tok};
+
+/// Gives the expressions of an index the current meaning. Its entries must be built anew then.
+///
+/// # Errors
+/// Those of binding.
+pub fn renew_index(
+    index: &mut IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &dyn CatalogView,
+) -> Result<()> {
+    for text in index.texts_mut() {
+        if needs_mark(&bind_table_expr(text, table, catalog)?.without_legacy(), text) {
+            *text = Semantics::Current.mark(text);
+        }
+    }
+    Ok(())
+}
+
+/// Whether the meaning of a text may depend on its mark. The body of a routine can change.
+pub(super) fn needs_mark(expr: &Expr, text: &str) -> bool {
+    text.contains(" COLLATE ") || expr.calls_routine() || !released::has_expression(expr)
+}
+
+impl Binder<'_> {
+    /// Binds in this meaning.
+    pub(crate) fn in_semantics<T>(&mut self, semantics: Semantics, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.semantics, semantics);
+        let bound = bind(self);
+        self.semantics = before;
+        bound
+    }
+
+    /// Gives a new call or cast the meaning in which the binder works.
+    pub(crate) fn with_semantics(&self, node: Expr) -> Expr {
+        if self.semantics == Semantics::Legacy { legacy::of_node(node) } else { node }
+    }
+
+    /// The meaning in which a routine runs when the text calls it.
+    pub(super) fn semantics_of(&self, routine: &RoutineDescriptor) -> Semantics {
+        if self.semantics == Semantics::Legacy && may_differ(&routine.body) {
+            Semantics::Legacy
+        } else {
+            Semantics::Current
+        }
+    }
+
+    /// Notes that the text uses a built-in function. One that is new must not be stored during an upgrade.
+    pub(crate) fn note_built_in(&self, oid: u32, name: &str) {
+        if !released::has_function(oid, name) {
+            self.ctx.session.note_new_feature(&format!("function {name}"));
+        }
+    }
+}
+
+/// Whether the body of a routine may have had another result in version 0.2.0. PL/pgSQL binds a statement only when it
+/// runs, so this reads just the words.
+fn may_differ(body: &str) -> bool {
+    let Ok(tokens) = lexer::tokens(body) else { return true };
+    tokens.iter().enumerate().any(|(at, token)| {
+        let text = body.get(token.pos as usize..token.end as usize).unwrap_or_default();
+        match token.tok {
+            Tok::Op => {
+                matches!(text, "~" | "~*" | "!~" | "!~*" | "@?")
+                    || text == "@@" && body.contains("like_regex")
+            }
+            Tok::Word | Tok::Quoted => {
+                let word = text.trim_matches('"').to_ascii_lowercase();
+                let is_called = tokens.get(at + 1).is_some_and(|next| next.tok == Tok::Punct(b'('));
+                matches!(word.as_str(), "collate" | "execute" | "similar" | "zone")
+                    || Type::from_name(&word).is_some_and(corrections::has_corrected_input)
+                    || is_called
+                        && (corrections::is_corrected(&word) || token.kw == K::IDENT && !is_built_in(&word))
+            }
+            _ => false,
+        }
+    })
+}
+
+fn is_built_in(name: &str) -> bool {
+    !function::functions(name).is_empty()
+        || !function::set_functions(name).is_empty()
+        || !function::aggregates(name).is_empty()
+        || !function::window_functions(name).is_empty()
+        || Type::from_name(name).is_some()
+}
