@@ -288,8 +288,6 @@ pub struct Fast {
     pub read_only: bool,
     /// default_transaction_use_follower_reads
     pub follower_reads: bool,
-    /// transaction_read_only
-    pub transaction_read_only: bool,
     /// transaction_replay
     pub replay: bool,
     /// commit_wait
@@ -377,7 +375,6 @@ impl Settings {
             work_mem: self.bytes("work_mem").unwrap_or(4 << 20),
             read_only: self.is_on("default_transaction_read_only"),
             follower_reads: self.is_on("default_transaction_use_follower_reads"),
-            transaction_read_only: self.is_on("transaction_read_only"),
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
             enforce_privileges: self.is_on("enforce_privileges"),

@@ -34,6 +34,17 @@ pub struct Query {
     pub(crate) template: Option<Arc<crate::logical::BoundQuery>>,
 }
 
+impl Query {
+    /// All its nodes: first the root and those below it, then those of the common table expressions.
+    pub fn nodes(&self) -> Vec<&Plan> {
+        let mut all = Vec::new();
+        for top in std::iter::once(&self.root).chain(self.ctes.iter().map(|cte| &cte.plan)) {
+            all.extend(top.subtree());
+        }
+        all
+    }
+}
+
 /// A materialised common table expression.
 #[derive(Clone, Debug)]
 pub struct Cte {
@@ -72,6 +83,27 @@ impl Plan {
     pub fn cursor_keys(&self) -> &[Column] {
         let count = self.columns.iter().rev().take_while(|c| c.name.is_empty() && c.origin.is_some()).count();
         &self.columns[self.columns.len() - count..]
+    }
+
+    /// The table or view that this node writes.
+    pub fn written_table(&self) -> Option<&Arc<TableDescriptor>> {
+        use PlanKind::{Delete, Insert, Merge, Update};
+        match &self.kind {
+            Insert { table, .. } | Update { table, .. } | Merge { table, .. } | Delete { table, .. } => {
+                Some(table)
+            }
+            _ => None,
+        }
+    }
+
+    /// This node, and all nodes below it.
+    pub fn subtree(&self) -> Vec<&Plan> {
+        let (mut all, mut at) = (vec![self], 0);
+        while let Some(plan) = all.get(at).copied() {
+            all.extend(plan.inputs());
+            at += 1;
+        }
+        all
     }
 
     /// The plans whose rows it reads.

@@ -123,6 +123,9 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn setting(&self, name: &str) -> Option<String> {
+        if name.eq_ignore_ascii_case(crate::state::read_only::SETTING) {
+            return self.shared.shown_settings().get(name);
+        }
         self.shared.change_settings(|settings| settings.get(name))
     }
 

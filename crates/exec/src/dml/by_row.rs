@@ -8,11 +8,11 @@ use sql::plan::{
     LockWaitPolicy, MergeAction, MergeStep, OnConflict, Plan, PlanKind, RowLock, RowPlan, RowStep,
 };
 
-use super::changed::ReadAt;
+use super::changed::{ReadAt, is_upserted_twice};
 use super::insert::{conflicting_row, returning, updated_twice};
 use super::target::Target;
 use super::{TargetRows, build_target};
-use crate::operators::{BoxOperator, Cx, Next, Operator, build, eval_rows, scan::lock_options};
+use crate::operators::{Cx, Next, OneByOne, Operator, build, eval_rows, scan::lock_options};
 
 pub(crate) struct ByRow<'p> {
     write: &'p Plan,
@@ -23,7 +23,7 @@ pub(crate) struct ByRow<'p> {
 /// The state after the BEFORE STATEMENT triggers.
 struct Running<'p> {
     target: Target<'p>,
-    input: BoxOperator<'p>,
+    input: OneByOne<'p>,
     /// How UPDATE and DELETE get their rows, and how they lock them.
     found: Option<(TargetRows, RowLock)>,
     /// The operations, in the order of their BEFORE STATEMENT triggers.
@@ -118,7 +118,14 @@ impl<'p> Running<'p> {
         };
         let mut target = Target::new(table, checks, plans, cx)?;
         target.assign(assigned.into_iter());
-        Ok(Running { target, input, found, events, returning, touched: HashSet::default() })
+        Ok(Running {
+            target,
+            input: OneByOne::new(input),
+            found,
+            events,
+            returning,
+            touched: HashSet::default(),
+        })
     }
 
     /// Makes the change for a row of the input. Returns the input of RETURNING, unless nothing was written.
@@ -163,6 +170,11 @@ impl<'p> Running<'p> {
         let (key, read_at) = (writer.key(&old, cx)?, ReadAt::now(cx));
         if self.touched.contains(&key) {
             return Err(updated_twice());
+        }
+        if is_upserted_twice(&key, cx)? {
+            // PostgreSQL runs a WITH query when the action reads it. So the row changes after the test for a second
+            // change, and is left as it is.
+            return if target.action_reads_with() { Ok(None) } else { Err(updated_twice()) };
         }
         target.run(RowStep::ConflictPolicy, (&row, &old), cx).await?;
         let both = [&old[..], &row[..]].concat();

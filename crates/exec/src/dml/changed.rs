@@ -10,6 +10,7 @@ use base::map::HashSet;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
+use sql::plan::{PlanKind, Query};
 use txn::OwnWrites;
 
 use super::RowWriter;
@@ -64,6 +65,21 @@ pub(super) fn is_own_change(key: &Key, cx: &Cx<'_>) -> Result<bool> {
         Some(written) if cx.state.calls.wrote => Ok(written.contains(key)),
         Some(_) => cx.txn.is_written_after(key, ReadAt::statement(cx).0),
     }
+}
+
+/// Whether an upsert may overwrite the changes of a query's WITH. PostgreSQL runs the statements that nothing reads
+/// last, and an UPDATE then skips the rows that the upsert has changed.
+pub(crate) fn gives_way(query: &Query) -> bool {
+    let mut plans = query.ctes.iter().flat_map(|cte| cte.plan.subtree());
+    plans.all(|plan| {
+        plan.written_table().is_none()
+            || plan.columns.is_empty() && !matches!(plan.kind, PlanKind::Insert { .. })
+    })
+}
+
+/// Whether ON CONFLICT DO UPDATE must not change the row with this key, because another part of the statement has.
+pub(super) fn is_upserted_twice(key: &Key, cx: &Cx<'_>) -> Result<bool> {
+    Ok(!cx.state.triggers.with_gives_way && is_own_change(key, cx)?)
 }
 
 /// Leaves out the rows for which [`is_own_change`] is true, as PostgreSQL does.

@@ -10,11 +10,11 @@ use sql::plan::{Plan, RowLock};
 
 use super::changed::ReadAt;
 use super::{RowWriter, TargetRows, build_target};
-use crate::operators::{BoxOperator, Cx, Next, Operator};
+use crate::operators::{Cx, Next, OneByOne, Operator};
 
 pub(crate) struct Delete<'p> {
     table: &'p Arc<TableDescriptor>,
-    input: BoxOperator<'p>,
+    input: OneByOne<'p>,
     found: TargetRows,
     returning: &'p [Expr],
     writer: Option<RowWriter>,
@@ -24,7 +24,14 @@ pub(crate) struct Delete<'p> {
 impl<'p> Delete<'p> {
     pub fn new(table: &'p Arc<TableDescriptor>, input: &'p Plan, returning: &'p [Expr]) -> Delete<'p> {
         let (input, found) = build_target(input, table, RowLock::Update);
-        Delete { table, input, found, returning, writer: None, seen: HashSet::default() }
+        Delete {
+            table,
+            input: OneByOne::new(input),
+            found,
+            returning,
+            writer: None,
+            seen: HashSet::default(),
+        }
     }
 }
 

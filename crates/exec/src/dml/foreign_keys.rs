@@ -8,18 +8,13 @@
 
 use std::sync::Arc;
 
+use base::Key;
 use base::map::HashSet;
-use base::{Key, Span};
 use catalog::*;
-use datum::cast::CastContext;
-use datum::error::sqlstate;
-use datum::function::Comparison;
-use datum::program::Output;
-use datum::{ColumnType, Datum, Expr, Program, Result};
-use proto::ScanRows;
+use datum::{Datum, Result};
 use sql::plan::{LockWaitPolicy, RowLock};
-use txn::{OwnWrites, ScanOptions};
 
+use super::referencing::{assigned, convert, referencing};
 use super::{RowWriter, erased, routing, target, unique, violation};
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
@@ -49,70 +44,6 @@ pub(super) fn are_identical(a: &[Datum], b: &[Datum]) -> bool {
     a == b && a.iter().zip(b).all(|(a, b)| has_one_form(a) || bytes(a) == bytes(b))
 }
 
-/// A table, and its columns in a foreign key.
-type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
-
-fn type_at((table, columns): Side<'_>, at: usize) -> Result<ColumnType> {
-    let column = table.columns.iter().find(|column| Some(&column.id) == columns.get(at));
-    column
-        .map(|column| column.ty)
-        .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))
-}
-
-/// Converts values of one table's columns to equal values in the types of another's, which may differ (integer and
-/// bigint). `None` if there are none: no integer equals 1.5.
-fn convert(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'_>) -> Result<Option<Vec<Datum>>> {
-    let eval = cx.eval();
-    let cast = |value: &Datum, from: datum::Type, to: datum::Type| match datum::cast::cast(
-        value.clone(),
-        from,
-        to.into(),
-        true,
-        eval.settings(),
-    ) {
-        Err(error)
-            if [sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, sqlstate::FEATURE_NOT_SUPPORTED]
-                .contains(&error.code()) =>
-        {
-            Ok(None)
-        }
-        other => other.map(Some),
-    };
-    let mut out = Vec::with_capacity(values.len());
-    for (at, value) in values.iter().enumerate() {
-        let (a, b) = (type_at(from, at)?.ty, type_at(to, at)?.ty);
-        let Some(converted) = cast(value, a, b)? else { return Ok(None) };
-        let may_round =
-            a != b && datum::cast::find(a, b).is_some_and(|found| found.context != CastContext::Implicit);
-        if may_round && cast(&converted, b, a)?.as_ref() != Some(value) {
-            return Ok(None);
-        }
-        out.push(converted);
-    }
-    Ok(Some(out))
-}
-
-/// Converts a new key as an assignment to the referencing columns does.
-fn assigned(values: &[Datum], from: Side<'_>, to: Side<'_>, cx: &Cx<'_>) -> Result<Vec<Datum>> {
-    let eval = cx.eval();
-    let cast = |(at, value): (usize, &Datum)| {
-        datum::cast::cast(value.clone(), type_at(from, at)?.ty, type_at(to, at)?, false, eval.settings())
-    };
-    values.iter().enumerate().map(cast).collect()
-}
-
-/// At most `max` rows that reference a key.
-async fn referencing(
-    key: &[Datum],
-    target: Side<'_>,
-    (child, columns): (&Arc<TableDescriptor>, &[ColumnId]),
-    max: usize,
-    cx: &mut Cx<'_>,
-) -> Result<Vec<Vec<Datum>>> {
-    let Some(values) = convert(key, target, (child, columns), cx)? else { return Ok(Vec::new()) };
-    rows_where(child, columns, &values, max, cx).await
-}
-
 /// Whether writes to a table check foreign keys and run their actions. DISABLE TRIGGER ALL and
 /// `session_replication_role` turn that off.
 fn is_enforced(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
@@ -138,10 +69,14 @@ fn may_wait(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) ->
     key.deferrable || table.is_partition() || may_get_target(table, key, cx)
 }
 
-/// Whether the statement, a trigger, a referential action or another part of its WITH may still write the row that a key refers to.
+/// Whether the statement, a routine, a referential action or a part of its WITH may still write the row that a key refers to.
 fn may_get_target(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> bool {
     let statement = &cx.state.triggers;
-    key.target == table.id || !table.triggers.is_empty() || statement.written.is_some() || statement.is_acting
+    key.target == table.id
+        || !table.triggers.is_empty()
+        || statement.written.is_some()
+        || statement.is_acting
+        || cx.state.calls.is_one_by_one
 }
 
 /// Checks rows with new values in the columns of a foreign key.
@@ -305,7 +240,12 @@ pub(crate) async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<(
             unique::check_deferred(pending, cx).await?;
         }
         check_present(&live(due.checks, cx).await?, cx).await?;
-        check_unreferenced(&due.unreferenced, cx).await?;
+        let present = |key: UnreferencedKey| {
+            let child = cx.session().catalog.snapshot.table_by_id(key.child.id)?.clone();
+            Some(UnreferencedKey { child, ..key })
+        };
+        let unreferenced: Vec<UnreferencedKey> = due.unreferenced.into_iter().filter_map(present).collect();
+        check_unreferenced(&unreferenced, cx).await?;
         for event in &due.triggers {
             cx.yield_point().await?;
             erased(triggers::queue::fire_deferred(event, cx)).await?;
@@ -313,15 +253,25 @@ pub(crate) async fn check_deferred(at_commit: bool, cx: &mut Cx<'_>) -> Result<(
     }
 }
 
-/// The checks whose rows still exist with the same values.
+/// The checks whose constraints still exist, and whose rows still exist with the same values.
 async fn live(checks: Vec<Check>, cx: &mut Cx<'_>) -> Result<Vec<Check>> {
     let mut out = Vec::with_capacity(checks.len());
     for chunk in checks.chunks(1024) {
         let keys: Vec<Key> = chunk.iter().map(|check| check.row.clone()).collect();
         let rows = cx.txn.get_now(&keys).await?;
         for (check, value) in chunk.iter().zip(rows) {
-            let Some(value) = value else { continue };
             let Some(key) = foreign_key(&check.table, check.constraint) else { continue };
+            let now = cx.session().catalog.snapshot.table_by_id(check.table.id).cloned();
+            let Some(now) = now.filter(|now| foreign_key(now, key.oid).is_some()) else { continue };
+            let Some(value) = value else { continue };
+            if now.storage_id != check.table.storage_id {
+                // The table was truncated or rewritten, so the row has another key, if any.
+                let before = (&*check.table, &key.columns[..]);
+                let found = erased(referencing(&check.values, before, (&now, &key.columns), 1, cx)).await?;
+                let values = found.first().map(|row| values_of(&now, &key.columns, row));
+                out.extend(values.map(|values| Check { table: now, values, ..check.clone() }));
+                continue;
+            }
             let layout = cx.layout(&check.table)?;
             let mut row = Vec::new();
             layout.primary.decoder(None).decode(check.row.as_bytes(), &value, &mut row)?;
@@ -463,7 +413,9 @@ async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result
 /// Runs the actions of the foreign keys that referenced a row.
 async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut Cx<'_>) -> Result<()> {
     for child in children(&gone.table, cx)? {
-        for key in child.foreign_keys.iter().filter(|key| key.target == gone.table.id) {
+        // The key of a partitioned table acts for its copies in the partitions, so that a row can move between them.
+        let is_own = |key: &&ForeignKeyDescriptor| child.inheritance.parent_of(key.oid).is_none();
+        for key in child.foreign_keys.iter().filter(|key| key.target == gone.table.id).filter(is_own) {
             let old = values_of(&gone.table, &key.target_columns, &gone.old);
             if old.iter().any(Datum::is_null) {
                 continue;
@@ -500,15 +452,17 @@ async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut
                 }
                 ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
                     let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
+                    let has_triggers = has_triggers(&child, cx);
                     // Statement triggers fire even if there are no rows.
-                    if rows.is_empty() && child.triggers.is_empty() {
+                    if rows.is_empty() && !has_triggers {
                         continue;
                     }
+                    let written = if child.is_partitioned() { child.tree() } else { child.clone() };
                     let is_partial = new.is_none() && !key.delete_columns.is_empty();
                     let columns = if is_partial { &key.delete_columns } else { &key.columns };
                     let replacement = match (action, &new) {
                         (ReferentialAction::Cascade, None) => {
-                            delete_rows(&child, &rows, cx).await?;
+                            delete_rows(&written, &rows, cx).await?;
                             continue;
                         }
                         (ReferentialAction::Cascade, Some(new)) => assigned(new, here, there, cx)?,
@@ -516,11 +470,11 @@ async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut
                         _ => defaults(&child, columns, cx).await?,
                     };
                     let replacement = checked_columns(&child, columns, replacement, cx).await?;
-                    set_columns(&child, columns, &replacement, &rows, cx).await?;
+                    set_columns(&written, columns, &replacement, &rows, cx).await?;
                     // The default may be the key that was deleted, and the new key may have been rounded to it. A
                     // trigger may have kept it.
                     if action == ReferentialAction::SetDefault
-                        || !child.triggers.is_empty()
+                        || has_triggers
                         || rows.first().is_some_and(|row| values_of(&child, columns, row) == replacement)
                     {
                         let child = child.clone();
@@ -533,8 +487,15 @@ async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut
     Ok(())
 }
 
+/// Whether a table, or one of its partitions, has triggers.
+fn has_triggers(table: &TableDescriptor, cx: &Cx<'_>) -> bool {
+    let partitions = || cx.session().catalog.snapshot.with_descendants(table.id);
+    !table.triggers.is_empty()
+        || table.is_partitioned() && partitions().iter().any(|partition| !partition.triggers.is_empty())
+}
+
 async fn delete_rows(table: &Arc<TableDescriptor>, rows: &[Vec<Datum>], cx: &mut Cx<'_>) -> Result<()> {
-    if !table.triggers.is_empty() {
+    if has_triggers(table, cx) {
         return erased(target::act_on(table, rows, None, cx)).await;
     }
     let writer = RowWriter::new(table, cx)?;
@@ -566,7 +527,7 @@ async fn set_columns(
     rows: &[Vec<Datum>],
     cx: &mut Cx<'_>,
 ) -> Result<()> {
-    if !table.triggers.is_empty() {
+    if has_triggers(table, cx) {
         return erased(target::act_on(table, rows, Some((columns, values)), cx)).await;
     }
     let writer = RowWriter::new(table, cx)?;
@@ -594,91 +555,6 @@ async fn set_columns(
         rows.iter().map(Vec::as_slice).zip(changed.iter().map(Vec::as_slice)).collect();
     writer.update(&pairs, cx).await?;
     updated(table, &pairs, cx).await
-}
-
-/// At most `max` rows of a table with these values in these columns, including changes by the current statement.
-async fn rows_where(
-    table: &Arc<TableDescriptor>,
-    columns: &[ColumnId],
-    values: &[Datum],
-    max: usize,
-    cx: &mut Cx<'_>,
-) -> Result<Vec<Vec<Datum>>> {
-    let layout = cx.layout(table)?;
-    let usable = |index: &&IndexDescriptor| {
-        let keys = layout::key_columns(index);
-        index.state == IndexState::Public
-            && index.predicate.is_none()
-            && index.is_ordered()
-            && keys.len() == index.keys.len()
-            && (keys.len() == columns.len() || (keys.len() > columns.len() && index.buckets.is_none()))
-            && keys[..columns.len()].iter().all(|id| columns.contains(id))
-    };
-    let index = table.indexes.iter().find(usable);
-    let primary = &table.indexes[0];
-    let (index, span, filter) = match index {
-        Some(index) => {
-            let ordered: Vec<Datum> = layout::key_columns(index)[..columns.len()]
-                .iter()
-                .filter_map(|id| columns.iter().position(|c| c == id).map(|at| values[at].clone()))
-                .collect();
-            let prefix = layout.row_layout(index.id)?.encode_key_prefix(&ordered)?;
-            (index, Span::prefix(Key::from(prefix)), None)
-        }
-        None => {
-            let mut parts = Vec::with_capacity(columns.len());
-            for (id, value) in columns.iter().zip(values) {
-                let ordinal = table
-                    .column_ordinal(*id)
-                    .ok_or_else(|| corrupt("a foreign key refers to a column that does not exist"))?;
-                let ty = table.columns[ordinal].ty.ty;
-                let equal = datum::function::comparison(Comparison::Eq, ty)
-                    .ok_or_else(|| corrupt("a foreign key's columns cannot be compared"))?;
-                parts.push(Expr::call(
-                    equal,
-                    vec![Expr::Column(ordinal as u32, ty), Expr::Const(value.clone(), ty)],
-                ));
-            }
-            (primary, keys::index_span(table.storage_id, primary.id), Some(Expr::And(parts)))
-        }
-    };
-    let ty = |ordinal: usize| table.columns[ordinal].ty.ty;
-    let program = Program {
-        layout: layout.row_layout(index.id)?.clone(),
-        filter,
-        output: Output::Rows(layout.key_ordinals.iter().map(|&o| Expr::Column(o as u32, ty(o))).collect()),
-    };
-    let options = ScanOptions {
-        program: Some(Arc::new(program)),
-        row_limit: if max == usize::MAX { 0 } else { max as u64 },
-        own_writes: OwnWrites::All,
-        ..ScanOptions::default()
-    };
-    let mut stream = cx.txn.scan(span, options);
-    let mut out = Vec::new();
-    let decoder = layout.primary.decoder(None);
-    while let Some(page) = cx.txn.next_page(&mut stream).await? {
-        let ScanRows::Program(batch) = page else {
-            return Err(corrupt("a scan with a program returned raw rows"));
-        };
-        let mut keys = Vec::with_capacity(batch.len());
-        for row in batch.rows() {
-            keys.push(layout.key_of(row)?);
-        }
-        let found = cx.txn.get_now(&keys).await?;
-        for (key, value) in keys.iter().zip(found) {
-            if let Some(value) = value {
-                let mut row = Vec::with_capacity(table.columns.len());
-                decoder.decode(key.as_bytes(), &value, &mut row)?;
-                out.push(row);
-            }
-        }
-        if out.len() >= max {
-            break;
-        }
-        cx.yield_point().await?;
-    }
-    Ok(out)
 }
 
 /// Checks new values of some columns of a table against their domains.

@@ -11,11 +11,11 @@ use sql::plan::{OnConflict, RowLock};
 
 use super::RowWriter;
 use crate::error::corrupt;
-use crate::operators::{BoxOperator, Cx, Next, Operator, eval_rows, scan::lock_options};
+use crate::operators::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
 
 pub(crate) struct Insert<'p> {
     table: &'p Arc<TableDescriptor>,
-    input: BoxOperator<'p>,
+    input: OneByOne<'p>,
     row: &'p [Expr],
     on_conflict: Option<&'p OnConflict>,
     checks: &'p [(String, Expr)],
@@ -36,7 +36,7 @@ impl<'p> Insert<'p> {
     ) -> Insert<'p> {
         Insert {
             table,
-            input,
+            input: OneByOne::new(input),
             row,
             on_conflict,
             checks,
@@ -235,7 +235,7 @@ async fn upsert(
     };
     let OnConflict::Update { set, filter, .. } = conflict else { return Ok(None) };
     let (key, read_at) = (writer.key(&old, cx)?, super::changed::ReadAt::now(cx));
-    if touched.contains(&key) {
+    if touched.contains(&key) || super::changed::is_upserted_twice(&key, cx)? {
         return Err(updated_twice());
     }
     let width = old.len();

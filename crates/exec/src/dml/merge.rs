@@ -11,11 +11,11 @@ use datum::{Batch, Datum, Error, Expr, Result};
 use sql::plan::{LockWaitPolicy, MergeAction, MergeStep, RowLock};
 
 use super::{RowWriter, foreign_keys};
-use crate::operators::{BoxOperator, Cx, Next, Operator, eval_rows, scan::lock_options};
+use crate::operators::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
 
 pub(crate) struct Merge<'p> {
     table: &'p Arc<TableDescriptor>,
-    input: BoxOperator<'p>,
+    input: OneByOne<'p>,
     steps: &'p [MergeStep],
     checks: &'p [(String, Expr)],
     /// The position of an input column that is NULL only if there is no matching row in the table.
@@ -41,7 +41,15 @@ impl<'p> Merge<'p> {
         checks: &'p [(String, Expr)],
     ) -> Merge<'p> {
         let key = catalog::layout::primary_key_ordinals(table).first().copied().unwrap_or(0);
-        Merge { table, input, steps, checks, key, writer: None, touched: HashSet::default() }
+        Merge {
+            table,
+            input: OneByOne::new(input),
+            steps,
+            checks,
+            key,
+            writer: None,
+            touched: HashSet::default(),
+        }
     }
 
     /// Applies the changes of a batch.

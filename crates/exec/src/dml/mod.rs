@@ -18,6 +18,7 @@ pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
+mod referencing;
 pub(crate) mod routing;
 mod statement_end;
 pub(crate) mod target;

@@ -21,4 +21,6 @@ pub(crate) struct Triggers {
     pub queue: Queue,
     /// If several parts of the statement may write: the keys of the rows that it has changed row by row.
     pub written: Option<HashSet<Key>>,
+    /// See [`super::changed::gives_way`].
+    pub with_gives_way: bool,
 }

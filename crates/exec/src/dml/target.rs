@@ -8,7 +8,7 @@ use std::sync::Arc;
 use catalog::TriggerEvent::{self, Delete, Insert, Update};
 use catalog::{ColumnId, RelationKind, TableDescriptor, TriggerTiming};
 use datum::{Datum, Error, EvalContext, Expr, Result};
-use sql::plan::{RowPlan, RowStep};
+use sql::plan::{PlanKind, RowPlan, RowStep};
 
 use super::changed::{ReadAt, require_same_layout};
 use super::tree_triggers::TreeTriggers;
@@ -157,6 +157,15 @@ impl<'p> Target<'p> {
             self.after(Delete, (Some(old), None), queued_since(before, cx), cx).await?;
         }
         Ok(true)
+    }
+
+    /// Whether SET or WHERE of ON CONFLICT reads a WITH query.
+    pub fn action_reads_with(&self) -> bool {
+        let action = self
+            .plans
+            .iter()
+            .filter(|plan| matches!(plan.step, RowStep::ConflictSet | RowStep::ConflictFilter));
+        action.flat_map(|plan| plan.plan.subtree()).any(|plan| matches!(plan.kind, PlanKind::CteScan(_)))
     }
 
     /// Runs the plan for a step, if the statement has one. `found` is the row that ON CONFLICT has found.

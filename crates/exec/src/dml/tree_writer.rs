@@ -152,6 +152,13 @@ impl TreeWriter {
         }
     }
 
+    /// The row of the tree for a row that one of its tables stores.
+    pub(super) fn row_of(&self, table: DescriptorId, stored: Vec<Datum>, cx: &Cx<'_>) -> Result<Vec<Datum>> {
+        let mut row = vec![Datum::Null; self.tree.columns.len()];
+        self.adopt(&*self.member(table, cx)?, stored, &mut row);
+        Ok(row)
+    }
+
     /// The stored row that a row of the tree carries, if that is one of this table.
     fn carried<'r>(&self, member: &Member, row: &'r [Datum]) -> Option<&'r [Datum]> {
         match row.get(self.added + 2) {

@@ -10,11 +10,11 @@ use sql::plan::{LockWaitPolicy, Plan, RowLock};
 
 use super::changed::{ReadAt, without_own_changes};
 use super::{RowWriter, TargetRows, build_target};
-use crate::operators::{BoxOperator, Cx, Next, Operator, eval_rows, scan::lock_options};
+use crate::operators::{Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
 
 pub(crate) struct Update<'p> {
     table: &'p Arc<TableDescriptor>,
-    input: BoxOperator<'p>,
+    input: OneByOne<'p>,
     found: TargetRows,
     set: &'p [(usize, Expr)],
     checks: &'p [(String, Expr)],
@@ -39,7 +39,16 @@ impl<'p> Update<'p> {
             RowLock::NoKeyUpdate
         };
         let (input, found) = build_target(input, table, lock);
-        Update { table, input, found, set, checks, returning, writer: None, seen: HashSet::default() }
+        Update {
+            table,
+            input: OneByOne::new(input),
+            found,
+            set,
+            checks,
+            returning,
+            writer: None,
+            seen: HashSet::default(),
+        }
     }
 }
 

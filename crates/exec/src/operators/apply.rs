@@ -7,7 +7,7 @@ use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Expr, Result};
 use sql::plan::{ApplyKind, Plan};
 
-use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
+use super::{BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::error::out_of_memory;
 
 pub(super) struct Apply<'p> {
@@ -186,6 +186,9 @@ impl Operator for Apply<'_> {
                     *at += 1;
                     let value = self.value(&row, cx).await?;
                     out.push(row.into_iter().chain([value]));
+                    if cx.state.calls.is_one_by_one {
+                        return Ok(Some(out));
+                    }
                     continue;
                 };
                 let mut partners = match self.partners.take() {
@@ -200,7 +203,7 @@ impl Operator for Apply<'_> {
                         None => partners.source = None,
                     }
                 }
-                while partners.tried < partners.rows.len() && out.len() < BATCH_ROWS {
+                while partners.tried < partners.rows.len() && out.len() < cx.state.calls.batch_rows() {
                     let mut pair = row.clone();
                     pair.extend_from_slice(partners.rows.row(partners.tried));
                     partners.tried += 1;
@@ -223,7 +226,7 @@ impl Operator for Apply<'_> {
                         *at += 1;
                     }
                 }
-                if out.len() >= BATCH_ROWS {
+                if out.len() >= cx.state.calls.batch_rows() {
                     return Ok(Some(out));
                 }
             }

@@ -23,6 +23,7 @@ mod limit;
 mod lock_rows;
 mod lookup_join;
 mod nested_loop_join;
+mod one_by_one;
 mod partitions;
 pub(crate) mod project;
 mod project_set;
@@ -46,6 +47,7 @@ use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
+pub(crate) use one_by_one::OneByOne;
 pub(crate) use routines::{Calls, RoutineRunner, TxHandle};
 pub(crate) use running::Running;
 pub(crate) use stack::Deep;
@@ -83,6 +85,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
                     let scan = virtual_scan::VirtualScan::new(table, Some(condition));
                     Box::new(context::Monitor::new(input, Box::new(scan)))
                 }
+                _ if condition.calls_volatile_routine() => Box::new(OneByOne::new(build(input))),
                 _ => build(input),
             };
             Box::new(filter::Filter::new(rows, condition))

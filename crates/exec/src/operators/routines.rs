@@ -42,6 +42,8 @@ pub(crate) struct Calls {
     pub runner: &'static dyn RoutineRunner,
     /// A routine has written or has changed the catalog, so what the statement has read may have changed.
     pub wrote: bool,
+    /// The statement writes and may call a volatile routine: see [`super::OneByOne`].
+    pub is_one_by_one: bool,
     /// The running query, whose tables a routine must not alter.
     pub query: Option<Arc<sql::plan::Query>>,
     /// The number of routines that the statement itself runs in.
@@ -52,7 +54,12 @@ pub(crate) struct Calls {
 
 impl Calls {
     pub fn new(runner: &'static dyn RoutineRunner, depth: u32) -> Calls {
-        Calls { runner, wrote: false, query: None, depth, session: Mutex::new(None) }
+        Calls { runner, wrote: false, is_one_by_one: false, query: None, depth, session: Mutex::new(None) }
+    }
+
+    /// The most rows of a batch, for an operator that may call a routine for each row.
+    pub fn batch_rows(&self) -> usize {
+        if self.is_one_by_one { 1 } else { super::BATCH_ROWS }
     }
 
     /// Whether a routine has been called.

@@ -47,11 +47,15 @@ impl Running {
             cx.state.registers.resize(registers, datum::Datum::Null);
         }
         let query = self.query.clone();
+        cx.session().check_query_is_allowed(&query)?;
         if cx.session().catalog.snapshot.has_routines() {
+            cx.state.calls.is_one_by_one =
+                super::one_by_one::is_needed(&query, &cx.session().catalog.snapshot);
             cx.state.calls.query = Some(query.clone());
         }
         if query.writes && !query.ctes.is_empty() {
             cx.state.triggers.written = Some(Default::default());
+            cx.state.triggers.with_gives_way = crate::dml::changed::gives_way(&query);
         }
         for (name, cte) in query.ctes.iter().enumerate() {
             Box::pin(super::cte::compute(cx, name, cte, &mut self.reservation)).await?;

@@ -22,6 +22,7 @@ use txn::{ScanOptions, ScanStream};
 
 use super::filter::filter_batch;
 use super::get_rows::get_rows;
+use super::one_by_one::PendingRows;
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_count};
 use crate::bounds::{self, Preconditions};
 use crate::error::not_obtained_in;
@@ -108,6 +109,8 @@ pub(super) struct Open {
     fetcher: Option<Fetcher>,
     /// The rest of the filter, over the fetched columns.
     residual: Option<Expr>,
+    /// Fetched rows, if that filter must see them one by one.
+    unfiltered: PendingRows,
     /// From the fetched columns to the output; `None` if they are the same.
     projection: Option<Vec<usize>>,
     /// The scan does not go into the read set.
@@ -178,6 +181,7 @@ impl Open {
                 lock,
                 program: None,
                 residual: filter,
+                unfiltered: PendingRows::default(),
                 projection: Some(plan.output.clone()),
                 fetcher: Some(fetcher),
                 untracked: plan.skips_locked,
@@ -205,6 +209,7 @@ impl Open {
     pub(super) fn restart(&mut self, spans: Vec<Span>, limit: Option<u64>, first_rows: u64) {
         self.source = Source::Spans { left: spans.into_iter(), stream: None };
         (self.limit, self.first_rows) = (limit, first_rows);
+        self.unfiltered = PendingRows::default();
     }
 
     /// A scan of an index that has no spans yet. `filter` is that of the plan, after [`pushdown::fold`].
@@ -269,6 +274,7 @@ impl Open {
             program: Some(Arc::new(program)),
             fetcher,
             residual,
+            unfiltered: PendingRows::default(),
             projection,
             untracked,
             limit: None,
@@ -281,6 +287,7 @@ impl Open {
     pub(super) fn is_finished(&self) -> bool {
         match &self.source {
             _ if self.limit == Some(0) => true,
+            _ if !self.unfiltered.is_empty() => false,
             Source::Points(keys) => keys.len() == 0,
             Source::Spans { left, stream } => {
                 left.len() == 0 && stream.as_ref().is_none_or(|stream| stream.remaining().is_none())
@@ -293,7 +300,18 @@ impl Open {
             if self.limit == Some(0) {
                 return Ok(None);
             }
-            let Some(batch) = self.fetch(cx).await? else { return Ok(None) };
+            let batch = match self.unfiltered.next_row() {
+                Some(row) => row,
+                None => {
+                    let Some(batch) = self.fetch(cx).await? else { return Ok(None) };
+                    if cx.state.calls.is_one_by_one && self.residual.iter().any(Expr::calls_volatile_routine)
+                    {
+                        self.unfiltered = PendingRows::new(batch);
+                        continue;
+                    }
+                    batch
+                }
+            };
             let batch = match &self.residual {
                 Some(residual) => filter_batch(batch, residual, cx).await?,
                 None => batch,

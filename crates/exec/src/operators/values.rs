@@ -24,7 +24,7 @@ impl Operator for Values<'_> {
             let mut memory = cx.state.memory.reservation();
             let mut bytes = 0;
             while let Some(row) = self.rows.get(self.at) {
-                if out.len() >= BATCH_ROWS || bytes >= BATCH_BYTES {
+                if out.len() >= cx.state.calls.batch_rows() || bytes >= BATCH_BYTES {
                     break;
                 }
                 let mut values = Vec::with_capacity(row.len());

@@ -199,7 +199,8 @@ impl Session {
     }
 
     fn suspend_tx(&mut self, past: Tx) {
-        let read_only = std::mem::replace(&mut self.read_only, true);
+        let read_only = self.shared.is_read_only();
+        self.shared.set_read_only(true);
         self.suspended = Some(SuspendedTx { tx: self.tx.replace(past), read_only });
     }
 
@@ -207,7 +208,7 @@ impl Session {
     /// continue keeps the transaction that reads the past.
     pub(super) fn leave_as_of(&mut self, portal: Option<&mut Portal>) {
         let Some(SuspendedTx { tx, read_only }) = self.suspended.take() else { return };
-        self.read_only = read_only;
+        self.shared.set_read_only(read_only);
         let past = std::mem::replace(&mut self.tx, tx);
         if let Some(portal) = portal
             && matches!(&portal.progress, Progress::Open(rows) if rows.is_running())

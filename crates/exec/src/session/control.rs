@@ -19,7 +19,7 @@ use crate::dml::foreign_keys;
 use crate::error::is_retryable;
 use crate::hot_rows::ReadKeys;
 use crate::operators::Cx;
-use crate::state::Tx;
+use crate::state::{Tx, read_only};
 
 fn done(tag: &str) -> Result<Completion> {
     Ok(Completion::Done(tag.to_owned()))
@@ -71,7 +71,7 @@ impl Session {
             Statement::ReleaseSavepoint(name) => {
                 self.need_block("RELEASE SAVEPOINT")?;
                 let at = match &mut self.tx {
-                    Some(tx) => tx.release(&name)?,
+                    Some(tx) => tx.release(&name, &self.shared)?,
                     None => return Err(no_savepoint(&name)),
                 };
                 self.end_savepoint(at, false);
@@ -129,35 +129,41 @@ impl Session {
         }
         self.isolation = modes.isolation.or(self.isolation);
         if let Some(read_only) = modes.read_only {
-            if !read_only && self.read_only && begun {
-                return Err(Error::new(
-                    sqlstate::ACTIVE_SQL_TRANSACTION,
-                    "transaction read-write mode must be set before any query",
-                ));
+            if !read_only && self.shared.is_read_only() {
+                if self.tx.as_ref().is_some_and(|tx| !tx.savepoints.is_empty()) {
+                    let message = "cannot set transaction read-write mode inside a read-only transaction";
+                    return Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, message));
+                }
+                if begun || self.nesting.depth > 0 {
+                    return Err(read_only::too_late());
+                }
             }
             if !read_only && self.read_at.is_some() {
                 // Only a transaction that reads the present can write.
                 self.leave_present("transaction read-write mode must be set before any query")?;
                 self.read_at = None;
             }
-            self.read_only = read_only;
+            self.shared.set_read_only(read_only);
         }
         if let Some(at) = read_at {
             self.read_block_at(at)?;
-            self.read_only = true;
-        }
-        // Every change of a setting makes cached plans stale, so change it only if the value differs.
-        if self.shared.change_settings(|s| s.fast().transaction_read_only) != self.read_only {
-            let shown = if self.read_only { "on" } else { "off" };
-            self.shared.set("transaction_read_only", Some(shown), true)?;
+            self.shared.set_read_only(true);
         }
         Ok(())
+    }
+
+    /// SET and RESET of `transaction_read_only`.
+    pub(super) fn set_mode(&mut self, value: Option<&str>) -> Result<()> {
+        self.set_modes(
+            &TransactionModes { read_only: Some(read_only::parse(value)?), ..Default::default() },
+            None,
+        )
     }
 
     /// COMMIT or ROLLBACK. Returns the command tag.
     async fn end(&mut self, chain: bool, commit: bool) -> Result<&'static str> {
         let block = self.block;
-        let (read_only, read_at, isolation) = (self.read_only, self.read_at, self.isolation);
+        let (read_only, read_at, isolation) = (self.shared.is_read_only(), self.read_at, self.isolation);
         if matches!(block, Block::None | Block::Implicit) {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -180,7 +186,8 @@ impl Session {
         if chain {
             self.enter_block();
             self.block = Block::Explicit;
-            (self.read_only, self.isolation) = (read_only, isolation);
+            self.isolation = isolation;
+            self.shared.set_read_only(read_only);
             // Under default_transaction_use_follower_reads the next transaction gets a new timestamp.
             if read_at.is_none() || self.read_at.is_none() {
                 self.read_at = read_at;
@@ -327,7 +334,7 @@ impl Session {
         self.audit_transaction(None, committed);
         self.block = Block::None;
         self.first_attempt = None;
-        self.read_only = false;
+        self.shared.set_read_only(false);
         (self.read_at, self.isolation) = (None, None);
         self.log = Log::default();
         self.shared.end_frame(committed);

@@ -22,7 +22,8 @@ impl Session {
             return Err(invalid());
         }
         self.leave_present("SET TRANSACTION SNAPSHOT must be called before any query")?;
-        (self.read_at, self.read_only) = (Some(at), true);
+        self.read_at = Some(at);
+        self.shared.set_read_only(true);
         Ok(())
     }
 }

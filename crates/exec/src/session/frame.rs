@@ -410,9 +410,9 @@ impl<'a> Frame<'a> {
 
     /// Ends a subtransaction and keeps its changes.
     pub fn release(&mut self, subtransaction: Subtransaction) -> Result<()> {
-        let (tx, _) = self.session.parts()?;
+        let tx = self.session.tx.as_mut().ok_or_else(no_transaction)?;
         while tx.savepoints.len() > subtransaction.0 {
-            tx.release(UNNAMED)?;
+            tx.release(UNNAMED, &self.session.shared)?;
         }
         self.session.end_savepoint(subtransaction.0, false);
         Ok(())
@@ -443,7 +443,7 @@ impl<'a> Frame<'a> {
         (self.caller, self.state) = (None, None);
         let session = &mut *self.session;
         let (read_only, cursors) =
-            (session.read_only, session.portals.values().any(|p| p.hold == Hold::AtCommit));
+            (session.shared.is_read_only(), session.portals.values().any(|p| p.hold == Hold::AtCommit));
         if commit {
             Box::pin(session.commit()).await.map_err(|(error, _)| error)?;
         } else {
@@ -454,7 +454,9 @@ impl<'a> Frame<'a> {
             session.rollback();
         }
         session.enter_block();
-        session.read_only |= chain && read_only;
+        if chain && read_only {
+            session.shared.set_read_only(true);
+        }
         // A retry of the client's statement would repeat what is committed.
         session.log.bar("a procedure that has ended a transaction");
         session.ensure_tx().await

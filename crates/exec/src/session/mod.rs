@@ -80,8 +80,6 @@ pub struct Session {
     tx: Option<Tx>,
     /// When the transaction began: microseconds since 2000-01-01 UTC.
     began: i64,
-    /// The transaction is read-only.
-    read_only: bool,
     /// The timestamp of AS OF SYSTEM TIME, if the transaction has one.
     read_at: Option<Timestamp>,
     /// The isolation level that the transaction has asked for. It has no effect.
@@ -185,7 +183,6 @@ impl Session {
             block: Block::None,
             tx: None,
             began: 0,
-            read_only: false,
             read_at: None,
             isolation: None,
             suspended: None,

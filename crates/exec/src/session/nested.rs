@@ -90,7 +90,7 @@ fn new_session(cx: &mut Cx<'_>) -> Result<Session> {
     session.is_nested = true;
     session.nesting.depth = calls.depth;
     (session.block, session.tx) = (Block::Explicit, Some(vacant));
-    (session.began, session.read_only) = (outer.transaction_ts, outer.read_only);
+    session.began = outer.transaction_ts;
     session.read_at = tx.is_as_of.then(|| tx.txn.read_ts());
     session.recorded = outer.recorded.nested();
     // Only what `Session::guard` reads: the client's session logs and replays the statement.

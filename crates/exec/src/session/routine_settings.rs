@@ -14,6 +14,8 @@ use crate::state::{FixedRole, SessionShared};
 pub(super) struct SavedSettings {
     identity: Option<Arc<Identity>>,
     values: Vec<SavedSetting>,
+    /// The mode of the transaction, if the routine sets it.
+    read_only: Option<bool>,
     /// For SECURITY DEFINER.
     fixed: Option<FixedRole>,
 }
@@ -61,6 +63,9 @@ impl Session {
         }
         saved.identity = Some(identity);
         for (name, value) in &routine.settings {
+            if name == crate::state::read_only::SETTING {
+                saved.read_only = Some(shared.is_read_only());
+            }
             let before = shared.change_settings(|settings| settings.get(name));
             let differs = before.as_ref() != Some(value);
             saved.values.push(SavedSetting {
@@ -79,6 +84,9 @@ impl Session {
 impl SavedSettings {
     pub fn restore(self, shared: &SessionShared) {
         drop(self.fixed);
+        if let Some(read_only) = self.read_only {
+            shared.set_read_only(read_only);
+        }
         for SavedSetting { name, value, at_commit: before } in self.values.into_iter().rev() {
             let is_current = shared.change_settings(|settings| settings.get(&name)) == value;
             if is_current || at_commit(shared, &name) != before || is_identity(&name) {

@@ -16,6 +16,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use proto::FOLLOWER_READ_LAG;
 use sql::plan::Query;
+use sql::statement::CopyWhat;
 use sql::{Statement, StatementKind};
 use tokio::time::Instant;
 
@@ -30,7 +31,7 @@ use crate::error::{client_gone, is_retryable};
 use crate::hot_rows::Guard;
 use crate::operators::{Calls, Cx, Running, StatementState, TxHandle};
 use crate::routines::Languages;
-use crate::state::{ReadsAt, StatementSession, Tx};
+use crate::state::{ReadsAt, StatementSession, Tx, read_only};
 use crate::time::to_postgres;
 
 /// How to run a statement.
@@ -425,7 +426,7 @@ impl Session {
                 self.shared.change_settings(|s| (s.fast().read_only, s.fast().follower_reads));
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
-            self.read_only = read_only || follower;
+            self.shared.set_read_only(read_only || follower);
             self.begin_log();
             self.shared.begin_frame();
         }
@@ -537,10 +538,10 @@ impl Session {
             self.guard(),
             self.recorded.clone(),
         );
-        session.read_only = self.read_only;
         session.semantics = self.nesting.semantics;
-        session.may_export =
-            self.read_only && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
+        session.is_as_of = past.is_some();
+        session.may_export = self.shared.is_read_only()
+            && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());
         Arc::new(session)
     }
@@ -567,34 +568,29 @@ impl Session {
     }
 
     /// Returns 25006 for statements that a read-only transaction does not allow.
-    fn check_writable(&self, kind: StatementKind, bound: &Bound) -> Result<()> {
-        if !self.read_only {
+    fn check_writable(&mut self, kind: StatementKind, bound: &Bound) -> Result<()> {
+        if !self.shared.is_read_only() {
             return Ok(());
         }
-        let writes = match kind {
-            StatementKind::Ddl(_) => !matches!(bound.statement, Some(Statement::LockTable { .. })),
-            StatementKind::Copy => matches!(
-                &bound.statement,
-                Some(Statement::Copy(copy)) if matches!(copy.what, sql::statement::CopyWhat::From { .. })
-            ),
-            StatementKind::Explain if matches!(&bound.statement, Some(Statement::Explain(explain)) if explain.analyze && matches!(explain.statement, Statement::CreateTableAs(_))) => {
-                true
+        let creates_table = |statement: &Statement| matches!(statement, Statement::CreateTableAs(_));
+        match (&bound.statement, &bound.query) {
+            // A query that another statement runs is checked when it begins.
+            (_, Some(query)) if query.writes => self.statement_session().check_query_is_allowed(query),
+            (Some(Statement::Copy(copy)), _) => match &copy.what {
+                CopyWhat::From { table, .. } if !self.statement_session().may_write_in(table.schema) => {
+                    Err(read_only::refused("COPY FROM"))
+                }
+                _ => Ok(()),
+            },
+            (Some(Statement::Explain(explain)), _)
+                if explain.analyze && creates_table(&explain.statement) =>
+            {
+                Err(read_only::refused("CREATE TABLE AS"))
             }
-            _ => bound.query.as_ref().is_some_and(|query| query.writes),
-        };
-        if !writes {
-            return Ok(());
+            (Some(statement), _) if creates_table(statement) => Err(read_only::refused("CREATE TABLE AS")),
+            _ if matches!(kind, StatementKind::Ddl(_)) => Err(read_only::refused(kind.command_tag())),
+            _ => Ok(()),
         }
-        let what = match kind {
-            StatementKind::Copy => "COPY FROM",
-            StatementKind::Insert => "INSERT",
-            StatementKind::Select => "SELECT FOR UPDATE",
-            kind => kind.command_tag(),
-        };
-        Err(Error::new(
-            sqlstate::READ_ONLY_SQL_TRANSACTION,
-            format!("cannot execute {what} in a read-only transaction"),
-        ))
     }
 }
 

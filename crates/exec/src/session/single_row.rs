@@ -67,7 +67,7 @@ impl Session {
             && matches!(portal.progress, Progress::New)
             && self.block == Block::Implicit
             && self.tx.as_ref().is_none_or(Tx::is_untouched)
-            && !self.read_only
+            && !self.shared.is_read_only()
             && self.read_at.is_none()
             && !self.waits_out_commits()
     }

@@ -17,6 +17,7 @@ use super::run::Run;
 use super::{Block, Session};
 use crate::api::{Completion, Severity};
 use crate::operators::{Cx, Running};
+use crate::state::{deferred, read_only};
 
 fn done(tag: impl Into<String>) -> Result<Completion> {
     Ok(Completion::Done(tag.into()))
@@ -56,6 +57,10 @@ impl Session {
                     self.statement_session().reset_all();
                     done("RESET")
                 }
+                Statement::Reset(Some(name)) if name.eq_ignore_ascii_case(read_only::SETTING) => {
+                    self.set_mode(None)?;
+                    done("RESET")
+                }
                 Statement::Reset(Some(name)) => {
                     self.statement_session().set(name, None, false)?;
                     done("RESET")
@@ -68,7 +73,7 @@ impl Session {
                             rows.push([Datum::text(value)]);
                         }
                         None => {
-                            for (name, value, description) in self.shared.settings().all() {
+                            for (name, value, description) in self.shared.shown_settings().all() {
                                 rows.push([Datum::text(name), Datum::text(value), Datum::text(description)]);
                             }
                         }
@@ -312,9 +317,8 @@ impl Session {
                 values.join(", ")
             }
         });
-        if name == "transaction_read_only" {
-            self.read_only = text.as_deref().and_then(crate::settings::parse_bool).unwrap_or(false);
-            return self.shared.set(name, text.as_deref(), true).map(|_| ());
+        if name.eq_ignore_ascii_case(read_only::SETTING) {
+            return self.set_mode(text.as_deref());
         }
         if self.tx.is_none() && crate::state::identity::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
@@ -329,8 +333,7 @@ impl Session {
                 Some(level) => Ok(level.name().to_owned()),
                 None => self.show("default_transaction_isolation"),
             },
-            "transaction_read_only" => Ok(if self.read_only { "on" } else { "off" }.to_owned()),
-            name => self.shared.settings().get(name).ok_or_else(|| crate::settings::unknown(name)),
+            name => self.shared.shown_settings().get(name).ok_or_else(|| crate::settings::unknown(name)),
         }
     }
 
@@ -338,34 +341,11 @@ impl Session {
     async fn set_constraints(&mut self, names: Option<&[Vec<String>]>, deferred: bool) -> Result<()> {
         self.ensure_tx().await?;
         let catalog = self.session_catalog();
-        let oids = match names {
-            None => None,
-            Some(names) => {
-                let mut oids = Vec::new();
-                for name in names {
-                    let Some(wanted) = name.last() else { continue };
-                    let before = oids.len();
-                    for table in catalog.snapshot.tables(catalog.database) {
-                        for (oid, deferrable) in crate::state::deferred::constraints_named(table, wanted) {
-                            if deferred && !deferrable {
-                                return Err(Error::new(
-                                    sqlstate::WRONG_OBJECT_TYPE,
-                                    format!("constraint \"{wanted}\" is not deferrable"),
-                                ));
-                            }
-                            crate::state::deferred::add_with_parts(&catalog.snapshot, table, oid, &mut oids);
-                        }
-                    }
-                    if oids.len() == before {
-                        return Err(Error::new(
-                            sqlstate::UNDEFINED_OBJECT,
-                            format!("constraint \"{wanted}\" does not exist"),
-                        ));
-                    }
-                }
-                Some(oids)
-            }
-        };
+        if !self.is_in_block() && self.autocommit && self.tx.as_ref().is_some_and(|tx| tx.statements == 0) {
+            let message = "SET CONSTRAINTS can only be used in transaction blocks";
+            self.shared.notice(Severity::Warning, Error::new(sqlstate::NO_ACTIVE_SQL_TRANSACTION, message));
+        }
+        let oids = names.map(|names| deferred::constraints(names, deferred, &catalog)).transpose()?;
         if let Some(tx) = &self.tx {
             tx.deferred.lock().set(oids, deferred);
         }

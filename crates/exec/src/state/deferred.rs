@@ -7,10 +7,11 @@ use base::Key;
 use base::map::HashMap;
 use base::memory::Reservation;
 use catalog::{
-    DescriptorId, ForeignKeyDescriptor, IndexId, KeyRules, Snapshot, TableDescriptor, TriggerDescriptor,
-    TriggerEvent,
+    CatalogView, DescriptorId, ForeignKeyDescriptor, IndexId, KeyRules, SessionCatalog, Snapshot,
+    TableDescriptor, TriggerDescriptor, TriggerEvent,
 };
-use datum::Datum;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
 
 /// A row whose foreign key must have a target.
 #[derive(Clone, Debug)]
@@ -152,8 +153,55 @@ impl Deferred {
     }
 }
 
+/// The OIDs of the constraints that SET CONSTRAINTS names. A name means all constraints of that name in its schema, or
+/// in the first schema of the search path that has any.
+pub(crate) fn constraints(
+    names: &[Vec<String>],
+    deferred: bool,
+    catalog: &SessionCatalog,
+) -> Result<Vec<DescriptorId>> {
+    let (snapshot, mut oids) = (&catalog.snapshot, Vec::new());
+    for name in names {
+        let (schemas, wanted) = match name.as_slice() {
+            [database, _, _] if catalog.database(database).is_none_or(|own| own.id != catalog.database) => {
+                let message =
+                    format!("cross-database references are not implemented: \"{}\"", name.join("."));
+                return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
+            }
+            [.., schema, wanted] => {
+                let missing = || {
+                    Error::new(sqlstate::INVALID_SCHEMA_NAME, format!("schema \"{schema}\" does not exist"))
+                };
+                (vec![catalog.schema(schema).ok_or_else(missing)?], wanted)
+            }
+            [wanted] => (catalog.search_path(), wanted),
+            [] => continue,
+        };
+        let before = oids.len();
+        for schema in schemas {
+            for table in snapshot.tables(catalog.database).filter(|table| table.schema == schema.id) {
+                for (oid, deferrable) in constraints_named(table, wanted) {
+                    if deferred && !deferrable {
+                        let message = format!("constraint \"{wanted}\" is not deferrable");
+                        return Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, message));
+                    }
+                    add_with_parts(snapshot, table, oid, &mut oids);
+                }
+            }
+            if oids.len() > before {
+                break;
+            }
+        }
+        if oids.len() == before {
+            let message = format!("constraint \"{wanted}\" does not exist");
+            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
+        }
+    }
+    Ok(oids)
+}
+
 /// The constraints of a table with this name: their OIDs, and whether they are deferrable.
-pub(crate) fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(DescriptorId, bool)> {
+fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(DescriptorId, bool)> {
     let keys = table.foreign_keys.iter().map(|key| (&key.name, key.oid, key.deferrable));
     let checks = table.checks.iter().map(|check| (&check.name, check.oid, false));
     let indexes = table.indexes.iter().filter(|index| index.constraint);
@@ -165,7 +213,7 @@ pub(crate) fn constraints_named(table: &TableDescriptor, name: &str) -> Vec<(Des
 }
 
 /// Adds the OID of a constraint, and those of its copies in the partitions of the table.
-pub(crate) fn add_with_parts(
+fn add_with_parts(
     catalog: &Snapshot,
     table: &TableDescriptor,
     oid: DescriptorId,

@@ -62,6 +62,7 @@ impl StatementSession {
                     "cannot set parameter \"{name}\" within security-definer function"
                 )));
             }
+            (super::read_only::SETTING, _) => return self.set_mode(value),
             ("role", Some(name)) => {
                 Identity { role: role_to_set(catalog, &self.rights, session.id, name)?, session }
             }

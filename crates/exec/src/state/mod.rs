@@ -13,6 +13,7 @@ pub(crate) mod deferred;
 mod fixed_role;
 pub(crate) mod identity;
 mod invocation;
+pub(crate) mod read_only;
 mod recorded_values;
 mod routine_cache;
 mod shared;

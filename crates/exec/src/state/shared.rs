@@ -77,6 +77,8 @@ pub struct SessionShared {
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
     temporary: OnceLock<DescriptorId>,
+    /// See [`SessionShared::is_read_only`].
+    pub(super) read_only: AtomicBool,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
     /// The number of triggers that are running.
@@ -123,6 +125,7 @@ impl SessionShared {
             compiled: Default::default(),
             txn: Mutex::default(),
             temporary: OnceLock::new(),
+            read_only: AtomicBool::new(false),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),
             fixed_roles: Default::default(),

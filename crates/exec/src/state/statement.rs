@@ -75,12 +75,12 @@ pub(crate) struct StatementSession {
     pub format: Arc<FormatSettings>,
     pub transaction_ts: i64,
     pub statement_ts: i64,
-    /// The transaction is read-only.
-    pub read_only: bool,
     /// The meaning of its expressions.
     pub semantics: Semantics,
     /// The first thing that the binder has met and version 0.2.0 lacks.
     pub new_feature: Mutex<Option<String>>,
+    /// The transaction reads AS OF SYSTEM TIME.
+    pub is_as_of: bool,
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
     /// The transaction is read-only, and has neither written nor locked anything.
@@ -124,9 +124,9 @@ impl StatementSession {
             format,
             transaction_ts,
             statement_ts,
-            read_only: false,
             semantics: Semantics::Current,
             new_feature: Mutex::default(),
+            is_as_of: false,
             snapshot: None,
             may_export: false,
             notifications: Mutex::default(),
@@ -231,11 +231,10 @@ impl StatementSession {
     fn check_writable(&self, what: &str, id: DescriptorId) -> Result<()> {
         let snapshot = &self.catalog.snapshot;
         let schema = snapshot.sequence_by_id(id).and_then(|sequence| snapshot.schema_by_id(sequence.schema));
-        if !self.read_only || schema.is_some_and(|schema| schema.temporary.is_some()) {
+        if !self.shared.is_read_only() || schema.is_some_and(|schema| schema.temporary.is_some()) {
             return Ok(());
         }
-        let message = format!("cannot execute {what} in a read-only transaction");
-        Err(Error::new(sqlstate::READ_ONLY_SQL_TRANSACTION, message))
+        Err(super::read_only::refused(what))
     }
 
     /// The caller checks the privileges: an identity column needs none.

@@ -86,6 +86,7 @@ pub(crate) struct SavepointFrame {
     settings: Settings,
     frame: Option<SettingsFrame>,
     notifications: usize,
+    read_only: bool,
     /// The position to restore in [`SessionLocks`](crate::advisory::SessionLocks).
     pub advisory: usize,
 }
@@ -440,6 +441,7 @@ impl Tx {
             settings: shared.settings(),
             frame: shared.frame.lock().clone(),
             notifications: self.notifications.len(),
+            read_only: shared.is_read_only(),
             advisory: shared.advisory.mark(),
         });
     }
@@ -471,14 +473,16 @@ impl Tx {
         self.discarded.truncate(frame.discarded);
         self.notifications.truncate(frame.notifications);
         shared.advisory.rollback_to(frame.advisory);
+        shared.set_read_only(frame.read_only);
         Ok(at)
     }
 
     /// RELEASE SAVEPOINT. Returns the savepoint's position, counted from the first.
-    pub fn release(&mut self, name: &str) -> Result<usize> {
+    pub fn release(&mut self, name: &str, shared: &SessionShared) -> Result<usize> {
         let at = self.find(name)?;
         for frame in self.savepoints.drain(at..).rev() {
             self.txn.release(frame.savepoint);
+            shared.set_read_only(frame.read_only);
         }
         Ok(at)
     }

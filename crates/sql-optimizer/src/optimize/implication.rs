@@ -15,7 +15,7 @@ const LEVELS_MAX: u32 = 3;
 const PARTS_MAX: usize = 100;
 
 /// Whether `goal` is true for each row for which `cond` is. `false` if that is not known.
-pub(super) fn implies(cond: &Expr, goal: &Expr) -> bool {
+pub fn implies(cond: &Expr, goal: &Expr) -> bool {
     follows(cond, goal, LEVELS_MAX)
 }
 

@@ -44,6 +44,7 @@ use datum::expr::Session;
 use datum::{EvalContext, Expr, Result, Type};
 use sql_parser::stack::with_stack;
 
+pub use self::implication::implies;
 pub(crate) use self::sargs::as_key;
 use crate::logical::{BindStored, BoundQuery, ColId, ColMeta, Rel, SpecialIndex};
 use crate::plan::Query;

@@ -71,7 +71,7 @@ fn is_outside(error: &Error) -> bool {
 impl Session {
     /// Which rows a statement locks before it returns them.
     pub(super) fn guard(&self) -> Guard {
-        if self.read_only || !self.log.wanted || self.log.stay_at.is_some() {
+        if self.shared.is_read_only() || !self.log.wanted || self.log.stay_at.is_some() {
             Guard::Nothing
         } else if self.log.runs >= PESSIMISTIC_AFTER {
             Guard::All
@@ -86,7 +86,7 @@ impl Session {
     pub(super) fn begin_log(&mut self) {
         self.log = Log::default();
         self.log.block = self.block;
-        (self.log.read_only, self.log.read_at) = (self.read_only, self.read_at);
+        (self.log.read_only, self.log.read_at) = (self.shared.is_read_only(), self.read_at);
         self.log.wanted = self.shared.change_settings(|settings| settings.fast().replay);
         self.log.currval = self.shared.currval.lock().clone();
         self.log.lastval = *self.shared.lastval.lock();
@@ -224,7 +224,7 @@ impl Session {
         let queue = std::mem::take(&mut self.queue);
         self.save_portals();
         if self.log.replay_state == ReplayState::Complete {
-            self.log.at_conflict = (self.block, self.read_only, self.read_at);
+            self.log.at_conflict = (self.block, self.shared.is_read_only(), self.read_at);
             self.log.replay_state = ReplayState::Behind;
         }
         loop {
@@ -313,7 +313,9 @@ impl Session {
         if self.log.replay_state != ReplayState::Complete {
             self.restore_portals();
             self.drop_tx();
-            (self.block, self.read_only, self.read_at) = self.log.at_conflict;
+            let (block, read_only, read_at) = self.log.at_conflict;
+            (self.block, self.read_at) = (block, read_at);
+            self.shared.set_read_only(read_only);
         }
     }
 
@@ -403,7 +405,8 @@ impl Session {
     /// Replays all steps of the log.
     async fn replay_steps(&mut self) -> std::result::Result<(), Stop> {
         self.block = self.log.block;
-        (self.read_only, self.read_at) = (self.log.read_only, self.log.read_at);
+        self.read_at = self.log.read_at;
+        self.shared.set_read_only(self.log.read_only);
         self.copy = None;
         self.shared.rewind_frame();
         *self.shared.currval.lock() = self.log.currval.clone();

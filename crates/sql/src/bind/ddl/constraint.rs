@@ -324,7 +324,7 @@ fn wrong_count() -> Error {
 
 /// Whether a foreign key may compare columns of these types: 42804 if not.
 pub fn comparable(constraint: &str, column: &str, ty: Type, target: &str, target_ty: Type) -> Result<()> {
-    let strings = [Type::Text, Type::Varchar];
+    let strings = [Type::Text, Type::Varchar, Type::Bpchar];
     let fine = ty == target_ty
         || strings.contains(&ty) && strings.contains(&target_ty)
         || crate::bind::coerce::common(&[ty, target_ty])

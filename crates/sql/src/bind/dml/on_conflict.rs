@@ -14,6 +14,7 @@ use crate::bind::scope::Clause;
 use crate::bind::writable::WriteTarget;
 use crate::bind::{Binder, attach_all};
 use crate::logical::{ApplyUse, ColId, Rel, is_leakproof, plain, same_expr, split_and};
+use crate::optimize::implies;
 use crate::parse::ast::{self, ConflictTarget};
 use crate::plan::{OnConflict, RowStep};
 
@@ -211,7 +212,7 @@ impl Binder<'_> {
                         }
                         let mut need = Vec::new();
                         split_and(&bound, &mut need);
-                        if !need.iter().all(|n| have.iter().any(|h| same(h, n))) {
+                        if !need.iter().all(|n| have.iter().any(|h| same(h, n) || implies(h, n))) {
                             continue;
                         }
                     }

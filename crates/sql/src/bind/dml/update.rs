@@ -103,6 +103,7 @@ impl Binder<'_> {
                 }
                 SetClause::Many(targets, e) => match &e.kind {
                     ExprKind::Row(items) => {
+                        let items = self.row_items(items)?;
                         if items.len() != targets.len() {
                             return Err(Error::new(
                                 sqlstate::SYNTAX_ERROR,
@@ -110,8 +111,13 @@ impl Binder<'_> {
                             )
                             .at(e.pos as usize));
                         }
-                        for (target, item) in targets.iter().zip(items) {
-                            self.set_target(written, target, item, old, &mut out)?;
+                        for (target, (item, field)) in targets.iter().zip(items) {
+                            match field {
+                                Some(value) => {
+                                    self.set_bound(written, target, (value, item.pos), old, &mut out)?
+                                }
+                                None => self.set_target(written, target, item, old, &mut out)?,
+                            }
                         }
                     }
                     ExprKind::Subquery(query) => {
@@ -127,14 +133,7 @@ impl Binder<'_> {
                             }
                         })?;
                         for (target, value) in targets.iter().zip(inner) {
-                            let ordinal = self.target_column(&written.shown, target)?;
-                            if !target.path.is_empty() {
-                                self.push_part(table, &mut out, (ordinal, target), value, old)?;
-                                continue;
-                            }
-                            let column = &table.columns[ordinal];
-                            let value = self.coerce_assignment(value, e.pos, column.ty, &column.name)?;
-                            self.push_assignment(table, &mut out, ordinal, value)?;
+                            self.set_bound(written, target, (value, e.pos), old, &mut out)?;
                         }
                     }
                     _ if targets.len() == 1 => {
@@ -179,6 +178,38 @@ impl Binder<'_> {
         Ok(out)
     }
 
+    /// The items of ROW(…). A `t.*` or `(value).*` comes once for each of its fields, with the value of the field.
+    fn row_items<'e>(&mut self, items: &'e [ast::Expr]) -> Result<Vec<(&'e ast::Expr, Option<Expr>)>> {
+        let mut out = Vec::with_capacity(items.len());
+        for item in items {
+            if !matches!(item.kind, ExprKind::Star(_) | ExprKind::FieldStar(_)) {
+                out.push((item, None));
+            } else if let Expr::Row(fields, _) = self.row_constructor(std::slice::from_ref(item))? {
+                out.extend(fields.into_iter().map(|field| (item, Some(field))));
+            }
+        }
+        Ok(out)
+    }
+
+    /// Adds the assignment of a value that is bound already.
+    fn set_bound(
+        &mut self,
+        written: &WriteTarget,
+        target: &ast::Target,
+        (value, pos): (Expr, ast::Pos),
+        old: &[ColId],
+        out: &mut Vec<(usize, Expr)>,
+    ) -> Result<()> {
+        let (table, ordinal) = (&written.table, self.target_column(&written.shown, target)?);
+        let column = &table.columns[ordinal];
+        refuse_generated(column)?;
+        if !target.path.is_empty() {
+            return self.push_part(table, out, (ordinal, target), value, old);
+        }
+        let value = self.coerce_assignment(value, pos, column.ty, &column.name)?;
+        self.push_assignment(table, out, ordinal, value)
+    }
+
     fn set_target(
         &mut self,
         written: &WriteTarget,
@@ -220,30 +251,13 @@ impl Binder<'_> {
 
     fn assigned(&mut self, table: &TableDescriptor, ordinal: usize, e: &ast::Expr) -> Result<Expr> {
         let column = &table.columns[ordinal];
-        let is_default = matches!(e.kind, ExprKind::Default);
-        let refuse = |detail: String| {
-            Err(Error::new(
-                sqlstate::GENERATED_ALWAYS,
-                format!("column \"{}\" can only be updated to DEFAULT", column.name),
-            )
-            .detail(detail))
-        };
-        match &column.generated {
-            Generated::Identity { always: true, .. } if !is_default => {
-                return refuse(format!(
-                    "Column \"{}\" is an identity column defined as GENERATED ALWAYS.",
-                    column.name
-                ));
-            }
-            Generated::Stored { .. } if !is_default => {
-                return refuse(format!("Column \"{}\" is a generated column.", column.name));
-            }
-            Generated::Stored { .. } => return Ok(crate::bind::call::null_of(column.ty.ty)),
-            _ => {}
+        if matches!(e.kind, ExprKind::Default) {
+            return match column.generated {
+                Generated::Stored { .. } => Ok(crate::bind::call::null_of(column.ty.ty)),
+                _ => self.default_of(column),
+            };
         }
-        if is_default {
-            return self.default_of(column);
-        }
+        refuse_generated(column)?;
         let value = self.expr(e)?;
         self.coerce_assignment(value, e.pos, column.ty, &column.name)
     }
@@ -264,4 +278,16 @@ impl Binder<'_> {
         out.push((ordinal, value));
         Ok(())
     }
+}
+
+/// Returns 428C9 if DEFAULT is the only value that SET can give to a column.
+fn refuse_generated(column: &catalog::ColumnDescriptor) -> Result<()> {
+    let what = match column.generated {
+        Generated::Identity { always: true, .. } => "an identity column defined as GENERATED ALWAYS",
+        Generated::Stored { .. } => "a generated column",
+        _ => return Ok(()),
+    };
+    let message = format!("column \"{}\" can only be updated to DEFAULT", column.name);
+    Err(Error::new(sqlstate::GENERATED_ALWAYS, message)
+        .detail(format!("Column \"{}\" is {what}.", column.name)))
 }

@@ -151,7 +151,7 @@ impl Binder<'_> {
         Ok(Expr::Not(Box::new(self.coerce_bool(bound, inner.pos, "NOT")?)))
     }
 
-    fn row_constructor(&mut self, items: &[ast::Expr]) -> Result<Expr> {
+    pub(super) fn row_constructor(&mut self, items: &[ast::Expr]) -> Result<Expr> {
         let mut out = Vec::with_capacity(items.len());
         for item in self.with_variable_fields(items)?.iter() {
             if let ExprKind::FieldStar(inner) = &item.kind {

@@ -1,0 +1,56 @@
+-- The padding of char(n) is no part of a key.
+CREATE TABLE country (code varchar(4) PRIMARY KEY);
+CREATE TABLE city (name text, country char(4) REFERENCES country ON UPDATE CASCADE ON DELETE SET NULL);
+INSERT INTO country VALUES ('de'), ('fr');
+INSERT INTO city VALUES ('Bonn', 'de'), ('Lyon', 'fr');
+INSERT INTO city VALUES ('Rome', 'it');
+UPDATE country SET code = 'deu' WHERE code = 'de';
+DELETE FROM country WHERE code = 'fr';
+SELECT name, country::text FROM city ORDER BY name;
+CREATE TABLE currency (code char(5) PRIMARY KEY);
+CREATE TABLE price (currency varchar(5) REFERENCES currency ON UPDATE CASCADE);
+CREATE TABLE coin (currency char(3) REFERENCES currency ON DELETE CASCADE);
+INSERT INTO currency VALUES ('eur'), ('usd');
+INSERT INTO price VALUES ('eur'), ('eur ');
+INSERT INTO coin VALUES ('usd');
+DELETE FROM currency WHERE code = 'eur';
+UPDATE currency SET code = 'euro' WHERE code = 'eur';
+SELECT currency, length(currency) FROM price;
+DELETE FROM currency WHERE code = 'usd';
+SELECT count(*) FROM coin;
+-- An action moves a row to the partition of its new key.
+CREATE TABLE shop (id int PRIMARY KEY);
+CREATE TABLE sale (shop int DEFAULT 1 REFERENCES shop ON UPDATE CASCADE ON DELETE SET DEFAULT, note text) PARTITION BY RANGE (shop);
+CREATE TABLE sale_low PARTITION OF sale FOR VALUES FROM (0) TO (10);
+CREATE TABLE sale_high PARTITION OF sale FOR VALUES FROM (10) TO (20);
+INSERT INTO shop VALUES (1), (2);
+INSERT INTO sale VALUES (2, 'a'), (2, 'b');
+UPDATE shop SET id = 12 WHERE id = 2;
+SELECT tableoid::regclass, * FROM sale ORDER BY note;
+UPDATE shop SET id = 22 WHERE id = 12;
+DELETE FROM shop WHERE id = 12;
+SELECT tableoid::regclass, * FROM sale ORDER BY note;
+-- A deferred check goes with its constraint.
+CREATE TABLE author (id int PRIMARY KEY);
+CREATE TABLE book (author int CONSTRAINT written REFERENCES author DEFERRABLE INITIALLY DEFERRED);
+BEGIN;
+INSERT INTO book VALUES (1);
+DROP TABLE author CASCADE;
+COMMIT;
+SELECT * FROM book;
+-- SET CONSTRAINTS takes a name from the first schema of the path that has it.
+CREATE SCHEMA other;
+CREATE TABLE other.link (shop int CONSTRAINT linked REFERENCES shop DEFERRABLE);
+CREATE TABLE link (shop int CONSTRAINT linked REFERENCES shop DEFERRABLE);
+SET search_path = other, public;
+BEGIN;
+SET CONSTRAINTS linked DEFERRED;
+INSERT INTO other.link VALUES (9);
+INSERT INTO public.link VALUES (9);
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS public.linked DEFERRED;
+INSERT INTO public.link VALUES (9);
+INSERT INTO other.link VALUES (9);
+ROLLBACK;
+SET CONSTRAINTS ALL DEFERRED;
