@@ -220,7 +220,7 @@ fn search(layout: &TableLayout, wanted: &[ColumnValue], cx: &Cx<'_>) -> Result<(
         Some(index) => {
             let ordered: Vec<&ColumnValue> = layout::key_columns(index).iter().map_while(of).collect();
             if has_padded {
-                crate::bounds::spans(rows, &[padded_bounds(&ordered, rows)], &cx.eval())?
+                crate::bounds::spans(rows, &[padded_bounds(&ordered, rows)], None, &cx.eval())?
             } else {
                 let values: Vec<Datum> = ordered.iter().map(|column| column.value.clone()).collect();
                 vec![Span::prefix(Key::from(rows.encode_key_prefix(&values)?))]
