@@ -12,7 +12,6 @@ mod input;
 mod interrupt;
 mod output;
 mod session;
-mod split;
 mod terminal;
 
 use std::io::{self, IsTerminal as _};
@@ -21,11 +20,11 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
+use import::{Splitter, Statement};
 
 use input::{Input, Line};
 use output::Format;
 use session::{CopyData, Failure, Session, Transaction};
-use split::{Splitter, Statement};
 
 /// The exit statuses that a shell reports for SIGINT and SIGPIPE.
 const INTERRUPTED: u8 = 130;

@@ -1,5 +1,18 @@
 //! [`CopyRow`]: one row in the text format of COPY.
 
+use std::borrow::Cow;
+
+/// A time without the digits after its microseconds. The server would round them: 23:59:59.9999999 to the next day.
+pub fn in_microseconds(time: &str) -> Cow<'_, str> {
+    let Some((whole, fraction)) = time.rsplit_once('.').filter(|(whole, _)| whole.contains(':')) else {
+        return Cow::Borrowed(time);
+    };
+    match fraction.bytes().take_while(u8::is_ascii_digit).count() {
+        0..=6 => Cow::Borrowed(time),
+        digits => Cow::Owned(format!("{whole}.{}{}", &fraction[..6], &fraction[digits..])),
+    }
+}
+
 /// One row in the text format of COPY. The values are those that PostgreSQL's input functions read.
 #[derive(Debug, Default)]
 pub struct CopyRow {

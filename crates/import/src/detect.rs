@@ -11,6 +11,7 @@ pub const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 const PROGRAMS: &[(&str, Format)] = &[
     ("-- MYSQL DUMP", Format::Mysql),
     ("-- MARIADB DUMP", Format::Mysql),
+    ("/*M!999999", Format::Mysql),
     ("-- PHPMYADMIN SQL DUMP", Format::Mysql),
     ("PRAGMA FOREIGN_KEYS", Format::Sqlite),
     (".DBCONFIG ", Format::Sqlite),
@@ -101,6 +102,10 @@ pub fn format(head: &[u8], name: &str) -> Result<Format> {
     }
     if !is_script(name) && !begins_with_statement(&text) {
         return Ok(Format::Csv);
+    }
+    // The method `iterdump` of Python.
+    if text.starts_with("BEGIN TRANSACTION;") && text.contains("\" VALUES(") {
+        return Ok(Format::Sqlite);
     }
     let text = single_blanks(&text);
     let votes = |format| SIGNS.iter().filter(|(sign, of)| *of == format && text.contains(sign)).count();

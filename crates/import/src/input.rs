@@ -10,6 +10,7 @@ use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
 use crate::progress::Progress;
+use crate::spool::{self, Spool};
 
 /// As much of the beginning as is needed to recognize a format.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -17,10 +18,34 @@ const HEAD_BYTES: u64 = 64 << 10;
 /// A file that can be read several times.
 pub struct Input {
     name: String,
-    path: PathBuf,
+    place: Place,
     packing: Packing,
-    /// Deleted with this value.
-    _temporary: Option<NamedTempFile>,
+}
+
+enum Place {
+    File(PathBuf),
+    Pipe(Spool),
+}
+
+/// The content of an [`Input`], for libraries that take no reader.
+pub enum Unpacked {
+    /// A path, and what keeps the file if it is a copy.
+    File(PathBuf, Option<NamedTempFile>),
+    Memory(Vec<u8>),
+}
+
+impl Place {
+    /// A reader from the beginning, and the size.
+    fn read(&self) -> Result<(Box<dyn Read + Send>, u64)> {
+        match self {
+            Place::File(path) => {
+                let file = open(path)?;
+                let size = file.metadata()?.len();
+                Ok((Box::new(file), size))
+            }
+            Place::Pipe(spool) => Ok(spool.read()?),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,31 +56,28 @@ enum Packing {
 }
 
 impl Input {
-    /// Opens a file. `-` is standard input. It is copied to a temporary file, because an import reads its input twice. Any
-    /// other pipe is treated in the same way.
+    /// Opens a file. `-` is standard input. It is copied, because an import reads its input twice. Any other pipe is
+    /// treated in the same way.
     ///
     /// # Errors
     /// If it cannot be read, or is packed in an unknown way.
     pub fn open(path: &Path) -> Result<Input> {
-        let mut pipe: Box<dyn Read> = if path == Path::new("-") {
+        let pipe: Box<dyn Read> = if path == Path::new("-") {
             Box::new(io::stdin().lock())
         } else if path.metadata().is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
             Box::new(open(path)?)
         } else {
-            return Input::new(path.display().to_string(), path.to_owned(), None);
+            return Input::new(path.display().to_string(), Place::File(path.to_owned()));
         };
-        let mut temporary = temporary()?;
-        io::copy(&mut pipe, &mut temporary).context("cannot copy standard input")?;
-        Input::new("standard input".to_owned(), temporary.path().to_owned(), Some(temporary))
+        Input::new("standard input".to_owned(), Place::Pipe(Spool::new(pipe)?))
     }
 
-    fn new(name: String, path: PathBuf, temporary: Option<NamedTempFile>) -> Result<Input> {
-        let mut head = Vec::new();
-        let file = open(&path)?;
-        if file.metadata().is_ok_and(|metadata| metadata.is_dir()) {
+    fn new(name: String, place: Place) -> Result<Input> {
+        if matches!(&place, Place::File(path) if path.is_dir()) {
             bail!("{name} is a directory");
         }
-        file.take(8).read_to_end(&mut head).with_context(|| format!("cannot read {name}"))?;
+        let mut head = Vec::new();
+        place.read()?.0.take(8).read_to_end(&mut head).with_context(|| format!("cannot read {name}"))?;
         let packing = match &head[..] {
             [0x1f, 0x8b, ..] => Packing::Gzip,
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Packing::Zstd,
@@ -67,7 +89,7 @@ impl Input {
             [] => bail!("{name} is empty"),
             _ => Packing::None,
         };
-        Ok(Input { name, path, packing, _temporary: temporary })
+        Ok(Input { name, place, packing })
     }
 
     /// Its name for messages.
@@ -86,8 +108,8 @@ impl Input {
     /// # Errors
     /// If it cannot be opened.
     pub fn read(&self, progress: &Progress) -> Result<Box<dyn Read + Send>> {
-        let file = open(&self.path)?;
-        progress.begin(file.metadata()?.len());
+        let (file, size) = self.place.read()?;
+        progress.begin(size);
         Ok(self.unpack(progress.count(file))?)
     }
 
@@ -122,23 +144,25 @@ impl Input {
     /// If they cannot be read.
     pub fn head(&self) -> Result<Vec<u8>> {
         let mut head = Vec::new();
-        let file = self.unpack(open(&self.path)?)?;
+        let file = self.unpack(self.place.read()?.0)?;
         file.take(HEAD_BYTES).read_to_end(&mut head).with_context(|| format!("cannot read {}", self.name))?;
         Ok(head)
     }
 
-    /// The unpacked file, for libraries that need a path. If it is packed, it is unpacked to a temporary file.
+    /// The unpacked file. If it is packed or a pipe, this is a copy.
     ///
     /// # Errors
     /// If there is no space for it.
-    pub fn unpacked(&self) -> Result<(PathBuf, Option<NamedTempFile>)> {
-        if self.packing == Packing::None {
-            return Ok((self.path.clone(), None));
+    pub fn unpacked(&self) -> Result<Unpacked> {
+        if let (Place::File(path), Packing::None) = (&self.place, self.packing) {
+            return Ok(Unpacked::File(path.clone(), None));
         }
-        let mut temporary = temporary()?;
-        io::copy(&mut self.unpack(open(&self.path)?)?, &mut temporary)
-            .with_context(|| format!("cannot unpack {}", self.name))?;
-        Ok((temporary.path().to_owned(), Some(temporary)))
+        let mut content = self.unpack(self.place.read()?.0)?;
+        let Some(mut temporary) = spool::temporary_file() else {
+            return Ok(Unpacked::Memory(spool::in_memory(content)?));
+        };
+        io::copy(&mut content, &mut temporary).with_context(|| format!("cannot unpack {}", self.name))?;
+        Ok(Unpacked::File(temporary.path().to_owned(), Some(temporary)))
     }
 
     /// A hash of the content and these options. It identifies the import.
@@ -147,8 +171,8 @@ impl Input {
     /// If the file cannot be read.
     pub fn digest(&self, options: &str) -> Result<String> {
         let mut hash = Sha256::new();
-        let mut add = |path: &Path| {
-            let (mut file, mut buffer) = (open(path)?, vec![0; 256 << 10]);
+        let mut add = |place: &Place| {
+            let (mut file, mut buffer) = (place.read()?.0, vec![0; 256 << 10]);
             loop {
                 match file.read(&mut buffer).with_context(|| format!("cannot read {}", self.name))? {
                     0 => return anyhow::Ok(()),
@@ -156,20 +180,18 @@ impl Input {
                 }
             }
         };
-        add(&self.path)?;
+        add(&self.place)?;
         // The newest rows of a SQLite database.
-        let mut log = self.path.clone().into_os_string();
-        log.push("-wal");
-        if Path::new(&log).exists() {
-            add(Path::new(&log))?;
+        if let Place::File(path) = &self.place {
+            let mut log = path.clone().into_os_string();
+            log.push("-wal");
+            if Path::new(&log).exists() {
+                add(&Place::File(log.into()))?;
+            }
         }
         hash.update(options.as_bytes());
         Ok(hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect())
     }
-}
-
-fn temporary() -> Result<NamedTempFile> {
-    tempfile::Builder::new().prefix("holdfast-import-").tempfile().context("cannot create a temporary file")
 }
 
 /// Opens a file for reading.

@@ -171,6 +171,10 @@ impl Journal {
     /// # Errors
     /// If it cannot be stored.
     pub async fn note(&mut self, client: &Client, note: String) -> Result<()> {
+        // A statement is tried again if the import is interrupted after its note.
+        if self.notes.contains(&note) {
+            return Ok(());
+        }
         client
             .execute(
                 "UPDATE holdfast_import.files SET notes = notes || $2 WHERE id = $1",

@@ -28,11 +28,13 @@ mod run;
 mod scan;
 mod schema;
 mod source;
+mod spool;
 mod sqlite;
 mod start;
 pub mod testing;
 mod url;
 
 pub use options::{Format, Options};
+pub use postgres::split::{Splitter, Statement};
 pub use run::run;
 pub use url::Url;

@@ -19,8 +19,10 @@ use tokio_postgres::{Client, SimpleQueryMessage};
 
 use crate::journal::{self, Journal, Position};
 use crate::parts::Parts;
+use crate::postgres::reduction::Reduction;
 use crate::progress::Progress;
 use crate::rejected::Rejected;
+use crate::report::{Note, beginning};
 use crate::source::{BadRow, CopyTarget, Kind, Output, Row, Source, Statement};
 
 /// Rows are sent in transactions of about this size.
@@ -30,6 +32,8 @@ const BATCH_ROWS: usize = 50_000;
 const BATCH_STATEMENTS: usize = 1000;
 /// How long to wait for a server that has stopped.
 const RECONNECT_MAX: Duration = Duration::from_secs(120);
+/// How often one transaction is tried. A statement can lose its connection or conflict each time.
+const ATTEMPTS_MAX: u32 = 30;
 /// Messages about skipped rows that are printed.
 const BAD_ROWS_PRINTED: u64 = 20;
 
@@ -142,7 +146,7 @@ impl Output for Collector {
             self.flush()?;
         }
         let is_done = self.count(statement.sql.as_bytes())?;
-        if is_done && statement.kind != Kind::Session {
+        if is_done && !statement.kind.is_session() {
             return Ok(());
         }
         let is_alone = statement.kind != Kind::Needed;
@@ -204,7 +208,7 @@ pub struct Settings {
     pub row_bytes_max: usize,
 }
 
-/// Loads everything that the source gives after the position of the journal. Returns the source and the journal.
+/// Loads everything that the source gives after the position of the journal.
 ///
 /// # Errors
 /// If a row or a needed statement fails, or the server is away for too long.
@@ -212,9 +216,9 @@ pub async fn load(
     mut source: Box<dyn Source>,
     progress: &Progress,
     client: Client,
-    journal: Journal,
+    journal: &mut Journal,
     settings: Settings,
-) -> Result<Journal> {
+) -> Result<()> {
     let (items, mut received) = mpsc::channel(2);
     let mut collector = Collector {
         items,
@@ -249,50 +253,95 @@ pub async fn load(
         }
     }
     emitting.await??;
-    loader.journal.finish(&loader.client).await?;
-    Ok(loader.journal)
+    loader.journal.finish(&loader.client).await
 }
 
-struct Loader {
+struct Loader<'a> {
     client: Client,
-    journal: Journal,
+    journal: &'a mut Journal,
     settings: Settings,
     progress: Progress,
     /// The statements that a new connection has to run again.
     session: Vec<String>,
 }
 
-impl Loader {
+impl Loader<'_> {
     /// Runs statements in one transaction. If one of them fails, runs them one by one.
     async fn statements(&mut self, statements: &[NumberedStatement]) -> Result<()> {
         let mut parts = vec![statements];
         while let Some(part) = parts.pop() {
             let [first, ..] = part else { continue };
-            if first.statement.kind == Kind::Session {
-                self.session.push(first.statement.sql.clone());
+            let done = match first.is_done {
+                true => self.client.batch_execute(&first.statement.sql).await.map_err(anyhow::Error::from),
+                false => self.try_statements(part).await?,
+            };
+            match done {
+                Ok(()) if first.statement.kind.is_session() => self.session.push(first.statement.sql.clone()),
+                Ok(()) => {}
+                Err(error) if first.is_done && first.statement.kind == Kind::Session => return Err(error),
+                // The earlier run has listed it.
+                Err(_) if first.is_done => {}
+                Err(_) if part.len() > 1 => parts.extend(part.chunks(1).rev()),
+                Err(error) => self.replace(first, &error).await?,
             }
-            if first.is_done {
-                self.client.batch_execute(&first.statement.sql).await?;
-                continue;
-            }
-            let Err(error) = self.try_statements(part).await? else { continue };
-            if part.len() > 1 {
-                parts.extend(part.chunks(1).rev());
-                continue;
-            }
-            let (statement, what) = (&first.statement, beginning(&first.statement.sql));
-            let why = self.at(statement.line, &describe(&error));
-            if statement.kind != Kind::Optional {
-                bail!("{why}, in: {what}");
-            }
-            let place =
-                if statement.line == 0 { String::new() } else { format!("line {}: ", statement.line) };
-            self.journal.note(&self.client, format!("{place}{what}: {}", describe(&error))).await?;
-            let skipped = Statement { sql: "SELECT 1".to_owned(), ..statement.clone() };
-            let skipped = NumberedStatement { statement: skipped, is_done: false, hash: first.hash };
-            self.try_statements(&[skipped]).await??;
         }
         Ok(())
+    }
+
+    /// Runs what is left of a statement that the server has refused, and lists the rest.
+    async fn replace(&mut self, refused: &NumberedStatement, error: &anyhow::Error) -> Result<()> {
+        let Statement { sql, line, kind } = &refused.statement;
+        let (what, why) = (beginning(sql), describe(error));
+        let replacement = match kind {
+            Kind::Optional | Kind::OptionalSession => {
+                Some(("SELECT 1".to_owned(), vec![format!("{what}: {why}")]))
+            }
+            Kind::Needed if is_unknown_clause(error) => self.reduce(sql).await?,
+            Kind::Needed | Kind::Session => None,
+        };
+        let Some((sql, notes)) = replacement else { bail!("{}, in: {what}", self.at(*line, &why)) };
+        for what in notes {
+            self.journal.note(&self.client, Note { line: *line, what }.to_string()).await?;
+        }
+        let statement = Statement { sql, line: *line, kind: *kind };
+        self.try_statements(&[NumberedStatement { statement, is_done: false, hash: refused.hash }]).await?
+    }
+
+    /// A definition with all clauses that the server accepts, and notes on the others. `None` if it accepts no part.
+    async fn reduce(&mut self, sql: &str) -> Result<Option<(String, Vec<String>)>> {
+        let Some(mut reduction) = Reduction::new(sql) else { return Ok(None) };
+        if self.rehearse(&reduction.sql()).await?.is_err() {
+            return Ok(None);
+        }
+        let clauses = reduction.clauses();
+        let mut groups = vec![&clauses[..]];
+        while let Some(group) = groups.pop() {
+            reduction.keep(group, true);
+            let Err(error) = self.rehearse(&reduction.sql()).await? else { continue };
+            reduction.keep(group, false);
+            match group {
+                _ if !is_unknown_clause(&error) => return Ok(None),
+                [] => {}
+                [clause] => reduction.refuse(*clause, &describe(&error)),
+                _ => groups.extend(group.chunks(group.len().div_ceil(2)).rev()),
+            }
+        }
+        Ok(Some((reduction.sql(), reduction.notes)))
+    }
+
+    /// Runs a statement and rolls it back. Returns the error if the server refuses it.
+    async fn rehearse(&mut self, sql: &str) -> Result<Result<()>> {
+        let mut attempts = 0;
+        loop {
+            let done = self.client.batch_execute(&format!("BEGIN; {sql}")).await.map_err(anyhow::Error::from);
+            match &done {
+                Err(error) if is_transient(error) => _ = self.reconnect(error, &mut attempts).await?,
+                _ => {
+                    self.client.batch_execute("ROLLBACK").await?;
+                    return Ok(done);
+                }
+            }
+        }
     }
 
     /// Runs statements in one transaction. Returns the error if the server refuses one.
@@ -300,6 +349,7 @@ impl Loader {
         let mut next = self.journal.position.clone();
         next.items += statements.len() as u64;
         next.hash = statements.last().map_or(next.hash, |last| last.hash);
+        let mut attempts = 0;
         loop {
             let mut rows = 0;
             let done = async {
@@ -321,7 +371,7 @@ impl Loader {
                 self.client.batch_execute("ROLLBACK").await?;
                 return Ok(Err(error));
             }
-            if self.reconnect(&error).await? == next.items {
+            if self.reconnect(&error, &mut attempts).await? == next.items {
                 break;
             }
         }
@@ -390,10 +440,11 @@ impl Loader {
         let begin = from.checked_sub(1).map_or(0, |before| batch.rows[before].end);
         let end = rows.last().map_or(begin, |row| row.end);
         let data = if refused.is_some() { Bytes::new() } else { batch.data.slice(begin..end) };
+        let mut attempts = 0;
         loop {
             let Err(error) = self.transaction(&batch.target, data.clone(), &next).await else { break };
             if is_transient(&error) {
-                if self.reconnect(&error).await? == next.items {
+                if self.reconnect(&error, &mut attempts).await? == next.items {
                     break;
                 }
                 continue;
@@ -442,8 +493,15 @@ impl Loader {
         Ok(self.client.batch_execute("COMMIT").await?)
     }
 
-    /// Connects again. Returns the number of items that are done.
-    async fn reconnect(&mut self, why: &anyhow::Error) -> Result<u64> {
+    /// Connects again, and counts an attempt of the present transaction. Returns the number of items that are done.
+    async fn reconnect(&mut self, why: &anyhow::Error, attempts: &mut u32) -> Result<u64> {
+        *attempts += 1;
+        ensure!(
+            *attempts < ATTEMPTS_MAX,
+            "{}, in each of {ATTEMPTS_MAX} attempts; start the import again to continue it",
+            describe(why)
+        );
+        tokio::time::sleep(Duration::from_millis(20) * (*attempts - 1)).await;
         let begin = tokio::time::Instant::now();
         let mut pause = Duration::from_millis(50);
         self.progress.println(&format!("{}; trying again", describe(why)));
@@ -533,6 +591,16 @@ fn is_refusal(error: &anyhow::Error) -> bool {
     state.is_some_and(|code| matches!(code.get(..2), Some("22" | "23" | "54")) || code == "42804")
 }
 
+/// Whether the server does not know or accept a part of a statement, as opposed to an object that exists, a missing
+/// privilege, or a fault of the server.
+fn is_unknown_clause(error: &anyhow::Error) -> bool {
+    let state = sql_error(error).and_then(tokio_postgres::Error::code).map(SqlState::code);
+    state.is_some_and(|code| match code {
+        "42501" | "42710" | "42P07" => false,
+        _ => matches!(code.get(..2), Some("0A" | "22" | "3F" | "42" | "54")) || code == "55000",
+    })
+}
+
 /// The line of the COPY data that the server has refused, from 1.
 fn copy_line(error: &anyhow::Error) -> Option<usize> {
     let context = sql_error(error)?.as_db_error()?.where_()?;
@@ -558,13 +626,4 @@ pub fn describe(error: &anyhow::Error) -> String {
 /// Whether the statement adds rows, which are counted.
 fn is_insert(sql: &str) -> bool {
     sql.get(..6).is_some_and(|word| word.eq_ignore_ascii_case("INSERT"))
-}
-
-/// The beginning of a statement, for messages.
-fn beginning(sql: &str) -> String {
-    let line = sql.split_whitespace().collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(80) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line,
-    }
 }

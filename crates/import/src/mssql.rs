@@ -16,6 +16,7 @@ mod value;
 
 use anyhow::{Context as _, Result, bail};
 
+pub use self::batch::Batch;
 use self::batch::Condition;
 use self::rows::Emitter;
 use self::schema::{Script, short};
@@ -145,23 +146,22 @@ fn table_name(parts: &[String]) -> DumpName {
 
 /// Reads a script.
 fn read(input: &Input, progress: &Progress, visitor: &mut impl Visitor) -> Result<()> {
-    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MSSQL)?;
-    let (mut text, mut row) = (Vec::new(), Row::default());
+    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MSSQL, Batch)?;
+    let (mut text, mut row, mut last_condition) = (Vec::new(), Row::default(), Condition::True);
     while let Some(line) = scanner.statement(&mut text)? {
-        if batch::is_open(&text) {
-            // The semicolon was within a block or a procedure.
-            let mut rest = Vec::new();
-            scanner.batch(&mut rest)?;
-            text.push(b';');
-            text.extend_from_slice(&rest);
-        }
-        statements(&text, line, visitor, &mut row)?;
+        statements(&text, line, visitor, &mut row, &mut last_condition)?;
     }
     Ok(())
 }
 
-/// Gives the statements of a text, which need no separators.
-fn statements(mut text: &[u8], mut line: u64, visitor: &mut impl Visitor, row: &mut Row) -> Result<()> {
+/// Gives the statements of a text, which need no separators. `last_condition` is that of an IF whose body was just skipped.
+fn statements(
+    mut text: &[u8],
+    mut line: u64,
+    visitor: &mut impl Visitor,
+    row: &mut Row,
+    last_condition: &mut Condition,
+) -> Result<()> {
     loop {
         let space = text.iter().take_while(|byte| byte.is_ascii_whitespace() || **byte == b';').count();
         line += newlines(&text[..space]);
@@ -169,7 +169,7 @@ fn statements(mut text: &[u8], mut line: u64, visitor: &mut impl Visitor, row: &
         if text.is_empty() {
             return Ok(());
         }
-        let word = names::word(text);
+        let (word, before) = (names::word(text), std::mem::replace(last_condition, Condition::True));
         if word.eq_ignore_ascii_case(b"INSERT")
             && let Some(mut insert) = Insert::parse(text, line, LITERALS)
         {
@@ -177,38 +177,43 @@ fn statements(mut text: &[u8], mut line: u64, visitor: &mut impl Visitor, row: &
             (text, line) = insert.rest();
             continue;
         }
-        let length = if word.eq_ignore_ascii_case(b"IF") {
-            let (condition, length) = batch::condition(text);
-            let body = &text[length..];
-            let body = &body[..batch::body_len(body)];
-            match condition {
-                Condition::True => length,
-                Condition::False => {
-                    let rest = &text[length + body.len()..];
-                    let space = names::space(rest);
-                    // What follows ELSE runs.
-                    let has_else = names::word(&rest[space..]).eq_ignore_ascii_case(b"ELSE");
-                    length + body.len() + if has_else { space + b"ELSE".len() } else { 0 }
-                }
-                Condition::Unknown => {
-                    if body.to_ascii_uppercase().windows(7).any(|word| word == b"INSERT ") {
-                        let sql = short(&String::from_utf8_lossy(text));
-                        bail!(
-                            "line {line}: cannot tell whether \"{sql}\" runs. Remove the condition from the script"
-                        );
-                    }
-                    visitor.statement(&decode(&text[..length + body.len()], line)?, line)?;
-                    length + body.len()
-                }
+        let (condition, head) = match &word.to_ascii_uppercase()[..] {
+            b"IF" => batch::condition(text),
+            b"WHILE" => (Condition::Unknown, batch::condition(text).1),
+            b"ELSE" => (before.negated(), word.len()),
+            // No statement of the script fails.
+            b"BEGIN" if batch::is_catch(text) => (Condition::False, 0),
+            _ => {
+                let length = batch::statement_len(text);
+                visitor
+                    .statement(&decode(&text[..length], line)?, line)
+                    .with_context(|| format!("line {line}"))?;
+                (Condition::True, length)
             }
-        } else if word.eq_ignore_ascii_case(b"ELSE") {
-            word.len() + batch::body_len(&text[word.len()..])
-        } else {
-            let length = batch::statement_len(text);
-            let sql = decode(&text[..length], line)?;
-            visitor.statement(&sql, line).with_context(|| format!("line {line}"))?;
-            length
         };
+        let body = if condition == Condition::True {
+            &[][..]
+        } else {
+            &text[head..][..batch::body_len(&text[head..])]
+        };
+        let length = head + body.len();
+        match condition {
+            Condition::Unknown if batch::has_insert(body) => {
+                let sql = short(&String::from_utf8_lossy(text));
+                bail!(
+                    "line {line}: cannot tell whether \"{sql}\" runs. Remove the condition from the script"
+                );
+            }
+            Condition::Unknown => visitor.statement(&decode(&text[..length], line)?, line)?,
+            // `IF EXISTS` asks for the constraint that the script has just created.
+            Condition::False if batch::switches_constraint(body) => {
+                visitor.statement(decode(body, line)?.trim_start(), line)?;
+            }
+            _ => {}
+        }
+        if word.eq_ignore_ascii_case(b"IF") {
+            *last_condition = condition;
+        }
         line += newlines(&text[..length]);
         text = &text[length..];
     }

@@ -1,5 +1,6 @@
 //! [`Source`] for dumps of MySQL and MariaDB, as mysqldump, mariadb-dump, phpMyAdmin and similar programs write them.
 
+mod blocks;
 mod constant;
 mod decimal;
 mod emit;
@@ -14,6 +15,7 @@ mod types;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
+pub use self::blocks::Blocks;
 use self::emit::Existing;
 use self::session::Session;
 use self::statement::StatementClass;
@@ -96,7 +98,7 @@ trait Visitor {
 
 /// Reads a dump from its beginning to its end.
 fn walk(input: &Input, progress: &Progress, start: Start, visitor: &mut dyn Visitor) -> Result<()> {
-    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MYSQL)?;
+    let mut scanner = Scanner::new(input.read_script(progress)?, scan::MYSQL, Blocks::default())?;
     let (mut text, mut row, mut session) = (Vec::new(), Row::default(), Session::new(start));
     session.is_decoded = input.is_utf_16()?;
     let mut is_system = false;
@@ -106,6 +108,7 @@ fn walk(input: &Input, progress: &Progress, start: Start, visitor: &mut dyn Visi
             continue;
         }
         if word.eq_ignore_ascii_case(b"INSERT") || word.eq_ignore_ascii_case(b"REPLACE") {
+            session.check_character_set(&text).with_context(|| format!("line {line}"))?;
             if let Some(values) = insert::set_as_values(&text, session.literals) {
                 text = values;
             }
@@ -130,10 +133,21 @@ fn walk(input: &Input, progress: &Progress, start: Start, visitor: &mut dyn Visi
             continue;
         }
         let context = || format!("line {line}");
-        let sql = session.decode_schema(&text).with_context(context)?.into_owned();
+        // A routine or a view keeps the character set in which it was created, and nothing needs its text.
+        let mut sql = session.encoding.decode_without_bom_handling(&text).0;
         let mut what = statement::what(&sql);
         match &what {
-            StatementClass::Set => session.set(&sql).with_context(context)?,
+            StatementClass::Schema => match session.decode_schema(&text) {
+                Ok(exact) => sql = exact,
+                Err(error) if statement::is_view(&sql) => {
+                    what = StatementClass::Unsupported(format!("{}: {error}", statement::short(&sql)));
+                }
+                Err(error) => return Err(error.context(context())),
+            },
+            StatementClass::Set => {
+                session.set(&sql);
+                session.adapt(&mut scanner.syntax);
+            }
             StatementClass::Use(database) => {
                 is_system = SYSTEM.iter().any(|system| database.eq_ignore_ascii_case(system));
                 if is_system {

@@ -1,18 +1,38 @@
 //! [`Source`] for scripts of pg_dump and psql. Their statements run as they are; the rows of `COPY … FROM stdin` are loaded
 //! in batches.
 
+mod definition;
+mod large_object;
+pub(crate) mod reduction;
+mod script;
+pub mod split;
+
 use std::collections::BTreeSet;
 use std::io::Read;
 
-use anyhow::{Context as _, Result, bail};
-use encoding_rs::{Encoding, UTF_8};
+use anyhow::{Context as _, Result, bail, ensure};
 
+use self::definition::{CompositeTypes, Definition, list, name_len};
+use self::large_object::LargeObjects;
+use self::script::Script;
+use self::split::{Token, text_of, tokens};
 use crate::copy_row::CopyRow;
 use crate::input::Input;
 use crate::progress::Progress;
-use crate::report::{Note, Plan};
-use crate::scan::{self, Scanner};
+use crate::report::{Note, Plan, beginning};
 use crate::source::{self, CopyTarget, Kind, Output, Row, Statement};
+
+/// Settings that decide what the statements and values after them mean.
+const NEEDED_SETTINGS: &[&str] = &[
+    "SEARCH_PATH",
+    "SCHEMA",
+    "DATESTYLE",
+    "INTERVALSTYLE",
+    "TIMEZONE",
+    "ZONE",
+    "LC_MONETARY",
+    "ARRAY_NULLS",
+];
 
 /// A script of pg_dump or psql as the source of an import.
 pub struct Source(Input);
@@ -44,7 +64,10 @@ impl Output for Counting {
         if let Some(table) = created_table(&statement.sql) {
             self.0.tables.push((table.to_owned(), 0));
         }
-        if ["CREATE", "ALTER", "DROP", "COMMENT"].iter().any(|word| without(&statement.sql, word).is_some()) {
+        if tokens(&statement.sql)
+            .next()
+            .is_some_and(|first| first.is_one_of(&["CREATE", "ALTER", "DROP", "COMMENT"]))
+        {
             self.0.schema.later.push(statement);
         }
         Ok(())
@@ -73,220 +96,189 @@ impl Output for Counting {
 }
 
 fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTreeSet<Note>) -> Result<()> {
-    let mut database = None;
     let is_decoded = input.is_utf_16()?;
-    let mut scanner = Scanner::new(input.read_script(progress)?, scan::POSTGRES)?;
-    let (mut text, mut encoding) = (Vec::new(), UTF_8);
-    while let Some(line) = scanner.statement(&mut text)? {
-        let sql = decode(encoding, &text).with_context(|| format!("line {line}"))?.trim().to_owned();
-        match statement(&sql) {
-            StatementClass::Database => {
-                notes.insert(Note {
-                    line,
-                    what: format!("{sql}: the rows are loaded into the database of --url"),
-                });
-            }
+    let mut script = Script::new(input.read_script(progress)?);
+    let (mut database, mut large_objects, mut types) =
+        (None, LargeObjects::default(), CompositeTypes::default());
+    while let Some(statement) = script.statement()? {
+        let (class, line, sql) = (classify(&statement), statement.line as u64, statement.text.trim_end());
+        let mut note = |line, what| notes.insert(Note { line, what });
+        let mut run = |sql, kind| out.statement(Statement { sql, line, kind });
+        let context = || format!("line {line}");
+        if is_about_journal(sql) {
+            note(
+                0,
+                "schema holdfast_import: it has the records of imports into the other database".to_owned(),
+            );
+            while class == StatementClass::Rows && script.row()?.is_some() {}
+            continue;
+        }
+        match class {
+            StatementClass::Nothing => {}
+            StatementClass::Listed(why) => _ = note(line, format!("{}: {why}", beginning(sql))),
+            StatementClass::ForPsql(what) => bail!("line {line}: {what}. Run the script with psql"),
             StatementClass::Connect(name) => {
                 // pg_dump --create begins with it. A second one would mix two databases.
-                if database.as_ref().is_some_and(|other| *other != name) {
-                    bail!(
-                        "line {line}: the script has several databases. Dump them one by one, with pg_dump"
-                    );
-                }
-                database = Some(name);
+                ensure!(
+                    *database.get_or_insert_with(|| name.clone()) == name,
+                    "line {line}: the script has several databases. Dump them one by one, with pg_dump"
+                );
             }
-            StatementClass::Command => command(&sql, line)?,
             StatementClass::Encoding(_) if is_decoded => {}
-            StatementClass::Encoding(name) => {
-                encoding = encoding_of(&name).with_context(|| format!("line {line}"))?
+            StatementClass::Encoding(name) => script.set_encoding(&name).with_context(context)?,
+            StatementClass::Escapes(has_escapes) => script.splitter.has_escapes = has_escapes,
+            StatementClass::Rows => rows(&mut script, sql, line, out)?,
+            StatementClass::LargeObject => {
+                if let Some(sql) = large_objects.call(sql).with_context(context)? {
+                    run(sql, Kind::Needed)?;
+                }
             }
-            StatementClass::Transaction => {}
-            StatementClass::Rows => rows(&mut scanner, &sql, encoding, out)?,
-            StatementClass::Statement(kind) => out.statement(Statement { sql, line, kind })?,
+            StatementClass::Type => {
+                types.add(sql);
+                run(sql.to_owned(), Kind::Needed)?;
+            }
+            StatementClass::Table => match types.expand(sql) {
+                Some((sql, what)) => {
+                    note(line, what);
+                    run(sql, Kind::Needed)?;
+                }
+                None => run(sql.to_owned(), Kind::Needed)?,
+            },
+            StatementClass::Statement(kind) => run(sql.to_owned(), kind)?,
         }
     }
     Ok(())
 }
 
+#[derive(PartialEq, Eq)]
 enum StatementClass {
-    /// `CREATE DATABASE` and the like.
-    Database,
+    /// BEGIN or COMMIT, for example. The import has its own transactions.
+    Nothing,
+    /// It does not run, for this reason.
+    Listed(&'static str),
+    /// The result of the script would be another one without it.
+    ForPsql(String),
     /// `\connect`, with the name of the database.
     Connect(String),
-    /// Another command of psql.
-    Command,
     /// `SET client_encoding`. The import sends UTF-8 itself.
     Encoding(String),
-    /// BEGIN or COMMIT. The import has its own transactions.
-    Transaction,
+    /// `SET standard_conforming_strings`: whether backslashes escape in all strings.
+    Escapes(bool),
     /// `COPY … FROM stdin`
     Rows,
+    /// A call that needs the descriptor of a large object.
+    LargeObject,
+    Type,
+    Table,
     Statement(Kind),
 }
 
-fn statement(sql: &str) -> StatementClass {
-    if sql.starts_with('\\') {
-        let mut words = sql.trim_end_matches(';').split_whitespace();
-        return match words.next() {
-            Some("\\c" | "\\connect") => {
-                StatementClass::Connect(words.next_back().unwrap_or_default().to_owned())
-            }
-            _ => StatementClass::Command,
-        };
+fn classify(statement: &split::Statement) -> StatementClass {
+    let sql = statement.text.trim_end();
+    if statement.has_command {
+        return command(sql);
     }
-    let upper: String = sql.chars().take(300).collect::<String>().to_uppercase();
-    let words: Vec<&str> =
-        upper.split(|c: char| c.is_whitespace() || c == '=').filter(|w| !w.is_empty()).collect();
+    match statement.copy_direction() {
+        Some("FROM") => return StatementClass::Rows,
+        Some(_) => return StatementClass::Listed("an import has no output"),
+        None => {}
+    }
+    let value =
+        || tokens(sql).last().map_or("", |token| token.text.trim_start_matches("E'").trim_matches('\''));
+    let mut words = statement.words();
+    words.retain(|word| *word != "PG_CATALOG");
     match &words[..] {
-        ["SET", "CLIENT_ENCODING", rest @ ..] => {
-            let name = rest.iter().find(|word| **word != "TO").copied().unwrap_or_default();
-            StatementClass::Encoding(name.trim_matches('\'').to_owned())
+        ["SET", "CLIENT_ENCODING" | "NAMES", ..] => StatementClass::Encoding(value().to_owned()),
+        ["SET", "STANDARD_CONFORMING_STRINGS", ..] => {
+            StatementClass::Escapes(matches!(&value().to_ascii_lowercase()[..], "off" | "false" | "no" | "0"))
         }
-        ["SET" | "RESET", ..] => StatementClass::Statement(Kind::Session),
-        ["SELECT", function, ..] if function.contains("SET_CONFIG(") => {
+        ["SET", rest @ ..] if rest.iter().take(3).any(|word| NEEDED_SETTINGS.contains(word)) => {
             StatementClass::Statement(Kind::Session)
         }
-        ["CREATE" | "DROP" | "ALTER", "DATABASE", ..] => StatementClass::Database,
-        ["BEGIN" | "COMMIT" | "END", ..] | ["START", "TRANSACTION", ..] => StatementClass::Transaction,
-        ["COPY", .., "FROM", "STDIN"] => StatementClass::Rows,
-        ["COPY", ..] if upper.contains("FROM STDIN") => StatementClass::Rows,
-        ["CREATE", "TABLE" | "TYPE" | "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
+        ["SET" | "RESET", ..] => StatementClass::Statement(Kind::OptionalSession),
+        ["SELECT", "SET_CONFIG", ..] => StatementClass::Statement(Kind::Session),
+        ["SELECT", "LO_OPEN" | "LOWRITE" | "LO_CLOSE", ..] => StatementClass::LargeObject,
+        // The statistics that PostgreSQL 18 can dump.
+        ["SELECT", "FROM", "PG_RESTORE_RELATION_STATS" | "PG_RESTORE_ATTRIBUTE_STATS", ..] => {
+            StatementClass::Nothing
+        }
+        ["CREATE" | "DROP" | "ALTER", "DATABASE", ..] => {
+            StatementClass::Listed("the rows are loaded into the database of --url")
+        }
+        ["BEGIN" | "COMMIT" | "END" | "SAVEPOINT" | "RELEASE", ..] | ["START", "TRANSACTION", ..] => {
+            StatementClass::Nothing
+        }
+        ["ROLLBACK" | "ABORT", ..] => {
+            StatementClass::ForPsql("an import cannot roll statements back".to_owned())
+        }
+        ["CREATE", "TABLE", ..] | ["CREATE", "UNLOGGED", "TABLE", ..] => StatementClass::Table,
+        ["CREATE", "TYPE", ..] => StatementClass::Type,
+        // Some versions of pg_dump create the schema that each database has.
+        ["CREATE", "SCHEMA", "PUBLIC"] => StatementClass::Statement(Kind::Optional),
+        ["CREATE", "SCHEMA" | "SEQUENCE" | "DOMAIN", ..]
+        | ["SELECT", "LO_CREATE" | "LO_PUT" | "LO_FROM_BYTEA", ..]
         | ["INSERT" | "UPDATE" | "DELETE", ..] => StatementClass::Statement(Kind::Needed),
         _ => StatementClass::Statement(Kind::Optional),
     }
 }
 
-fn command(sql: &str, line: u64) -> Result<()> {
-    let name = sql.split_whitespace().next().unwrap_or_default();
-    match name {
-        "\\restrict" | "\\unrestrict" | "\\echo" | "\\." => Ok(()),
-        _ => bail!("line {line}: {name} is a command of psql. Run the script with psql"),
+/// What a command of psql is, or a statement that ends with one.
+fn command(sql: &str) -> StatementClass {
+    let begin = tokens(sql).find(|token| token.is("\\")).map_or(0, |token| token.at);
+    let words: Vec<&str> = sql[begin..].trim_end_matches(';').split_whitespace().collect();
+    match (begin, &words[..]) {
+        (0, ["\\c" | "\\connect", .., name]) => StatementClass::Connect((*name).to_owned()),
+        (0, ["\\encoding", name]) => StatementClass::Encoding((*name).to_owned()),
+        (0, ["\\restrict" | "\\unrestrict" | "\\echo" | "\\." | "\\c" | "\\connect", ..])
+        | (0, ["\\set", "ON_ERROR_STOP", ..]) => StatementClass::Nothing,
+        _ => StatementClass::ForPsql(format!("{} is a command of psql", words.first().unwrap_or(&"\\"))),
     }
 }
 
+/// Whether the statement belongs to the journal of the database that was dumped. It would collide with that of this import.
+fn is_about_journal(sql: &str) -> bool {
+    let first: Vec<Token<'_>> = tokens(sql).take(8).collect();
+    let is_journal = |token: &Token<'_>| token.is_one_of(&["holdfast_import", "\"holdfast_import\""]);
+    first.iter().position(is_journal).is_some_and(|at| {
+        first[..at].iter().any(|token| token.is("SCHEMA"))
+            || first.get(at + 1).is_some_and(|next| next.is("."))
+    })
+}
+
 /// Gives the rows that follow a COPY statement, up to the line `\.`.
-fn rows(
-    scanner: &mut Scanner<impl Read>,
-    sql: &str,
-    encoding: &'static Encoding,
-    out: &mut dyn Output,
-) -> Result<()> {
-    let begin = scanner.line_number();
-    let (target, options) = copy_target(sql).with_context(|| format!("line {begin}: cannot read {sql}"))?;
-    if !options.trim().is_empty() {
-        bail!("line {begin}: COPY with options cannot be imported. Run the script with psql");
-    }
+fn rows(script: &mut Script<impl Read>, sql: &str, line: u64, out: &mut dyn Output) -> Result<()> {
+    let Some(target) = copy_target(sql) else {
+        bail!("line {line}: COPY with options cannot be imported. Run the script with psql");
+    };
     out.copy(&target)?;
-    let (mut line, mut raw, mut values) = (Vec::new(), Vec::new(), CopyRow::default());
-    // The rest of the line with the statement.
-    scanner.line(&mut line)?;
-    loop {
-        let number = scanner.line_number();
-        if !scanner.line(&mut line)? {
-            bail!("line {number}: the script ends within the rows of COPY; it is not complete");
-        }
-        if line == b"\\." {
-            return Ok(());
-        }
-        let text = decode(encoding, &line).with_context(|| format!("line {number}"))?;
+    // The file for bad rows is a script, too.
+    let (mut raw, mut values) = (format!("{sql};\n").into_bytes(), CopyRow::default());
+    let header = raw.len();
+    while let Some((line, text)) = script.row()? {
         values.line(text.as_bytes());
-        // The file for bad rows is a script, too.
-        raw.clear();
-        for part in [sql, ";\n", &text, "\n\\."] {
-            raw.extend_from_slice(part.as_bytes());
-        }
-        out.row(&Row { line: number, values: &values, raw: &raw })?;
+        raw.truncate(header);
+        raw.extend_from_slice(text.as_bytes());
+        raw.extend_from_slice(b"\n\\.");
+        out.row(&Row { line, values: &values, raw: &raw })?;
     }
+    Ok(())
 }
 
 /// The table that the statement creates.
 fn created_table(sql: &str) -> Option<&str> {
-    let mut rest = sql;
-    for word in ["CREATE", "TABLE"] {
-        rest = without(rest, word)?;
-    }
-    for word in ["IF", "NOT", "EXISTS"] {
-        rest = without(rest, word).unwrap_or(rest);
-    }
-    Some(&rest[..name_end(rest)])
+    let first: Vec<Token<'_>> = tokens(sql).take(12).collect();
+    let is_table =
+        first.first()?.is("CREATE") && first[1..].iter().find(|token| !token.is("UNLOGGED"))?.is("TABLE");
+    Some(text_of(sql, Definition::read(&first).filter(|_| is_table)?.name))
 }
 
-/// The text after this word.
-fn without<'a>(text: &'a str, word: &str) -> Option<&'a str> {
-    let (first, rest) = text.split_at_checked(word.len())?;
-    let is_word = first.eq_ignore_ascii_case(word) && rest.starts_with(char::is_whitespace);
-    is_word.then(|| rest.trim_start())
-}
-
-/// The table and the columns of `COPY table (columns) FROM stdin`, and what follows.
-fn copy_target(sql: &str) -> Option<(CopyTarget, &str)> {
-    let rest = sql.get(4..)?.trim_start();
-    let (table, rest) = rest.split_at(name_end(rest));
-    let rest = rest.trim_start();
-    let (columns, rest) = match rest.strip_prefix('(') {
-        Some(rest) => {
-            let mut columns = Vec::new();
-            let mut rest = rest;
-            loop {
-                rest = rest.trim_start();
-                let (name, after) = rest.split_at(name_end(rest));
-                columns.push(unquote(name));
-                let after = after.trim_start();
-                match after.strip_prefix(',') {
-                    Some(next) => rest = next,
-                    None => break (columns, after.strip_prefix(')')?),
-                }
-            }
-        }
-        None => (Vec::new(), rest),
-    };
-    let rest = rest.trim_start();
-    let rest = rest.get("FROM".len()..)?.trim_start().get("STDIN".len()..)?;
-    Some((CopyTarget { table: table.to_owned(), columns, header: Vec::new() }, rest))
-}
-
-/// The length of a name, which may be quoted and have a schema.
-fn name_end(text: &str) -> usize {
-    let mut is_quoted = false;
-    for (at, c) in text.char_indices() {
-        match c {
-            '"' => is_quoted = !is_quoted,
-            _ if is_quoted => {}
-            c if c.is_whitespace() || matches!(c, '(' | ')' | ',') => return at,
-            _ => {}
-        }
-    }
-    text.len()
-}
-
-fn unquote(name: &str) -> String {
-    match name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
-        Some(name) => name.replace("\"\"", "\""),
-        None => name.to_lowercase(),
-    }
-}
-
-fn decode(encoding: &'static Encoding, bytes: &[u8]) -> Result<String> {
-    let Some(text) = encoding.decode_without_bom_handling_and_without_replacement(bytes) else {
-        bail!("the text is not valid {}. Set client_encoding in the script", encoding.name());
-    };
-    Ok(text.into_owned())
-}
-
-/// An encoding by its name in PostgreSQL.
-fn encoding_of(name: &str) -> Result<&'static Encoding> {
-    let label = match name {
-        "UTF8" | "UNICODE" | "SQL_ASCII" => "utf-8".to_owned(),
-        "KOI8R" => "koi8-r".to_owned(),
-        "KOI8U" => "koi8-u".to_owned(),
-        "LATIN9" => "iso-8859-15".to_owned(),
-        "LATIN10" => "iso-8859-16".to_owned(),
-        _ => match name.strip_prefix("WIN") {
-            Some(page) => format!("windows-{page}"),
-            None => name.replace('_', "-"),
-        },
-    };
-    Encoding::for_label(label.as_bytes()).with_context(|| format!("unknown client_encoding {name}"))
+/// The table and the columns of `COPY table (columns) FROM stdin`. `None` if it has options.
+fn copy_target(sql: &str) -> Option<CopyTarget> {
+    let tokens: Vec<Token<'_>> = tokens(sql).skip(1).collect();
+    let (table, rest) = tokens.split_at(name_len(&tokens));
+    let (columns, [_, _]) = list(rest) else { return None };
+    let columns = columns.iter().map(|column| column[0].name()).collect();
+    Some(CopyTarget { table: text_of(sql, table).to_owned(), columns, header: Vec::new() })
 }
 
 #[cfg(test)]
@@ -295,19 +287,10 @@ mod tests {
 
     #[test]
     fn reads_the_target_of_copy() {
-        let (target, options) = copy_target("COPY public.\"a b\" (id, \"X,y\"\"\") FROM stdin").unwrap();
-        assert_eq!((&target.table[..], options), ("public.\"a b\"", ""));
+        let target = copy_target("COPY public.\"a b\" (id, \"X,y\"\"\") FROM stdin").unwrap();
+        assert_eq!(target.table, "public.\"a b\"");
         assert_eq!(target.columns, ["id", "X,y\""]);
-        let (target, options) = copy_target("copy t from stdin with csv").unwrap();
-        assert_eq!((&target.table[..], target.columns.len(), options), ("t", 0, " with csv"));
-    }
-
-    #[test]
-    fn knows_the_encodings_of_postgresql() {
-        for (name, expected) in
-            [("UTF8", "UTF-8"), ("WIN1251", "windows-1251"), ("LATIN2", "ISO-8859-2"), ("EUC_JP", "EUC-JP")]
-        {
-            assert_eq!(encoding_of(name).unwrap().name(), expected);
-        }
+        assert_eq!(copy_target("copy t from stdin").unwrap().table, "t");
+        assert_eq!(copy_target("copy t from stdin with csv"), None);
     }
 }

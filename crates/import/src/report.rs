@@ -49,3 +49,12 @@ impl Plan {
         self.remarks.push(what.into());
     }
 }
+
+/// The beginning of a statement, for messages.
+pub fn beginning(sql: &str) -> String {
+    let line = sql.split_whitespace().collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(80) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line,
+    }
+}

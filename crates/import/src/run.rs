@@ -107,10 +107,16 @@ async fn import(path: &Path, skipped: Option<&Path>, options: &Options) -> Resul
         row_bytes_max: options.max_row_bytes,
     };
     let progress = Progress::new(&format!("loading {name}"));
-    let loaded = load::load(source, &progress, client, journal, settings).await;
+    let loaded = load::load(source, &progress, client, &mut journal, settings).await;
     progress.finish();
-    print_result(&name, &plan, &loaded?, skipped);
-    Ok(true)
+    if loaded.is_ok() {
+        print_result(&name, &plan, &journal, skipped);
+    }
+    // The tables stay after an error, so what they lack matters then too.
+    if loaded.is_ok() || journal.position.items > 0 {
+        print_notes(&plan, &journal);
+    }
+    loaded.map(|()| true)
 }
 
 /// A source for any format but CSV, which has options.
@@ -150,6 +156,9 @@ fn print_result(name: &str, plan: &Plan, journal: &Journal, skipped: Option<&Pat
     if let (bad @ 1.., Some(file)) = (journal.position.bad_rows, skipped) {
         println!("skipped {}, now in {}", count(bad, "row"), file.display());
     }
+}
+
+fn print_notes(plan: &Plan, journal: &Journal) {
     let notes = plan.notes.iter().map(ToString::to_string).chain(journal.notes.iter().cloned());
     let notes: Vec<String> = notes.collect();
     if !notes.is_empty() {

@@ -1,13 +1,14 @@
 //! [`Scanner`]: splits a SQL script into statements, without keeping more than one of them in memory.
 //!
-//! It knows only what can contain a separator: quotes and comments. The rest is left to the parsers.
+//! It knows only what can contain a separator: quotes, comments, and [`Bodies`]. The rest is left to the parsers. Scripts of
+//! PostgreSQL have the [`Splitter`](crate::Splitter), which the shell uses too.
 
 use std::io::{self, Read};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 /// The greatest size of a statement. MySQL accepts 1 GiB at most, and writes 1 MB by default.
-const STATEMENT_BYTES_MAX: usize = 1 << 30;
+pub const STATEMENT_BYTES_MAX: usize = 1 << 30;
 const BUFFER_BYTES: usize = 256 << 10;
 /// As many bytes as the scanner looks ahead.
 const AHEAD: usize = 64;
@@ -17,8 +18,12 @@ const NO_VERSION: &[u8] = b"99";
 /// How a dialect writes quotes, comments and ends of statements.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Syntax {
-    /// In quotes, a backslash escapes the next character. In PostgreSQL that holds only for `E'…'`.
+    /// In quotes, a backslash escapes the next character.
     pub backslashes: bool,
+    /// `"…"` is a name, in which a backslash escapes nothing.
+    pub ansi_quotes: bool,
+    /// Whether a byte begins a character of two bytes, whose second one can look like a backslash.
+    pub is_lead_byte: Option<fn(u8) -> bool>,
     /// Names are quoted with backquotes.
     pub backquotes: bool,
     /// Names are quoted with brackets.
@@ -27,8 +32,6 @@ pub struct Syntax {
     pub hash_comments: bool,
     /// `/* /* */ */` is one comment.
     pub nested_comments: bool,
-    /// `$tag$ … $tag$` is a string.
-    pub dollar_quotes: bool,
     /// `DELIMITER //` changes the separator.
     pub delimiter_command: bool,
     /// A line `GO` ends statements.
@@ -37,8 +40,8 @@ pub struct Syntax {
     pub insert_lines: bool,
     /// The text in `/*!40101 … */` and `/*M!100100 … */` is executed.
     pub conditional_comments: bool,
-    /// A line that begins with a backslash is a command of its own.
-    pub psql_commands: bool,
+    /// A line that begins with a dot is a command of its own.
+    pub dot_commands: bool,
     /// The comments around a whole dump.
     pub frame: Option<Frame>,
 }
@@ -48,45 +51,58 @@ pub struct Syntax {
 pub struct Frame {
     begins: &'static [&'static str],
     end: &'static str,
+    is_open: bool,
+}
+
+impl Frame {
+    pub const fn new(begins: &'static [&'static str], end: &'static str) -> Frame {
+        Frame { begins, end, is_open: false }
+    }
+
+    /// Looks at a text that may begin with one of the comments.
+    pub fn follow(&mut self, text: &[u8]) {
+        if text.starts_with(self.end.as_bytes()) {
+            self.is_open = false;
+        } else if self.begins.iter().any(|begin| text.starts_with(begin.as_bytes())) {
+            self.is_open = true;
+        }
+    }
+
+    /// The script ends at this line.
+    ///
+    /// # Errors
+    /// If it is cut.
+    pub fn check(&self, line: u64) -> Result<()> {
+        ensure!(!self.is_open, "line {line}: {}", incomplete(self.end));
+        Ok(())
+    }
+}
+
+/// Knows the statements of a dialect that contain others: routines, triggers and blocks.
+pub trait Bodies {
+    /// Whether a statement goes on after this text, although a semicolon or another INSERT follows. The part before `from`
+    /// was seen in earlier calls; with 0, this is a new statement.
+    fn is_open(&mut self, text: &[u8], from: usize, syntax: &Syntax) -> bool;
+
+    /// Whether the last statement can contain others. Then only the separator of a `DELIMITER` command ends it.
+    fn is_compound(&self) -> bool {
+        false
+    }
 }
 
 /// The syntax of scripts for MySQL and MariaDB.
 pub const MYSQL: Syntax = Syntax {
     backslashes: true,
     backquotes: true,
-    brackets: false,
     hash_comments: true,
-    nested_comments: false,
-    dollar_quotes: false,
     delimiter_command: true,
-    go_lines: false,
-    insert_lines: false,
     conditional_comments: true,
-    psql_commands: false,
-    frame: Some(Frame { begins: &["-- MySQL dump 10.", "-- MariaDB dump 10."], end: "-- Dump completed" }),
-};
-
-/// The syntax of scripts for psql.
-pub const POSTGRES: Syntax = Syntax {
-    backslashes: false,
-    backquotes: false,
-    brackets: false,
-    hash_comments: false,
-    nested_comments: true,
-    dollar_quotes: true,
-    delimiter_command: false,
-    go_lines: false,
-    insert_lines: false,
-    conditional_comments: false,
-    psql_commands: true,
-    frame: Some(Frame {
-        begins: &["-- PostgreSQL database dump"],
-        end: "-- PostgreSQL database dump complete",
-    }),
+    frame: Some(Frame::new(&["-- MySQL dump 10.", "-- MariaDB dump 10."], "-- Dump completed")),
+    ..NONE
 };
 
 /// The syntax of the output of SQLite's `.dump`.
-pub const SQLITE: Syntax = Syntax { backquotes: true, brackets: true, ..NONE };
+pub const SQLITE: Syntax = Syntax { backquotes: true, brackets: true, dot_commands: true, ..NONE };
 
 /// The syntax of scripts for SQL Server.
 pub const MSSQL: Syntax =
@@ -94,16 +110,17 @@ pub const MSSQL: Syntax =
 
 const NONE: Syntax = Syntax {
     backslashes: false,
+    ansi_quotes: false,
+    is_lead_byte: None,
     backquotes: false,
     brackets: false,
     hash_comments: false,
     nested_comments: false,
-    dollar_quotes: false,
     delimiter_command: false,
     go_lines: false,
     insert_lines: false,
     conditional_comments: false,
-    psql_commands: false,
+    dot_commands: false,
     frame: None,
 };
 
@@ -119,14 +136,12 @@ pub struct Scanner<R> {
     line: u64,
     /// Whether the next byte begins a line.
     begins_line: bool,
-    syntax: Syntax,
+    /// Statements can change it.
+    pub syntax: Syntax,
+    bodies: Box<dyn Bodies>,
     separator: Vec<u8>,
     /// Whether the present position is in a conditional comment.
     is_conditional: bool,
-    /// Whether only a line `GO` ends the present statement.
-    reads_batch: bool,
-    /// The comment that must still follow, after the first one of a [`Frame`].
-    awaited: Option<&'static str>,
 }
 
 impl<R: Read> Scanner<R> {
@@ -134,7 +149,7 @@ impl<R: Read> Scanner<R> {
     ///
     /// # Errors
     /// If it cannot be read.
-    pub fn new(input: R, syntax: Syntax) -> io::Result<Scanner<R>> {
+    pub fn new(input: R, syntax: Syntax, bodies: impl Bodies + 'static) -> io::Result<Scanner<R>> {
         let mut scanner = Scanner {
             input,
             buffer: vec![0; BUFFER_BYTES],
@@ -144,10 +159,9 @@ impl<R: Read> Scanner<R> {
             line: 1,
             begins_line: true,
             syntax,
+            bodies: Box::new(bodies),
             separator: b";".to_vec(),
             is_conditional: false,
-            reads_batch: false,
-            awaited: None,
         };
         scanner.fill()?;
         if scanner.ahead().starts_with(b"\xef\xbb\xbf") {
@@ -164,13 +178,15 @@ impl<R: Read> Scanner<R> {
     /// If the script cannot be read, a statement is too long, or the dump is cut.
     pub fn statement(&mut self, text: &mut Vec<u8>) -> Result<Option<u64>> {
         text.clear();
-        let mut begin = 0;
+        // The text up to `seen` is the beginning of a body.
+        let (mut begin, mut seen) = (0, 0);
         loop {
             self.fill()?;
             let ahead = self.ahead();
             let Some(&byte) = ahead.first() else {
-                if let Some(end) = self.awaited {
-                    bail!("line {}: {}", self.line, incomplete(end));
+                self.syntax.frame.map_or(Ok(()), |frame| frame.check(self.line))?;
+                if seen > 0 && !self.syntax.go_lines && self.bodies.is_open(text, seen, &self.syntax) {
+                    bail!("line {begin}: the body of this statement has no END. The file may be incomplete");
                 }
                 return Ok((!text.is_empty()).then_some(begin));
             };
@@ -179,7 +195,7 @@ impl<R: Read> Scanner<R> {
                     self.consume(1, None);
                     continue;
                 }
-                if self.syntax.psql_commands && byte == b'\\' {
+                if self.syntax.dot_commands && byte == b'.' {
                     begin = self.line;
                     self.line(text)?;
                     return Ok(Some(begin));
@@ -187,23 +203,37 @@ impl<R: Read> Scanner<R> {
                 if self.syntax.delimiter_command && word(ahead).eq_ignore_ascii_case(b"DELIMITER") {
                     let mut command = Vec::new();
                     self.line(&mut command)?;
-                    let separator = command[b"DELIMITER".len()..].trim_ascii();
-                    if !separator.is_empty() {
-                        self.separator = separator.to_vec();
-                    }
+                    let mut words = command.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+                    self.separator = match words.nth(1) {
+                        Some([b'"', inner @ .., b'"'] | [b'\'', inner @ .., b'\'']) if !inner.is_empty() => {
+                            inner.to_vec()
+                        }
+                        Some(separator) => separator.to_vec(),
+                        None => bail!("line {}: DELIMITER has no separator", self.line - 1),
+                    };
                     continue;
                 }
             }
-            if self.syntax.go_lines && self.begins_line && is_go(ahead) {
+            if self.syntax.go_lines
+                && self.begins_line
+                && let Some(count) = go_count(ahead)
+            {
+                ensure!(
+                    matches!(count, b"" | b"1"),
+                    "line {}: GO repeats its batch. Run the script in SQL Server, and generate a script of the result",
+                    self.line
+                );
                 self.line(&mut Vec::new())?;
-                if text.is_empty() && !self.reads_batch {
+                if text.is_empty() {
                     continue;
                 }
                 return Ok(Some(begin));
             }
-            let is_next_insert = self.syntax.insert_lines && self.begins_line && is_insert(ahead);
-            if is_next_insert && is_insert(text) && !self.reads_batch {
-                return Ok(Some(begin));
+            if self.syntax.insert_lines && self.begins_line && is_insert(ahead) && is_insert(text) {
+                if !self.bodies.is_open(text, seen, &self.syntax) {
+                    return Ok(Some(begin));
+                }
+                seen = text.len();
             }
             if self.conditional_comment() {
                 if text.last().is_some_and(|last| !last.is_ascii_whitespace()) {
@@ -211,8 +241,20 @@ impl<R: Read> Scanner<R> {
                 }
                 continue;
             }
-            if !self.is_conditional && !self.reads_batch && self.ahead().starts_with(&self.separator) {
-                self.consume(self.separator.len(), None);
+            let has_delimiter = self.separator != b";";
+            let is_delimiter = has_delimiter && self.ahead().starts_with(&self.separator);
+            if is_delimiter || byte == b';' && !self.is_conditional {
+                let is_open = !is_delimiter
+                    && !text.is_empty()
+                    && (self.bodies.is_open(text, seen, &self.syntax)
+                        || has_delimiter && self.bodies.is_compound());
+                if is_open {
+                    self.consume(1, Some(text));
+                    seen = text.len();
+                    continue;
+                }
+                self.consume(if is_delimiter { self.separator.len() } else { 1 }, None);
+                self.is_conditional = false;
                 if text.is_empty() {
                     continue;
                 }
@@ -241,7 +283,7 @@ impl<R: Read> Scanner<R> {
     ///
     /// # Errors
     /// If the script cannot be read.
-    pub fn line(&mut self, text: &mut Vec<u8>) -> Result<bool> {
+    fn line(&mut self, text: &mut Vec<u8>) -> Result<bool> {
         text.clear();
         loop {
             self.fill()?;
@@ -263,17 +305,6 @@ impl<R: Read> Scanner<R> {
                 bail!("line {}: the line is longer than 1 GiB", self.line);
             }
         }
-    }
-
-    /// Reads everything up to the next line `GO` into `text`: the rest of a procedure, for example.
-    ///
-    /// # Errors
-    /// If the script cannot be read, or the batch is too long.
-    pub fn batch(&mut self, text: &mut Vec<u8>) -> Result<()> {
-        self.reads_batch = true;
-        let read = self.statement(text);
-        self.reads_batch = false;
-        read.map(|_| ())
     }
 
     /// The number of the line that is read next.
@@ -317,24 +348,10 @@ impl<R: Read> Scanner<R> {
         let ahead = self.ahead();
         let byte = ahead[0];
         match byte {
-            b'\'' | b'"' => {
-                let is_escaped =
-                    syntax.backslashes || (syntax.dollar_quotes && byte == b'\'' && is_escape_prefix(text));
-                self.quoted(byte, is_escaped, text)
-            }
+            b'\'' => self.quoted(byte, syntax.backslashes, text),
+            b'"' => self.quoted(byte, syntax.backslashes && !syntax.ansi_quotes, text),
             b'`' if syntax.backquotes => self.quoted(b'`', false, text),
             b'[' if syntax.brackets => self.quoted(b']', false, text),
-            b'$' if syntax.dollar_quotes => match dollar_tag(ahead, text) {
-                Some(length) => {
-                    let tag = ahead[..length].to_vec();
-                    self.consume(length, Some(text));
-                    self.until(&tag, text)
-                }
-                None => {
-                    self.consume(1, Some(text));
-                    Ok(())
-                }
-            },
             // What follows may be a line `GO`.
             b'\n' => {
                 self.consume(1, Some(text));
@@ -343,7 +360,7 @@ impl<R: Read> Scanner<R> {
             _ => {
                 let separator = self.separator[0];
                 let is_special = |byte: &u8| {
-                    matches!(byte, b'\'' | b'"' | b'`' | b'[' | b'$' | b'-' | b'/' | b'#' | b'*' | b'\n')
+                    matches!(byte, b'\'' | b'"' | b'`' | b'[' | b';' | b'-' | b'/' | b'#' | b'*' | b'\n')
                         || *byte == separator
                 };
                 let rest = &self.buffer[self.at + 1..self.end];
@@ -354,7 +371,7 @@ impl<R: Read> Scanner<R> {
         }
     }
 
-    /// Copies a quoted text. A doubled quote looks like two texts side by side, which makes no difference here.
+    /// Copies a quoted text.
     fn quoted(&mut self, close: u8, is_escaped: bool, text: &mut Vec<u8>) -> Result<()> {
         let begin = self.line;
         self.consume(1, Some(text));
@@ -367,44 +384,30 @@ impl<R: Read> Scanner<R> {
                 );
             }
             let rest = self.ahead();
-            let found =
-                if is_escaped { memchr::memchr2(close, b'\\', rest) } else { memchr::memchr(close, rest) };
+            let found = match self.syntax.is_lead_byte {
+                Some(is_lead) => rest
+                    .iter()
+                    .position(|byte| *byte == close || is_escaped && *byte == b'\\' || is_lead(*byte)),
+                None if is_escaped => memchr::memchr2(close, b'\\', rest),
+                None => memchr::memchr(close, rest),
+            };
             match found {
-                Some(at) if rest[at] == close => {
-                    self.consume(at + 1, Some(text));
-                    return Ok(());
-                }
                 Some(at) => {
-                    // The byte after a backslash may not be in the buffer yet.
+                    // The next byte may not be in the buffer yet.
                     self.consume(at, Some(text));
                     self.fill()?;
-                    let count = self.ahead().len().min(2);
-                    self.consume(count, Some(text));
+                    let ahead = self.ahead();
+                    if ahead[0] == close && ahead.get(1) != Some(&close) {
+                        self.consume(1, Some(text));
+                        return Ok(());
+                    }
+                    self.consume(ahead.len().min(2), Some(text));
                 }
                 None => self.consume(rest.len(), Some(text)),
             }
             if text.len() > STATEMENT_BYTES_MAX {
                 bail!("line {begin}: the value is longer than 1 GiB");
             }
-        }
-    }
-
-    /// Copies everything up to and including `end`.
-    fn until(&mut self, end: &[u8], text: &mut Vec<u8>) -> Result<()> {
-        let begin = self.line;
-        loop {
-            self.fill()?;
-            let ahead = self.ahead();
-            if ahead.is_empty() {
-                bail!("line {begin}: {} is not closed", String::from_utf8_lossy(end));
-            }
-            if ahead.starts_with(end) {
-                self.consume(end.len(), Some(text));
-                return Ok(());
-            }
-            let rest = &self.buffer[self.at + 1..self.end];
-            let count = 1 + memchr::memchr(end[0], rest).unwrap_or(rest.len());
-            self.consume(count, Some(text));
         }
     }
 
@@ -447,19 +450,11 @@ impl<R: Read> Scanner<R> {
         }
     }
 
-    /// Looks at the comment that begins here.
-    fn follow_frame(&mut self) {
-        let Some(Frame { begins, end }) = self.syntax.frame else { return };
-        if self.ahead().starts_with(end.as_bytes()) {
-            self.awaited = None;
-        } else if begins.iter().any(|begin| self.ahead().starts_with(begin.as_bytes())) {
-            self.awaited = Some(end);
-        }
-    }
-
     fn skip_comment(&mut self, comment: Comment) -> Result<()> {
         if comment == Comment::Line {
-            self.follow_frame();
+            if let Some(frame) = &mut self.syntax.frame {
+                frame.follow(&self.buffer[self.at..self.end]);
+            }
             // The line break stays: it may be followed by `GO`.
             loop {
                 self.fill()?;
@@ -519,39 +514,21 @@ fn is_insert(text: &[u8]) -> bool {
     word(text).eq_ignore_ascii_case(b"INSERT")
 }
 
-/// Whether the text begins with a line `GO` or `GO 5`.
-fn is_go(text: &[u8]) -> bool {
+/// The number after `GO`, which may be empty, if the text begins with such a line.
+fn go_count(text: &[u8]) -> Option<&[u8]> {
     let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
-    let Some((go, rest)) = line.split_at_checked(2) else { return false };
+    let (_, rest) = line.split_at_checked(2).filter(|(go, _)| go.eq_ignore_ascii_case(b"GO"))?;
     let rest = rest.trim_ascii();
-    go.eq_ignore_ascii_case(b"GO") && (rest == b";" || rest.iter().all(u8::is_ascii_digit))
-}
-
-/// Whether the text before a quote makes it a string with escapes: `E'…'`.
-fn is_escape_prefix(text: &[u8]) -> bool {
-    match text {
-        [.., before, b'E' | b'e'] => !before.is_ascii_alphanumeric() && *before != b'_',
-        [b'E' | b'e'] => true,
-        _ => false,
-    }
-}
-
-/// The length of the tag `$…$` that begins here, if it is one.
-fn dollar_tag(ahead: &[u8], before: &[u8]) -> Option<usize> {
-    if before.last().is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == b'_') {
-        return None;
-    }
-    let end = 1 + ahead[1..].iter().position(|byte| *byte == b'$')?;
-    let tag = &ahead[1..end];
-    let is_name = tag.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_' || *byte >= 0x80);
-    (is_name && !tag.first().is_some_and(u8::is_ascii_digit)).then_some(end + 1)
+    let (count, rest) = rest.split_at(rest.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    matches!(rest.trim_ascii(), [] | [b';'] | [b'-', b'-', ..]).then_some(count)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{mssql, mysql, sqlite};
 
-    fn split(script: &str, syntax: Syntax) -> Vec<(u64, String)> {
+    fn split(script: &str, syntax: Syntax, bodies: impl Bodies + 'static) -> Vec<(u64, String)> {
         /// Gives one byte at a time, so that every token is cut somewhere.
         struct Slow<'a>(&'a [u8]);
         impl Read for Slow<'_> {
@@ -562,7 +539,7 @@ mod tests {
                 Ok(count)
             }
         }
-        let mut scanner = Scanner::new(Slow(script.as_bytes()), syntax).unwrap();
+        let mut scanner = Scanner::new(Slow(script.as_bytes()), syntax, bodies).unwrap();
         let (mut text, mut out) = (Vec::new(), Vec::new());
         while let Some(line) = scanner.statement(&mut text).unwrap() {
             out.push((line, String::from_utf8(text.clone()).unwrap().trim_end().to_owned()));
@@ -585,20 +562,41 @@ mod tests {
             (6, "CREATE   DEFINER=`a`@`*/`   TRIGGER t BEGIN   b; END"),
             (8, "SELECT 1--2  \n + 3"),
         ];
-        assert_eq!(split(script, MYSQL), lines(&expected));
+        assert_eq!(split(script, MYSQL, mysql::Blocks::default()), lines(&expected));
     }
 
     #[test]
-    fn postgres() {
-        let script = "\\restrict abc\nSELECT 'a\\', E'b\\';', $1 ; /* a /* ; */ ; */\nDO $x$ a; $$ ; $$ $x$;";
-        let expected =
-            [(1, "\\restrict abc"), (2, "SELECT 'a\\', E'b\\';', $1"), (3, "DO $x$ a; $$ ; $$ $x$")];
-        assert_eq!(split(script, POSTGRES), lines(&expected));
+    fn a_body_is_a_part_of_its_statement() {
+        let whole = |first: &str| lines(&[(1, first), (2, "INSERT z")]);
+        for first in [
+            "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN SET new.end = IF(a, 1, 2); INSERT x; END",
+            "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW IF a THEN INSERT x; ELSEIF b THEN INSERT y; END IF",
+            "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW SET a = CASE WHEN IF(a, 1, 2) THEN repeat(b, 2) END",
+            "CREATE PROCEDURE p(begin int) l: BEGIN CASE a WHEN 1 THEN BEGIN END; END CASE; \
+             REPEAT SELECT CASE WHEN a THEN 1 END; UNTIL a END REPEAT; WHILE a DO INSERT x; END WHILE; END l",
+            "BEGIN NOT ATOMIC INSERT x; END",
+            "BEGIN",
+        ] {
+            assert_eq!(split(&format!("{first};\nINSERT z"), MYSQL, mysql::Blocks::default()), whole(first));
+        }
+        let script = "DELIMITER '$$'\nSET a = 1; CREATE EVENT e DO a; b$$";
+        let expected = [(2, "SET a = 1"), (2, "CREATE EVENT e DO a; b")];
+        assert_eq!(split(script, MYSQL, mysql::Blocks::default()), lines(&expected));
+        let first = "create temp trigger g insert on t begin select case when 1 then 2 end; insert x; end";
+        assert_eq!(split(&format!("{first};\nINSERT z"), SQLITE, sqlite::Triggers), whole(first));
+        for first in [
+            "CREATE PROC [a]]'] AS SELECT 1",
+            "CREATE PROC p AS a; INSERT x;",
+            "SET a ON IF b BEGIN c; INSERT x; END",
+        ] {
+            let expected = lines(&[(1, first), (3, "INSERT z")]);
+            assert_eq!(split(&format!("{first}\nGO\nINSERT z"), MSSQL, mssql::Batch), expected);
+        }
     }
 
     #[test]
     fn mssql() {
-        let script = "USE [a;b]\r\nGO\r\n\r\nINSERT [t] VALUES (N'GO\nINSERT\n')\nINSERT [t] VALUES (1)\ngo 2\n\
+        let script = "USE [a;b]\r\nGO\r\n\r\nINSERT [t] VALUES (N'GO\nINSERT\n')\nINSERT [t] VALUES (1)\ngo 1 -- c\n\
                       SELECT 1 -- c\nGO\n";
         let expected = [
             (1, "USE [a;b]"),
@@ -606,12 +604,12 @@ mod tests {
             (7, "INSERT [t] VALUES (1)"),
             (9, "SELECT 1"),
         ];
-        assert_eq!(split(script, MSSQL), lines(&expected));
+        assert_eq!(split(script, MSSQL, mssql::Batch), lines(&expected));
     }
 
     #[test]
     fn names_the_line_of_an_open_quote() {
-        let mut scanner = Scanner::new(&b"SELECT 1;\nSELECT 'a"[..], SQLITE).unwrap();
+        let mut scanner = Scanner::new(&b"SELECT 1;\nSELECT 'a"[..], SQLITE, sqlite::Triggers).unwrap();
         let mut text = Vec::new();
         assert_eq!(scanner.statement(&mut text).unwrap(), Some(1));
         assert_eq!(

@@ -99,10 +99,19 @@ pub struct Statement {
 /// Kinds of statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The import stops if it fails.
+    /// The import stops if it fails. A definition is tried without the clauses that the server refuses.
     Needed,
     /// The import continues if it fails, and lists it at the end: an index, a constraint, a view.
     Optional,
     /// Changes the session only. An import that continues runs it again.
     Session,
+    /// The same, but the import continues if it fails, and lists it.
+    OptionalSession,
+}
+
+impl Kind {
+    /// Whether it changes the session only.
+    pub fn is_session(self) -> bool {
+        matches!(self, Kind::Session | Kind::OptionalSession)
+    }
 }

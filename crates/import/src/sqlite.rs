@@ -25,8 +25,9 @@ use tempfile::NamedTempFile;
 use self::catalog::Catalog;
 use self::script::Script;
 use self::target::Target;
+pub use self::text::Triggers;
 use crate::detect::SQLITE_MAGIC;
-use crate::input::Input;
+use crate::input::{Input, Unpacked};
 use crate::progress::Progress;
 use crate::report::Plan;
 use crate::schema::Schema;
@@ -62,9 +63,12 @@ impl Source {
     pub fn new(input: Input) -> Result<Source> {
         let head = input.head()?;
         let content = if head.starts_with(SQLITE_MAGIC) {
-            let (path, unpacked) = input.unpacked()?;
-            let connection = file::open(&path, input.name())?;
-            let size = path.metadata()?.len();
+            let (connection, size, unpacked) = match input.unpacked()? {
+                Unpacked::File(path, copy) => {
+                    (file::open(&path, input.name())?, path.metadata()?.len(), copy)
+                }
+                Unpacked::Memory(bytes) => (file::open_bytes(&bytes)?, bytes.len() as u64, None),
+            };
             let (catalog, targets) = (Catalog::default(), Vec::new());
             Content::Database(Database { connection, size, catalog, targets, _unpacked: unpacked })
         } else if !head.starts_with(b"\xff\xfe") && !head.starts_with(b"\xfe\xff") && head.contains(&0) {

@@ -2,8 +2,9 @@
 
 use std::io::{self, Write as _};
 
+use import::Splitter;
+
 use super::session::{CopyData, Failure, Session};
-use super::split::Splitter;
 use super::{Next, output};
 
 const HELP: &str = r"\l        list the databases

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use futures::{SinkExt as _, TryStreamExt as _};
+use import::Statement;
 use tokio::runtime::Runtime;
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::{ErrorPosition, SqlState};
@@ -16,7 +17,6 @@ use super::connect::{Connection, connect};
 use super::input::{Input, Line};
 use super::interrupt::Interrupt;
 use super::output::{self, Format, Printer};
-use super::split::Statement;
 
 /// The data of `COPY FROM` are sent in messages of about this size.
 const COPY_CHUNK_BYTES: usize = 64 << 10;
@@ -101,7 +101,7 @@ impl Session {
         data: CopyData,
     ) -> Result<(), Failure> {
         let (sql, words) = (statement.text.as_str(), statement.words());
-        if statement.may_write && copy_direction(&words) == Some("TO") {
+        if statement.may_write && statement.copy_direction() == Some("TO") {
             // The driver stops reading after the data, so it would hide a commit that fails.
             output::complain(
                 "ERROR: this shell cannot COPY the result of a statement that changes rows\n\
@@ -112,7 +112,7 @@ impl Session {
         let mut printer = Printer::new(self.format);
         self.interrupt.begin();
         let done = self.runtime.block_on(async {
-            match copy_direction(&words) {
+            match statement.copy_direction() {
                 Some("FROM") => self.copy_from(sql, data).await.map(Some),
                 Some(_) => self.copy_to(sql, &mut printer).await.map(|()| None),
                 None => self.query(sql, &mut printer).await,
@@ -286,12 +286,6 @@ impl CopyData<'_> {
         }
         Ok((chunk, false))
     }
-}
-
-/// `FROM` or `TO`, if the statement copies from or to the client.
-fn copy_direction<'a>(words: &[&'a str]) -> Option<&'a str> {
-    let ["COPY", rest @ ..] = words else { return None };
-    rest.windows(2).find(|pair| matches!(pair, ["FROM" | "TO", "STDIN" | "STDOUT"])).map(|pair| pair[0])
 }
 
 /// What is printed for a statement without a result set. The driver keeps only the number of the server's tag.

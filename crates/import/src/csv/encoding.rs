@@ -4,7 +4,7 @@ use std::io::Read;
 
 use anyhow::{Context as _, Result, bail};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1250, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::csv::charset::{Charset, DosReader};
@@ -163,7 +163,28 @@ impl Evidence {
         }
         let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
         detector.feed(&self.sample, true);
-        Charset::Web(detector.guess(None, Utf8Detection::Deny))
+        let guess = detector.guess(None, Utf8Detection::Deny);
+        Charset::Web(if guess == WINDOWS_1252 && self.is_central_european() { WINDOWS_1250 } else { guess })
+    }
+
+    /// Whether Windows-1252 has a character where no western language has it, and Windows-1250 a letter: `amerykañski`,
+    /// `ma³y`. The detector needs more text than some files have.
+    fn is_central_european(&self) -> bool {
+        self.sample.windows(3).any(|part| {
+            let is_before_letter = part[2].is_ascii_alphabetic();
+            let is_before_consonant = is_before_letter && !b"aeiouAEIOU".contains(&part[2]);
+            match part[1] {
+                // ń and ś
+                0xf1 | 0x9c => is_before_consonant,
+                // ě and ů
+                0xec | 0xf9 => part[2].is_ascii_lowercase(),
+                // ł, ą, ľ, ż and ş
+                0xb3 | 0xb9 | 0xbe | 0xbf | 0xba => {
+                    part[0].is_ascii_lowercase() && part[2].is_ascii_lowercase()
+                }
+                _ => false,
+            }
+        })
     }
 
     /// Whether there are letters of code page 850 between other letters, where Windows-1252 has signs that stand at the
@@ -236,6 +257,7 @@ mod tests {
     fn asks_for_other_alphabets() {
         let cases = [
             ("windows-1250", "Opis;Kwota\nŻółć i jabłka;12\nŁódź, książka;3\n", "Żółć"),
+            ("windows-1250", "waluta;kurs\ndolar amerykański;4\n", "amerykański"),
             ("windows-1251", "Дата;Описание\n24.12.2026;Продукты питания\n", "Дата"),
             ("shift_jis", "日付,内容\n2026-12-24,りんごを買いました\n", "日付"),
         ];

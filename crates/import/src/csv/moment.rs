@@ -198,7 +198,8 @@ fn clock<'a>(text: &'a str, out: &mut String) -> Option<&'a str> {
     push(out, ":", second, 2);
     if !fraction.is_empty() {
         out.push('.');
-        out.push_str(fraction);
+        // The server would round the rest: 23:59:59.9999999 to the next day.
+        out.push_str(&fraction[..fraction.len().min(6)]);
     }
     Some(rest)
 }

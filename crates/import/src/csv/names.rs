@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use unicode_normalization::UnicodeNormalization as _;
 
+use crate::dump::names::fold_column;
 use crate::schema::Name;
 
 /// PostgreSQL cuts longer names.
@@ -34,7 +35,7 @@ fn cut(name: &str, bytes: usize) -> &str {
 /// Makes names of columns that differ from each other. Those without a name get one.
 pub fn unique(names: &[String]) -> Vec<String> {
     let mut taken = BTreeSet::new();
-    let identifiers: Vec<String> = names.iter().map(|name| identifier(name)).collect();
+    let identifiers: Vec<String> = names.iter().map(|name| fold_column(&identifier(name))).collect();
     let mut out = Vec::new();
     for (at, name) in identifiers.iter().enumerate() {
         let name = if name.is_empty() { format!("column_{}", at + 1) } else { name.clone() };

@@ -1,4 +1,4 @@
-//! [`Notes`]: texts below the rows, such as `Source: …`.
+//! [`Notes`]: texts below the rows, such as `Source: …` or a legend, and a second line of the header.
 //!
 //! Only the end of the file shows that they are no rows. Until then they are read like rows, and what was known before
 //! them is kept.
@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 use crate::csv::column::Column;
 use crate::csv::reading::Reader;
 use crate::csv::records::Record;
-use crate::csv::style::Style;
+use crate::csv::style::{Style, is_missing};
 
 /// More notes than these are rows.
 const NOTES: usize = 50;
@@ -36,12 +36,18 @@ pub struct Notes {
     pub texts: Vec<(u64, String)>,
     /// What is wrong if they are rows.
     refusal: Option<String>,
+    /// Whether they have several values in a line.
+    is_legend: bool,
 }
 
 impl Notes {
     /// Whether a record can be the first note: its only value is a remark, or does not fit its column.
     pub fn begin(record: &Record<'_>, columns: &[Column], reader: &Reader, is_after_gap: bool) -> bool {
-        let Some((at, text)) = only_value(record) else { return false };
+        let Some((at, text)) = only_value(record) else {
+            return is_after_gap
+                && begins_with_text(record, columns, reader)
+                && is_caption(record, columns, reader);
+        };
         let is_apart = is_after_gap || record.len() == 1;
         let is_remark = text.contains(": ")
             || text.starts_with(['*', '©', '¹', '('])
@@ -56,19 +62,20 @@ impl Notes {
 
     /// Keeps what is known before the first note.
     pub fn new(record: &Record<'_>, columns: &[Column], style: Style, rows: u64) -> Notes {
-        let texts = only_value(record).map(|(_, text)| (record.line, text.to_owned())).into_iter().collect();
-        Notes { columns: columns.to_vec(), style, rows, texts, refusal: None }
+        let (texts, is_legend) = (vec![(record.line, text(record))], only_value(record).is_none());
+        Notes { columns: columns.to_vec(), style, rows, texts, refusal: None, is_legend }
     }
 
     /// Adds a record. If it is no note, none of them was one.
     ///
     /// # Errors
     /// If one of them cannot be a row.
-    pub fn continued(mut self, record: &Record<'_>) -> Result<Option<Notes>> {
+    pub fn continued(mut self, record: &Record<'_>, reader: &Reader) -> Result<Option<Notes>> {
         let is_number = |text: &str| !text.contains(char::is_alphabetic) && text.contains(char::is_numeric);
-        let note = only_value(record).filter(|(_, text)| !is_number(text) && self.texts.len() < NOTES);
-        if let Some((_, text)) = note {
-            self.texts.push((record.line, text.to_owned()));
+        let is_note = only_value(record).is_some_and(|(_, text)| !is_number(text))
+            || self.is_legend && begins_with_text(record, &self.columns, reader);
+        if is_note && self.texts.len() < NOTES {
+            self.texts.push((record.line, text(record)));
             return Ok(Some(self));
         }
         match self.refusal {
@@ -81,6 +88,28 @@ impl Notes {
     pub fn refuse(&mut self, why: String) {
         self.refusal.get_or_insert(why);
     }
+}
+
+/// Whether a record describes the columns, with their units for example: it has different texts, and all of them are where
+/// the rows have numbers or dates.
+pub fn is_caption(record: &Record<'_>, columns: &[Column], reader: &Reader) -> bool {
+    let values = record.values().map(|value| value.text.trim()).enumerate();
+    let filled: Vec<(usize, &str)> = values.filter(|(_, text)| !text.is_empty()).collect();
+    filled.iter().any(|(_, text)| *text != filled[0].1)
+        && filled.iter().all(|(at, text)| {
+            !is_missing(text) && columns.get(*at).is_some_and(|column| column.is_foreign(reader, text))
+        })
+}
+
+/// Whether the first value is a text, but those of the rows are not.
+fn begins_with_text(record: &Record<'_>, columns: &[Column], reader: &Reader) -> bool {
+    columns.first().is_some_and(|column| column.is_foreign(reader, record.get(0).text.trim()))
+}
+
+/// The values of a record, without separators.
+pub fn text(record: &Record<'_>) -> String {
+    let values = record.values().map(|value| value.text.trim());
+    values.filter(|text| !text.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a record begins with a word that spreadsheets write before sums, and has no other text.

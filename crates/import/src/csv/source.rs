@@ -9,13 +9,14 @@ use crate::copy_row::CopyRow;
 use crate::csv::charset::Charset;
 use crate::csv::column::{Choice, Column, follow_clear_columns, shown};
 use crate::csv::layout::{self, Layout, LayoutOptions};
-use crate::csv::notes::{Notes, is_total};
+use crate::csv::notes::{self, Notes, is_caption, is_total};
 use crate::csv::reading::{Conversion, Reader};
 use crate::csv::records::{Record, Records};
 use crate::csv::spaces::Spaces;
 use crate::csv::style::{self, Style};
 use crate::csv::target::{Destination, ExistingTable};
 use crate::csv::{Decimal, Options, encoding, names, table_name};
+use crate::dump::names::is_system_column;
 use crate::input::Input;
 use crate::progress::Progress;
 use crate::report::Plan;
@@ -24,6 +25,9 @@ use crate::source::{self, BadRow, CopyTarget, Output, Row, Statement};
 
 /// As much of a file is decoded to find its layout.
 const HEAD_BYTES: u64 = 1 << 20;
+
+/// As many rows show whether the line before them belongs to the header.
+const CAPTION_ROWS: usize = 200;
 
 /// A CSV file as the source of an import.
 pub struct Source {
@@ -362,6 +366,12 @@ impl Source {
             }
             plan.remark(text);
         };
+        if self.options.encoding.is_none() && planned.encoding.name() == "windows-1252" {
+            remark(
+                &mut plan,
+                "it is not UTF-8, and is read as windows-1252. If that is wrong, set --encoding".to_owned(),
+            );
+        }
         let (mut created, mut loaded) = (Vec::new(), Vec::new());
         for (at, way) in columns.iter().enumerate() {
             let destination = destinations.map(|destinations| &destinations[at]);
@@ -393,7 +403,10 @@ impl Source {
                 continue;
             }
             let name = &names[at];
-            if !layout.names.is_empty() && *name != file_names[at].to_lowercase() {
+            if is_system_column(&names::identifier(&file_names[at])) {
+                let what = format!("column {}: renamed to {name}, because its name is taken", file_names[at]);
+                plan.note(layout.header_line, what);
+            } else if !layout.names.is_empty() && *name != file_names[at].to_lowercase() {
                 plan.remark(format!("column {} is named {name}", column_label(layout, at)));
             }
             if let Some(place) = column.outlier() {
@@ -437,10 +450,38 @@ fn column_label(layout: &Layout, at: usize) -> String {
 }
 
 impl Source {
+    /// Skips a second line of the header, such as the units of the columns. Returns it.
+    fn skip_caption(
+        &self,
+        progress: &Progress,
+        encoding: Charset,
+        layout: &mut Layout,
+    ) -> Result<Option<(u64, String)>> {
+        if self.options.no_header || self.options.header_line.is_some() {
+            return Ok(None);
+        }
+        let mut columns: Vec<Column> = (0..layout.width).map(|_| Column::new(&self.reader, None)).collect();
+        let mut records = self.rows(progress, encoding, layout)?;
+        records.next()?;
+        let mut count = 0;
+        while count < CAPTION_ROWS
+            && let Some(record) = records.next()?.filter(|record| !record.is_empty())
+            && self.collect(&mut columns, &record, &mut String::new()).is_ok()
+        {
+            count += 1;
+        }
+        let mut records = self.rows(progress, encoding, layout)?;
+        let caption =
+            records.next()?.filter(|record| count > 1 && is_caption(record, &columns, &self.reader));
+        layout.skipped += usize::from(caption.is_some());
+        Ok(caption.map(|record| (record.line, notes::text(&record))))
+    }
+
     /// Reads all rows, for the existing table or for a new one.
     fn read(&mut self, progress: &Progress) -> Result<Plan> {
         let encoding = self.encoding(progress)?;
         let mut layout = self.layout(progress, encoding)?;
+        let caption = self.skip_caption(progress, encoding, &mut layout)?;
         let skipped = self.remove_skipped(&mut layout)?;
         let destinations = self.destinations(&layout)?;
         let known = |at: usize| match destinations.as_ref()?.get(at)? {
@@ -462,7 +503,7 @@ impl Source {
                 continue;
             }
             match notes.take() {
-                Some(before) => notes = before.continued(&record)?,
+                Some(before) => notes = before.continued(&record, &self.reader)?,
                 None if Notes::begin(&record, &columns, &self.reader, is_after_gap) => {
                     notes = Some(Notes::new(&record, &columns, style, rows));
                 }
@@ -520,6 +561,10 @@ impl Source {
                 line,
                 "the last row seems to have the sums of the others, but is read like them. If so, delete it",
             );
+        }
+        if let Some((line, text)) = caption {
+            let text = shown(&text);
+            plan.note(line, format!("the text below the header: {text}. If it is a row, set --header-line"));
         }
         for (line, text) in below {
             plan.note(line, format!("the text below the rows: {}", shown(&text)));

@@ -392,3 +392,22 @@ fn reads_any_text_without_a_panic() {
     }
     assert!(loaded > 300, "{loaded}");
 }
+
+#[test]
+fn captions_and_legends_are_no_rows() {
+    let rows = "day;EUR;CHF\n;euro;frank\n2026-01-02;4,25;4,5\n2026-01-05;4,26;4,6\n";
+    let file = format!("{rows}\ncode;EUR;CHF\nunits;1;1\n");
+    let loaded = "day date, eur numeric, chf numeric\n2026-01-02|4.25|4.5\n2026-01-05|4.26|4.6";
+    assert_eq!(load(&file, &[]), loaded);
+    let (plan, _) = import(file.as_bytes(), &[], None).unwrap();
+    assert_eq!(plan.notes.iter().map(|note| note.line).collect::<Vec<_>>(), [2, 6, 7]);
+    assert!(load(rows, &["--header-line", "1"]).contains("euro|frank"));
+    // Rows can follow an empty line, too.
+    assert_eq!(load("id,n\n1,2\n2,3\n\nx,y\n3,4\n", &[]), "id text, n text\n1|2\n2|3\nx|y\n3|4");
+}
+
+#[test]
+fn the_last_moment_of_a_year_stays_in_it() {
+    let loaded = load("xmin,at\n1,2025-12-31 23:59:59.9999999\n", &[]);
+    assert_eq!(loaded, "xmin_ integer, at timestamp\n1|2025-12-31 23:59:59.999999");
+}

@@ -14,7 +14,7 @@ use sqlparser::tokenizer::Span;
 
 use super::Dialect;
 use super::names::fold;
-pub use super::parse::{parse, parse_expression};
+pub use super::parse::{parse, parse_expression, parse_known};
 use crate::report::{Note, Plan};
 use crate::schema::{Name, Type};
 
@@ -107,6 +107,7 @@ pub struct ForeignKey {
     pub line: u64,
     pub table: DumpName,
     pub constraint: ForeignKeyConstraint,
+    pub is_enforced: bool,
 }
 
 /// A check constraint.
@@ -115,6 +116,7 @@ pub struct Check {
     pub name: Option<String>,
     pub line: u64,
     pub condition: Expr,
+    pub is_enforced: bool,
 }
 
 /// A view.
@@ -172,10 +174,16 @@ impl Catalog {
         match statement {
             Statement::CreateTable(table) => self.create_table(dialect, table, line)?,
             Statement::CreateView(view) => self.create_view(view, line),
-            Statement::CreateIndex(index) => self.create_index(index, line)?,
+            Statement::CreateIndex(index) => self.create_index(index, line),
             Statement::AlterTable(alter) => {
                 let name = self.name(&alter.name);
-                let at = self.find(&name).with_context(|| format!("there is no table {}", alter.name))?;
+                let Some(at) = self.find(&name) else {
+                    self.note(
+                        line,
+                        format!("ALTER TABLE {}: the file does not create this table", name.name),
+                    );
+                    return Ok(true);
+                };
                 for operation in alter.operations {
                     self.alter(dialect, at, operation, line)?;
                 }
@@ -331,11 +339,17 @@ impl Catalog {
                     key.columns = vec![Ident::with_quote('"', &column.name)];
                     key.name = key.name.or(name.map(Ident::new));
                     let referred = self.name(&key.foreign_table);
-                    self.tables[at].foreign_keys.push(ForeignKey { line, table: referred, constraint: key });
+                    self.tables[at].foreign_keys.push(ForeignKey {
+                        line,
+                        table: referred,
+                        constraint: key,
+                        is_enforced: true,
+                    });
                 }
                 ColumnOption::Check(check) => {
                     let name = check.name.map(|name| name.value).or(name);
-                    table.checks.push(Check { name, line, condition: *check.expr });
+                    let is_enforced = check.enforced != Some(false);
+                    table.checks.push(Check { name, line, condition: *check.expr, is_enforced });
                 }
                 // The bytes of the dump are in one character set, and all text is sorted in one way.
                 ColumnOption::CharacterSet(_) | ColumnOption::Collation(_) | ColumnOption::OnConflict(_) => {}
@@ -381,7 +395,7 @@ impl Catalog {
             }
             TableConstraint::ForeignKey(constraint) => {
                 let table = self.name(&constraint.foreign_table);
-                self.tables[at].foreign_keys.push(ForeignKey { line, table, constraint });
+                self.tables[at].foreign_keys.push(ForeignKey { line, table, constraint, is_enforced: true });
             }
             TableConstraint::Check(check) if check.enforced == Some(false) => {
                 let what =
@@ -389,7 +403,8 @@ impl Catalog {
                 self.note(line, what);
             }
             TableConstraint::Check(check) => {
-                let check = Check { name: value(check.name), line, condition: *check.expr };
+                let check =
+                    Check { name: value(check.name), line, condition: *check.expr, is_enforced: true };
                 self.tables[at].checks.push(check);
             }
             TableConstraint::FulltextOrSpatial(index) => {
@@ -405,13 +420,15 @@ impl Catalog {
         }
     }
 
-    fn create_index(&mut self, index: CreateIndex, line: u64) -> Result<()> {
-        let at = self.find(&self.name(&index.table_name));
-        let at = at.with_context(|| format!("there is no table {}", index.table_name))?;
-        let name = index.name.map(|name| self.name(&name).name);
+    fn create_index(&mut self, index: CreateIndex, line: u64) {
+        let (name, table) = (index.name.map(|name| self.name(&name).name), self.name(&index.table_name));
+        let Some(at) = self.find(&table) else {
+            let name = name.unwrap_or_default();
+            self.note(line, format!("index {name}: {} is no table that the file creates", table.name));
+            return;
+        };
         let kind = if index.unique { KeyKind::Unique } else { KeyKind::Index };
         self.tables[at].keys.push(Key { name, line, kind, parts: index.columns, condition: index.predicate });
-        Ok(())
     }
 
     fn create_view(&mut self, view: CreateView, line: u64) {
@@ -492,12 +509,47 @@ impl Catalog {
 
     /// Translates the schema. Its tables are in the order of [`Catalog::tables`], with the same columns.
     pub fn finish(&mut self, dialect: &dyn Dialect, plan: &mut Plan) {
+        self.tables.iter_mut().for_each(|table| table.remove_disabled(plan));
         super::target::translate(self, dialect, plan);
         plan.notes.extend(self.notes.iter().cloned());
     }
 }
 
 impl Table {
+    /// Turns the foreign key or check with this name on or off; without a name, all of them.
+    pub fn set_enforced(&mut self, name: Option<&str>, is_enforced: bool) {
+        let keys = self.foreign_keys.iter_mut();
+        let keys =
+            keys.map(|key| (key.constraint.name.as_ref().map(|name| &name.value), &mut key.is_enforced));
+        for (other, flag) in
+            keys.chain(self.checks.iter_mut().map(|check| (check.name.as_ref(), &mut check.is_enforced)))
+        {
+            if name.is_none_or(|name| other.is_some_and(|other| other.eq_ignore_ascii_case(name))) {
+                *flag = is_enforced;
+            }
+        }
+    }
+
+    /// Lists and removes the constraints that are turned off, because each constraint is enforced here.
+    fn remove_disabled(&mut self, plan: &mut Plan) {
+        let table = &self.name.name;
+        for key in self.foreign_keys.extract_if(.., |key| !key.is_enforced) {
+            let name =
+                key.constraint.name.map_or_else(|| format!("to {}", key.table.name), |name| name.value);
+            plan.note(
+                key.line,
+                format!("foreign key {name} of table {table}: it is disabled, so it is left out"),
+            );
+        }
+        for check in self.checks.extract_if(.., |check| !check.is_enforced) {
+            let name = check.name.unwrap_or_else(|| check.condition.to_string());
+            plan.note(
+                check.line,
+                format!("check {name} of table {table}: it is disabled, so it is left out"),
+            );
+        }
+    }
+
     fn find_column(&self, name: &Ident) -> Result<usize> {
         let found = self.columns.iter().position(|column| column.name.eq_ignore_ascii_case(&name.value));
         found.with_context(|| format!("there is no column {name} in table {}", self.name.name))

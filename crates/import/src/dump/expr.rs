@@ -10,9 +10,12 @@ use sqlparser::ast::{
 };
 
 use super::Dialect;
-use super::names::fold;
+use super::names::{fold, fold_column};
 pub use super::sql::{Sql, common_type, unify, value_of};
 use crate::schema::{Name, Table, Type, quote};
+
+/// A translation can repeat an argument, so that nested calls double its length on each level.
+const TEXT_BYTES_MAX: usize = 1 << 20;
 
 /// A call of a function, with translated arguments.
 #[derive(Debug)]
@@ -97,7 +100,11 @@ impl Translator<'_> {
     /// What has no equivalent.
     pub fn expression(&self, expression: &Expr) -> Result<Sql, String> {
         // A list of a thousand conditions is a tree with a thousand levels.
-        stacker::maybe_grow(1 << 20, 8 << 20, || self.translate(expression))
+        let sql = stacker::maybe_grow(1 << 20, 8 << 20, || self.translate(expression))?;
+        if sql.text.len() > TEXT_BYTES_MAX {
+            return Err("such a long expression".to_owned());
+        }
+        Ok(sql)
     }
 
     fn translate(&self, expression: &Expr) -> Result<Sql, String> {
@@ -288,7 +295,7 @@ impl Translator<'_> {
             (_, Some(_)) => return Err(format!("a cast to {ty}")),
             (ty, None) => ty,
         };
-        let value = if matches!(ty, Type::Boolean) { value.clone() } else { value.as_number() };
+        let value = if matches!(ty, Type::Boolean) { value.clone() } else { value.as_number().for_type(&ty) };
         Ok(Sql::atom(format!("CAST({} AS {ty})", value.text), Some(ty)))
     }
 
@@ -305,7 +312,7 @@ impl Translator<'_> {
     }
 
     fn column(&self, table: Option<&Ident>, column: &Ident) -> Sql {
-        let (table, column) = (table.map(|table| fold(&table.value)), fold(&column.value));
+        let (table, column) = (table.map(|table| fold(&table.value)), fold_column(&column.value));
         let mut found = self
             .tables
             .iter()
@@ -331,9 +338,7 @@ impl Translator<'_> {
                 (Some(Type::Boolean), left, right)
             }
             Op::Plus | Op::Minus | Op::Multiply | Op::Divide | Op::Modulo => {
-                let (left, right) = (self.expression(left)?.as_number(), self.expression(right)?.as_number());
-                let ty = common_type(&[left.clone(), right.clone()]);
-                (ty, left, right)
+                return Ok(arithmetic(&self.expression(left)?, op, &self.expression(right)?));
             }
             Op::StringConcat => {
                 let text = |sql: Sql| Sql::atom(sql.as_text(), Some(Type::Text));
@@ -460,6 +465,12 @@ impl Call {
         let distinct = if self.distinct { "DISTINCT " } else { "" };
         format!("{name}({distinct}{args}{}){}", self.order_by, self.suffix)
     }
+}
+
+/// An operator between two numbers.
+pub fn arithmetic(left: &Sql, op: &BinaryOperator, right: &Sql) -> Sql {
+    let operands = [left.as_number(), right.as_number()];
+    Sql::compound(format!("{} {op} {}", operands[0].part(), operands[1].part()), common_type(&operands))
 }
 
 fn call(name: &str, args: Vec<Sql>) -> Call {

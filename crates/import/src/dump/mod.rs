@@ -4,6 +4,7 @@
 //! that changes the schema to [`ddl::Catalog::apply`], and looks at the values of the rows. Then
 //! [`ddl::Catalog::finish`] translates the schema, because keys and defaults may follow the rows.
 
+mod clauses;
 pub mod ddl;
 pub mod expr;
 pub mod insert;
@@ -30,7 +31,8 @@ pub trait Dialect: Send + Sync {
     fn column_type(&self, ty: &DataType) -> (Type, Option<String>);
 
     /// Translates an expression that means something else in PostgreSQL, or does not exist there. `None` leaves it to
-    /// the rules that all dialects share. `translator` translates its parts.
+    /// the rules that all dialects share. `translator` translates its parts. After that the answer must not be `None`:
+    /// the parts would be translated twice on each level of a tree, which takes exponential time.
     ///
     /// # Errors
     /// If there is no equivalent.

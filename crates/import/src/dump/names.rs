@@ -84,6 +84,17 @@ pub fn fold(name: &str) -> String {
     folded
 }
 
+/// The name of a column in the target. Each table there has system columns, so `xmin` becomes `xmin_`.
+pub fn fold_column(name: &str) -> String {
+    let folded = fold(name);
+    if is_system_column(&folded) { folded + "_" } else { folded }
+}
+
+/// Whether no table can have a column of its own with this name.
+pub fn is_system_column(name: &str) -> bool {
+    matches!(name, "ctid" | "xmin" | "xmax" | "cmin" | "cmax" | "tableoid")
+}
+
 /// The names in one schema or table.
 #[derive(Clone, Debug, Default)]
 pub struct Names(BTreeSet<String>);

@@ -12,16 +12,22 @@ use sqlparser::ast::{
 use sqlparser::tokenizer::{Location, Span};
 
 use super::expr::Translator;
-use super::names::fold;
+use super::names::{fold, fold_column};
 use crate::schema::{Column, Name, Table, quote};
 
 /// Marks names that are translated already.
 const DONE: Span =
     Span { start: Location { line: u64::MAX, column: 1 }, end: Location { line: u64::MAX, column: 1 } };
 
+/// As deep as queries may be nested. Each level reads the columns of those in it again, which doubles the work.
+const NESTING_MAX: usize = 12;
+
 /// Translates a query.
 pub fn translate(translator: &Translator<'_>, query: &Query) -> Result<String, String> {
     let mut query = query.clone();
+    if query.visit(&mut Nesting(0)).is_break() {
+        return Err(format!("a query with more than {NESTING_MAX} levels"));
+    }
     let collected = TableCollector::of(translator, &mut query);
     let mut tables = collected.all();
     // The tables of the query come first, because their columns hide those of the queries around it.
@@ -76,7 +82,7 @@ pub fn columns(translator: &Translator<'_>, query: &Query) -> Vec<Column> {
             _ => return None,
         };
         let ty = inner.expression(expression).ok()?.ty?;
-        Some(Column::new(fold(&name.value), ty))
+        Some(Column::new(fold_column(&name.value), ty))
     };
     select.projection.iter().filter_map(column).collect()
 }
@@ -88,6 +94,23 @@ fn raw(text: String) -> Expr {
 
 fn done(text: String) -> Ident {
     Ident { value: text, quote_style: None, span: DONE }
+}
+
+/// Stops at a query that is nested too deeply.
+struct Nesting(usize);
+
+impl VisitorMut for Nesting {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+        self.0 += 1;
+        if self.0 > NESTING_MAX { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+        self.0 -= 1;
+        ControlFlow::Continue(())
+    }
 }
 
 /// Collects the tables of a query, each with its name in the query.
@@ -260,7 +283,7 @@ impl VisitorMut for Names<'_, '_> {
 
     fn pre_visit_ident(&mut self, name: &mut Ident) -> ControlFlow<String> {
         if name.span != DONE {
-            *name = done(quote(&fold(&name.value)));
+            *name = done(quote(&fold_column(&name.value)));
         }
         ControlFlow::Continue(())
     }

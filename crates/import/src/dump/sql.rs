@@ -2,6 +2,7 @@
 
 use sqlparser::ast::Value;
 
+use crate::copy_row::in_microseconds;
 use crate::schema::{Type, literal};
 
 /// An expression of PostgreSQL.
@@ -74,6 +75,16 @@ impl Sql {
     pub fn as_number(&self) -> Sql {
         match self.ty {
             Some(Type::Boolean) => Sql::atom(format!("{}::integer", self.part()), Some(Type::Integer)),
+            _ => self.clone(),
+        }
+    }
+
+    /// The expression as a value of this type: a time loses the digits that the server would round.
+    pub fn for_type(&self, ty: &Type) -> Sql {
+        match (&self.literal, ty) {
+            (Some(text), Type::Time | Type::Timestamp | Type::TimestampTz) if self.ty.is_none() => {
+                Sql::string(&in_microseconds(text))
+            }
             _ => self.clone(),
         }
     }

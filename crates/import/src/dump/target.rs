@@ -7,7 +7,7 @@ use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Obje
 use super::Dialect;
 use super::ddl::{Catalog, Column, DumpName, Key, KeyKind, Table, View};
 use super::expr::{Relations, Translator, value_of};
-use super::names::{Names, fold};
+use super::names::{Names, fold, fold_column};
 use crate::report::Plan;
 use crate::schema::{self, EnumType, Name, Schema, Type, quote};
 use crate::source::{Kind, Statement};
@@ -89,9 +89,9 @@ pub fn translate(catalog: &Catalog, dialect: &dyn Dialect, plan: &mut Plan) {
             target.foreign_keys.push(schema::ForeignKey {
                 name: constraint.name.as_ref().map(|name| fold(&name.value)),
                 line: key.line,
-                columns: constraint.columns.iter().map(|name| fold(&name.value)).collect(),
+                columns: constraint.columns.iter().map(|name| fold_column(&name.value)).collect(),
                 table: targets.target(&key.table),
-                referred: constraint.referred_columns.iter().map(|name| fold(&name.value)).collect(),
+                referred: constraint.referred_columns.iter().map(|name| fold_column(&name.value)).collect(),
                 actions: actions.join(" "),
             });
         }
@@ -113,7 +113,7 @@ fn columns(
     let name = targets.target(&table.name);
     let mut names = Names::default();
     let columns = table.columns.iter().map(|column| {
-        let target = names.take(&column.name);
+        let target = names.take(&fold_column(&column.name));
         if target != column.name.to_ascii_lowercase() {
             let old = format!("{}.{}", table.name.name, column.name);
             plan.note(
@@ -231,7 +231,7 @@ fn default(
             Some(number),
         ) if super::insert::is_number(number.as_bytes()) => number.clone(),
         (Type::Text | Type::Varchar(_) | Type::Char(_), Some(text)) if is_number => schema::literal(text),
-        _ => sql.text,
+        _ => sql.for_type(ty).text,
     })
 }
 
@@ -290,7 +290,7 @@ fn keys(
 /// The folded name, if the key is a plain column.
 fn plain_column(expression: &Expr) -> Option<String> {
     match expression {
-        Expr::Identifier(name) => Some(fold(&name.value)),
+        Expr::Identifier(name) => Some(fold_column(&name.value)),
         _ => None,
     }
 }
@@ -303,7 +303,7 @@ fn prefix(expression: &Expr) -> Option<(String, u64)> {
     let [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(length)))] = &list.args[..] else {
         return None;
     };
-    Some((fold(&part.as_ident()?.value), length.to_string().parse().ok()?))
+    Some((fold_column(&part.as_ident()?.value), length.to_string().parse().ok()?))
 }
 
 /// A part of an index, as PostgreSQL writes it.
@@ -366,7 +366,7 @@ fn views(
                 continue;
             }
         };
-        let names: Vec<String> = view.columns.iter().map(|name| quote(&fold(name))).collect();
+        let names: Vec<String> = view.columns.iter().map(|name| quote(&fold_column(name))).collect();
         let names = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
         let sql = format!("CREATE VIEW {name}{names} AS {query}");
         schema.later.push(Statement { sql, line: view.line, kind: Kind::Optional });

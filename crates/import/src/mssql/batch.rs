@@ -1,6 +1,7 @@
 //! Splits a batch of a SQL Server script into statements. They need no separators, only `GO` ends a batch.
 
 use crate::dump::names::{self, Quotes};
+use crate::scan::{Bodies, Syntax};
 
 /// Words that begin a statement.
 const BEGINNINGS: &[&str] = &[
@@ -36,7 +37,9 @@ const BEGINNINGS: &[&str] = &[
 ];
 
 /// Statements that go on to the end of the batch.
-const WHOLE: &[&str] = &["PROC", "PROCEDURE", "FUNCTION", "TRIGGER", "VIEW"];
+const ROUTINES: &[&str] = &["PROC", "PROCEDURE", "FUNCTION", "TRIGGER"];
+/// Words after a `BEGIN` that begins no block.
+const TRANSACTION: &[&str] = &["TRAN", "TRANSACTION", "DISTRIBUTED"];
 
 /// A part of a statement: a word, a quoted name or string, or another character.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,21 +103,37 @@ pub fn statement_len(text: &[u8]) -> usize {
     let Some(first) = parts.next() else { return text.len() };
     if first.is("BEGIN") || first.is("END") {
         // A block. Its statements follow.
-        let is_transaction = parts.peek().is_some_and(|next| next.is_one_of(&["TRAN", "TRANSACTION"]));
+        let is_transaction = parts.peek().is_some_and(|next| next.is_one_of(TRANSACTION));
         if !is_transaction {
-            return first.at + first.text.len();
+            let last = parts.next_if(|next| next.is_one_of(&["TRY", "CATCH"])).unwrap_or(first);
+            return last.at + last.text.len();
         }
     }
-    let (mut has_set, mut count) = (false, 0);
+    let (mut has_set, mut has_case, mut is_view, mut count) = (false, false, false, 0);
+    let mut names_object = first.is_one_of(&["CREATE", "ALTER"]);
     while let Some(part) = parts.next() {
         count += 1;
-        if count <= 4 && (first.is("CREATE") || first.is("ALTER")) && part.is_one_of(WHOLE) {
+        if names_object && part.is_one_of(ROUTINES) {
             return text.len();
         }
+        is_view |= names_object && part.is("VIEW");
+        names_object &= part.is_one_of(&["OR", "ALTER"]);
+        has_case |= part.is("CASE");
         if part.text == b";" && part.depth == 0 {
             return part.at + 1;
         }
-        if !part.begins_line || part.depth > 0 || !part.is_one_of(BEGINNINGS) {
+        if is_view || names_object || part.depth > 0 || !part.is_one_of(BEGINNINGS) {
+            continue;
+        }
+        // Within a line, only the words count that decide which rows there are.
+        let is_certain = match part.text.to_ascii_uppercase().as_slice() {
+            b"INSERT" => !first.is_one_of(&["GRANT", "DENY", "REVOKE", "BULK", "WITH"]),
+            b"IF" => !first.is_one_of(&["CREATE", "DROP", "ALTER"]),
+            b"BEGIN" | b"WHILE" => true,
+            b"ELSE" | b"END" => !has_case,
+            _ => false,
+        };
+        if !part.begins_line && !is_certain {
             continue;
         }
         let next = parts.peek();
@@ -135,16 +154,47 @@ pub fn statement_len(text: &[u8]) -> usize {
     text.len()
 }
 
-/// Whether the text ends within a block `BEGIN … END`, or within a procedure or the like, which ends with the batch.
-pub fn is_open(text: &[u8]) -> bool {
-    let first = names::word(&text[names::space(text)..]);
-    match first.to_ascii_uppercase().as_slice() {
-        b"CREATE" | b"ALTER" => {
-            parts(text).skip(1).take(4).any(|part| part.is_one_of(WHOLE) && !part.is("VIEW"))
+/// Routines and blocks. A text that ends within one of them goes on to the end of its batch.
+pub struct Batch;
+
+impl Bodies for Batch {
+    fn is_open(&mut self, text: &[u8], from: usize, _: &Syntax) -> bool {
+        if from > 0 {
+            return true;
         }
-        b"IF" | b"BEGIN" | b"WHILE" => open_blocks(parts(text)).1 > 0,
-        _ => false,
+        let (mut before, mut awaits_body) = (None::<Part<'_>>, false);
+        for part in parts(text).filter(|part| part.depth == 0) {
+            let follows = |words: &[&str]| before.is_some_and(|before| before.is_one_of(words));
+            if part.is_one_of(ROUTINES) && follows(&["CREATE", "ALTER"]) {
+                return true;
+            }
+            if part.is_one_of(BEGINNINGS) {
+                awaits_body =
+                    part.is_one_of(&["IF", "ELSE", "WHILE"]) && !follows(&["TABLE", "VIEW", "INDEX"]);
+            }
+            before = Some(part);
+        }
+        awaits_body || open_blocks(parts(text)).1 > 0
     }
+}
+
+/// Whether the text begins with `BEGIN CATCH`.
+pub fn is_catch(text: &[u8]) -> bool {
+    parts(text).nth(1).is_some_and(|part| part.is("CATCH"))
+}
+
+/// Whether a body adds rows, also by a statement in a string.
+pub fn has_insert(body: &[u8]) -> bool {
+    let is_insert =
+        |word: &[u8]| word[..6].eq_ignore_ascii_case(b"INSERT") && !word[6].is_ascii_alphanumeric();
+    body.windows(7).any(is_insert)
+}
+
+/// Whether the statement is `ALTER TABLE … NOCHECK CONSTRAINT` or the reverse.
+pub fn switches_constraint(text: &[u8]) -> bool {
+    let parts: Vec<Part<'_>> = parts(text).take(12).collect();
+    parts.first().is_some_and(|first| first.is("ALTER"))
+        && parts.windows(2).any(|pair| pair[0].is_one_of(&["CHECK", "NOCHECK"]) && pair[1].is("CONSTRAINT"))
 }
 
 /// The end of the first block, and the number of blocks that are not closed.
@@ -154,12 +204,13 @@ fn open_blocks(parts: Parts<'_>) -> (Option<usize>, usize) {
         if part.is("CASE") {
             depth += 1;
         } else if part.is("BEGIN") {
-            let is_transaction = parts.peek().is_none_or(|next| next.is_one_of(&["TRAN", "TRANSACTION"]));
+            let is_transaction = parts.peek().is_none_or(|next| next.is_one_of(TRANSACTION));
             depth += usize::from(!is_transaction);
         } else if part.is("END") && depth > 0 {
             depth -= 1;
             if depth == 0 && end.is_none() {
-                end = Some(part.at + part.text.len());
+                let last = parts.next_if(|next| next.is_one_of(&["TRY", "CATCH"])).unwrap_or(part);
+                end = Some(last.at + last.text.len());
             }
         }
     }
@@ -174,12 +225,23 @@ pub enum Condition {
     Unknown,
 }
 
+impl Condition {
+    /// What its `ELSE` does.
+    pub fn negated(self) -> Condition {
+        match self {
+            Condition::True => Condition::False,
+            Condition::False => Condition::True,
+            Condition::Unknown => Condition::Unknown,
+        }
+    }
+}
+
 /// Evaluates the condition of an IF statement, and returns its length with the word IF.
 pub fn condition(text: &[u8]) -> (Condition, usize) {
     let mut words = Vec::new();
     let mut length = text.len();
     for part in parts(text).skip(1) {
-        if part.depth == 0 && part.is_one_of(BEGINNINGS) {
+        if part.depth == 0 && (part.is_one_of(BEGINNINGS) || part.is_one_of(&["SELECT", "RETURN", "THROW"])) {
             length = part.at;
             break;
         }
@@ -210,10 +272,28 @@ pub fn condition(text: &[u8]) -> (Condition, usize) {
 
 /// The length of the statement or the block that follows a condition.
 pub fn body_len(text: &[u8]) -> usize {
-    if !names::word(&text[names::space(text)..]).eq_ignore_ascii_case(b"BEGIN") {
-        return statement_len(text);
+    // An ELSE belongs to the last IF that has none.
+    let (mut length, mut open_ifs) = (0, 0);
+    loop {
+        let rest = &text[length..];
+        let mut first = parts(rest);
+        let Some(word) = first.next() else { return text.len() };
+        if word.is_one_of(&["IF", "WHILE"]) {
+            open_ifs += usize::from(word.is("IF"));
+            length += condition(rest).1;
+            continue;
+        }
+        let is_block = word.is("BEGIN") && !first.next().is_some_and(|next| next.is_one_of(TRANSACTION));
+        length +=
+            if is_block { open_blocks(parts(rest)).0.unwrap_or(rest.len()) } else { statement_len(rest) };
+        match parts(&text[length..]).find(|part| part.text != b";") {
+            Some(next) if next.is("ELSE") && open_ifs > 0 => {
+                open_ifs -= 1;
+                length += next.at + next.text.len();
+            }
+            _ => return length,
+        }
     }
-    open_blocks(parts(text)).0.unwrap_or(text.len())
 }
 
 #[cfg(test)]

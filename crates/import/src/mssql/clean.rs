@@ -12,6 +12,8 @@ pub struct Cleaned {
     pub tokens: Vec<Token>,
     /// Identity columns with their first value and their increment.
     pub identities: Vec<(String, i64, i64)>,
+    /// The indexes within a table, as statements of their own.
+    pub indexes: Vec<Cleaned>,
     /// What was removed and has no equivalent.
     pub removed: Vec<String>,
 }
@@ -40,19 +42,66 @@ pub fn clean(sql: &str) -> Result<Cleaned, String> {
     let tokens = Tokenizer::new(&MsSqlDialect {}, sql).tokenize().map_err(|error| error.to_string())?;
     let tokens: Vec<Token> =
         tokens.into_iter().filter(|token| !matches!(token, Token::Whitespace(_))).collect();
+    Ok(clean_tokens(tokens))
+}
+
+fn clean_tokens(mut tokens: Vec<Token>) -> Cleaned {
     let has = |word: &str| tokens.iter().take(5).any(|token| is(token, word));
     let kind = match tokens.first() {
         Some(first) if is(first, "ALTER") => Kind::Alter,
+        _ if tokens.get(1).is_some_and(|token| is(token, "TABLE")) => Kind::Table,
         _ if has("VIEW") => Kind::View,
         _ if has("INDEX") => Kind::Index,
         _ => Kind::Table,
     };
-    let mut cleaner = Cleaner { tokens, at: 0, kind, out: Cleaned::default() };
+    let mut out = Cleaned::default();
+    while kind == Kind::Table
+        && let Some(index) = take_index(&mut tokens)
+    {
+        match index.iter().any(|token| is(token, "COLUMNSTORE")) {
+            true => out.removed.push("a columnstore index".to_owned()),
+            false => out.indexes.push(clean_tokens(index)),
+        }
+    }
+    let mut cleaner = Cleaner { tokens, at: 0, kind, out };
     match kind {
         Kind::View => cleaner.view(),
         _ => cleaner.run(),
     }
-    Ok(cleaner.out)
+    cleaner.out
+}
+
+/// Removes the first `INDEX name …` from a table or one of its columns, and returns it as `CREATE INDEX`.
+fn take_index(tokens: &mut Vec<Token>) -> Option<Vec<Token>> {
+    let open = tokens.iter().position(|token| *token == Token::LParen)?;
+    let (mut depth, mut item, mut begin) = (0, open + 1, None);
+    let end = (open + 1..tokens.len()).find(|at| {
+        match &tokens[*at] {
+            Token::Comma | Token::RParen if depth == 0 && begin.is_some() => return true,
+            Token::LParen => depth += 1,
+            Token::RParen => depth -= 1,
+            Token::Comma if depth == 0 => item = at + 1,
+            token if depth == 0 && is(token, "INDEX") => begin = Some(*at),
+            _ => {}
+        }
+        false
+    })?;
+    let begin = begin?;
+    let (name, rest) = tokens[begin + 1..end].split_first()?;
+    let kinds = ["UNIQUE", "CLUSTERED", "NONCLUSTERED", "HASH", "COLUMNSTORE"];
+    let (kinds, rest) =
+        rest.split_at(rest.iter().take_while(|token| kinds.iter().any(|kind| is(token, kind))).count());
+    let mut index = vec![Token::make_keyword("CREATE")];
+    index.extend(kinds.iter().filter(|kind| !is(kind, "HASH")).cloned());
+    index.extend([Token::make_keyword("INDEX"), name.clone(), Token::make_keyword("ON")]);
+    index.extend_from_slice(tokens.get(2..open)?);
+    match rest.first() {
+        Some(Token::LParen) => index.extend_from_slice(rest),
+        _ => index.extend([Token::LParen, tokens[item].clone(), Token::RParen]),
+    }
+    // An index that is an item of the list takes its comma along. After the last item, a comma is allowed.
+    tokens.drain(begin..end + usize::from(begin == item && tokens[end] == Token::Comma));
+    Some(index)
 }
 
 /// Whether a token is this word, without quotes.
@@ -141,9 +190,14 @@ impl Cleaner {
         }
         let next_is_list = self.tokens.get(self.at + 1) == Some(&Token::LParen);
         match &word.value.to_ascii_uppercase()[..] {
+            "NONCLUSTERED" if self.ahead(1, "HASH") => Some((2, false)),
+            "MASKED" if self.ahead(1, "WITH") => {
+                self.out.removed.push("MASKED".to_owned());
+                Some((2, true))
+            }
             // A list after CLUSTERED has the columns of the key.
             "CLUSTERED" | "NONCLUSTERED" | "ROWGUIDCOL" | "SPARSE" | "PERSISTED" | "FILESTREAM"
-            | "HIDDEN" | "MASKED" => Some((1, false)),
+            | "HIDDEN" => Some((1, false)),
             "NOT" if self.ahead(1, "FOR") && self.ahead(2, "REPLICATION") => Some((3, false)),
             "WITH" if next_is_list => Some((1, true)),
             "WITH" if ["CHECK", "NOCHECK", "VALUES"].iter().any(|word| self.ahead(1, word)) => {

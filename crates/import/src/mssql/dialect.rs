@@ -6,7 +6,7 @@ use sqlparser::ast::{BinaryOperator, DataType, Expr};
 use sqlparser::dialect::{Dialect as Parsed, MsSqlDialect};
 
 use crate::dump::Dialect;
-use crate::dump::expr::{Call, Sql, Translator};
+use crate::dump::expr::{Call, Sql, Translator, arithmetic};
 use crate::schema::Type;
 
 /// The dialect of SQL Server: its types and functions.
@@ -100,7 +100,7 @@ impl Dialect for Mssql {
                     sql.is_integer() || matches!(sql.ty, Some(Type::Numeric(_) | Type::Real | Type::Double))
                 };
                 if is_number(&left) || is_number(&right) || !(is_text(&left) || is_text(&right)) {
-                    return Ok(None);
+                    return Ok(Some(arithmetic(&left, &BinaryOperator::Plus, &right)));
                 }
                 // PostgreSQL removes the spaces at the end of a char(n).
                 let text = |sql: &Sql| match sql.ty {

@@ -11,7 +11,7 @@ use super::{Visitor, table_name, target};
 use crate::copy_row::CopyRow;
 use crate::dump::ddl::{Catalog, Column, DumpName};
 use crate::dump::insert::{Insert, Row, Value};
-use crate::dump::names::fold;
+use crate::dump::names::{fold, fold_column};
 use crate::schema::{Name, Schema, Type};
 use crate::source::{self, BadRow, CopyTarget, Output};
 use crate::start::Start;
@@ -100,7 +100,7 @@ impl<'a> Emitter<'a> {
         let header = insert.header.to_vec();
         let copy = |table: String, columns| CopyTarget { table, columns, header: REJECTED_HEADER.to_vec() };
         let Some(place) = self.script.catalog.find(&name) else {
-            let columns = names.iter().map(|name| fold(name)).collect();
+            let columns = names.iter().map(|name| fold_column(name)).collect();
             let copy = copy(existing(&self.script.catalog, &name).to_string(), columns);
             return Ok(Mapping {
                 header,

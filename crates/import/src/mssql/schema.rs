@@ -7,13 +7,13 @@ use sqlparser::ast::{DataType, Expr, Ident, ObjectName, Statement};
 use sqlparser::dialect::MsSqlDialect;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, Tokenizer};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use super::clean::{Cleaned, clean, is};
 use super::dialect::{Mssql, is_row_version, type_parts};
-use crate::dump::ddl::{Catalog, DumpName};
+use crate::dump::ddl::{Catalog, DumpName, parse_known};
 use crate::dump::expr::{Relations, Translator};
-use crate::dump::names::fold;
+use crate::dump::names::{fold, fold_column};
 use crate::report::Plan;
 use crate::schema::{self, Column, Name, Type};
 
@@ -51,11 +51,14 @@ impl Script {
             | ["CREATE", "OR", "ALTER", "VIEW", ..]
             | ["ALTER", "TABLE" | "VIEW", ..]
             | ["CREATE", "INDEX" | "UNIQUE" | "CLUSTERED" | "NONCLUSTERED", ..] => {
-                if words.contains(&"COLUMNSTORE") {
+                if words[1] != "TABLE" && words.contains(&"COLUMNSTORE") {
                     self.catalog.note(line, format!("{}: there are no such indexes", short(sql)));
                     return Ok(());
                 }
-                return self.define(sql, line);
+                return match clean(sql) {
+                    Ok(cleaned) => self.define(sql, cleaned, line),
+                    Err(why) => bail!("cannot read \"{}\": {why}", short(sql)),
+                };
             }
             ["CREATE", "TYPE", ..] => return self.create_type(sql, line),
             ["EXEC" | "EXECUTE", ..] => return self.execute(sql, line),
@@ -82,6 +85,9 @@ impl Script {
             ["INSERT" | "UPDATE" | "DELETE" | "MERGE" | "SELECT" | "WITH", ..] => {
                 bail!("cannot import \"{}\": {ADVICE}", short(sql));
             }
+            ["ROLLBACK", ..] if self.catalog.tables.iter().any(|table| table.rows > 0) => {
+                bail!("cannot import \"{}\": {ADVICE}", short(sql));
+            }
             ["TRUNCATE", ..] if self.catalog.tables.iter().all(|table| table.rows == 0) => {}
             _ => self.catalog.note(line, format!("{}: there is no equivalent", short(sql))),
         }
@@ -89,19 +95,18 @@ impl Script {
     }
 
     /// Applies a statement for a table, an index or a view.
-    fn define(&mut self, sql: &str, line: u64) -> Result<()> {
-        let cleaned = match clean(sql) {
-            Ok(cleaned) => cleaned,
-            Err(why) => bail!("cannot read \"{}\": {why}", short(sql)),
-        };
+    fn define(&mut self, sql: &str, cleaned: Cleaned, line: u64) -> Result<()> {
         let is_table = cleaned.tokens.iter().take(2).any(|token| is(token, "TABLE"))
             && cleaned.tokens.first().is_some_and(|token| is(token, "CREATE"));
-        let Cleaned { tokens, identities, removed } = cleaned;
+        let Cleaned { tokens, identities, indexes, removed } = cleaned;
         for what in removed {
             self.catalog.note(line, format!("{}: {what} has no equivalent", short(sql)));
         }
         match self.parse(tokens, line) {
-            Ok(Some(statement)) => {
+            Ok(Some((statement, unknown))) => {
+                unknown
+                    .into_iter()
+                    .for_each(|what| self.catalog.note(line, format!("{}: {what}", short(sql))));
                 if let Statement::CreateTable(table) = &statement {
                     let name = self.catalog.name(&table.name).name.to_ascii_lowercase();
                     for (column, first, step) in identities {
@@ -117,16 +122,35 @@ impl Script {
                 self.catalog.note(line, format!("{}: cannot read it ({})", short(sql), reason(&error)));
             }
         }
-        Ok(())
+        indexes.into_iter().try_for_each(|index| self.define(sql, index, line))
     }
 
-    /// Parses a statement. `ALTER TABLE … ADD DEFAULT … FOR …`, which the parser does not know, is applied here.
-    fn parse(&mut self, tokens: Vec<Token>, line: u64) -> Result<Option<Statement>, ParserError> {
+    /// Parses a statement, as [`parse_known`] does. What the parser does not know of `ALTER TABLE` is applied here:
+    /// `ADD DEFAULT … FOR …` and `NOCHECK CONSTRAINT`.
+    fn parse(
+        &mut self,
+        tokens: Vec<Token>,
+        line: u64,
+    ) -> Result<Option<(Statement, Vec<String>)>, ParserError> {
         let dialect = MsSqlDialect {};
         let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_MAX).with_tokens(tokens.clone());
         if parser.parse_keywords(&[Keyword::ALTER, Keyword::TABLE]) {
             let table = parser.parse_object_name(false)?;
-            let mut is_setting = ["SET", "ENABLE", "DISABLE", "CHECK", "NOCHECK", "REBUILD"].iter();
+            let is_enforced = is(&parser.peek_token_ref().token, "CHECK");
+            if is_enforced || is(&parser.peek_token_ref().token, "NOCHECK") {
+                parser.advance_token();
+                parser.expect_keyword_is(Keyword::CONSTRAINT)?;
+                let names = parser.parse_comma_separated(Parser::parse_identifier)?;
+                if let Some(place) = self.catalog.find(&self.catalog.name(&table)) {
+                    for name in names {
+                        let is_all = name.quote_style.is_none() && name.value.eq_ignore_ascii_case("ALL");
+                        self.catalog.tables[place]
+                            .set_enforced((!is_all).then_some(&name.value[..]), is_enforced);
+                    }
+                }
+                return Ok(None);
+            }
+            let mut is_setting = ["SET", "ENABLE", "DISABLE", "REBUILD"].iter();
             if is_setting.any(|word| is(&parser.peek_token_ref().token, word)) {
                 return Ok(None);
             }
@@ -143,12 +167,8 @@ impl Script {
                 }
             }
         }
-        let mut parser = Parser::new(&dialect).with_recursion_limit(NESTING_MAX).with_tokens(tokens);
-        let statement = parser.parse_statement()?;
-        match &parser.peek_token_ref().token {
-            Token::EOF | Token::SemiColon => Ok(Some(statement)),
-            next => Err(ParserError::ParserError(format!("\"{next}\" is unexpected"))),
-        }
+        let parsed = parse_known(&self.dialect, tokens.into_iter().map(TokenWithSpan::wrap).collect());
+        parsed.map(Some).map_err(|error| ParserError::ParserError(error.to_string()))
     }
 
     fn set_default(&mut self, table: &ObjectName, column: &Ident, default: Expr, line: u64) {
@@ -176,9 +196,12 @@ impl Script {
             Ok((name, parser.parse_data_type()?))
         };
         match parse() {
-            Ok((name, ty)) => {
+            Ok((name, mut ty)) => {
                 let name = self.catalog.name(&name).name.to_ascii_lowercase();
-                // A type that is defined by itself would never end.
+                // Types that are defined by each other would never end.
+                while let Some(base) = self.dialect.types.get(&type_parts(&ty).0) {
+                    ty = base.clone();
+                }
                 if type_parts(&ty).0 != name {
                     self.dialect.types.insert(name, ty);
                 }
@@ -272,7 +295,7 @@ impl Script {
             matches!(&name[..], "datetime2" | "datetimeoffset" | "time") && digits == "7"
         };
         if columns.any(|column| is_finer(&column.data_type)) {
-            plan.note(0, "times with 7 digits after the second are rounded to microseconds");
+            plan.note(0, "times with 7 digits after the second are cut to microseconds");
         }
         self.catalog.finish(&self.dialect, plan);
     }
@@ -296,7 +319,8 @@ impl Script {
     /// Finds the types of computed columns. Those that PostgreSQL cannot compute are left out.
     fn computed_columns(&mut self, place: usize) {
         let table = &self.catalog.tables[place];
-        let columns = table.columns.iter().map(|column| Column::new(fold(&column.name), column.ty.clone()));
+        let columns =
+            table.columns.iter().map(|column| Column::new(fold_column(&column.name), column.ty.clone()));
         let known = schema::Table::new(Name::plain(fold(&table.name.name)), 0, columns.collect());
         let relations = NoTables;
         let tables = vec![(known.name.name.clone(), &known)];
@@ -342,7 +366,7 @@ fn computed_type<'a>(
     mut computed: impl Iterator<Item = &'a str>,
 ) -> Result<Type, String> {
     let sql = translator.expression(expression)?;
-    if let Some(column) = computed.find(|column| sql.text.contains(&schema::quote(&fold(column)))) {
+    if let Some(column) = computed.find(|column| sql.text.contains(&schema::quote(&fold_column(column)))) {
         return Err(format!("an expression with the computed column {column}"));
     }
     let is_moment = |ty: &Type| matches!(ty, Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz);

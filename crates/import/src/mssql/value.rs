@@ -7,7 +7,7 @@ use jiff::Span;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
-use crate::copy_row::CopyRow;
+use crate::copy_row::{CopyRow, in_microseconds};
 use crate::dump::insert::{self, Value};
 use crate::dump::names;
 use crate::schema::Type;
@@ -29,7 +29,7 @@ pub fn write(
             Constant::Number(number) => add(row, ty, Value::Number(&number), scratch)?,
             Constant::Text(text) => add(row, ty, Value::Text(text.as_bytes()), scratch)?,
             Constant::Bytes(bytes, cast) => match moment(&bytes, &cast, scratch) {
-                Some(()) => row.text(scratch),
+                Some(()) => row.text(&in_microseconds(scratch)),
                 None => add(row, ty, Value::Bytes(&bytes), scratch)?,
             },
         },
@@ -98,6 +98,8 @@ fn add(row: &mut CopyRow, ty: Option<&Type>, value: Value<'_>, scratch: &mut Str
                 ));
             }
             let is_date = matches!(ty, Some(Type::Date | Type::Timestamp | Type::TimestampTz));
+            let is_time = is_date || ty == Some(&Type::Time);
+            let text = &*if is_time { in_microseconds(text) } else { Cow::Borrowed(text) };
             match last_century(text).filter(|_| is_date) {
                 Some(at) => row.text(&format!("{}19{}", &text[..at], &text[at..])),
                 None => row.text(text),
@@ -237,6 +239,10 @@ impl<'a> Constant<'a> {
     fn cast(self, ty: String) -> Option<Constant<'a>> {
         Some(match self {
             Constant::Bytes(bytes, _) => Constant::Bytes(bytes, ty),
+            // The type of the column may not be known.
+            Constant::Text(text) if matches!(&ty[..], "datetime2" | "datetimeoffset" | "time") => {
+                Constant::Text(in_microseconds(&text).into_owned().into())
+            }
             value => value,
         })
     }
@@ -375,12 +381,12 @@ mod tests {
             ("CAST(0xA80D02D0 AS SmallDateTime)", Type::Timestamp, "2017-10-15 12:00:00"),
             ("CAST(0x5B950A00 AS Date)", Type::Date, "1900-01-01"),
             ("CAST(0x0700A8E76F4B AS Time)", Type::Time, "09:00:00"),
-            ("CAST(0x0707BC1ACF683E490B AS DateTime2)", Type::Timestamp, "2026-01-31 12:30:15.1234567"),
+            ("CAST(0x0707BC1ACF683E490B AS DateTime2)", Type::Timestamp, "2026-01-31 12:30:15.123456"),
             ("CAST(0x00D7AF003E490B AS DateTime2)", Type::Timestamp, "2026-01-31 12:30:15"),
             (
                 "CAST(0x0707BC1ACF683E490B3C00 AS DateTimeOffset)",
                 Type::TimestampTz,
-                "2026-01-31 12:30:15.1234567Z",
+                "2026-01-31 12:30:15.123456Z",
             ),
             ("CAST(1.50 AS Decimal(10, 2))", Type::Numeric(Some((10, 2))), "1.50"),
             ("cast(1.00 as [numeric](5,2))", Type::Integer, "1"),

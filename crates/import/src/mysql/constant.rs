@@ -45,6 +45,7 @@ impl Constant {
     /// See [`Computed`].
     pub fn read(expression: &[u8], session: &Session) -> Computed {
         let sql = session.decode(expression).map_err(|error| error.to_string())?;
+        let sql = super::statement::with_backslashes(&sql, session.literals);
         let parsed = parse_expression(&Mysql, &sql).map_err(|error| error.to_string())?;
         Constant::of(&parsed, session)
     }
@@ -533,7 +534,7 @@ mod tests {
 
     fn computed(sql: &str) -> String {
         let mut session = Session::new(Start::fixed());
-        session.set("SET time_zone = '+02:00'").unwrap();
+        session.set("SET time_zone = '+02:00'");
         match Constant::read(sql.as_bytes(), &session) {
             Ok(Constant::Null) => "NULL".to_owned(),
             Ok(Constant::Bytes(bytes)) => format!("0x{}", hex(&bytes)),

@@ -14,7 +14,7 @@ use super::{Visitor, target};
 use crate::copy_row::CopyRow;
 use crate::dump::ddl::Catalog;
 use crate::dump::insert::{Insert, Row, Value};
-use crate::dump::names::fold;
+use crate::dump::names::fold_column;
 use crate::existing::ExistingColumn;
 use crate::schema::Schema;
 use crate::source::{self, BadRow, CopyTarget, Kind, Output, Statement};
@@ -146,9 +146,12 @@ impl<'a> Emitter<'a> {
         if let Some(zone) = &session.time_zone {
             settings += &format!("\nSET TIME_ZONE='{zone}';");
         }
+        if !session.literals.backslashes {
+            settings += "\nSET sql_mode='NO_BACKSLASH_ESCAPES';";
+        }
         let Some(at) = self.catalog.find(&name) else {
             let table = self.catalog.target(&name);
-            let columns = names.iter().map(|name| fold(name)).collect();
+            let columns = names.iter().map(|name| fold_column(name)).collect();
             let target = CopyTarget { table: table.to_string(), columns, header: settings.into_bytes() };
             let existing = self.conversions(&target);
             return Ok(Last { header, target, columns: Vec::new(), existing, identity: None });

@@ -15,7 +15,6 @@ use super::types::Mysql;
 use super::{Visitor, target};
 use crate::dump::ddl::{Catalog, Column, DumpName, Table, parse};
 use crate::dump::insert::{Insert, Row, Value};
-use crate::dump::names::Quotes;
 use crate::report::Plan;
 use crate::schema::Type;
 
@@ -195,9 +194,12 @@ impl Visitor for Planner {
             StatementClass::Unsupported(what) => self.catalog.note(line, what),
             StatementClass::Schema => {
                 self.last = None;
-                let (sql, removed) = prepare(sql, session.literals.names == Quotes::ANSI);
+                let (sql, mut removed) = prepare(sql, session.literals);
                 let mut statement = match parse(&Mysql, &sql) {
-                    Ok(statement) => statement,
+                    Ok((statement, unknown)) => {
+                        removed.extend(unknown);
+                        statement
+                    }
                     Err(error) if is_table(&sql) => {
                         let begin: String = sql.split_whitespace().take(3).collect::<Vec<_>>().join(" ");
                         bail!("line {line}: cannot read {begin}: {error}. Remove this part from the file");

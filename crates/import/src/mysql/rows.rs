@@ -295,7 +295,7 @@ mod tests {
 
     fn write(conversion: Conversion, value: Value<'_>) -> Result<String, String> {
         let mut session = Session::new(Start::fixed());
-        session.set("SET time_zone = '+02:00'").unwrap();
+        session.set("SET time_zone = '+02:00'");
         let mut row = CopyRow::default();
         conversion.write(value, &session, &mut row)?;
         Ok(String::from_utf8(row.as_bytes().to_vec()).unwrap())

@@ -4,15 +4,16 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, ensure};
 use encoding_rs::{Encoding, UTF_8};
 
 use crate::dump::insert::Literals;
 use crate::dump::names::Quotes;
+use crate::scan::Syntax;
 use crate::start::Start;
 
-/// Character sets whose characters can contain the byte of a backslash or a quote.
-const AMBIGUOUS: &[&str] = &["big5", "gbk", "gb18030", "sjis", "cp932"];
+/// SQL modes in which `"…"` is a name.
+const ANSI_MODES: &[&str] = &["ANSI_QUOTES", "ANSI", "POSTGRESQL", "ORACLE", "MSSQL", "DB2", "MAXDB"];
 
 /// Stands for bytes that are not UTF-8. No text has this character.
 pub const INVALID: char = '\u{ffff}';
@@ -24,6 +25,8 @@ pub struct Session {
     values: BTreeMap<String, String>,
     /// The character set of strings and names.
     pub encoding: &'static Encoding,
+    /// Whether [`Session::encoding`] is that of the dump. Otherwise only ASCII can be read.
+    is_readable: bool,
     /// Whether the text has been converted to UTF-8, whatever it says.
     pub is_decoded: bool,
     /// How literals are written.
@@ -44,6 +47,7 @@ impl Session {
         Session {
             values: BTreeMap::new(),
             encoding: UTF_8,
+            is_readable: true,
             is_decoded: false,
             literals: Literals { backslashes: true, names: Quotes::BACKQUOTES },
             time_zone: None,
@@ -70,16 +74,13 @@ impl Session {
     }
 
     /// Applies a SET statement.
-    ///
-    /// # Errors
-    /// If the rest of the dump cannot be read with these settings.
-    pub fn set(&mut self, statement: &str) -> Result<()> {
+    pub fn set(&mut self, statement: &str) {
         let assignments = statement.get("SET".len()..).unwrap_or_default().trim();
         let mut words = assignments.split_whitespace();
         if words.next().is_some_and(|word| word.eq_ignore_ascii_case("NAMES")) {
             let name = words.next().unwrap_or_default();
-            self.assign("character_set_client", name.trim_matches(['\'', '"']).to_owned())?;
-            return Ok(());
+            self.assign("character_set_client", name.trim_matches(['\'', '"']).to_owned());
+            return;
         }
         for assignment in split(assignments) {
             let Some((name, value)) = assignment.split_once('=') else { continue };
@@ -92,26 +93,63 @@ impl Session {
                 None if value.starts_with('@') => {
                     self.values.get(&value.to_ascii_lowercase()).cloned().unwrap_or_default()
                 }
+                None if name == "sql_mode" && value.contains('(') => self.changed_modes(value),
                 None => value.trim_matches(['\'', '"']).to_owned(),
             };
-            self.assign(name, value)?;
+            self.assign(name, value);
         }
+    }
+
+    /// The result of `CONCAT(@@sql_mode, ',A')` or `REPLACE(@@sql_mode, 'A', '')`.
+    fn changed_modes(&self, call: &str) -> String {
+        let old = self.values.get("sql_mode").map(|modes| modes.to_ascii_uppercase()).unwrap_or_default();
+        let call = call.to_ascii_uppercase();
+        let named: Vec<&str> =
+            call.split(['\'', '"']).skip(1).step_by(2).flat_map(|text| text.split(',')).collect();
+        let mut modes: Vec<&str> = old.split(',').filter(|mode| !named.contains(mode)).collect();
+        if !call.contains("REPLACE") {
+            modes.extend(named);
+        }
+        modes.join(",")
+    }
+
+    /// Makes a scanner read quotes as the server would now.
+    pub fn adapt(&self, syntax: &mut Syntax) {
+        syntax.backslashes = self.literals.backslashes;
+        syntax.ansi_quotes = self.literals.names == Quotes::ANSI;
+        syntax.is_lead_byte = match &self.character_set().to_ascii_lowercase()[..] {
+            "big5" | "gbk" | "gb18030" => Some(|byte| byte > 0x80),
+            "sjis" | "cp932" => Some(|byte| matches!(byte, 0x81..=0x9f | 0xe0..=0xfc)),
+            _ => None,
+        };
+    }
+
+    /// Checks that a statement can be read.
+    ///
+    /// # Errors
+    /// If it has characters of an unknown character set, or of one whose characters can contain the byte of a backslash.
+    pub fn check_character_set(&self, statement: &[u8]) -> Result<()> {
+        ensure!(
+            self.is_readable || statement.is_ascii(),
+            "dumps in the character set {} cannot be read. Dump again with --default-character-set=utf8mb4",
+            self.character_set()
+        );
         Ok(())
     }
 
-    fn assign(&mut self, name: &str, value: String) -> Result<()> {
+    fn assign(&mut self, name: &str, value: String) {
         match name {
-            "character_set_client" if self.is_decoded => return Ok(()),
-            "character_set_client" => self.encoding = encoding(&value)?,
+            "character_set_client" if self.is_decoded => return,
+            "character_set_client" => {
+                let found = encoding(&value);
+                (self.encoding, self.is_readable) = (found.unwrap_or(UTF_8), found.is_some());
+            }
             "sql_mode" => {
                 let upper = value.to_ascii_uppercase();
                 let has = |mode: &str| upper.split(',').any(|part| part.trim() == mode);
-                let is_ansi = has("ANSI") || has("ANSI_QUOTES");
+                let is_ansi = ANSI_MODES.iter().any(|mode| has(mode));
                 self.literals.names = if is_ansi { Quotes::ANSI } else { Quotes::BACKQUOTES };
                 self.literals.backslashes = !has("NO_BACKSLASH_ESCAPES");
-                if !self.literals.backslashes {
-                    bail!("the dump uses NO_BACKSLASH_ESCAPES. Dump again without this SQL mode");
-                }
             }
             "time_zone" => {
                 let is_offset = value.starts_with(['+', '-']);
@@ -124,7 +162,6 @@ impl Session {
             _ => {}
         }
         self.values.insert(name.to_owned(), value);
-        Ok(())
     }
 
     /// Whether 0 stays 0 in an AUTO_INCREMENT column. Otherwise it stands for the next number.
@@ -149,6 +186,7 @@ impl Session {
     /// # Errors
     /// If it is not in the character set of the session.
     pub fn decode_schema<'a>(&self, statement: &'a [u8]) -> Result<Cow<'a, str>> {
+        self.check_character_set(statement)?;
         if self.encoding != UTF_8 || std::str::from_utf8(statement).is_ok() {
             return self.decode(statement);
         }
@@ -173,14 +211,16 @@ impl Session {
     }
 }
 
-/// Splits at commas outside of quotes.
+/// Splits at commas outside of quotes and parentheses.
 fn split(text: &str) -> Vec<&str> {
-    let (mut parts, mut begin, mut quote) = (Vec::new(), 0, None);
+    let (mut parts, mut begin, mut quote, mut depth) = (Vec::new(), 0, None, 0);
     for (at, c) in text.char_indices() {
         match (quote, c) {
             (None, '\'' | '"') => quote = Some(c),
             (Some(open), c) if c == open => quote = None,
-            (None, ',') => {
+            (None, '(') => depth += 1,
+            (None, ')') => depth -= 1,
+            (None, ',') if depth == 0 => {
                 parts.push(&text[begin..at]);
                 begin = at + 1;
             }
@@ -192,13 +232,8 @@ fn split(text: &str) -> Vec<&str> {
 }
 
 /// An encoding by its name in MySQL.
-fn encoding(name: &str) -> Result<&'static Encoding> {
+fn encoding(name: &str) -> Option<&'static Encoding> {
     let name = name.to_ascii_lowercase();
-    if AMBIGUOUS.contains(&&name[..]) {
-        bail!(
-            "dumps in the character set {name} cannot be read. Dump again with --default-character-set=utf8mb4"
-        );
-    }
     let label = match &name[..] {
         "" | "default" | "binary" | "utf8" | "utf8mb3" | "utf8mb4" => "utf-8",
         "latin1" | "ascii" => "windows-1252",
@@ -221,9 +256,7 @@ fn encoding(name: &str) -> Result<&'static Encoding> {
         "cp1257" => "windows-1257",
         _ => "",
     };
-    Encoding::for_label(label.as_bytes()).with_context(|| {
-        format!("unknown character set {name}. Dump again with --default-character-set=utf8mb4")
-    })
+    Encoding::for_label(label.as_bytes())
 }
 
 #[cfg(test)]
@@ -240,13 +273,13 @@ mod tests {
             "SET @OLD_SQL_MODE=@@SQL_MODE, SQL_MODE='NO_AUTO_VALUE_ON_ZERO,ANSI'",
             "SET TIME_ZONE='+02:00'",
         ] {
-            session.set(statement).unwrap();
+            session.set(statement);
         }
         assert_eq!(session.encoding, UTF_8);
         assert_eq!(session.literals.names, Quotes::ANSI);
         assert_eq!(session.time_zone.as_deref(), Some("+02:00"));
-        session.set("SET character_set_client = @saved_cs_client").unwrap();
-        session.set("SET SQL_MODE=@OLD_SQL_MODE").unwrap();
+        session.set("SET character_set_client = @saved_cs_client");
+        session.set("SET SQL_MODE=@OLD_SQL_MODE");
         assert_eq!(session.encoding.name(), "windows-1252");
         assert_eq!(session.literals.names, Quotes::BACKQUOTES);
         assert_eq!(session.decode(b"\xfc").unwrap(), "ü");
@@ -254,7 +287,9 @@ mod tests {
 
     #[test]
     fn refuses_ambiguous_character_sets() {
-        let error = Session::new(Start::fixed()).set("SET NAMES gbk").unwrap_err().to_string();
+        let mut session = Session::new(Start::fixed());
+        session.set("SET NAMES gbk");
+        let error = session.check_character_set(b"'\xbf\x5c'").unwrap_err().to_string();
         assert!(error.contains("--default-character-set=utf8mb4"), "{error}");
     }
 }

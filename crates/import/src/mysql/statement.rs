@@ -1,5 +1,10 @@
 //! Tells apart the statements of a dump of MySQL, and removes what the parser does not know.
 
+use std::borrow::Cow;
+
+use crate::dump::insert::Literals;
+use crate::dump::names::{self, Quotes};
+
 /// What a statement is to the import.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementClass {
@@ -28,7 +33,11 @@ pub fn what(statement: &str) -> StatementClass {
         ["INSERT" | "REPLACE", ..] => StatementClass::Rows,
         ["SET", "PASSWORD" | "ROLE" | "DEFAULT", ..] => StatementClass::Unsupported(short(statement)),
         ["SET", ..] => StatementClass::Set,
-        ["USE", ..] => StatementClass::Use(unquote(name(1))),
+        ["USE", ..] => {
+            let quoted =
+                statement.get("USE".len()..).and_then(|rest| names::name(rest.as_bytes(), Quotes::ANSI));
+            StatementClass::Use(quoted.map_or_else(|| unquote(name(1)), |(name, _)| name))
+        }
         ["CREATE", "DATABASE" | "SCHEMA", ..]
         | ["DROP", "DATABASE" | "SCHEMA", ..]
         | ["ALTER", "DATABASE" | "SCHEMA", ..]
@@ -83,7 +92,7 @@ pub fn what(statement: &str) -> StatementClass {
 }
 
 /// The beginning of a statement, for messages.
-fn short(statement: &str) -> String {
+pub fn short(statement: &str) -> String {
     let text = statement.split_whitespace().collect::<Vec<_>>().join(" ");
     match text.char_indices().nth(60) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -100,7 +109,7 @@ const KEYS: &[&str] = &["KEY", "INDEX", "UNIQUE", "CONSTRAINT", "FULLTEXT", "SPA
 
 /// A piece of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Token<'a> {
+pub enum Token<'a> {
     /// A string or quoted name, with its quotes.
     Quoted(&'a str),
     Word(&'a str),
@@ -109,27 +118,33 @@ enum Token<'a> {
 }
 
 impl<'a> Token<'a> {
-    fn text(self) -> &'a str {
+    pub fn text(self) -> &'a str {
         match self {
             Token::Quoted(text) | Token::Word(text) | Token::Other(text) => text,
         }
     }
 
-    fn is(self, word: &str) -> bool {
+    pub fn is(self, word: &str) -> bool {
         matches!(self, Token::Word(text) if text.eq_ignore_ascii_case(word))
+    }
+
+    pub fn is_one_of(self, words: &[&str]) -> bool {
+        words.iter().any(|word| self.is(word))
     }
 }
 
-fn tokens(mut text: &str) -> Vec<Token<'_>> {
+/// Splits a statement, in the SQL mode that the two flags describe.
+pub fn tokens(mut text: &str, backslashes: bool, ansi_quotes: bool) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     while let Some(first) = text.chars().next() {
         let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$' | '@');
         let (token, length): (fn(_) -> _, _) = match first {
             '\'' | '"' | '`' => {
+                let has_escapes = backslashes && (first == '\'' || first == '"' && !ansi_quotes);
                 let mut is_escaped = false;
                 let end = text[1..].find(|c: char| {
                     let closes = c == first && !is_escaped;
-                    is_escaped = c == '\\' && !is_escaped && first != '`';
+                    is_escaped = c == '\\' && !is_escaped && has_escapes;
                     closes
                 });
                 (Token::Quoted, end.map_or(text.len(), |end| end + 2))
@@ -143,10 +158,32 @@ fn tokens(mut text: &str) -> Vec<Token<'_>> {
     tokens
 }
 
+/// The same statement for the parser, which always reads backslashes in strings as escapes.
+pub fn with_backslashes(statement: &str, literals: Literals) -> Cow<'_, str> {
+    if literals.backslashes {
+        return Cow::Borrowed(statement);
+    }
+    let tokens = tokens(statement, false, false).into_iter().map(|token| match token {
+        Token::Quoted(text) if literals.names.close(text.as_bytes()[0]).is_none() => {
+            text.replace('\\', "\\\\")
+        }
+        token => token.text().to_owned(),
+    });
+    Cow::Owned(tokens.collect())
+}
+
+/// Whether a statement that changes the schema is about a view.
+pub fn is_view(statement: &str) -> bool {
+    let object =
+        tokens(statement, true, true).into_iter().find(|token| token.is_one_of(&["TABLE", "INDEX", "VIEW"]));
+    object.is_some_and(|object| object.is("VIEW"))
+}
+
 /// Rewrites a statement for the parser, which knows only a part of MySQL's syntax. Returns it with what was removed and
 /// has no equivalent.
-pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
-    let tokens = tokens(statement);
+pub fn prepare(statement: &str, literals: Literals) -> (String, Vec<String>) {
+    let (statement, ansi_quotes) = (&*with_backslashes(statement, literals), literals.names == Quotes::ANSI);
+    let tokens = tokens(statement, true, ansi_quotes);
     let (mut out, mut removed) = (String::with_capacity(statement.len()), Vec::new());
     // The place of each token that is not white space.
     let solid: Vec<usize> = (0..tokens.len()).filter(|at| !tokens[*at].text().trim().is_empty()).collect();
@@ -155,7 +192,7 @@ pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
     let mut item = 0;
     // Where parentheses end that are added.
     let mut closing = Vec::new();
-    let is_view = tokens.iter().take(60).any(|token| token.is("VIEW"));
+    let is_view = is_view(statement);
     while at < solid.len() {
         while closing.pop_if(|end| *end <= at).is_some() {
             out.push(')');
@@ -175,9 +212,16 @@ pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
             removed.push("there are no partitions".to_owned());
             break;
         }
+        // Without quotes, the name of a table or a column can be the word of an option.
+        let is_name = match depth {
+            0 => at > 0 && tokens[solid[at - 1]].is_one_of(&["TABLE", "EXISTS", "COLUMN"]),
+            1 => at == item,
+            _ => true,
+        };
         let skipped = match token {
+            _ if is_name && !is_view => 0,
             // The option of a column or an index, and its value.
-            _ if ["INVISIBLE", "VISIBLE", "IGNORED"].iter().any(|word| token.is(word)) => 1,
+            _ if !is_view && token.is_one_of(&["INVISIBLE", "VISIBLE", "IGNORED"]) => 1,
             _ if token.is("WITH") && is(1, "PARSER") => 3,
             _ if token.is("WITH") && is(1, "SYSTEM") && is(2, "VERSIONING") => {
                 removed.push("there is no system versioning".to_owned());
@@ -192,8 +236,8 @@ pub fn prepare(statement: &str, ansi_quotes: bool) -> (String, Vec<String>) {
             }
             _ if token.is("KEY_BLOCK_SIZE") && depth > 0 => 2,
             _ if token.is("COLUMN_FORMAT") || token.is("REF_SYSTEM_ID") => 2,
-            _ if token.is("COMPRESSED") && depth > 0 => 1,
-            _ if token.is("SRID") && depth > 0 => 2,
+            _ if !is_view && token.is("COMPRESSED") && depth > 0 => 1,
+            _ if !is_view && token.is("SRID") && depth > 0 => 2,
             // `varchar(9) BINARY` compares the characters, as PostgreSQL does.
             _ if !is_view
                 && token.is("BINARY")
@@ -298,6 +342,8 @@ fn operand_len(solid: &[usize], tokens: &[Token<'_>]) -> usize {
 mod tests {
     use super::*;
 
+    const USUAL: Literals = Literals { backslashes: true, names: Quotes::BACKQUOTES };
+
     #[test]
     fn tells_statements_apart() {
         let unsupported = |text: &str| StatementClass::Unsupported(text.to_owned());
@@ -332,13 +378,13 @@ mod tests {
     fn removes_what_the_parser_does_not_know() {
         let (sql, removed) = prepare(
             "CREATE TABLE \"a`b\" (\"x\" int COMMENT 'PARTITION BY \\' x' INVISIBLE) ENGINE=x\n PARTITION BY HASH (x)",
-            true,
+            Literals { names: Quotes::ANSI, ..USUAL },
         );
         assert_eq!(sql.trim(), "CREATE TABLE `a``b` (`x` int COMMENT 'PARTITION BY \\' x'  ) ENGINE=x");
         assert_eq!(removed, ["option INVISIBLE", "there are no partitions"]);
         let (sql, removed) = prepare(
             "CREATE TABLE t (a binary(2), b varchar(9) BINARY NOT NULL, c char(9) CHARACTER SET binary, d text BINARY)",
-            false,
+            USUAL,
         );
         assert_eq!(
             sql.split_whitespace().collect::<Vec<_>>().join(" "),
@@ -346,7 +392,7 @@ mod tests {
         );
         assert!(removed.is_empty());
         let (sql, _) =
-            prepare("CREATE ALGORITHM=MERGE DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW v AS SELECT 1", false);
+            prepare("CREATE ALGORITHM=MERGE DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW v AS SELECT 1", USUAL);
         assert_eq!(sql.split_whitespace().collect::<Vec<_>>().join(" "), "CREATE VIEW v AS SELECT 1");
     }
 }

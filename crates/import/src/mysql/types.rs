@@ -165,7 +165,7 @@ impl Dialect for Mysql {
                     DataType::Binary(_) | DataType::Varbinary(Some(BinaryLength::IntegerLength { .. })) => {
                         return Err("a cast to binary".to_owned());
                     }
-                    _ => return Ok(None),
+                    _ => translator.cast(&value, data_type)?,
                 }
             }
             Expr::BinaryOp { left, op: op @ (Op::Plus | Op::Minus), right } => match &**right {

@@ -6,7 +6,7 @@ use sqlparser::dialect::{Dialect as Parsed, SQLiteDialect};
 use super::declared::Declared;
 use crate::dump::Dialect;
 use crate::dump::expr::{Call, Sql, Translator};
-use crate::dump::names::fold;
+use crate::dump::names::fold_column;
 use crate::schema::{Type, literal};
 
 /// The dialect of SQLite's expressions.
@@ -32,7 +32,7 @@ impl Dialect for Sqlite {
         match expression {
             // SQLite reads a name in double quotes as a string if there is no such column.
             Expr::Identifier(name) if name.quote_style == Some('"') => {
-                let folded = fold(&name.value);
+                let folded = fold_column(&name.value);
                 let mut columns = translator.tables.iter().flat_map(|(_, table)| &table.columns);
                 let is_column = columns.any(|column| column.name == folded);
                 Ok((!is_column).then(|| Sql::string(&name.value)))
@@ -43,8 +43,10 @@ impl Dialect for Sqlite {
                 let value = translator.expression(expr)?;
                 let is_cut = matches!(ty, Type::SmallInt | Type::Integer | Type::BigInt)
                     && matches!(value.ty, Some(Type::Numeric(_) | Type::Real | Type::Double));
-                let text = format!("CAST(trunc({}) AS {ty})", value.text);
-                Ok(is_cut.then(|| Sql::atom(text, Some(ty))))
+                if is_cut {
+                    return Ok(Some(Sql::atom(format!("CAST(trunc({}) AS {ty})", value.text), Some(ty))));
+                }
+                translator.cast(&value, data_type).map(Some)
             }
             _ => Ok(None),
         }

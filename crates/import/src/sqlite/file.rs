@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use rusqlite::types::ValueRef;
-use rusqlite::{Connection, ErrorCode, OpenFlags};
+use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 
 use super::catalog::{Catalog, Table, quote};
 use super::convert;
@@ -51,6 +51,30 @@ pub fn open(path: &Path, name: &str) -> Result<Connection> {
         }
         Err(error) => Err(explain(error, name)),
     }
+}
+
+/// Opens a database from its bytes.
+///
+/// # Errors
+/// If there is no memory for SQLite's copy.
+pub fn open_bytes(bytes: &[u8]) -> Result<Connection> {
+    let connection = Connection::open_in_memory()?;
+    let size = i64::try_from(bytes.len())?;
+    // SAFETY: it only allocates.
+    let copy = unsafe { ffi::sqlite3_malloc64(size.cast_unsigned()) }.cast::<u8>();
+    ensure!(!copy.is_null(), "there is no memory for the database");
+    // SAFETY: the new allocation has this size. SQLite owns it after the call, also if that fails.
+    let code = unsafe {
+        copy.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());
+        // A database in memory cannot be in WAL mode.
+        if let Some(versions) = std::slice::from_raw_parts_mut(copy, bytes.len()).get_mut(18..20) {
+            versions.fill(1);
+        }
+        let flags = ffi::SQLITE_DESERIALIZE_FREEONCLOSE | ffi::SQLITE_DESERIALIZE_READONLY;
+        ffi::sqlite3_deserialize(connection.handle(), c"main".as_ptr(), copy, size, size, flags)
+    };
+    ensure!(code == ffi::SQLITE_OK, ffi::Error::new(code));
+    Ok(connection)
 }
 
 /// The URI of a file that no program changes.

@@ -8,6 +8,7 @@ use super::catalog;
 use super::declared::Affinity;
 use super::observed::show;
 use crate::dump::insert;
+use crate::dump::names::{self, Quotes};
 
 /// A column of a table that gets rows.
 pub struct Column {
@@ -35,7 +36,9 @@ pub fn columns(connection: &Connection, columns: &[catalog::Column]) -> Result<V
             Some(default) => default.clone(),
             None => "NULL".to_owned(),
         };
-        let default = evaluate(connection, default.as_bytes()).map_err(|why| anyhow!("{why}"))?;
+        // As a default, a name is a string.
+        let word = || Some(Value::Text(names::name(column.default.as_ref()?.as_bytes(), Quotes::ALL)?.0));
+        let default = evaluate(connection, default.as_bytes()).or_else(|why| word().ok_or(anyhow!(why)))?;
         let default = Value::try_from(apply(affinity, ValueRef::from(&default)))?;
         Ok(Column {
             name: column.stored_as.clone(),

@@ -4,7 +4,6 @@
 //! read from the bytes of the script, and SQLite computes only values that are not literals: `replace('a\n','\n',char(10))`.
 
 use std::collections::BTreeMap;
-use std::io::Read;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use rusqlite::Connection;
@@ -12,10 +11,10 @@ use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
 
 use super::catalog::{self, Catalog, Table};
-use super::convert;
 use super::inserted::{self, Column, read, reason};
 use super::target::{self, Target, Values};
-use super::text::{beginning, created, has_word, unquote_names};
+use super::text::{beginning, created, has_word, remove_unknown, unquote_names};
+use super::{Triggers, convert};
 use crate::copy_row::CopyRow;
 use crate::dump::insert::{self, Insert, Literals};
 use crate::dump::names::{self, Quotes};
@@ -234,15 +233,18 @@ impl Script {
         take: &mut impl Take,
         is_first: bool,
     ) -> Result<()> {
-        let mut scanner = Scanner::new(input.read_script(progress)?, scan::SQLITE)?;
+        let mut scanner = Scanner::new(input.read_script(progress)?, scan::SQLITE, Triggers)?;
         let (mut text, mut row, mut computed) = (Vec::new(), insert::Row::default(), Vec::new());
         let (mut header, mut place, mut given) = (Vec::new(), 0, Vec::new());
         let mut is_in_transaction = false;
         while let Some(line) = scanner.statement(&mut text)? {
             if text.starts_with(b".") {
                 // `.recover` begins with a command for sqlite3: `.dbconfig defensive off`.
-                let end = memchr::memchr(b'\n', &text).unwrap_or(text.len());
-                text.drain(..end + names::space(&text[end..]));
+                if is_first && [&b"import"[..], b"read", b"restore"].contains(&names::word(&text[1..])) {
+                    let command = beginning(&String::from_utf8_lossy(&text));
+                    self.notes.push((line, format!("{command}: for its rows, {ADVICE}")));
+                }
+                continue;
             }
             unquote_names(&mut text);
             let Some(mut insert) = Insert::parse(&text, line, LITERALS) else {
@@ -252,7 +254,7 @@ impl Script {
                     _ => {}
                 }
                 if is_first {
-                    self.define(&mut scanner, &mut text, line)?;
+                    self.define(&mut text, line)?;
                 }
                 self.widen(&text, is_first)?;
                 header.clear();
@@ -349,7 +351,8 @@ impl Script {
     /// Rows for SQLite's own tables: the last values of AUTOINCREMENT, and virtual tables.
     fn internal(&mut self, table: &str, text: &[u8], mut insert: Insert<'_>, line: u64) -> Result<()> {
         match table {
-            "sqlite_sequence" => {
+            // It exists only with a table that has AUTOINCREMENT.
+            "sqlite_sequence" if self.connection.prepare("SELECT 1 FROM sqlite_sequence").is_ok() => {
                 let text = String::from_utf8_lossy(text);
                 self.connection.execute_batch(&text).with_context(|| format!("line {line}"))
             }
@@ -375,7 +378,7 @@ impl Script {
     }
 
     /// Runs a statement that changes the schema.
-    fn define(&mut self, scanner: &mut Scanner<impl Read>, text: &mut Vec<u8>, line: u64) -> Result<()> {
+    fn define(&mut self, text: &mut Vec<u8>, line: u64) -> Result<()> {
         let word = names::word(text).to_ascii_uppercase();
         match &word[..] {
             b"CREATE" | b"ALTER" | b"DROP" => {}
@@ -388,7 +391,7 @@ impl Script {
                 return Ok(());
             }
             // The last values of AUTOINCREMENT follow.
-            b"DELETE" if has_word(text, b"sqlite_sequence") => return Ok(()),
+            b"DELETE" if created(text).is_some_and(|(name, _)| name.starts_with("sqlite_")) => return Ok(()),
             b"DELETE" if self.tables.iter().all(|rows| rows.values.rows == 0) => return Ok(()),
             _ => {
                 let text = String::from_utf8_lossy(text);
@@ -415,22 +418,13 @@ impl Script {
             let sql = std::str::from_utf8(text).map_err(|_| anyhow!("line {line}: {NOT_UTF8}"))?;
             let Err(error) = self.connection.execute_batch(sql) else { break };
             let message = reason(&error);
-            if message.contains("incomplete input") {
-                // The body of a trigger has several statements.
-                let mut more = Vec::new();
-                if scanner.statement(&mut more)?.is_none() {
-                    bail!("line {line}: the statement is not complete: {}", beginning(sql));
-                }
-                text.extend_from_slice(b";\n");
-                text.extend_from_slice(&more);
-                if names::word(&more).eq_ignore_ascii_case(b"END") {
-                    text.push(b';');
-                }
-            } else if is_shadow_table(&self.connection, &table) {
+            if is_shadow_table(&self.connection, &table) {
                 // It was created together with its virtual table.
                 break;
             } else if sql.get(..12).is_some_and(|begin| begin.eq_ignore_ascii_case("CREATE TABLE")) {
-                bail!("line {line}: {message}");
+                let Some(clause) = remove_unknown(text, &message) else { bail!("line {line}: {message}") };
+                self.notes
+                    .push((line, format!("table {table}: {} is left out: {message}", beginning(&clause))));
             } else {
                 self.notes.push((line, format!("{}: {message}", beginning(sql))));
                 return Ok(());

@@ -12,7 +12,7 @@ use super::definition;
 use super::dialect::Sqlite;
 use super::observed::{INTEGER_MAX, ValueProfile};
 use crate::dump::expr::{Relations, Sql, Translator};
-use crate::dump::names::{Names, fold};
+use crate::dump::names::{Names, fold, fold_column};
 use crate::report::Plan;
 use crate::schema::{Check, Column, ForeignKey, Index, Name, Table, Type, quote};
 use crate::source::{CopyTarget, Kind, Statement};
@@ -58,7 +58,7 @@ impl Target {
     /// The target for a table that exists already.
     pub fn existing<'a>(table: &str, columns: impl Iterator<Item = &'a str>, values: &Values) -> Target {
         let columns = columns.zip(&values.columns).enumerate();
-        let columns = columns.map(|(at, (column, values))| (at, fold(column), values.choose("").ty));
+        let columns = columns.map(|(at, (column, values))| (at, fold_column(column), values.choose("").ty));
         Target::new(&Name::plain(fold(table)), columns)
     }
 
@@ -99,7 +99,8 @@ pub fn translate(catalog: &Catalog, values: &[Values], row: &str, plan: &mut Pla
     for name in
         catalog.tables.iter().map(|table| &table.name).chain(catalog.views.iter().map(|(name, _)| name))
     {
-        let new = take(&mut names, name, &format!("name {name}"), catalog.line(name), plan);
+        let new = names.take(name);
+        note_renamed(name, &new, &format!("name {name}"), catalog.line(name), plan);
         relations.insert(name.to_ascii_lowercase(), Name::plain(new));
     }
     let mut tables = Vec::new();
@@ -153,13 +154,11 @@ pub fn translate(catalog: &Catalog, values: &[Values], row: &str, plan: &mut Pla
     targets
 }
 
-/// Takes a name in the target, and notes it if programs have to use another one than before.
-fn take(names: &mut Names, name: &str, title: &str, line: u64, plan: &mut Plan) -> String {
-    let new = names.take(name);
+/// Notes it if programs have to use another name than before.
+fn note_renamed(name: &str, new: &str, title: &str, line: u64, plan: &mut Plan) {
     if new != name.to_ascii_lowercase() {
         plan.note(line, format!("{title}: renamed to {new}, because its name is taken or too long"));
     }
-    new
 }
 
 /// The table with its columns and its primary key, and the new names of the columns.
@@ -196,7 +195,8 @@ fn columns(
             }
             ty => ty,
         };
-        let mut new = Column::new(take(&mut names, &column.name, &title, line, plan), ty);
+        let mut new = Column::new(names.take(&fold_column(&column.name)), ty);
+        note_renamed(&column.name, &new.name, &title, line, plan);
         renamed.insert(column.name.to_ascii_lowercase(), new.name.clone());
         new.not_null = column.not_null && values.null.is_none();
         new.identity = column.is_rowid;
@@ -226,7 +226,8 @@ fn view(tables: &Tables<'_>, name: &str, sql: &str) -> Result<String, String> {
         Parser::parse_sql(&SQLiteDialect {}, sql).map_err(|error| format!("its query ({error})"))?;
     let Some(Parsed::CreateView(view)) = statements.pop() else { return Err("its query".to_owned()) };
     let translator = Translator { dialect: &Sqlite, relations: tables, tables: Vec::new() };
-    let columns: Vec<String> = view.columns.iter().map(|column| quote(&fold(&column.name.value))).collect();
+    let columns: Vec<String> =
+        view.columns.iter().map(|column| quote(&fold_column(&column.name.value))).collect();
     let columns = if columns.is_empty() { String::new() } else { format!(" ({})", columns.join(", ")) };
     let name = &tables.names[&name.to_ascii_lowercase()];
     Ok(format!("CREATE VIEW {name}{columns} AS {}", translator.query(&view.query)?))

@@ -1,6 +1,7 @@
-//! [`Splitter`]: finds the ends of statements in lines of SQL, by the rules of psql.
+//! [`Splitter`]: finds the ends of statements in lines of PostgreSQL's SQL, for `holdfast import` and `holdfast sql`.
 //!
 //! A semicolon ends a statement unless it is in quotes, a comment, parentheses, or the `BEGIN ATOMIC` body of a routine.
+//! A backslash, which begins a command of psql, ends the statement with its line.
 
 /// Only so many words of a statement are kept.
 const WORDS_MAX: usize = 64;
@@ -14,6 +15,8 @@ pub struct Statement {
     pub line: usize,
     /// Whether it has a word such as `INSERT`, also in parentheses.
     pub may_write: bool,
+    /// Whether it is a command of psql, or ends with one.
+    pub(crate) has_command: bool,
     /// Its first unquoted words outside of parentheses, in upper case.
     words: Vec<String>,
 }
@@ -22,6 +25,12 @@ impl Statement {
     /// Its first unquoted words outside of parentheses, in upper case.
     pub fn words(&self) -> Vec<&str> {
         self.words.iter().map(String::as_str).collect()
+    }
+
+    /// `FROM` or `TO`, if it copies from or to the client. The server then waits for rows, or sends them.
+    pub fn copy_direction(&self) -> Option<&str> {
+        let ["COPY", rest @ ..] = &self.words()[..] else { return None };
+        rest.windows(2).find(|pair| matches!(pair, ["FROM" | "TO", "STDIN" | "STDOUT"])).map(|pair| pair[0])
     }
 
     fn is_routine(&self) -> bool {
@@ -46,14 +55,25 @@ enum Context {
     Comments(usize),
 }
 
+/// The place in `BEGIN ATOMIC statement; statement; END`. The three words can also be names, so only their places count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Body {
+    #[default]
+    Outside,
+    AfterBegin,
+    BetweenStatements,
+    InStatement,
+}
+
 /// Collects lines of SQL, and cuts them into statements.
 #[derive(Debug, Default)]
 pub struct Splitter {
     statement: Statement,
     within: Context,
     parentheses: usize,
-    /// Open `BEGIN` and `CASE` in the body of a routine.
-    blocks: usize,
+    body: Body,
+    /// Whether `standard_conforming_strings` is off. Strings are then given as `E'…'`.
+    pub(crate) has_escapes: bool,
 }
 
 impl Splitter {
@@ -62,17 +82,28 @@ impl Splitter {
         let (mut rest, mut complete) = (line, Vec::new());
         while let Some(first) = rest.chars().next() {
             let is_code = self.within == Context::Code;
-            if is_code && first == ';' && self.parentheses == 0 && self.blocks == 0 {
+            if is_code && first == ';' && !self.is_nested() {
                 complete.extend(self.take());
                 rest = &rest[1..];
                 continue;
             }
-            let is_blank = matches!(self.within, Context::Comments(_))
-                || is_code
-                    && (first.is_ascii_whitespace() || rest.starts_with("--") || rest.starts_with("/*"));
-            let (token, after) = rest.split_at(self.advance(first, rest));
             if self.statement.text.is_empty() {
                 self.statement.line = number;
+            }
+            if is_code && first == '\\' {
+                self.statement.text.push_str(rest.trim_end());
+                self.statement.has_command = true;
+                self.parentheses = 0;
+                complete.extend(self.take());
+                break;
+            }
+            let is_blank = matches!(self.within, Context::Comments(_)) || is_code && is_blank(rest);
+            let (token, after) = rest.split_at(self.advance(first, rest));
+            if is_code && !is_blank {
+                self.follow_body(token);
+                if token == "'" && self.has_escapes {
+                    self.begin_escapes();
+                }
             }
             if !is_blank || !self.statement.text.is_empty() {
                 self.statement.text.push_str(token);
@@ -101,7 +132,37 @@ impl Splitter {
         self.within != Context::Code
     }
 
+    /// Whether parentheses or the body of a routine are open.
+    pub(crate) fn is_nested(&self) -> bool {
+        self.parentheses > 0 || matches!(self.body, Body::BetweenStatements | Body::InStatement)
+    }
+
+    fn follow_body(&mut self, token: &str) {
+        let is = |word: &str| self.parentheses == 0 && token.eq_ignore_ascii_case(word);
+        self.body = match self.body {
+            Body::AfterBegin if is("ATOMIC") => Body::BetweenStatements,
+            Body::Outside | Body::AfterBegin if is("BEGIN") && self.statement.is_routine() => {
+                Body::AfterBegin
+            }
+            Body::Outside | Body::AfterBegin => Body::Outside,
+            Body::BetweenStatements if is("END") => Body::Outside,
+            _ if is(";") => Body::BetweenStatements,
+            _ => Body::InStatement,
+        };
+    }
+
+    /// Makes the string that has just begun one with escapes, unless it has a prefix: `B'01'`.
+    fn begin_escapes(&mut self) {
+        let text = &mut self.statement.text;
+        let word = &text[text.trim_end_matches(is_letter).len()..];
+        if !matches!(word, "B" | "b" | "X" | "x") {
+            text.push_str(" E");
+            self.within = Context::Quotes { quote: '\'', escapes: true };
+        }
+    }
+
     fn take(&mut self) -> Option<Statement> {
+        self.body = Body::Outside;
         Some(std::mem::take(&mut self.statement)).filter(|statement| !statement.text.is_empty())
     }
 
@@ -119,6 +180,11 @@ impl Splitter {
             Context::Comments(1) if rest.starts_with("*/") => (Context::Code, 2),
             Context::Comments(depth) if rest.starts_with("*/") => (Context::Comments(depth - 1), 2),
             Context::Comments(depth) if rest.starts_with("/*") => (Context::Comments(depth + 1), 2),
+            // Most bytes of a dump with INSERT statements are here.
+            Context::Quotes { .. } => {
+                let next = memchr::memchr3(b'\'', b'"', b'\\', &rest.as_bytes()[1..]);
+                return next.map_or(rest.len(), |at| at + 1);
+            }
             _ => return first.len_utf8(),
         };
         self.within = within;
@@ -156,20 +222,65 @@ impl Splitter {
     fn note(&mut self, word: &str) {
         let writes = ["INSERT", "UPDATE", "DELETE", "MERGE"];
         self.statement.may_write |= writes.iter().any(|verb| word.eq_ignore_ascii_case(verb));
-        if self.parentheses > 0 {
-            return;
-        }
-        let word = word.to_ascii_uppercase();
-        match word.as_str() {
-            "BEGIN" if self.statement.is_routine() => self.blocks += 1,
-            "CASE" if self.blocks > 0 => self.blocks += 1,
-            "END" if self.blocks > 0 => self.blocks -= 1,
-            _ => {}
-        }
-        if self.statement.words.len() < WORDS_MAX {
-            self.statement.words.push(word);
+        if self.parentheses == 0 && self.statement.words.len() < WORDS_MAX {
+            self.statement.words.push(word.to_ascii_uppercase());
         }
     }
+}
+
+/// The words, quoted texts and other characters of a statement with their places, without blanks and comments.
+pub(crate) fn tokens(sql: &str) -> impl Iterator<Item = Token<'_>> {
+    let (mut splitter, mut end) = (Splitter::default(), 0);
+    std::iter::from_fn(move || {
+        let mut at = end;
+        while let Some(first) = sql[end..].chars().next() {
+            end += splitter.advance(first, &sql[end..]);
+            if splitter.is_quoted() && end < sql.len() {
+                continue;
+            }
+            if !is_blank(&sql[at..]) {
+                return Some(Token { text: &sql[at..end], at });
+            }
+            at = end;
+        }
+        None
+    })
+}
+
+/// A word, a quoted text, or another character.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Token<'a> {
+    pub text: &'a str,
+    /// Where it begins in the statement.
+    pub at: usize,
+}
+
+impl Token<'_> {
+    pub fn is(&self, word: &str) -> bool {
+        self.text.eq_ignore_ascii_case(word)
+    }
+
+    pub fn is_one_of(&self, words: &[&str]) -> bool {
+        words.iter().any(|word| self.is(word))
+    }
+
+    /// The name that it stands for.
+    pub fn name(&self) -> String {
+        match self.text.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
+            Some(name) => name.replace("\"\"", "\""),
+            None => self.text.to_ascii_lowercase(),
+        }
+    }
+}
+
+/// The part of a statement from the first of these tokens to the last.
+pub(crate) fn text_of<'a>(sql: &'a str, tokens: &[Token<'_>]) -> &'a str {
+    tokens.first().zip(tokens.last()).map_or("", |(first, last)| &sql[first.at..last.at + last.text.len()])
+}
+
+/// Whether code begins with a blank or a comment.
+fn is_blank(code: &str) -> bool {
+    code.starts_with(|c: char| c.is_ascii_whitespace()) || code.starts_with("--") || code.starts_with("/*")
 }
 
 fn is_letter(c: char) -> bool {
@@ -212,6 +323,9 @@ mod tests {
             "SELECT /* ; /* ; */ ;\n' */ 1 -- ;'\n",
             "CREATE RULE r AS ON INSERT TO t DO (SELECT 1; SELECT 2)",
             "create or replace function f() returns int begin atomic select case when a then 1 end; select 2; end",
+            "CREATE FUNCTION begin(atomic int) RETURNS int RETURN CASE WHEN atomic > 0 THEN 1 END",
+            "CREATE PROCEDURE p() BEGIN /* ; */ ATOMIC SELECT 1 AS begin, t.case, 2 AS end; DELETE FROM t; END",
+            "CREATE PROCEDURE p() BEGIN ATOMIC END",
             "BEGIN",
             "SELECT 1)",
         ] {
@@ -223,6 +337,12 @@ mod tests {
     fn comments_and_blanks_are_not_statements() {
         assert_eq!(texts(";; -- a\r\n /* b\n */ ;\n-- c"), [""; 0]);
         assert_eq!(texts("SELECT 1; /* SELECT 2;"), ["SELECT 1", "/*"]);
+    }
+
+    #[test]
+    fn a_command_ends_with_its_line() {
+        let script = "SELECT 1; \\echo it's\nSELECT (2 \\gexec\nSELECT 3";
+        assert_eq!(texts(script), ["SELECT 1", "\\echo it's", "SELECT (2 \\gexec", "SELECT 3"]);
     }
 
     #[test]
