@@ -302,3 +302,62 @@ def test_mysql_computes_values(database, tmp_path):
     )
     assert '"MOD" is unexpected' in refused(database, file)
     assert query(database, "SELECT * FROM t") == "3.333333|0.6667Aß\n"
+
+
+def test_postgresql_clauses_that_are_unknown(database):
+    script = b"""SET default_with_oids = false;
+        CREATE TYPE shape (INPUT = shape_in, OUTPUT = shape_out);
+        CREATE TABLE p (id int, a shape NOT NULL, b int DEFAULT nothing(1) CHECK (b > 0), CHECK (a IS JSON)) USING columnar;
+        CREATE TABLE c (CONSTRAINT n NOT NULL id) INHERITS (p);
+        COPY p FROM
+        STDIN;
+1\t(a)\t2
+\\.
+"""
+    listed = load(database, "-", stdin=script)
+    for what in ["default_with_oids", "CREATE TYPE shape", "text instead of shape", "DEFAULT nothing(1)", "a IS JSON"]:
+        assert what in listed
+    assert query(database, "TABLE p") == "1|(a)|2\n"
+    for wrong in ["p VALUES (1, NULL, 1)", "p VALUES (1, '', 0)", "c VALUES (NULL, '', 1)"]:
+        assert "violates" in psql(database, "-c", f"INSERT INTO {wrong}", check=False)
+
+
+@pytest.mark.parametrize(
+    ("last", "message"),
+    [
+        ("ROLLBACK;", "line 2: an import cannot roll"),
+        ("SELECT 'DROP TABLE t' \\gexec\nINSERT INTO t VALUES (2);", "line 2: \\gexec is a command of psql"),
+        ("CREATE PROCEDURE p() BEGIN ATOMIC SELECT 1; DELETE FROM t;", "line 2: a quote, comment, parenthesis or body"),
+    ],
+    ids=["rollback", "gexec", "body"],
+)
+def test_a_script_for_psql_only(database, tmp_path, last, message):
+    file = tmp_path / "script.sql"
+    file.write_text(f"BEGIN; CREATE TABLE t (a int); INSERT INTO t VALUES (1);\n{last}")
+    assert message in refused(database, file)
+    assert query(database, "SELECT to_regclass('t')") == "\n"
+
+
+def test_a_statement_that_always_conflicts(database, tmp_path):
+    file = tmp_path / "script.sql"
+    file.write_text("DO $$ BEGIN RAISE serialization_failure; END $$;")
+    assert "in each of 30 attempts" in refused(database, file)
+
+
+def test_nested_expressions_take_no_exponential_time(database, tmp_path):
+    def nested(form):
+        text = "a"
+        for _ in range(45):
+            text = form.format(text)
+        return text
+
+    file = tmp_path / "deep.sql"
+    for dialect, value in [
+        ("mssql", nested("{} + a")),
+        ("mysql", nested("CAST({} AS signed)")),
+        ("mysql", nested("(SELECT a FROM (SELECT {} AS a) x)")),
+        ("sqlite", nested("CAST({} AS int)")),
+        ("sqlite", nested("max({}, 1)")),
+    ]:
+        file.write_text(f"CREATE TABLE t (a int);\nINSERT INTO t VALUES (1);\nCREATE VIEW v AS SELECT {value} AS b FROM t;")
+        assert '"t": 1 rows' in load(database, file, "--format", dialect, "--dry-run")

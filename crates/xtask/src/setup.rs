@@ -31,10 +31,17 @@ pub fn build_tools() -> Result<()> {
     apt(&packages)
 }
 
-/// Debian packages for testing: PostgreSQL and its clients, a browser, and what the drivers run on.
+/// Debian packages for testing: PostgreSQL and its clients, the sources of imports, a browser, and what the drivers run on.
 pub fn test_tools() -> Result<()> {
     let mut packages = script_packages();
     packages.extend(postgres_packages());
+    // The core of the server has no service that would start.
+    if !has("mariadbd") && !Path::new("/usr/sbin/mariadbd").exists() || !has("mariadb-dump") {
+        packages.extend(["mariadb-server-core", "mariadb-client"]);
+    }
+    if !has("sqlite3") {
+        packages.push("sqlite3");
+    }
     if !has("chromium") {
         packages.extend(["chromium", "fonts-dejavu-core"]);
     }
