@@ -32,6 +32,11 @@ pub fn run(args: &[String]) -> Result<()> {
     }
 }
 
+/// Runs the worlds of these seeds.
+pub fn run_seeds(seeds: Range<u64>) -> Result<()> {
+    many(&for_tests("sim")?, seeds, &[])
+}
+
 fn parse(args: &[String]) -> Result<Options> {
     let mut options = Options { seeds: None, from: 0, planted: false, rest: Vec::new() };
     let mut words = args.iter();

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 use anyhow::{Result, bail};
 
@@ -48,7 +49,7 @@ pub fn pytest(args: &[String]) -> Result<()> {
 
 fn quick(stages: &mut Stages) -> Result<(), Stop> {
     let holdfast = with_rust_tests(stages, "quick")?;
-    stages.check("ten seeds of the simulator", || sim::run(&["--seeds", "10"].map(str::to_owned)));
+    stages.check("ten seeds of the simulator", || sim::run_seeds(0..10));
     stages.check("clients on one node", || run(parallel(&holdfast, 1)?.args(QUICK_FOLDERS)));
     Ok(())
 }
@@ -129,6 +130,10 @@ fn pytest_with(holdfast: &Path) -> Result<Command> {
 
 /// A Python that has what `tests/requirements.txt` asks for.
 pub fn python() -> Result<PathBuf> {
+    static READY: OnceLock<PathBuf> = OnceLock::new();
+    if let Some(python) = READY.get() {
+        return Ok(python.clone());
+    }
     let venv = cache_dir()?.join("venv");
     let python = venv.join("bin/python");
     if !python.is_file() {
@@ -136,5 +141,5 @@ pub fn python() -> Result<PathBuf> {
     }
     let requirements = root().join("tests/requirements.txt");
     run(Command::new(&python).args(["-m", "pip", "install", "-q", "-r"]).arg(requirements))?;
-    Ok(python)
+    Ok(READY.get_or_init(|| python).clone())
 }
