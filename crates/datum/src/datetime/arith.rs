@@ -100,10 +100,8 @@ fn plus_months(local: i64, months: i32) -> Result<i64> {
 }
 
 fn plus_days(local: i64, days: i32) -> Result<i64> {
-    i64::from(days)
-        .checked_mul(MICROS_PER_DAY)
-        .and_then(|micros| local.checked_add(micros))
-        .ok_or_else(timestamp_out_of_range)
+    i64::try_from(i128::from(local) + i128::from(days) * i128::from(MICROS_PER_DAY))
+        .map_err(|_| timestamp_out_of_range())
         .and_then(check_timestamp)
 }
 

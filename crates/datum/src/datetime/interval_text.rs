@@ -1,14 +1,15 @@
-//! Text of intervals: input in PostgreSQL's, SQL's and ISO 8601's forms, output in the four IntervalStyles.
+//! Text of intervals: input in PostgreSQL's and SQL's forms, output in the four IntervalStyles.
 
 use super::calendar::{Civil, MICROS_PER_DAY};
 use super::interval::{DAY, FULL_RANGE, HOUR, Interval, MINUTE, MONTH, SECOND, YEAR, range_of};
+use super::interval_iso::decode_iso;
 use super::output::push_padded;
-use super::parse::{Field, Kind, ParseError, decode_time, error, parse_fraction, parse_int, tokenize};
+use super::parse::{Field, Kind, ParseError, decode_time, error, parse_int, tokenize};
 use crate::error::Result;
 use crate::settings::{FormatSettings, IntervalStyle};
 use crate::text::write_i64;
 
-type Parsed<T> = std::result::Result<T, ParseError>;
+pub(super) type Parsed<T> = std::result::Result<T, ParseError>;
 
 /// Units of intervals, as extract and date_trunc know them too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,8 +49,9 @@ pub(super) fn unit(word: &str) -> Option<Unit> {
     })
 }
 
+/// The fields of an interval that have been read so far.
 #[derive(Default)]
-struct Sum {
+pub(super) struct Sum {
     months: i64,
     days: i64,
     micros: i64,
@@ -83,7 +85,7 @@ impl Sum {
         self.fraction_micros(exact - (exact as i64) as f64, MICROS_PER_DAY)
     }
 
-    fn add(&mut self, value: i64, fraction: f64, unit: Unit) -> Parsed<()> {
+    pub(super) fn add(&mut self, value: i64, fraction: f64, unit: Unit) -> Parsed<()> {
         let mut time = |micros: i64| {
             self.micros(value.checked_mul(micros).ok_or(ParseError::Overflow)?)?;
             self.fraction_micros(fraction, micros)
@@ -130,7 +132,7 @@ impl Sum {
         }
     }
 
-    fn finish(self, negate: bool) -> Parsed<Interval> {
+    pub(super) fn finish(self, negate: bool) -> Parsed<Interval> {
         let sign = if negate { -1 } else { 1 };
         let narrow = |value: i64| {
             value.checked_mul(sign).and_then(|v| i32::try_from(v).ok()).ok_or(ParseError::Overflow)
@@ -237,9 +239,8 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
                 sum.add(if negative { -total } else { total }, 0.0, Unit::Month)?;
                 found = bit(Unit::Month) | bit(Unit::Year);
             } else {
-                let (value, fraction) = decimal(digits)?;
-                let sign = if negative { -1 } else { 1 };
-                sum.add(value * sign, fraction * sign as f64, unit)?;
+                let (value, fraction) = decimal(digits, negative)?;
+                sum.add(value, fraction, unit)?;
                 found = match unit {
                     // Fractions make milli- and microseconds out of seconds, so that these do not exclude another.
                     Unit::Second if fraction != 0.0 => {
@@ -262,93 +263,16 @@ fn decode(fields: &[Field], range: i32, style: IntervalStyle) -> Parsed<Interval
     sum.finish(ago)
 }
 
-/// The integer and the fraction of a number without a sign. Either part may be empty.
-fn decimal(digits: &str) -> Parsed<(i64, f64)> {
+/// The integer and the fraction of a number, both with its sign. Either part of `digits` may be empty.
+pub(super) fn decimal(digits: &str, negative: bool) -> Parsed<(i64, f64)> {
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     if !whole.bytes().chain(fraction.bytes()).all(|b| b.is_ascii_digit()) {
         return Err(ParseError::Format);
     }
-    let value = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| ParseError::Overflow)? };
-    let fraction = if fraction.is_empty() {
-        0.0
-    } else {
-        format!("0.{fraction}").parse().map_err(|_| ParseError::Format)?
-    };
+    let sign = if negative { "-" } else { "" };
+    let value = format!("{sign}0{whole}").parse().map_err(|_| ParseError::Overflow)?;
+    let fraction = format!("{sign}0.{fraction}0").parse().map_err(|_| ParseError::Format)?;
     Ok((value, fraction))
-}
-
-/// `P1Y2M3DT4H5M6.7S`, `P1W`, `P0001-02-03T04:05:06`.
-fn decode_iso(text: &str) -> Parsed<Interval> {
-    let mut sum = Sum::default();
-    let mut rest = text.strip_prefix('P').ok_or(ParseError::Format)?;
-    let mut time = false;
-    if rest.is_empty() {
-        return Err(ParseError::Format);
-    }
-    let alternative = |part: &str, time: bool, sum: &mut Sum| -> Parsed<bool> {
-        let separator = if time { ':' } else { '-' };
-        if part.bytes().any(|b| b.is_ascii_alphabetic()) || !part.contains(separator) {
-            return Ok(false);
-        }
-        let units = if time {
-            [Unit::Hour, Unit::Minute, Unit::Second]
-        } else {
-            [Unit::Year, Unit::Month, Unit::Day]
-        };
-        for (value, unit) in part.split(separator).zip(units) {
-            let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
-            sum.add(parse_int(whole)?.into(), f64::from(parse_fraction(fraction)?) / 1e6, unit)?;
-        }
-        Ok(true)
-    };
-    if !rest.starts_with('-') {
-        let (date, clock) = rest.split_once('T').map_or((rest, None), |(date, clock)| (date, Some(clock)));
-        let mut probe = Sum::default();
-        if alternative(date, false, &mut probe)? || clock.is_some_and(|c| c.contains(':')) {
-            if !date.is_empty() && !alternative(date, false, &mut sum)? {
-                return Err(ParseError::Format);
-            }
-            if let Some(clock) = clock
-                && !alternative(clock, true, &mut sum)?
-            {
-                return Err(ParseError::Format);
-            }
-            return sum.finish(false);
-        }
-    }
-    while !rest.is_empty() {
-        if let Some(after) = rest.strip_prefix('T') {
-            if time {
-                return Err(ParseError::Format);
-            }
-            time = true;
-            rest = after;
-            continue;
-        }
-        let end = rest.find(|c: char| c.is_ascii_alphabetic()).ok_or(ParseError::Format)?;
-        let number = &rest[..end];
-        let (sign, digits) = match number.strip_prefix('-') {
-            Some(digits) => (-1i64, digits),
-            None => (1, number.strip_prefix('+').unwrap_or(number)),
-        };
-        if matches!(digits, "" | ".") {
-            return Err(ParseError::Format);
-        }
-        let (value, fraction) = decimal(digits)?;
-        let unit = match (rest.as_bytes()[end], time) {
-            (b'Y', false) => Unit::Year,
-            (b'M', false) => Unit::Month,
-            (b'W', false) => Unit::Week,
-            (b'D', false) => Unit::Day,
-            (b'H', true) => Unit::Hour,
-            (b'M', true) => Unit::Minute,
-            (b'S', true) => Unit::Second,
-            _ => return Err(ParseError::Format),
-        };
-        sum.add(value * sign, fraction * sign as f64, unit)?;
-        rest = &rest[end + 1..];
-    }
-    sum.finish(false)
 }
 
 impl Interval {

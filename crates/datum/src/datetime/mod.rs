@@ -2,7 +2,7 @@
 //! proleptic Gregorian calendar, 4713 BC to 5874897 AD (dates) or 294276 AD (timestamps), with both infinities.
 //!
 //! - `calendar.rs`: days and civil dates; `zone.rs`: time zones
-//! - `parse.rs`: text of dates and times; `output.rs`: their text; `interval.rs`, `interval_text.rs`: intervals
+//! - `parse.rs`: text of dates and times; `output.rs`: their text; `interval*.rs`: intervals
 //! - `arith.rs`: sums, differences, ages, conversions; `fields.rs`: extract, date_trunc, date_bin
 
 mod abbreviations;
@@ -10,6 +10,7 @@ mod arith;
 mod calendar;
 mod fields;
 mod interval;
+mod interval_iso;
 mod interval_text;
 mod output;
 mod parse;

@@ -139,7 +139,10 @@ pub(super) fn tokenize(text: &str) -> Parsed<Vec<Field>> {
             let word = text[start..at].to_ascii_lowercase();
             let date = match peek(at) {
                 b'-' | b'/' | b'.' => true,
-                b'+' | b'0'..=b'9' => word_meaning(&word).is_none(),
+                // The letters are units of an interval, as in `1h30m`.
+                b'+' | b'0'..=b'9' => {
+                    word_meaning(&word).is_none() && !matches!(&*word, "y" | "m" | "d" | "h" | "mm" | "s")
+                }
                 _ => false,
             };
             if date {
@@ -273,6 +276,8 @@ enum Zone {
     /// Seconds east of UTC.
     Fixed(i32),
     Named(TimeZone),
+    /// It has had several offsets. Unlike a name, it needs no date.
+    Abbreviation(TimeZone),
 }
 
 /// The kind of value that a text means.
@@ -376,7 +381,11 @@ impl<'a> Decoder<'a> {
     fn date_field(&mut self, text: &str, before: u32, prefix: Option<Meaning>) -> Parsed<()> {
         if prefix == Some(Meaning::Julian) {
             // A Julian day with a zone after it.
-            return Err(ParseError::Format);
+            let (day, zone) = text.split_at(text.find('-').ok_or(ParseError::Format)?);
+            self.number_field(day, before, prefix)?;
+            self.zone = Some(Zone::Fixed(decode_offset(zone)?));
+            self.seen |= ZONE;
+            return Ok(());
         }
         let again = before & (MONTH | DAY) == (MONTH | DAY) || prefix.is_some() || self.julian.is_some();
         let starts_with_digit = text.as_bytes().first().is_some_and(u8::is_ascii_digit);
@@ -585,7 +594,9 @@ impl<'a> Decoder<'a> {
     fn word_field(&mut self, word: &str, before: u32, next: Option<&Field>) -> Parsed<Option<Meaning>> {
         use Meaning as M;
         let Some(meaning) = word_meaning(word) else {
-            if let Some(east) = TimeZone::abbreviation(word) {
+            if let Some(zone) = TimeZone::changing_abbreviation(word) {
+                self.zone = Some(Zone::Abbreviation(zone));
+            } else if let Some(east) = TimeZone::abbreviation(word) {
                 self.zone = Some(Zone::Fixed(east));
             } else {
                 self.zone = Some(Zone::Named(TimeZone::named(word).ok_or(ParseError::Format)?));
@@ -734,7 +745,7 @@ impl<'a> Decoder<'a> {
     fn offset(&self, local: i64) -> i32 {
         match &self.zone {
             Some(Zone::Fixed(east)) => *east,
-            Some(Zone::Named(zone)) => zone.offset_of_local(local),
+            Some(Zone::Named(zone) | Zone::Abbreviation(zone)) => zone.offset_of_local(local),
             None => self.settings.timezone.offset_of_local(local),
         }
     }

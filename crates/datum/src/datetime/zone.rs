@@ -1,13 +1,14 @@
 //! [`TimeZone`]: UTC, a fixed distance from it, or a zone of the tz database (bundled, so that all nodes agree).
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use super::abbreviations::ABBREVIATIONS;
+use super::abbreviations::{ABBREVIATIONS, CHANGING};
 use super::calendar::{
     MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_TO_PG_SECONDS, civil_from_timestamp, is_infinite, is_timestamp,
     timestamp_out_of_range,
 };
 use crate::error::{Error, Result, sqlstate};
+use crate::semantics::is_legacy;
 
 /// A time zone.
 #[derive(Clone, Debug)]
@@ -20,8 +21,51 @@ pub struct TimeZone {
 enum Rules {
     /// Seconds east of UTC.
     Fixed(i32),
-    /// From the tz database.
+    /// From the tz database, or from a POSIX rule with daylight saving time.
     Named(jiff::tz::TimeZone),
+    /// An abbreviation that has had several offsets.
+    Abbreviation(&'static History),
+}
+
+/// What an abbreviation has meant.
+#[derive(Debug)]
+struct History {
+    zone: TimeZone,
+    /// The moments at which the zone began to use the abbreviation, with the offsets. If there are none, it stands for
+    /// the zone.
+    uses: Vec<(i64, i32)>,
+}
+
+impl History {
+    fn new(abbreviation: &str, zone: &str) -> Option<History> {
+        let zone = TimeZone::named(zone)?;
+        let Rules::Named(rules) = &zone.rules else { return None };
+        // Later transitions only repeat a rule.
+        let year_2040 = jiff_timestamp(40 * 365 * MICROS_PER_DAY)?;
+        let mut uses: Vec<_> = (rules.preceding(year_2040))
+            .filter(|change| change.abbreviation().eq_ignore_ascii_case(abbreviation))
+            .map(|change| {
+                let since = (change.timestamp().as_second() - UNIX_TO_PG_SECONDS) * MICROS_PER_SECOND;
+                (since, change.offset().seconds())
+            })
+            .collect();
+        uses.reverse();
+        Some(History { zone, uses })
+    }
+
+    /// The offset of the last use until this moment, or else of the first one after it.
+    fn offset_at(&self, utc: i64) -> i32 {
+        let last = self.uses.partition_point(|(since, _)| *since <= utc).saturating_sub(1);
+        self.uses.get(last).map_or_else(|| self.zone.offset_at(utc), |(_, east)| *east)
+    }
+
+    fn offset_of_local(&self, local: i64) -> i32 {
+        let east = self.zone.offset_of_local(local);
+        match self.uses.is_empty() {
+            true => east,
+            false => self.offset_at(local.saturating_sub(i64::from(east) * MICROS_PER_SECOND)),
+        }
+    }
 }
 
 /// The calendar repeats after 400 years. This is used for years after 9999, which jiff does not support.
@@ -52,9 +96,8 @@ impl TimeZone {
             }
             text
         };
-        let (name, rule) = (show(east), show(-east));
-        let rule = rule.strip_prefix('+').unwrap_or(&rule);
-        TimeZone { name: format!("<{name}>{rule}").into(), rules: Rules::Fixed(east) }
+        let (name, sign) = (show(east), if east < 0 { '+' } else { '-' });
+        TimeZone { name: format!("<{name}>{sign}{}", &name[1..]).into(), rules: Rules::Fixed(east) }
     }
 
     /// A full name of the tz database, in any case.
@@ -80,7 +123,19 @@ impl TimeZone {
         names
     }
 
-    /// An abbreviation like `PST`, as input and AT TIME ZONE know them; seconds east of UTC.
+    /// An abbreviation like `MSK`, whose offset depends on the date.
+    pub fn changing_abbreviation(name: &str) -> Option<TimeZone> {
+        static HISTORIES: [OnceLock<Option<History>>; CHANGING.len()] =
+            [const { OnceLock::new() }; CHANGING.len()];
+        let at = CHANGING.iter().position(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        if is_legacy() {
+            return None;
+        }
+        let history = HISTORIES[at].get_or_init(|| History::new(name, CHANGING[at].1)).as_ref()?;
+        Some(TimeZone { name: name.to_ascii_uppercase().into(), rules: Rules::Abbreviation(history) })
+    }
+
+    /// An abbreviation like `PST`, as input and AT TIME ZONE know them; its present offset in seconds east of UTC.
     pub fn abbreviation(name: &str) -> Option<i32> {
         let lower = name.to_ascii_lowercase();
         ABBREVIATIONS
@@ -92,6 +147,9 @@ impl TimeZone {
     /// A zone as AT TIME ZONE takes it: an abbreviation, a full name, or POSIX (`UTC+3` is three hours *west*).
     /// 22023 if there is none.
     pub fn parse(name: &str) -> Result<TimeZone> {
+        if let Some(zone) = TimeZone::changing_abbreviation(name) {
+            return Ok(zone);
+        }
         if let Some(east) = TimeZone::abbreviation(name)
             && !name.eq_ignore_ascii_case("utc")
         {
@@ -112,8 +170,19 @@ impl TimeZone {
         TimeZone::named(value).or_else(|| TimeZone::posix(value))
     }
 
-    /// Letters or `<…>`, then hours west of UTC with minutes and seconds. Without daylight rules.
+    /// A zone in the form of POSIX' variable `TZ`.
     fn posix(name: &str) -> Option<TimeZone> {
+        TimeZone::posix_offset(name).or_else(|| {
+            let name = name.to_ascii_uppercase();
+            // Without rules, daylight saving time is that of the United States.
+            let rules = if name.contains(',') { "" } else { ",M3.2.0,M11.1.0" };
+            let zone = jiff::tz::TimeZone::posix(&format!("{name}{rules}")).ok()?;
+            Some(TimeZone { name: name.into(), rules: Rules::Named(zone) })
+        })
+    }
+
+    /// Letters or `<…>`, then hours west of UTC with minutes and seconds.
+    fn posix_offset(name: &str) -> Option<TimeZone> {
         let rest = if let Some(quoted) = name.strip_prefix('<') {
             quoted.split_once('>')?.1
         } else {
@@ -154,6 +223,7 @@ impl TimeZone {
                 Some(at) => zone.to_offset(at).seconds(),
                 None => 0,
             },
+            Rules::Abbreviation(history) => history.offset_at(utc),
         }
     }
 
@@ -164,6 +234,7 @@ impl TimeZone {
             Rules::Named(zone) => {
                 jiff_timestamp(utc).is_some_and(|at| zone.to_offset_info(at).dst().is_dst())
             }
+            Rules::Abbreviation(history) => history.uses.is_empty() && history.zone.is_dst_at(utc),
         }
     }
 
@@ -188,6 +259,7 @@ impl TimeZone {
                 Some(at) => zone.to_offset_info(at).abbreviation().to_owned(),
                 None => String::new(),
             },
+            Rules::Abbreviation(_) => self.name.to_string(),
         }
     }
 
@@ -197,6 +269,7 @@ impl TimeZone {
         use jiff::tz::AmbiguousOffset;
         match &self.rules {
             Rules::Fixed(east) => *east,
+            Rules::Abbreviation(history) => history.offset_of_local(local),
             Rules::Named(zone) => {
                 let civil = civil_from_timestamp(into_jiff_range(local));
                 let Ok(civil) = jiff::civil::DateTime::new(

@@ -285,6 +285,17 @@ pub fn int_to_char(value: i64, format: &str) -> Result<String> {
 
 /// to_char(double precision, format)
 pub fn float_to_char(value: f64, format: &str) -> Result<String> {
+    digits_to_char(value, f64::DIGITS as usize, format)
+}
+
+/// to_char(real, format)
+pub fn real_to_char(value: f32, format: &str) -> Result<String> {
+    let significant = if crate::semantics::is_legacy() { f64::DIGITS } else { f32::DIGITS };
+    digits_to_char(value.into(), significant as usize, format)
+}
+
+/// Shows no more decimals than are `significant`.
+fn digits_to_char(value: f64, significant: usize, format: &str) -> Result<String> {
     let (nodes, mut shape) = parse(format)?;
     if shape.roman {
         let int = value.round_ties_even();
@@ -316,9 +327,8 @@ pub fn float_to_char(value: f64, format: &str) -> Result<String> {
         };
         return write(&nodes, shape, text);
     }
-    // A double has 15 significant digits.
     let whole = format!("{:.0}", value.abs()).len();
-    let post = if whole >= 15 { 0 } else { shape.post.min(15 - whole) };
+    let post = shape.post.min(significant.saturating_sub(whole));
     shape.post = post;
     write(&nodes, shape, &format!("{value:.post$}"))
 }

@@ -8,6 +8,7 @@ use crate::datetime::{
     iso_week_start,
 };
 use crate::error::{Error, Result, sqlstate};
+use crate::semantics::is_legacy;
 use crate::settings::FormatSettings;
 
 /// to_timestamp(text, format). Microseconds since 2000-01-01 UTC.
@@ -27,6 +28,13 @@ pub fn to_timestamp(text: &str, format: &str, settings: &FormatSettings) -> Resu
         None => settings.timezone.offset_of_local(local),
     };
     let utc = local - i64::from(east) * MICROS_PER_SECOND;
+    let utc = match found.decimals.filter(|_| !is_legacy()) {
+        Some(decimals) => {
+            let unit = 10_i64.pow(6 - u32::from(decimals));
+            utc.saturating_add(unit / 2 * utc.signum()) / unit * unit
+        }
+        None => utc,
+    };
     if crate::datetime::is_timestamp(utc) { Ok(utc) } else { Err(out_of_range()) }
 }
 
@@ -71,6 +79,10 @@ struct DateTimeFields {
     week_of_month: i32,
     julian: i32,
     iso: bool,
+    /// A field of the Gregorian calendar has been read. It excludes those of ISO 8601's weeks.
+    gregorian: bool,
+    /// The digit of FF1 to FF6.
+    decimals: Option<u8>,
     zone: Option<i32>,
     zone_sign: i32,
     zone_hours: i32,
@@ -172,7 +184,8 @@ impl<'a> Reader<'a> {
         let mut used = if digits == 0 { 0 } else { signed + digits };
         let shown: String = rest.chars().take(len).collect();
         if !free {
-            if rest.chars().count() < len && self.fixed {
+            let is_exact = self.fixed || !is_legacy();
+            if rest.chars().count() < len && is_exact {
                 return Err(Error::new(
                     sqlstate::INVALID_DATETIME_FORMAT,
                     format!("source string too short for \"{name}\" formatting field"),
@@ -181,7 +194,7 @@ impl<'a> Reader<'a> {
                 .hint("If your source string is not fixed-width, try using the \"FM\" modifier."));
             }
             used = used.min(len);
-            if used > 0 && used < len && self.fixed {
+            if used > 0 && used < len && is_exact {
                 return Err(invalid(&shown, name)
                     .detail(format!("Field requires {len} characters, but only {used} could be parsed."))
                     .hint("If your source string is not fixed-width, try using the \"FM\" modifier."));
@@ -237,6 +250,7 @@ impl<'a> Reader<'a> {
     fn field(&mut self, key: Key, fill: bool, ordinal: bool, name: &str, nodes: &[Node]) -> Result<()> {
         let free = fill || ordinal || next_is_separator(nodes);
         let before = self.at;
+        self.found.note_calendar(key)?;
         match key {
             Key::Fx => {}
             Key::Am | Key::AmDots => {
@@ -281,7 +295,12 @@ impl<'a> Reader<'a> {
                 let digits = (self.at - start).min(9) as i32;
                 // 25.3 is 300 milliseconds: digits fill up from the left.
                 let unit = if key == Key::Ms { 3 } else { 6 };
-                let scaled = f64::from(value) * 10f64.powi(unit - digits);
+                // More digits than fit are out of range.
+                let missing = if is_legacy() { unit - digits } else { (unit - digits).max(0) };
+                let scaled = f64::from(value) * 10f64.powi(missing);
+                if let Key::Ff(decimals) = key {
+                    self.found.decimals = Some(decimals.min(6));
+                }
                 if key == Key::Ms {
                     self.found.millis = scaled as i32;
                 } else {
@@ -345,7 +364,6 @@ impl<'a> Reader<'a> {
             Key::Ddd | Key::Iddd => {
                 let value = self.number(3, free, name)?;
                 Self::set(&mut self.found.day_of_year, value, name)?;
-                self.found.iso |= key == Key::Iddd;
             }
             Key::Dd => {
                 let value = self.number(2, free, name)?;
@@ -359,12 +377,10 @@ impl<'a> Reader<'a> {
                 let value = self.number(1, free, name)?;
                 // Sunday is 1 here.
                 Self::set(&mut self.found.weekday, if value >= 7 { 1 } else { value + 1 }, name)?;
-                self.found.iso = true;
             }
             Key::Ww | Key::Iw => {
                 let value = self.number(2, free, name)?;
                 Self::set(&mut self.found.week_of_year, value, name)?;
-                self.found.iso |= key == Key::Iw;
             }
             Key::W => {
                 let value = self.number(1, free, name)?;
@@ -411,7 +427,6 @@ impl<'a> Reader<'a> {
                 }
                 Self::set(&mut self.found.year, year, name)?;
                 self.found.year_digits = width;
-                self.found.iso |= matches!(key, Key::Iyyy | Key::Iyy | Key::Iy | Key::I);
             }
             Key::J => {
                 let value = self.number(usize::MAX, true, name)?;
@@ -451,6 +466,22 @@ fn next_is_separator(nodes: &[Node]) -> bool {
 }
 
 impl DateTimeFields {
+    /// Returns 22007 if a format has fields of both calendars.
+    fn note_calendar(&mut self, key: Key) -> Result<()> {
+        use Key::*;
+        self.iso |= matches!(key, Iddd | Id | Iw | Iyyy | Iyy | Iy | I);
+        self.gregorian |=
+            matches!(key, Ddd | Dd | D | Mm | Month | Mon | Rm | Ww | W | YCommaYyy | Yyyy | Yyy | Yy | Y);
+        if self.iso && self.gregorian && !is_legacy() {
+            return Err(Error::new(
+                sqlstate::INVALID_DATETIME_FORMAT,
+                "invalid combination of date conventions",
+            )
+            .hint("Do not mix Gregorian and ISO week date conventions in a formatting template."));
+        }
+        Ok(())
+    }
+
     fn civil(&self, text: &str) -> Result<Civil> {
         let field_overflow = || {
             Error::new(
@@ -482,7 +513,9 @@ impl DateTimeFields {
         (c.hour, c.minute, c.second) = (self.hour, self.minute, self.second);
         if self.second_of_day != 0 {
             let s = self.second_of_day;
-            (c.hour, c.minute, c.second) = (s / 3600, s / 60 % 60, s % 60);
+            let unless = |own: i32, part: i32| if own == 0 || is_legacy() { part } else { own };
+            (c.hour, c.minute, c.second) =
+                (unless(c.hour, s / 3600), unless(c.minute, s / 60 % 60), unless(c.second, s % 60));
         }
         if self.clock12 {
             if !(1..=12).contains(&c.hour) {
@@ -495,6 +528,7 @@ impl DateTimeFields {
             match self.afternoon {
                 Some(true) if c.hour < 12 => c.hour += 12,
                 Some(false) if c.hour == 12 => c.hour = 0,
+                None if c.hour == 12 && !is_legacy() => c.hour = 0,
                 _ => {}
             }
         }
@@ -572,7 +606,7 @@ impl DateTimeFields {
             };
             (c.year, c.month, c.day) = civil_from_days(days);
         }
-        c.micros = self.millis * 1000 + self.micros;
+        c.micros = (self.millis * 1000).saturating_add(self.micros);
         let in_range = (1..=12).contains(&c.month)
             && c.day >= 1
             && c.day <= days_in_month(c.year, c.month)
@@ -582,6 +616,10 @@ impl DateTimeFields {
             && (0..1_000_000).contains(&c.micros);
         if !in_range {
             return Err(field_overflow());
+        }
+        if !((0..=15).contains(&self.zone_hours) && (0..60).contains(&self.zone_minutes) || is_legacy()) {
+            let message = format!("time zone displacement out of range: \"{text}\"");
+            return Err(Error::new(sqlstate::INVALID_TIME_ZONE, message));
         }
         Ok(c)
     }

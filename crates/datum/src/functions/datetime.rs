@@ -99,7 +99,7 @@ scalars! {
     interval_to_char(i: interval, f: txt) => format::interval_to_char(i, f);
     int4_to_char(n: i4, f: txt) => format::int_to_char(i64::from(n), f);
     int8_to_char(n: i8, f: txt) => format::int_to_char(n, f);
-    float4_to_char(x: f4, f: txt) => format::float_to_char(f64::from(x), f);
+    float4_to_char(x: f4, f: txt) => format::real_to_char(x, f);
     float8_to_char(x: f8, f: txt) => format::float_to_char(x, f);
     numeric_to_char(x: num, f: txt) => format::numeric_to_char(x, f);
     numeric_to_number(s: txt, f: txt) => format::to_number(s, f);

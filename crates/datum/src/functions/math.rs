@@ -73,7 +73,7 @@ scalars! {
     numeric_lcm(a: num, b: num) => a.lcm(b);
     numeric_fac(a: i8) => Numeric::factorial(a);
     numeric_sign(a: num) => a.sign();
-    numeric_round(a: num, scale: i4) => a.round(scale);
+    numeric_round(a: num, scale: i4) => a.checked_round(scale);
     numeric_trunc(a: num, scale: i4) => a.trunc(scale);
     numeric_round_0(a: num) => a.round(0);
     numeric_trunc_0(a: num) => a.trunc(0);

@@ -692,7 +692,7 @@ pub(crate) fn format_any(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) 
             if from == 0 {
                 return Err(invalid("format specifies argument 0, but arguments are numbered from 1"));
             }
-            if from > next {
+            if from > next || !crate::semantics::is_legacy() {
                 next = from + 1;
             }
             width = match args.get(from).ok_or_else(few)? {

@@ -6,13 +6,18 @@ use num_bigint::BigInt;
 use num_integer::Integer;
 use num_traits::{Signed, Zero};
 
-use super::{Numeric, POW10, PRECISION_MAX, SCALE_MAX, division_by_zero, overflow, pow10_big, trim_small};
+use super::{
+    INTEGER_DIGITS_MAX, Numeric, POW10, PRECISION_MAX, SCALE_MAX, division_by_zero, overflow, pow10_big,
+    trim_small,
+};
 use crate::error::Result;
 
 /// PostgreSQL chooses scales so that results have at least this many significant digits.
 pub(super) const SIGNIFICANT_MIN: i32 = 16;
-/// Bounds of what round and trunc take as a scale.
-const ROUND_SCALE_MAX: i32 = 2 * PRECISION_MAX;
+/// Every number is 0 at a scale below this.
+const ROUND_SCALE_MIN: i32 = -(INTEGER_DIGITS_MAX as i32) - 1;
+/// Up to version 0.2.0, round and trunc took no scale beyond this, in either direction.
+const LEGACY_SCALE_MAX: i32 = 2 * PRECISION_MAX;
 
 /// Both mantissas brought to the greater scale.
 fn align<'a>(a: &'a Numeric, b: &'a Numeric) -> Option<(Cow<'a, BigInt>, Cow<'a, BigInt>, u16)> {
@@ -220,6 +225,17 @@ impl Numeric {
         self.rescale(scale, div_round_i128, div_round_big)
     }
 
+    /// [`Numeric::round`], or 22003 if rounding up makes the number too large.
+    pub fn checked_round(&self, scale: i32) -> Result<Numeric> {
+        match self.round(scale) {
+            small @ Numeric::Small { .. } => Ok(small),
+            rounded => match rounded.parts() {
+                Some((mantissa, scale)) => Numeric::checked(mantissa.into_owned(), scale.into()),
+                None => Ok(rounded.clone()),
+            },
+        }
+    }
+
     /// trunc(x, scale); the scale may be negative.
     pub fn trunc(&self, scale: i32) -> Numeric {
         self.rescale(scale, |a, b| a / b, |a, b| a / b)
@@ -231,7 +247,10 @@ impl Numeric {
         small: fn(i128, i128) -> i128,
         big: fn(&BigInt, &BigInt) -> BigInt,
     ) -> Numeric {
-        let to = to.clamp(-ROUND_SCALE_MAX, ROUND_SCALE_MAX);
+        let to = match to.unsigned_abs() > LEGACY_SCALE_MAX.unsigned_abs() && crate::semantics::is_legacy() {
+            true => to.clamp(-LEGACY_SCALE_MAX, LEGACY_SCALE_MAX),
+            false => to.clamp(ROUND_SCALE_MIN, SCALE_MAX as i32),
+        };
         if !self.is_finite() {
             return self.clone();
         }

@@ -86,6 +86,7 @@ static CORRECTIONS: &[Correction] = &[
             params.len() == 2 && !matches!(constant(args, 1), Some(Datum::Int4(-1000..=1000)))
         },
     },
+    Correction { names: &["to_char"], may_differ: |params, _| params[0] == ArgType::Exact(Type::Float4) },
     Correction { names: &["to_date", "to_timestamp"], may_differ: |params, _| params.len() == 2 },
     Correction { names: &["timezone"], may_differ: |params, args| names_odd_zone(params, args, 0) },
     Correction { names: &["date_trunc"], may_differ: |params, args| names_odd_zone(params, args, 2) },
@@ -93,7 +94,7 @@ static CORRECTIONS: &[Correction] = &[
 ];
 
 /// The types whose input from text is corrected.
-const INPUTS: &[Type] = &[Type::Interval, Type::TimestampTz, Type::TimeTz];
+const INPUTS: &[Type] = &[Type::Char, Type::TimestampTz, Type::TimeTz];
 
 /// Whether a function of this name is corrected.
 pub fn is_corrected(name: &str) -> bool {

@@ -111,10 +111,16 @@ pub fn write_i64(value: i64, out: &mut Vec<u8>) {
     out.extend_from_slice(crate::numeric::write_u64(value.unsigned_abs(), &mut buffer));
 }
 
-/// "char": the first character. PostgreSQL keeps the first byte, which beyond ASCII is no text: that is refused.
+/// "char": the first character, or the one of an octal escape. PostgreSQL keeps a byte, which beyond ASCII is no text:
+/// that is refused.
 pub(crate) fn first_char(text: &str) -> Result<SmolStr> {
-    match text.chars().next() {
-        None => Ok(SmolStr::default()),
+    let octal = text.strip_prefix('\\').filter(|digits| digits.len() == 3 && !digits.starts_with('+'));
+    let escaped = octal
+        .filter(|_| !crate::semantics::is_legacy())
+        .and_then(|digits| u8::from_str_radix(digits, 8).ok())
+        .map(char::from);
+    match escaped.or_else(|| text.chars().next()) {
+        None | Some('\0') => Ok(SmolStr::default()),
         Some(c) if c.is_ascii() => Ok(SmolStr::from_iter([c])),
         Some(_) => Err(Error::unsupported("a value of type \"char\" beyond ASCII")),
     }
