@@ -155,6 +155,9 @@ pub fn serial_default(sequence: DescriptorId) -> String {
     format!("nextval('{}'::regclass)", sequence.0)
 }
 
+/// The hidden key of a table without a primary key. A user's column may have the same name, and then takes precedence.
+pub const ROWID: &str = "rowid";
+
 /// The storage parameter with the number of buckets of an index.
 pub const BUCKET_COUNT: &str = "bucket_count";
 

@@ -12,7 +12,7 @@ use datum::{Datum, Error, Expr, Result, Type};
 use sql::statement::*;
 
 use super::Ddl;
-use super::create::{ROWID, check_audit_option};
+use super::create::check_audit_option;
 use super::names::has_constraint;
 use super::rewrite::{TableScan, contains_nulls};
 use crate::operators::eval_rows;
@@ -551,6 +551,9 @@ impl Ddl<'_> {
             }
             return Err(undefined_constraint(old, name));
         };
+        if index.primary {
+            self.drop_views_over_key(old, cascade)?;
+        }
         let keys = self.keys_over(old, &index);
         self.drop_dependent_keys(
             &format!("constraint {name} on table {}", old.name),

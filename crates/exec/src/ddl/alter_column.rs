@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::function::Volatility;
@@ -87,6 +88,9 @@ impl Ddl<'_> {
         name: &str,
         text: Option<&str>,
     ) -> Result<()> {
+        if old.query().is_some() {
+            self.node.require_version(Version::RELEASE_0_3, "a default for the column of a view")?;
+        }
         self.change_column(old, name, |column| {
             column.default = text.map(str::to_owned);
             Ok(())
@@ -134,7 +138,6 @@ impl Ddl<'_> {
         let column = old.columns[at].id;
         self.check_column_users(old, at, ty)?;
         if let Generated::Identity { sequence, .. } = old.columns[at].generated
-            && matches!(ty.ty, Type::Int2 | Type::Int4 | Type::Int8)
             && let Some(sequence) = self.catalog().sequence_by_id(sequence).cloned()
         {
             let options = SequenceOptions { ty: Some(ty.ty), ..Default::default() };

@@ -36,6 +36,7 @@ impl Ddl<'_> {
                     }
                 })?;
             }
+            self.pin_joins(id, table, names)?;
         }
         for id in self
             .policies_over(table.id, None)
@@ -61,6 +62,30 @@ impl Ddl<'_> {
             }
         }
         self.meanings(table.id)
+    }
+
+    /// Hides the columns that a view does not read from its USING and NATURAL joins, if these names could change them.
+    fn pin_joins(&mut self, id: DescriptorId, table: &TableDescriptor, names: &[&str]) -> Result<()> {
+        let mut view = (*self.table(id)?).clone();
+        let Some((query, path)) = view.query() else { return Ok(()) };
+        let catalog = self.view_catalog(&view, path);
+        let text = ViewText::new(query, &catalog, &self.state.session.bind_context(&[]));
+        let Ok(text) = text else { return Ok(()) };
+        if !text.may_join_by(names, &catalog)? {
+            return Ok(());
+        }
+        let reads = self.view_query(&view).map(|query| query.reads).unwrap_or_default();
+        let read: Vec<ColumnId> = reads.iter().filter(|(of, _)| *of == table.id).map(|(_, id)| *id).collect();
+        let narrowed = text.narrowed(table, &read)?;
+        let Some((query, _)) = view.query_mut().filter(|(query, _)| **query != narrowed) else {
+            return Ok(());
+        };
+        *query = narrowed;
+        // A subquery has no system columns and no key. If the view needs them, `check_meanings` decides.
+        if self.view_query(&view).is_some() {
+            self.put_table(view)?;
+        }
+        Ok(())
     }
 
     /// Returns 0A000 if a name in a stored query means another column than before.

@@ -12,9 +12,6 @@ use super::Ddl;
 use super::names::{choose, joined};
 use crate::audit::Classes;
 
-/// The name of the hidden key column of tables without a primary key.
-pub(super) const ROWID: &str = "rowid";
-
 impl Ddl<'_> {
     /// CREATE TABLE.
     pub(super) async fn create_table(&mut self, create: &CreateTable) -> Result<()> {
@@ -541,14 +538,14 @@ impl Ddl<'_> {
             create.columns.iter().skip(table.columns.len()).map(|(name, _)| name.as_str()).collect();
         let is_widened = self.catalog().get(table.id).is_some() && !added.is_empty();
         let meanings = is_widened.then(|| self.pin_names(&table, &added)).transpose()?;
-        table.columns.clear();
+        let mut defaults = std::mem::take(&mut table.columns).into_iter().map(|column| column.default);
         for (id, (name, ty)) in (1..).zip(&create.columns) {
             table.columns.push(ColumnDescriptor {
                 id,
                 name: name.clone(),
                 ty: *ty,
                 nullable: true,
-                default: None,
+                default: defaults.next().flatten(),
                 generated: Generated::No,
                 missing: Datum::Null,
                 hidden: false,

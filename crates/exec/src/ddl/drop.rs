@@ -346,12 +346,32 @@ impl Ddl<'_> {
             }
             _ => true,
         });
-        let views = [users, views].concat();
+        self.drop_users(&format!("column {name} of table {}", table.name), &[users, views].concat(), cascade)
+    }
+
+    /// Views that group by a primary key and show other columns of its table: CASCADE drops them, otherwise the
+    /// statement fails.
+    pub(super) fn drop_views_over_key(&mut self, table: &TableDescriptor, cascade: bool) -> Result<()> {
+        let Some(at) = table.indexes.iter().position(|key| key.primary) else { return Ok(()) };
+        let mut views = self.views_over(table.id);
+        if views.is_empty() {
+            return Ok(());
+        }
+        // They are those that cannot be bound without the key.
+        self.change_table(table.id, |table| table.indexes[at].primary = false)?;
+        views.retain(|id| self.table(*id).is_ok_and(|view| self.view_query(&view).is_none()));
+        self.change_table(table.id, |table| table.indexes[at].primary = true)?;
+        let what = format!("constraint {} on table {}", table.indexes[at].name, table.name);
+        self.drop_users(&what, &views.into_iter().map(Dependent::View).collect::<Vec<_>>(), cascade)
+    }
+
+    /// Drops the objects that depend on a part of a table, or fails without CASCADE.
+    fn drop_users(&mut self, what: &str, views: &[Dependent], cascade: bool) -> Result<()> {
         if views.is_empty() {
             return Ok(());
         }
         if !cascade {
-            return Err(self.refuse(&format!("column {name} of table {}", table.name), &views));
+            return Err(self.refuse(what, views));
         }
         let (mut named, mut along) = (BTreeSet::new(), Vec::new());
         views.iter().try_for_each(|view| self.drop_dependent(view, &mut named, &mut along))?;

@@ -104,7 +104,7 @@ impl Ddl<'_> {
                 self.create_range(name, multirange, *subtype).await?
             }
             Statement::AlterType { ty, change } => self.alter_type(ty, change).await?,
-            Statement::CreateSchema { name, if_not_exists, owner } => {
+            Statement::CreateSchema { name, if_not_exists, owner, .. } => {
                 self.create_schema(name, *if_not_exists, owner.as_deref()).await?;
             }
             Statement::AlterSchema { name, change } => self.alter_schema(name, change)?,

@@ -36,18 +36,20 @@ pub(super) fn apply_sequence_options(
     }
     let up = sequence.increment > 0;
     // A bound that was the limit of the old type becomes the limit of the new type.
-    let follow_max = options.ty.is_some() && !new && up && sequence.max == old_bounds.1;
-    let follow_min = options.ty.is_some() && !new && !up && sequence.min == old_bounds.0;
+    let follow_max = options.ty.is_some() && !new && sequence.max == old_bounds.1;
+    let follow_min = options.ty.is_some() && !new && sequence.min == old_bounds.0;
     match options.max {
         Some(Some(max)) => sequence.max = max,
         Some(None) => sequence.max = if up { type_max } else { -1 },
-        None if new || follow_max => sequence.max = if up { type_max } else { -1 },
+        None if follow_max => sequence.max = type_max,
+        None if new => sequence.max = if up { type_max } else { -1 },
         None => {}
     }
     match options.min {
         Some(Some(min)) => sequence.min = min,
         Some(None) => sequence.min = if up { 1 } else { type_min },
-        None if new || follow_min => sequence.min = if up { 1 } else { type_min },
+        None if follow_min => sequence.min = type_min,
+        None if new => sequence.min = if up { 1 } else { type_min },
         None => {}
     }
     if sequence.max > type_max || sequence.max < type_min {
@@ -100,6 +102,16 @@ pub(super) fn apply_sequence_options(
     Ok(sequence)
 }
 
+/// Returns 22023 if a sequence cannot continue from this value.
+fn require_within_bounds(sequence: &SequenceDescriptor, last: i64) -> Result<()> {
+    let (which, side, bound) = match last {
+        _ if last < sequence.min => ("less", "MINVALUE", sequence.min),
+        _ if last > sequence.max => ("greater", "MAXVALUE", sequence.max),
+        _ => return Ok(()),
+    };
+    Err(bad(format!("RESTART value ({last}) cannot be {which} than {side} ({bound})")))
+}
+
 impl Ddl<'_> {
     pub(super) async fn create_sequence(
         &mut self,
@@ -120,23 +132,15 @@ impl Ddl<'_> {
         options: &SequenceOptions,
     ) -> Result<()> {
         let next = apply_sequence_options((**sequence).clone(), options, false)?;
-        match options.restart {
-            Some(at) => {
-                let last = at.unwrap_or(next.start);
-                if last < next.min || last > next.max {
-                    let (which, bound, side) = if last < next.min {
-                        ("less", next.min, "MINVALUE")
-                    } else {
-                        ("greater", next.max, "MAXVALUE")
-                    };
-                    return Err(bad(format!(
-                        "RESTART value ({last}) cannot be {which} than {side} ({bound})"
-                    )));
-                }
-                return self.restart_sequence(next, last).await;
-            }
-            // The values that this node has cached follow the old definition.
-            None => self.node.sequences.give_back(sequence).await?,
+        if let Some(at) = options.restart {
+            let last = at.unwrap_or(next.start);
+            require_within_bounds(&next, last)?;
+            return self.restart_sequence(next, last).await;
+        }
+        // The values that this node has cached follow the old definition.
+        self.node.sequences.give_back(sequence).await?;
+        if next.min > sequence.min || next.max < sequence.max {
+            require_within_bounds(&next, self.node.sequences.state(sequence).await?.last)?;
         }
         self.put(next.id, Descriptor::Sequence(Arc::new(next)))
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::RoutineDescriptor;
+use catalog::{Language, RoutineDescriptor};
 use datum::{Batch, Datum, Error, Expr, Result, Type};
 use sql::statement::Call;
 
@@ -42,6 +42,23 @@ impl Session {
             semantics: datum::semantics::Semantics::Current,
         };
         self.run_routine(&invocation).await.map(drop)
+    }
+
+    /// Runs the statements inside of CREATE SCHEMA as the schema's owner, with the schema first in the search path.
+    pub(super) async fn create_schema_elements(
+        &mut self,
+        schema: &str,
+        owner: Option<&str>,
+        elements: &[String],
+    ) -> Result<()> {
+        let mut block = RoutineDescriptor::new("CREATE SCHEMA", Language::Sql, &elements.join(";"));
+        let path = self.shared.settings().get("search_path").filter(|path| !path.trim().is_empty());
+        let path = [catalog::names::quote(schema)].into_iter().chain(path).collect::<Vec<_>>().join(", ");
+        block.settings.push(("search_path".to_owned(), path));
+        if let Some(owner) = owner {
+            (block.security_definer, block.owner) = (true, owner.to_owned());
+        }
+        self.run_block(&Arc::new(block)).await
     }
 
     async fn run_routine(&mut self, call: &Invocation<'_>) -> Result<Vec<Datum>> {

@@ -237,6 +237,11 @@ impl Session {
                         .await?;
                     Ok(Completion::Done(tag.to_owned()))
                 }
+                statement @ Statement::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
+                    self.ddl(statement, portal.params.clone(), tag).await?;
+                    crate::dml::erased(self.create_schema_elements(name, owner.as_deref(), elements)).await?;
+                    done(tag)
+                }
                 other => self.ddl(other, portal.params.clone(), tag).await.map(Completion::Done),
             }
         })

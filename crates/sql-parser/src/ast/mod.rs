@@ -142,7 +142,8 @@ pub enum Statement {
         name: Option<Name>,
         if_not_exists: bool,
         owner: Option<Name>,
-        elements: Vec<Statement>,
+        /// Each with its part of the text.
+        elements: Vec<(Statement, std::ops::Range<usize>)>,
     },
     AlterSchema {
         name: Name,

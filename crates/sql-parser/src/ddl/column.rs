@@ -58,7 +58,7 @@ impl Parser<'_> {
                     self.expect_punct(b'(')?;
                     let condition = self.expr()?;
                     self.expect_punct(b')')?;
-                    self.eat_all(&[K::NO, K::INHERIT]);
+                    attributes.no_inherit = self.eat_all(&[K::NO, K::INHERIT]);
                     ColumnConstraintKind::Check(condition)
                 }
                 K::REFERENCES => ColumnConstraintKind::References(self.references()?),

@@ -13,7 +13,9 @@ impl Parser<'_> {
         let owner = if self.eat(K::AUTHORIZATION) { Some(self.role()?) } else { None };
         let mut elements = Vec::new();
         while matches!(self.kw(), K::CREATE | K::GRANT) {
-            elements.push(self.statement()?);
+            let start = self.pos() as usize;
+            let element = self.statement()?;
+            elements.push((element, start..self.last_end() as usize));
         }
         Ok(Statement::CreateSchema { name, if_not_exists, owner, elements })
     }

@@ -62,7 +62,8 @@ impl Binder<'_> {
         let mut merged: Vec<(SmolStr, ColId, ColId, Type)> = Vec::new();
         for name in &using {
             let find = |cols: &[ScopeCol], side: &str| -> Result<ColId> {
-                let mut hits = cols.iter().filter(|c| c.name == name.text);
+                let column = super::scope::ColumnName::among(&name.text, cols);
+                let mut hits = cols.iter().filter(|c| column.means(c));
                 match (hits.next(), hits.next()) {
                     (Some(hit), None) => Ok(hit.id),
                     (None, _) => Err(Error::new(

@@ -62,6 +62,24 @@ impl ScopeItem {
     }
 }
 
+/// The name of a column in a query.
+pub(super) struct ColumnName<'n> {
+    text: &'n str,
+    /// It is the name of a table's hidden key, but a user's column has it too.
+    is_taken: bool,
+}
+
+impl<'n> ColumnName<'n> {
+    pub(super) fn among<'c>(text: &'n str, cols: impl IntoIterator<Item = &'c ScopeCol>) -> ColumnName<'n> {
+        let is_taken = text == catalog::ROWID && cols.into_iter().any(|col| col.name == text && !col.hidden);
+        ColumnName { text, is_taken }
+    }
+
+    pub(super) fn means(&self, col: &ScopeCol) -> bool {
+        col.name == self.text && !(col.hidden && self.is_taken)
+    }
+}
+
 /// A clause. It decides which constructs are allowed, and it is named in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clause {
@@ -314,10 +332,12 @@ impl Binder<'_> {
 
     fn resolve_bare(&mut self, column: &Name, pos: Pos) -> Result<Referent> {
         let mut whole: Option<WholeRow> = None;
+        let items = self.levels.iter().flat_map(|level| &level.items).filter(|item| item.cols_visible);
+        let name = ColumnName::among(&column.text, items.flat_map(|item| &item.cols));
         for level in self.levels.iter().rev() {
             let mut found: Option<ColId> = None;
             for item in level.items.iter().filter(|i| i.cols_visible) {
-                let hits = item.cols.iter().filter(|c| c.name == column.text);
+                let hits = item.cols.iter().filter(|c| name.means(c));
                 for hit in hits {
                     if item.lateral_only && !self.lateral {
                         continue;
@@ -402,7 +422,8 @@ impl Binder<'_> {
                 if item.lateral_bad {
                     return Err(bad_lateral(&table.text, false, pos));
                 }
-                let mut hits = item.cols.iter().filter(|c| c.name == column.text);
+                let name = ColumnName::among(&column.text, &item.cols);
+                let mut hits = item.cols.iter().filter(|c| name.means(c));
                 let Some(hit) = hits.next() else {
                     if matches!(column.text.as_str(), "tableoid" | "ctid")
                         && let Some(found) = self.system_value(item, column)

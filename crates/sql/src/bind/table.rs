@@ -110,8 +110,11 @@ impl Binder<'_> {
 
     /// Stored text over a table's row; columns are positions.
     pub(crate) fn stored(&mut self, text: &str, table: &TableDescriptor) -> Result<Expr> {
-        let columns: Vec<(SmolStr, ColumnType)> =
-            table.columns.iter().map(|c| (SmolStr::new(&c.name), c.ty)).collect();
+        let name = |c: &ColumnDescriptor| match c.hidden && table.column_named(&c.name).is_some() {
+            true => SmolStr::default(),
+            false => SmolStr::new(&c.name),
+        };
+        let columns: Vec<(SmolStr, ColumnType)> = table.columns.iter().map(|c| (name(c), c.ty)).collect();
         let before = std::mem::replace(&mut self.stored_text, true);
         let bound = self.text_over_row(&table.name, &columns, text);
         self.stored_text = before;

@@ -22,6 +22,8 @@ use crate::logical::ColId;
 use crate::parse::ast::{ExprKind, NO_POS, Name, Pos, SetExpr};
 use crate::parse::lexer::{Tok, Token, tokens};
 
+mod joins;
+
 /// What is renamed.
 #[derive(Clone, Copy, Debug)]
 pub enum Renaming<'a> {

@@ -30,6 +30,8 @@ pub(super) struct WriteTarget {
     /// The table with the names that the statement uses. Columns that the view lacks are hidden. The computed columns
     /// follow those of the table.
     pub(super) shown: Arc<TableDescriptor>,
+    /// The table with the defaults that the statement uses. Those of a view replace those of its table.
+    pub(super) defaults: Arc<TableDescriptor>,
     /// The columns that are seen, in the view's order.
     pub(super) order: Vec<usize>,
     /// The tables of a tree. Their row triggers fire.
@@ -158,6 +160,7 @@ impl Binder<'_> {
                 };
                 Ok(WriteTarget {
                     shown: table.clone(),
+                    defaults: table.clone(),
                     members,
                     table,
                     order,
@@ -230,6 +233,13 @@ impl Binder<'_> {
             match order.iter().position(|o| *o == at).and_then(|i| view.columns.get(i)) {
                 Some(seen) => column.name = seen.name.clone(),
                 None => column.hidden = true,
+            }
+        }
+        for (at, seen) in order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_some()) {
+            let Some(column) = Arc::make_mut(&mut target.defaults).columns.get_mut(*at) else { continue };
+            column.default.clone_from(&seen.default);
+            if matches!(column.generated, catalog::Generated::Identity { always: false, .. }) {
+                column.generated = catalog::Generated::No;
             }
         }
         if let Some(expr) = &select.filter {

@@ -136,6 +136,8 @@ pub enum Statement {
         if_not_exists: bool,
         /// AUTHORIZATION.
         owner: Option<String>,
+        /// The statements that create its objects, in the order in which they run.
+        elements: Vec<String>,
     },
     /// ALTER SCHEMA … RENAME TO / OWNER TO.
     AlterSchema {

@@ -105,7 +105,7 @@ impl Binder<'_> {
         known: &mut Columns,
         state: &mut AlterState,
     ) -> Result<AlterAction> {
-        let exists = known.iter().any(|c| c.0 == def.name.text);
+        let exists = position(table, known, &def.name).is_some();
         if exists && !if_not_exists {
             return Err(existing_column(&def.name.text, &table.name));
         }
@@ -167,6 +167,9 @@ impl Binder<'_> {
     ) -> Result<AlterAction> {
         let i = find_column(table, known, name)?;
         let to = self.column_type_of(ty)?.0;
+        if matches!(state.generated(table, name), Some(Generated::Identity { .. })) {
+            require_identity_type(to.ty)?;
+        }
         if using.is_some() && matches!(state.generated(table, name), Some(Generated::Stored { .. })) {
             let message = "cannot specify USING when altering type of generated column";
             return Err(Error::new(sqlstate::INVALID_COLUMN_DEFINITION, message)
@@ -308,7 +311,7 @@ fn rename_column(
     known: &mut Columns,
 ) -> Result<AlterAction> {
     let i = find_column(table, known, name)?;
-    if known.iter().any(|c| c.0 == new.text) {
+    if position(table, known, new).is_some() {
         return Err(existing_column(&new.text, &table.name));
     }
     known[i].0 = new.text.clone();
@@ -395,8 +398,11 @@ fn alter_constraint(name: &Name, attributes: &ConstraintAttributes) -> Result<Al
 
 /// The position of a column in `known`. Hidden columns are not found.
 fn find_column(table: &TableDescriptor, known: &Columns, name: &Name) -> Result<usize> {
-    let hidden = table.columns.iter().any(|c| c.hidden && c.name == name.text.as_str());
-    known.iter().position(|c| c.0 == name.text && !hidden).ok_or_else(|| no_column(name, Some(&table.name)))
+    position(table, known, name).ok_or_else(|| no_column(name, Some(&table.name)))
+}
+
+fn position(table: &TableDescriptor, known: &Columns, name: &Name) -> Option<usize> {
+    (0..known.len()).find(|at| known[*at].0 == name.text && !table.columns.get(*at).is_some_and(|c| c.hidden))
 }
 
 fn existing_column(name: &str, table: &str) -> Error {

@@ -93,7 +93,7 @@ impl Binder<'_> {
                             | Alter::OwnerTo(_)
                             | Alter::SetOptions(_)
                             | Alter::Nothing
-                    )
+                    ) || (matches!(a, Alter::SetDefault(..)) && table.materialized.is_none())
                 });
                 if !fine {
                     return Err(Error::new(

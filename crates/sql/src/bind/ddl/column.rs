@@ -105,14 +105,10 @@ impl Binder<'_> {
                     spec.generated = GeneratedSpec::Stored(value);
                 }
                 ColumnConstraintKind::PrimaryKey(buckets) => {
-                    if null_at.is_some() {
-                        return null_conflict();
-                    }
                     if primary {
                         let error = multiple_primary_keys(table);
                         return Err(if this.is_some() { error } else { error.at(pos) });
                     }
-                    spec.not_null = true;
                     push(ConstraintKind::PrimaryKey {
                         columns: vec![name.clone()],
                         include: Vec::new(),
@@ -150,6 +146,8 @@ impl Binder<'_> {
                 ColumnConstraintKind::Collate(collation) => self.check_collation(collation, ty)?,
             }
         }
+        // A key overrides NULL, which generators write for each column without NOT NULL.
+        spec.not_null |= constraints.iter().any(|c| matches!(c.kind, ConstraintKind::PrimaryKey { .. }));
         if spec.default.is_some() {
             match &spec.generated {
                 GeneratedSpec::Identity { .. } => {

@@ -49,7 +49,7 @@ impl Binder<'_> {
         let targets = self.insert_targets(&target, &insert.columns)?;
         let explicit = !insert.columns.is_empty();
         let mut places = targets.clone();
-        let with_parts = self.table_with_parts(&table, insert, &mut places)?;
+        let with_parts = self.table_with_parts(&target.defaults, insert, &mut places)?;
         // Values that were written as DEFAULT do not count as given.
         let mut defaulted: Vec<bool> = vec![false; targets.len()];
         let (input, given): (Rel, Vec<ColId>) = match &insert.source {
@@ -98,7 +98,8 @@ impl Binder<'_> {
         let mut values: Vec<Expr> = given.iter().map(|id| self.column(*id)).collect();
         self.join_parts(&table, &insert.columns, &targets, &mut values)?;
         let input = self.attach(input);
-        let mut row = self.complete_row(&table, &targets, &values, &defaulted, insert.overriding)?;
+        let mut row =
+            self.complete_row(&target.defaults, &targets, &values, &defaulted, insert.overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
         let mut input = input;
         // Row by row, generated columns are computed from the row itself.

@@ -221,7 +221,7 @@ impl Binder<'_> {
         let (table, ordinal) = (&written.table, self.target_column(&written.shown, target)?);
         crate::bind::assign::refuse_default(target, e)?;
         if target.path.is_empty() || matches!(table.columns[ordinal].generated, Generated::Stored { .. }) {
-            let value = self.assigned(table, ordinal, e)?;
+            let value = self.assigned(&written.defaults, ordinal, e)?;
             return self.push_assignment(table, out, ordinal, value);
         }
         let value = self.expr(e)?;
