@@ -8,6 +8,7 @@
 //!   02 a r                         the next free range id
 //!   02 a q <id>                    the state of a sequence
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
+//!   02 a u <scope> <node> <id>     what a node has counted of a table, an index or a database
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
@@ -172,6 +173,28 @@ pub fn background_statistics_times() -> Span {
 /// The id of the table in a key of statistics.
 pub fn statistics_table(key: &Key) -> Option<DescriptorId> {
     take_id(key).map(DescriptorId)
+}
+
+/// What a node has counted of an object. The scope is the object's database; 0 for a database.
+pub fn counters(scope: u32, node: NodeId, id: u32) -> Key {
+    let mut key = apart(b'u');
+    put_u32(&mut key, scope);
+    put_u64(&mut key, node.0);
+    put_u32(&mut key, id);
+    Key::from(key)
+}
+
+/// The counters of all nodes: those of one scope, or all.
+pub fn all_counters(scope: Option<u32>) -> Span {
+    let mut key = apart(b'u');
+    scope.into_iter().for_each(|scope| put_u32(&mut key, scope));
+    Span::prefix(Key::from(key))
+}
+
+/// The inverse of [`counters`].
+pub fn counters_owner(key: &Key) -> Option<(u32, NodeId, u32)> {
+    let mut rest = key.as_bytes().get(HEAD..)?;
+    Some((take_u32(&mut rest).ok()?, NodeId(take_u64(&mut rest).ok()?), take_u32(&mut rest).ok()?))
 }
 
 /// A record that a span of dropped rows has to be cleared.

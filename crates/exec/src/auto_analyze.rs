@@ -17,6 +17,7 @@ use parking_lot::RwLock;
 use proto::{BoxFuture, ScanRows};
 use txn::{ScanOptions, TxnOptions};
 
+use crate::counters::Analysis;
 use crate::error::{corrupt, from_txn, out_of_memory};
 use crate::node::Node;
 use crate::sample::Sample;
@@ -109,6 +110,7 @@ impl Node {
         if table.kind != RelationKind::Table || is_temporary || is_off {
             return Ok(());
         }
+        let counted = self.cluster_counters(table.database.0).await.found;
         let is_first = snapshot.statistics(id).is_none();
         let catalog = SessionCatalog::new(snapshot, table.database, &table.owner, "public", None);
         let layout = TableLayout::new(&table, |index| sql::bind_index(&table, index, &catalog))?;
@@ -135,6 +137,7 @@ impl Node {
         let [time, values] = keys::background_statistics(id);
         let bytes = encoding::encode_statistics(&statistics)?;
         self.write(vec![(time, Some(keys::encode_u64(taken))), (values, Some(bytes))]).await?;
+        self.note_analysis(&table, Analysis::Background, statistics.rows, &counted);
         self.catalog.add_statistics(id, Arc::new(statistics));
         Ok(())
     }
@@ -158,7 +161,8 @@ impl Node {
         Ok(())
     }
 
-    async fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> Result<()> {
+    /// Writes and deletes system keys in one transaction.
+    pub(crate) async fn write(&self, writes: Vec<(Key, Option<Vec<u8>>)>) -> Result<()> {
         let done = self.coordinator.run(TxnOptions::default(), |txn| {
             let writes = writes.clone();
             Box::pin(async move {

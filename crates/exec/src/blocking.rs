@@ -5,8 +5,10 @@
 
 use base::TxnId;
 use base::map::{HashMap, HashSet};
+use catalog::DescriptorId;
 use proto::SessionStatus;
 use serde::{Deserialize, Serialize};
+use system_views::{Lock, LockTarget};
 
 use crate::node::Node;
 
@@ -26,6 +28,27 @@ struct AdvisoryLock {
     key: (u32, (u32, u32, i16)),
     exclusive: bool,
     granted: bool,
+}
+
+impl BusySession {
+    pub(crate) fn txn(&self) -> Option<TxnId> {
+        self.txn
+    }
+
+    /// Its rows of pg_locks for advisory locks.
+    pub(crate) fn advisory_locks(&self, waits_since: Option<i64>) -> impl Iterator<Item = Lock> {
+        self.advisory.iter().map(move |lock| {
+            let (database, (class, object, sub)) = lock.key;
+            Lock {
+                database: DescriptorId(database),
+                target: LockTarget::Advisory(class, object, sub),
+                pid: self.status.pid,
+                mode: if lock.exclusive { "ExclusiveLock" } else { "ShareLock" },
+                granted: lock.granted,
+                waits_since: waits_since.filter(|_| !lock.granted),
+            }
+        })
+    }
 }
 
 /// What a session waits for.

@@ -4,7 +4,9 @@ use base::NodeId;
 use datum::Error;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
+use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
+use crate::locks::{NodeLocks, NodeWaits};
 use crate::statement_stats::{StatementKey, StatementReport};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
@@ -32,6 +34,18 @@ pub trait Gateways: Send + Sync {
 
     /// The jobs of the other nodes, and those that the SQL layer of this node does not know.
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>>;
+
+    /// The counters of each other node in one scope.
+    fn counters(&self, scope: u32) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>>;
+
+    /// Sets counters to 0 at all other nodes. Returns those that have not answered.
+    fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>>;
+
+    /// The sessions and waits of all other nodes.
+    fn waits(&self) -> BoxFuture<'_, Gathered<NodeWaits>>;
+
+    /// The locks of all other nodes, and the row locks of this one.
+    fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;
 }
 
 /// What several nodes have answered.

@@ -130,6 +130,8 @@ pub struct Node {
     pub(crate) counters: Counters,
     pub(crate) replays: ReplayCounters,
     pub(crate) statement_stats: StatementStats,
+    /// The counters of tables, indexes and databases.
+    pub(crate) totals: crate::counters::NodeTotals,
     pub(crate) jobs: Arc<Mutex<Jobs>>,
     pub(crate) hot_rows: HotRows,
     pub(crate) statement_metrics: StatementMetrics,
@@ -224,6 +226,7 @@ impl Node {
             counters,
             replays,
             statement_stats: StatementStats::new(started),
+            totals: Default::default(),
             jobs: Arc::default(),
             hot_rows: HotRows::default(),
             statement_metrics,
@@ -308,6 +311,7 @@ impl Node {
 
     pub(crate) fn leave(&self, session: &SessionShared) {
         session.advisory.end_session();
+        self.keep_counts(session);
         if self.sessions.lock().remove(&session.pid).is_some() {
             self.counters.sessions.add(-1);
         }

@@ -23,6 +23,11 @@ impl Mailbox {
         self.queue.lock().drain(..).collect()
     }
 
+    /// The part of the queue that is filled.
+    pub fn usage(&self) -> f64 {
+        self.queue.lock().len() as f64 / QUEUE_MAX as f64
+    }
+
     pub async fn arrived(&self) {
         loop {
             let arrived = self.arrived.notified();

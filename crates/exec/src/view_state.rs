@@ -1,16 +1,19 @@
 //! Gives the crate `system_views` the state of a session, of its node, and of all nodes.
 
+use std::sync::Arc;
+
+use catalog::DescriptorId;
+use catalog::access::Privileges;
+use datum::Result;
 use datum::expr::Session as _;
 use system_views::{
-    AdvisoryLock, ClusterReport, Connection, Cursor, JobStatus, SessionState, Setting, StatementStatistics,
-    Topic,
+    ClusterReport, Connection, Cursor, JobStatus, SessionState, Setting, StatementStatistics, Topic,
 };
 
-use crate::gateways::Gathered;
+use crate::counters;
 use crate::jobs::Job;
-use crate::node::Node;
 use crate::settings::{DEFINITIONS, Definition, Kind, units};
-use crate::state::StatementSession;
+use crate::state::{Measurement, StatementSession};
 use crate::statement_stats::StatementRow;
 
 impl SessionState for StatementSession {
@@ -43,39 +46,62 @@ impl SessionState for StatementSession {
         });
         connections.collect()
     }
-
-    fn advisory_locks(&self) -> Vec<AdvisoryLock> {
-        let locks = self.node.advisory.all().into_iter().map(|lock| AdvisoryLock {
-            database: lock.key.database,
-            key: lock.key.shown(),
-            pid: lock.pid,
-            mode: lock.mode.name(),
-            waits_since: lock.waits_since,
-        });
-        locks.collect()
-    }
 }
 
-/// Asks all nodes about a topic.
-pub(crate) async fn gather(node: &Node, topic: Topic) -> Gathered<ClusterReport> {
-    let mut report = ClusterReport::default();
-    let mut missing = Vec::new();
+/// Adds what all nodes know about a topic to a report. `only`: the one relation that the query asks for.
+pub(crate) async fn gather(
+    session: &StatementSession,
+    topic: Topic,
+    only: Option<DescriptorId>,
+    report: &mut ClusterReport,
+) -> Result<()> {
+    let (node, database) = (&session.node, session.catalog.database);
     match topic {
         Topic::Sessions => report.sessions = node.statuses().await,
+        Topic::WaitingSessions => {
+            report.sessions = node.statuses().await;
+            node.add_remote_waits(&mut report.sessions, session.pid).await;
+        }
+        Topic::Locks => {
+            session.measure(Measurement::Locks).await?;
+            report.locks = session.measurements(|known| known.locks.clone());
+        }
+        Topic::Sizes => {
+            session
+                .measure(only.map_or(Measurement::DatabaseSize(database), Measurement::RelationSize))
+                .await?;
+            report.sizes = session.measurements(|known| known.sizes.clone());
+        }
+        Topic::Sequences => {
+            let sequences: Vec<_> = session.catalog.snapshot.sequences(database).cloned().collect();
+            for sequence in sequences {
+                if session.rights.require(sequence.id, Privileges::USAGE | Privileges::SELECT).is_ok() {
+                    let state = node.sequences.state(&sequence).await?;
+                    report.last_values.extend(state.called.then_some((sequence.id, state.last)));
+                }
+            }
+        }
+        Topic::DatabaseCounters | Topic::RelationCounters => {
+            let scope = if topic == Topic::DatabaseCounters { counters::DATABASES } else { database.0 };
+            session.measure(Measurement::Counters(scope)).await?;
+            report.counters =
+                session.measurements(|known| known.counters.get(&scope).cloned().unwrap_or_default());
+        }
+        Topic::TransactionCounters => report.counters = Arc::new(session.shared.counters.of_transaction()),
         Topic::Statements => {
-            let answers = Box::pin(node.statements()).await;
+            let answers = node.statements().await;
             report.statements = answers.found.rows.into_iter().map(statement).collect();
             report.statement_evictions = answers.found.evictions;
             report.statements_since = answers.found.since;
-            missing = answers.missing;
+            session.warn_of(&answers.missing, "its rows are missing");
         }
         Topic::Jobs => {
-            let answers = Box::pin(node.jobs()).await;
+            let answers = node.jobs().await;
             report.jobs = answers.found.into_iter().map(job).collect();
-            missing = answers.missing;
+            session.warn_of(&answers.missing, "its rows are missing");
         }
     }
-    Gathered { found: report, missing }
+    Ok(())
 }
 
 fn statement(row: StatementRow) -> StatementStatistics {

@@ -66,8 +66,13 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         terminate,
         skip_to_sync: false,
     };
-    if let Err(Closing::Fatal(error)) = connection.run().await {
-        connection.sink.out.error(ErrorSeverity::Fatal, &error);
+    match connection.run().await {
+        Ok(()) | Err(Closing::Terminate) => {}
+        Err(Closing::Quiet) => connection.session.count_abnormal_end(None),
+        Err(Closing::Fatal(error)) => {
+            connection.session.count_abnormal_end(Some(&error));
+            connection.sink.out.error(ErrorSeverity::Fatal, &error);
+        }
     }
     let Connection { session, mut sink, .. } = connection;
     // Roll back before the client sees the end of the connection, so that its next connection finds no locks of this
@@ -97,7 +102,9 @@ fn greet<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, session: &Sessi
 
 /// Why a connection ends.
 enum Closing {
-    /// The client has sent Terminate or has disconnected.
+    /// The client has sent Terminate.
+    Terminate,
+    /// The client has disconnected.
     Quiet,
     /// The server ends it and sends this error.
     Fatal(Error),
@@ -234,7 +241,7 @@ where
             }
             PgWireFrontendMessage::Flush(_) => Ok(self.sink.flush().await?),
             PgWireFrontendMessage::Sync(_) => self.sync().await,
-            PgWireFrontendMessage::Terminate(_) => Err(Closing::Quiet),
+            PgWireFrontendMessage::Terminate(_) => Err(Closing::Terminate),
             // The end of a COPY that has failed.
             PgWireFrontendMessage::CopyDone(_) | PgWireFrontendMessage::CopyFail(_) => Ok(()),
             _ => Err(Closing::Fatal(Error::new(sqlstate::PROTOCOL_VIOLATION, "unexpected message"))),
@@ -357,7 +364,7 @@ where
                     }
                     // Clients may send these directly after Execute.
                     PgWireFrontendMessage::Flush(_) | PgWireFrontendMessage::Sync(_) => continue,
-                    PgWireFrontendMessage::Terminate(_) => return Err(Closing::Quiet),
+                    PgWireFrontendMessage::Terminate(_) => return Err(Closing::Terminate),
                     _ => Error::new(
                         sqlstate::PROTOCOL_VIOLATION,
                         "unexpected message type during COPY from stdin",

@@ -435,6 +435,33 @@ pub enum Response {
     Frozen(Timestamp),
     /// For [`MergeRequest::Commit`] and [`MergeRequest::Abort`]: whether the attempt is committed. That never changes.
     Merged(bool),
+    /// Only between nodes: [`Response::Scan`] with its [`ScanResponse::examined`].
+    CountedScan(ScanResponse, u64),
+    /// Only between nodes: [`Response::Updated`] whose [`UpdateResponse::existed`] is true.
+    UpdatedExisting(UpdateResponse),
+}
+
+impl Response {
+    /// The form in which the response keeps its statistics on the way to another node. Cluster version 6 allows it.
+    pub fn with_statistics(self) -> Response {
+        match self {
+            Response::Scan(found) => {
+                let examined = found.examined;
+                Response::CountedScan(found, examined)
+            }
+            Response::Updated(done) if done.existed => Response::UpdatedExisting(done),
+            other => other,
+        }
+    }
+
+    /// The inverse of [`Response::with_statistics`].
+    pub fn received(self) -> Response {
+        match self {
+            Response::CountedScan(found, examined) => Response::Scan(ScanResponse { examined, ..found }),
+            Response::UpdatedExisting(done) => Response::Updated(UpdateResponse { existed: true, ..done }),
+            other => other,
+        }
+    }
 }
 
 /// The result of a scan.
@@ -444,6 +471,10 @@ pub struct ScanResponse {
     pub rows: ScanRows,
     /// The rest of the span, if a limit was reached. The same request with this span continues the scan.
     pub resume: Option<Span>,
+    /// How many rows were read, also those that the program has dropped or aggregated. For statistics only: it is 0 in
+    /// a message of cluster version 5.
+    #[serde(skip)]
+    pub examined: u64,
 }
 
 /// Rows of a scan.
@@ -463,6 +494,9 @@ pub struct UpdateResponse {
     pub row: Option<Batch>,
     /// The commit timestamp; `None` if nothing was written.
     pub commit_ts: Option<Timestamp>,
+    /// The key had a row before. For statistics only: it is false in a message of cluster version 5.
+    #[serde(skip)]
+    pub existed: bool,
 }
 
 impl Request {

@@ -16,5 +16,5 @@ pub use merge::{Merge, MergeRequest};
 pub use records::*;
 pub use traits::{
     BoxFuture, ClusterView, KvSender, Notification, Partition, Piece, RangeAdmin, RangeEvent, RangeLoad,
-    RangeMode, RangeSender, RangeStatus, SessionSignal, SessionStatus,
+    RangeMode, RangeSender, RangeStatus, RowLockStatus, SessionSignal, SessionStatus, SpanSizes,
 };

@@ -2,12 +2,13 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::time::Duration;
 
-use base::{Key, NodeId, RangeId, Span, Timestamp};
+use base::{Key, NodeId, RangeId, Span, Timestamp, TxnId};
 use serde::{Deserialize, Serialize};
 
 use crate::error::KvError;
-use crate::kv::{Request, Response};
+use crate::kv::{LockStrength, Request, Response};
 use crate::records::RangeDescriptor;
 
 /// A boxed future.
@@ -144,6 +145,28 @@ pub struct RangeEvent {
     pub error: Option<String>,
 }
 
+/// The sizes of some spans.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpanSizes {
+    /// For each span, its bytes in one replica before compression, with old versions.
+    pub bytes: Vec<u64>,
+    /// False if no node has measured some part of the spans.
+    pub is_complete: bool,
+}
+
+/// A row lock that a transaction holds or waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RowLockStatus {
+    /// The key of the row.
+    pub key: Key,
+    /// The transaction.
+    pub txn: TxnId,
+    /// The strength.
+    pub strength: LockStrength,
+    /// For how long the transaction has waited; `None` if it holds the lock.
+    pub waited: Option<Duration>,
+}
+
 /// Operations on ranges for SQL.
 pub trait RangeAdmin: Send + Sync + 'static {
     /// Makes sure that a range starts at this key.
@@ -154,6 +177,9 @@ pub trait RangeAdmin: Send + Sync + 'static {
 
     /// The ranges that overlap this span, in key order.
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>>;
+
+    /// Measures spans, with a few messages to each node however many spans there are.
+    fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>>;
 
     /// The locations of the nodes, as `--locality` gives them. Empty if there are no nodes.
     fn localities(&self) -> BoxFuture<'_, Vec<Vec<(String, String)>>>;

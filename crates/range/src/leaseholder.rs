@@ -15,7 +15,7 @@ use base::{RangeId, Span, Timestamp};
 use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
-use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response};
+use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
 use storage::mvcc::Decided;
 use storage::{Engine, Reader, Snapshot, Space};
 
@@ -214,6 +214,11 @@ impl Leaseholder {
     /// The row locks that are held here, for the next leaseholder. Call it before [`Leaseholder::close`].
     pub fn held_locks(&self) -> Vec<HeldLock> {
         self.0.locks.all(TRANSFER_LOCKS_MAX)
+    }
+
+    /// Adds the row locks that are waited for, with their holders. Other locks are added while `room` lasts.
+    pub fn report_locks(&self, room: &mut usize, out: &mut Vec<RowLockStatus>) {
+        self.0.locks.report(room, out);
     }
 
     /// Takes back all read leases, and grants none from now on. Needed before a hand-off, whose mark must not lie in

@@ -23,7 +23,7 @@ use proto::wire::Durable as _;
 use proto::wire::replication::Split;
 use proto::{
     BoxFuture, KvError, KvSender, MergeRequest, Partition, Piece, RangeAdmin, RangeDescriptor, RangeEvent,
-    RangeMode, RangeStatus, Request, Response, SplitRequest,
+    RangeMode, RangeStatus, Request, Response, SpanSizes, SplitRequest,
 };
 use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
@@ -306,6 +306,14 @@ impl RangeAdmin for LocalKv {
         };
         let statuses = ranges.map(status).collect();
         Box::pin(async move { Ok(statuses) })
+    }
+
+    fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>> {
+        Box::pin(async move {
+            let bytes = spans.iter().map(|span| storage::size::uncompressed(&*self.0.engine, span));
+            let bytes = bytes.collect::<storage::Result<_>>().map_err(|e| e.into_kv(RangeId(0)))?;
+            Ok(SpanSizes { bytes, is_complete: true })
+        })
     }
 
     fn localities(&self) -> BoxFuture<'_, Vec<Vec<(String, String)>>> {

@@ -23,7 +23,7 @@ use base::trace::{self, Kind};
 use base::{Key, RangeId, TxnId};
 use parking_lot::Mutex;
 use proto::wire::replication::HeldLock;
-use proto::{KvError, LockStrength, LockWait, TxnRef};
+use proto::{KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -298,6 +298,23 @@ impl LockTable {
         each.take(max).map(lock).collect()
     }
 
+    /// Adds the holders and waiters of each key that has waiters. Other locks are added while `room` lasts.
+    pub(crate) fn report(&self, room: &mut usize, out: &mut Vec<RowLockStatus>) {
+        if self.keys.load(Ordering::Acquire) == 0 {
+            return;
+        }
+        for (key, queue) in &self.inner.lock().queues {
+            if queue.waiters.is_empty() {
+                let Some(left) = room.checked_sub(queue.holders.len()) else { continue };
+                *room = left;
+            }
+            let held = queue.holders.iter().map(|held| (held.txn.id, held.strength, None));
+            let waiting = queue.waiters.iter().map(|it| (it.txn.id, it.strength, Some(it.since.elapsed())));
+            let status = |(txn, strength, waited)| RowLockStatus { key: key.clone(), txn, strength, waited };
+            out.extend(held.chain(waiting).map(status));
+        }
+    }
+
     /// Takes over locks that were held before: at an earlier leaseholder, or while these keys belonged to `parent`.
     pub(crate) fn take_over(&self, parent: Option<RangeId>, locks: Locks) {
         let mut inner = self.inner.lock();
@@ -394,7 +411,9 @@ impl LockTable {
         let wait = self.waits.wait_id();
         let queue = inner.queues.entry(key.clone()).or_default();
         let (at, holds, targets) = (queue.waits_of(txn).end, queue.held_by(txn.id), Targets::new());
-        queue.waiters.insert(at, Waiter { wait, txn: txn.clone(), strength, holds, takes, targets, answer });
+        let since = Instant::now();
+        let waiter = Waiter { wait, txn: txn.clone(), strength, holds, takes, since, targets, answer };
+        queue.waiters.insert(at, waiter);
         self.pump(inner, key, at);
         self.count(inner);
         QueuePlace {

@@ -125,6 +125,7 @@ fn show_response(response: Response) -> String {
         Response::Split(ranges) => show_ranges(&ranges),
         Response::Frozen(mark) => format!("frozen, read up to @{}", time(mark)),
         Response::Merged(committed) => if committed { "merged" } else { "not merged" }.into(),
+        Response::CountedScan(..) | Response::UpdatedExisting(_) => panic!("only nodes send this"),
         Response::ReadLease(lease) => match lease {
             Some(lease) => format!("promised from @{} to @{}", time(lease.since), time(lease.until)),
             None => "not promised".into(),

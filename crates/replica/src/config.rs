@@ -40,6 +40,8 @@ pub struct Config {
     pub heads: usize,
     /// How long a request waits for this replica to become leaseholder before it fails.
     pub leaseholder_wait_max: Duration,
+    /// A range's size is estimated again after this time even without writes, because data move from memory to files.
+    pub size_check_interval: Duration,
 }
 
 /// A duration for a message to people.
@@ -65,6 +67,7 @@ impl Default for Config {
             snapshot_bytes_per_second: 0,
             heads: 1 << 16,
             leaseholder_wait_max: Duration::from_secs(2),
+            size_check_interval: Duration::from_secs(60),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::{RangeId, Timestamp};
 use hybrid_clock::Clock;
 use proto::wire::replication::HeldLock;
-use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response};
+use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
 use range::{HandoffState, HandoffStates, Leaseholder, Parts, Proposer, Settings, WaitGraph};
 use storage::Engine;
 use storage::mvcc::Decided;
@@ -29,6 +29,9 @@ pub trait Evaluator: Send + Sync + 'static {
     fn held_locks(&self) -> Vec<HeldLock> {
         Vec::new()
     }
+
+    /// See [`Leaseholder::report_locks`].
+    fn report_locks(&self, _room: &mut usize, _out: &mut Vec<RowLockStatus>) {}
 
     /// Revokes all read leases, and grants no more.
     fn revoke_read_leases(&self) -> BoxFuture<'_, ()> {
@@ -166,6 +169,10 @@ impl Evaluator for Leaseholder {
 
     fn held_locks(&self) -> Vec<HeldLock> {
         Leaseholder::held_locks(self)
+    }
+
+    fn report_locks(&self, room: &mut usize, out: &mut Vec<RowLockStatus>) {
+        Leaseholder::report_locks(self, room, out);
     }
 
     fn revoke_read_leases(&self) -> BoxFuture<'_, ()> {

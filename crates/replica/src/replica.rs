@@ -567,6 +567,13 @@ impl Replica {
         self.incarnation()?.evaluator.frozen()
     }
 
+    /// See [`Evaluator::report_locks`].
+    pub(crate) fn report_locks(&self, room: &mut usize, out: &mut Vec<proto::RowLockStatus>) {
+        if let Some(incarnation) = self.incarnation() {
+            incarnation.evaluator.report_locks(room, out);
+        }
+    }
+
     /// Whether this replica leads.
     pub(crate) fn is_leading(&self) -> bool {
         matches!(&*self.status.borrow(), Status::Leading(_))

@@ -52,6 +52,7 @@ pub mod damaged_engine;
 mod followers;
 mod load;
 pub mod lost_quorum;
+mod measure;
 mod merge;
 mod neighbours;
 mod quarantine;

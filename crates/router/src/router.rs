@@ -314,8 +314,8 @@ impl Router {
         let mut answers = stream::iter(spans.into_iter().map(scan)).buffered(1).chain(others);
         let mut joined = ScanJoiner::new(&request);
         while let Some((span, answer)) = answers.next().await {
-            let ScanResponse { rows, resume } = answer?;
-            joined.add(rows)?;
+            let ScanResponse { rows, resume, examined } = answer?;
+            joined.add(rows, examined)?;
             // A range limits its answer, whatever the request says. The rest is for the next request.
             let left = match (resume, request.reverse) {
                 (None, _) if !joined.is_full() => continue,
@@ -325,9 +325,13 @@ impl Router {
                 (None, false) => Span::new(span.end, request.span.end.clone()),
             };
             let resume = Some(left).filter(|left| !left.is_empty());
-            return Ok(Response::Scan(ScanResponse { rows: joined.rows(), resume }));
+            return Ok(Response::Scan(ScanResponse {
+                examined: joined.examined,
+                rows: joined.rows(),
+                resume,
+            }));
         }
-        Ok(Response::Scan(ScanResponse { rows: joined.rows(), resume: None }))
+        Ok(Response::Scan(ScanResponse { examined: joined.examined, rows: joined.rows(), resume: None }))
     }
 
     /// Scans one range after the other, until a limit is reached.
@@ -355,8 +359,8 @@ impl Router {
                 ..request.clone()
             };
             match self.to_leaseholder(&range, &Request::Scan(part)).await {
-                Ok(Response::Scan(ScanResponse { rows, resume })) => {
-                    joined.add(rows)?;
+                Ok(Response::Scan(ScanResponse { rows, resume, examined })) => {
+                    joined.add(rows, examined)?;
                     left = match resume {
                         Some(inner) if reverse => Span::new(left.start, inner.end),
                         Some(inner) => Span::new(inner.start, left.end),
@@ -366,7 +370,11 @@ impl Router {
                     let stopped =
                         joined.is_full() || left_off(&range, &left, reverse) || request.read.lock.is_some();
                     if stopped && !left.is_empty() {
-                        return Ok(ScanResponse { rows: joined.rows(), resume: Some(left) });
+                        return Ok(ScanResponse {
+                            examined: joined.examined,
+                            rows: joined.rows(),
+                            resume: Some(left),
+                        });
                     }
                 }
                 Ok(_) => return Err(unexpected_answer("scan")),
@@ -378,7 +386,7 @@ impl Router {
                 Err(error) => return Err(error),
             }
         }
-        Ok(ScanResponse { rows: joined.rows(), resume: None })
+        Ok(ScanResponse { examined: joined.examined, rows: joined.rows(), resume: None })
     }
 
     fn count_cut(&self, cuts: u32) -> Result<u32, KvError> {
@@ -641,6 +649,7 @@ struct ScanJoiner {
     counts_rows: bool,
     count: u64,
     bytes: u64,
+    examined: u64,
     raw: Vec<(Key, Bytes)>,
     batch: Option<Batch>,
 }
@@ -659,12 +668,14 @@ impl ScanJoiner {
             counts_rows: !aggregates,
             count: 0,
             bytes: 0,
+            examined: 0,
             raw: Vec::new(),
             batch: width.map(Batch::new),
         }
     }
 
-    fn add(&mut self, rows: ScanRows) -> Result<(), KvError> {
+    fn add(&mut self, rows: ScanRows, examined: u64) -> Result<(), KvError> {
+        self.examined += examined;
         match (rows, &mut self.batch) {
             (ScanRows::Raw(mut rows), None) => {
                 self.count += rows.len() as u64;

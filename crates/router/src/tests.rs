@@ -119,7 +119,7 @@ impl World {
                 if !range.span.contains_span(&r.span) {
                     return changed();
                 }
-                let ScanResponse { rows, resume } = self.scan(&r);
+                let ScanResponse { rows, resume, examined } = self.scan(&r);
                 let rows = match rows {
                     // Each row is a group of its own.
                     ScanRows::Raw(rows) if r.program.is_some() => {
@@ -129,7 +129,7 @@ impl World {
                     }
                     rows => rows,
                 };
-                Ok(Response::Scan(ScanResponse { rows, resume }))
+                Ok(Response::Scan(ScanResponse { rows, resume, examined }))
             }
             Request::Validate(r) => {
                 if !r.spans.iter().all(|s| range.span.contains_span(s)) {
@@ -172,12 +172,12 @@ impl World {
                 } else {
                     Span::new(k.clone(), r.span.end.clone())
                 };
-                return ScanResponse { rows: ScanRows::Raw(rows), resume: Some(resume) };
+                return ScanResponse { rows: ScanRows::Raw(rows), resume: Some(resume), examined: 0 };
             }
             bytes += k.as_bytes().len() as u64 + self.data[k].len() as u64;
             rows.push((k.clone(), self.data[k].clone()));
         }
-        ScanResponse { rows: ScanRows::Raw(rows), resume: None }
+        ScanResponse { rows: ScanRows::Raw(rows), resume: None, examined: 0 }
     }
 }
 
@@ -251,7 +251,7 @@ fn commit(keys: &[u8]) -> Request {
 async fn pages(router: &Router, mut request: ScanRequest) -> (Vec<(Key, Bytes)>, Vec<usize>) {
     let (mut rows, mut sizes) = (Vec::new(), Vec::new());
     loop {
-        let Ok(Response::Scan(ScanResponse { rows: ScanRows::Raw(page), resume })) =
+        let Ok(Response::Scan(ScanResponse { rows: ScanRows::Raw(page), resume, .. })) =
             router.send(Request::Scan(request.clone())).await
         else {
             panic!("a scan answers with rows")
@@ -341,7 +341,7 @@ proptest! {
             let mut found = Vec::new();
             while let Some(span) = left.take() {
                 let request = ScanRequest { program: program.clone(), ..scan(span, reverse, 0, byte_limit) };
-                let Ok(Response::Scan(ScanResponse { rows: ScanRows::Program(page), resume })) =
+                let Ok(Response::Scan(ScanResponse { rows: ScanRows::Program(page), resume, .. })) =
                     router.send(Request::Scan(request)).await else { panic!("a scan answers with rows") };
                 found.extend(page.rows().filter_map(|row| row[0].as_i64()));
                 left = resume;

@@ -250,6 +250,11 @@ impl Node {
         self.stop_accepting.cancel();
         self.gateway.drain();
         end_sessions(&self.sessions, &self.gateway, self.config.drain_timeout, hurry.clone()).await;
+        if !matches!(tokio::time::timeout(END_TIMEOUT, self.sql.save_counters()).await, Ok(Ok(()))) {
+            tracing::info!(
+                "the last counts of this node for pg_stat_user_tables and pg_stat_database are lost"
+            );
+        }
         // Another node may have failed meanwhile.
         wait_for_quorum().await;
         // Commits whose clients have disconnected, and the resolution of intents. If that takes too long, recovery does

@@ -48,7 +48,7 @@ impl Default for Limits {
             bytes,
             requests: 2_500,
             merge_after: Duration::from_secs(300),
-            size_check_interval: Duration::from_secs(60),
+            size_check_interval: replica::Config::default().size_check_interval,
         }
     }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use base::version::Version;
 use base::{Key, RangeId, Span};
 use proto::{
-    BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SplitRequest,
+    BoxFuture, KvError, MergeRequest, RangeAdmin, RangeEvent, RangeStatus, Request, Response, SpanSizes,
+    SplitRequest,
 };
 use txn::{Coordinator, TxnOptions};
 
@@ -126,7 +127,11 @@ impl RangeAdmin for Ranges {
     }
 
     fn statuses<'a>(&'a self, span: &'a Span) -> BoxFuture<'a, Result<Vec<RangeStatus>, KvError>> {
-        Box::pin(self.statuses.all(span))
+        Box::pin(self.statuses.all_with_unflushed(span))
+    }
+
+    fn sizes<'a>(&'a self, spans: &'a [Span]) -> BoxFuture<'a, Result<SpanSizes, KvError>> {
+        Box::pin(self.statuses.sizes(spans))
     }
 
     fn events(&self) -> BoxFuture<'_, Vec<RangeEvent>> {

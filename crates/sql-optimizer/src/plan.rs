@@ -110,7 +110,7 @@ impl Plan {
     pub fn inputs(&self) -> Vec<&Plan> {
         use PlanKind::*;
         match &self.kind {
-            Values(_) | Scan(_) | VirtualScan(_) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => {
+            Values(_) | Scan(_) | VirtualScan(..) | FunctionScan { .. } | WorkScan(_) | CteScan(_) => {
                 Vec::new()
             }
             Filter { input, .. }
@@ -339,8 +339,9 @@ pub enum PlanKind {
     Values(Vec<Vec<Expr>>),
     /// A stored table.
     Scan(Box<Scan>),
-    /// A virtual table of pg_catalog or information_schema, all of its columns.
-    VirtualScan(Arc<TableDescriptor>),
+    /// A virtual table of pg_catalog or information_schema, all of its columns. Nodes above use only those at these
+    /// positions.
+    VirtualScan(Arc<TableDescriptor>, Vec<usize>),
     /// Set-returning functions side by side (ROWS FROM), columns joined, shorter ones padded with NULL.
     FunctionScan {
         /// Name, arguments and types of the columns of each.

@@ -344,6 +344,8 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::ShowZone(_) => StatementKind::Utility("SHOW ZONE CONFIGURATION"),
         S::Analyze(_) => StatementKind::Utility("ANALYZE"),
         S::Vacuum { .. } => StatementKind::Utility("VACUUM"),
+        S::Reindex(_) => StatementKind::Utility("REINDEX"),
+        S::Cluster(_) => StatementKind::Utility("CLUSTER"),
         S::Nothing(tag) => StatementKind::Utility(tag),
         S::Discard(what) => StatementKind::Session(match what {
             Discard::All => "DISCARD ALL",

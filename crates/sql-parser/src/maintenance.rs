@@ -1,6 +1,7 @@
-//! LOCK TABLE; options and tables of ANALYZE and VACUUM.
+//! LOCK TABLE, REINDEX and CLUSTER; options and tables of ANALYZE and VACUUM.
 
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 
 use super::ast::*;
 use super::keywords::K;
@@ -42,31 +43,95 @@ impl Parser<'_> {
 
     /// `(option, …)`; whether ANALYZE is among them.
     pub(super) fn vacuum_options(&mut self) -> Result<bool> {
-        let mut analyze = false;
-        if self.is_punct(b'(') {
-            self.paren_list(|p| {
-                let is_analyze = p.is(K::ANALYZE) || p.is(K::ANALYSE);
-                p.col_label()?;
-                let mut on = true;
-                if !matches!(p.peek().tok, Tok::Punct(b',') | Tok::Punct(b')')) {
-                    let value = if p.eat(K::ON) { "on".to_owned() } else { p.option_value()? };
-                    on = !matches!(value.as_str(), "off" | "false" | "0");
-                }
-                analyze |= is_analyze && on;
-                Ok(())
-            })?;
-        }
-        Ok(analyze)
+        let is_analyze = |(name, value): &(Name, Option<String>)| {
+            matches!(name.text.as_str(), "analyze" | "analyse")
+                && !matches!(value.as_deref(), Some("off" | "false" | "0"))
+        };
+        Ok(self.utility_options()?.iter().any(is_analyze))
     }
 
-    pub(super) fn vacuum_tables(&mut self) -> Result<Vec<QName>> {
-        if matches!(self.peek().tok, Tok::End | Tok::Punct(b';')) {
+    pub(super) fn vacuum_tables(&mut self) -> Result<Vec<MaintainedTable>> {
+        if self.is_at_end() {
             return Ok(Vec::new());
         }
-        self.list(|p| {
-            let (name, _) = p.relation_name()?;
-            p.opt_name_list()?;
-            Ok(name)
+        self.list(|p| Ok(MaintainedTable { name: p.relation_name()?.0, columns: p.opt_name_list()? }))
+    }
+
+    pub(super) fn reindex(&mut self) -> Result<Statement> {
+        self.expect(K::REINDEX)?;
+        let (mut concurrently, mut verbose, mut tablespace) = (false, false, None);
+        for (name, value) in self.utility_options()? {
+            match name.text.as_str() {
+                "concurrently" => concurrently = flag(&name, value.as_deref())?,
+                "verbose" => verbose = flag(&name, value.as_deref())?,
+                "tablespace" => tablespace = Some(value.ok_or_else(|| needs(&name, "a parameter"))?),
+                _ => return Err(unknown_option("REINDEX", &name)),
+            }
+        }
+        let kind = self.kw();
+        if !matches!(kind, K::INDEX | K::TABLE | K::SCHEMA | K::DATABASE | K::SYSTEM) {
+            return Err(self.error());
+        }
+        self.next();
+        concurrently |= self.eat(K::CONCURRENTLY);
+        let target = match kind {
+            K::INDEX => ReindexTarget::Index(self.qname()?),
+            K::TABLE => ReindexTarget::Table(self.qname()?),
+            K::SCHEMA => ReindexTarget::Schema(self.col_id()?),
+            K::DATABASE => ReindexTarget::Database(self.try_col_id()?),
+            _ => ReindexTarget::System(self.try_col_id()?),
+        };
+        Ok(Statement::Reindex(Reindex { target, concurrently, verbose, tablespace }))
+    }
+
+    pub(super) fn cluster(&mut self) -> Result<Statement> {
+        self.expect(K::CLUSTER)?;
+        if let Some((name, _)) = self.utility_options()?.iter().find(|(name, _)| name.text != "verbose") {
+            return Err(unknown_option("CLUSTER", name));
+        }
+        self.eat(K::VERBOSE);
+        if self.is_at_end() {
+            return Ok(Statement::Cluster(None));
+        }
+        let mut first = self.qname()?;
+        if first.len() == 1 && self.eat(K::ON) {
+            return Ok(Statement::Cluster(Some((self.qname()?, first.pop()))));
+        }
+        let index = if self.eat(K::USING) { Some(self.col_id()?) } else { None };
+        Ok(Statement::Cluster(Some((first, index))))
+    }
+
+    /// `(name [value], …)`, if it is there.
+    fn utility_options(&mut self) -> Result<Vec<(Name, Option<String>)>> {
+        if !self.is_punct(b'(') {
+            return Ok(Vec::new());
+        }
+        self.paren_list(|p| {
+            let name = p.col_label()?;
+            let has_value = !matches!(p.peek().tok, Tok::Punct(b',' | b')'));
+            Ok((name, if has_value { Some(p.option_value()?) } else { None }))
         })
     }
+
+    fn is_at_end(&self) -> bool {
+        matches!(self.peek().tok, Tok::End | Tok::Punct(b';'))
+    }
+}
+
+/// The value of a Boolean option.
+fn flag(name: &Name, value: Option<&str>) -> Result<bool> {
+    match value.map(str::to_ascii_lowercase).as_deref() {
+        None | Some("true" | "on" | "1") => Ok(true),
+        Some("false" | "off" | "0") => Ok(false),
+        Some(_) => Err(needs(name, "a Boolean value")),
+    }
+}
+
+fn needs(option: &Name, what: &str) -> Error {
+    Error::new(sqlstate::SYNTAX_ERROR, format!("{} requires {what}", option.text))
+}
+
+fn unknown_option(statement: &str, name: &Name) -> Error {
+    let message = format!("unrecognized {statement} option \"{}\"", name.text);
+    Error::new(sqlstate::SYNTAX_ERROR, message).at(name.pos as usize)
 }

@@ -136,14 +136,8 @@ impl Parser<'_> {
                 self.next();
                 Ok(Statement::Nothing("CHECKPOINT"))
             }
-            K::REINDEX => {
-                self.refuse("")?;
-                Ok(Statement::Nothing("REINDEX"))
-            }
-            K::CLUSTER => {
-                self.refuse("")?;
-                Ok(Statement::Nothing("CLUSTER"))
-            }
+            K::REINDEX => self.reindex(),
+            K::CLUSTER => self.cluster(),
             K::DISCARD => {
                 self.next();
                 let what = match self.next().kw {

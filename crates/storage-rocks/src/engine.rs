@@ -287,6 +287,27 @@ impl Engine for RocksEngine {
         Ok(self.shared.db.get_approximate_sizes_cf(cf, &[range]).iter().sum())
     }
 
+    fn unflushed_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {
+        let shared = &*self.shared;
+        shared.check()?;
+        stop_counting();
+        let mut options = ReadOptions::default();
+        options.set_read_tier(ReadTier::Memtable);
+        options.set_total_order_seek(true);
+        if !end.is_empty() {
+            options.set_iterate_upper_bound(end);
+        }
+        let mut entries = shared.db.raw_iterator_cf_opt(shared.column_family(space)?, options);
+        entries.seek(start);
+        let mut bytes = 0;
+        while let Some((key, value)) = entries.item() {
+            bytes += (key.len() + value.len()) as u64;
+            entries.next();
+        }
+        entries.status().map_err(|e| shared.error(&e))?;
+        Ok(bytes)
+    }
+
     fn checkpoint(&self, path: &Path) -> Result<()> {
         self.shared.check()?;
         rocksdb::checkpoint::Checkpoint::new(&self.shared.db)

@@ -117,6 +117,12 @@ pub trait Engine: Send + Sync + 'static {
     /// missing. Meant for the data engine.
     fn approximate_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64>;
 
+    /// The size of the keys and values in `[start, end)` that [`Engine::approximate_size`] does not know yet. They are
+    /// read from memory.
+    fn unflushed_size(&self, _space: Space, _start: &[u8], _end: &[u8]) -> Result<u64> {
+        Ok(0)
+    }
+
     /// Writes a consistent copy of the current state into a new directory. This is cheap if the file system can link
     /// files.
     fn checkpoint(&self, path: &Path) -> Result<()>;

@@ -179,6 +179,10 @@ impl Engine for FaultEngine {
         self.inner.approximate_size(space, start, end)
     }
 
+    fn unflushed_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {
+        self.inner.unflushed_size(space, start, end)
+    }
+
     fn checkpoint(&self, path: &Path) -> Result<()> {
         self.enter(Call::Sync)?;
         self.inner.checkpoint(path)

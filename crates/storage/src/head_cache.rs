@@ -277,6 +277,10 @@ impl Engine for HeadCache {
         self.inner.approximate_size(space, start, end)
     }
 
+    fn unflushed_size(&self, space: Space, start: &[u8], end: &[u8]) -> Result<u64> {
+        self.inner.unflushed_size(space, start, end)
+    }
+
     fn checkpoint(&self, path: &Path) -> Result<()> {
         self.inner.checkpoint(path)
     }

@@ -1,15 +1,18 @@
-//! pg_stat_activity and pg_stat_ssl: the sessions. The details of a session are for roles with the privileges of its
-//! role, or of pg_read_all_stats.
+//! pg_stat_activity, pg_stat_ssl and pg_stat_gssapi: the sessions. The details of a session are for roles with the
+//! privileges of its role, or of pg_read_all_stats.
 
-use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_SSL};
+use catalog::system_tables::statistics::{PG_STAT_ACTIVITY, PG_STAT_GSSAPI, PG_STAT_SSL};
 use datum::{Batch, Datum, Result};
 
 use super::rows::{Rows, optional, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
 
 /// The tables of this file.
-pub static TABLES: &[VirtualTable] =
-    &[virtual_table(&PG_STAT_ACTIVITY, activity), virtual_table(&PG_STAT_SSL, ssl)];
+pub static TABLES: &[VirtualTable] = &[
+    virtual_table(&PG_STAT_ACTIVITY, activity),
+    virtual_table(&PG_STAT_GSSAPI, gssapi),
+    virtual_table(&PG_STAT_SSL, ssl),
+];
 
 fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_ACTIVITY);
@@ -70,6 +73,15 @@ fn ssl(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("client_dn", optional(client.map(|(subject, _)| subject))),
             ("issuer_dn", optional(client.map(|(_, issuer)| issuer))),
         ]);
+    }
+    Ok(rows.done())
+}
+
+/// No session uses GSSAPI.
+fn gssapi(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let (mut rows, viewer) = (Rows::new(&PG_STAT_GSSAPI), ctx.viewer()?);
+    for session in ctx.report.sessions.iter().filter(|session| viewer.sees_sessions_of(&session.user)) {
+        rows.push([("pid", Datum::Int4(session.pid))]);
     }
     Ok(rows.done())
 }

@@ -16,19 +16,19 @@ pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_DEPEND, depend)];
 
 /// An object in pg_depend: the OID of its catalog, its own OID, and a column number or 0.
 #[derive(Clone, Copy)]
-struct Object(u32, DescriptorId, u32);
+pub(crate) struct Object(pub u32, pub DescriptorId, pub u32);
 
-const TYPE: u32 = 1247;
-const PROC: u32 = 1255;
-const CLASS: u32 = 1259;
-const ATTRDEF: u32 = 2604;
-const CONSTRAINT: u32 = 2606;
-const NAMESPACE: u32 = 2615;
-const REWRITE: u32 = 2618;
+pub(crate) const TYPE: u32 = 1247;
+pub(crate) const PROC: u32 = 1255;
+pub(crate) const CLASS: u32 = 1259;
+pub(crate) const ATTRDEF: u32 = 2604;
+pub(crate) const CONSTRAINT: u32 = 2606;
+pub(crate) const NAMESPACE: u32 = 2615;
+pub(crate) const REWRITE: u32 = 2618;
 const POLICY: u32 = 3256;
 
 /// The referenced object can be dropped only with CASCADE.
-const NORMAL: &str = "n";
+pub(crate) const NORMAL: &str = "n";
 /// The dependent object is dropped automatically with the referenced one.
 const AUTO: &str = "a";
 /// The dependent object is a part of the referenced one.
@@ -37,25 +37,22 @@ const INTERNAL: &str = "i";
 const MEMBER: &str = "e";
 /// The dependent object is a partition of the referenced one.
 const PARTITION: &str = "P";
+/// The dependent object is a partition of another one, and belongs to the referenced table.
+const OF_PARTITION: &str = "S";
+
+/// The dependent object, the referenced one, and the kind of the dependency.
+pub(crate) type Edge = (Object, Object, &'static str);
 
 struct Edges<'a> {
     ctx: &'a VirtualContext<'a>,
     /// The catalog for stored expressions. It has no rights, so the rows are the same for all roles.
     catalog: SessionCatalog,
-    rows: Rows,
+    found: Vec<Edge>,
 }
 
 impl Edges<'_> {
-    fn push(&mut self, from: Object, to: Object, kind: &str) {
-        self.rows.push([
-            ("classid", Datum::Oid(from.0)),
-            ("objid", oid(from.1)),
-            ("objsubid", Datum::Int4(from.2 as i32)),
-            ("refclassid", Datum::Oid(to.0)),
-            ("refobjid", oid(to.1)),
-            ("refobjsubid", Datum::Int4(to.2 as i32)),
-            ("deptype", text(kind)),
-        ]);
+    fn push(&mut self, from: Object, to: Object, kind: &'static str) {
+        self.found.push((from, to, kind));
     }
 
     fn columns(
@@ -63,7 +60,7 @@ impl Edges<'_> {
         from: Object,
         table: DescriptorId,
         columns: impl IntoIterator<Item = u32>,
-        kind: &str,
+        kind: &'static str,
     ) {
         for column in columns {
             self.push(from, Object(CLASS, table, column), kind);
@@ -127,6 +124,15 @@ impl Edges<'_> {
         }
         for trigger in &table.triggers.list {
             self.trigger(table, trigger);
+        }
+        for part in table.inheritance.key.iter().flat_map(|key| &key.parts) {
+            let columns = match part {
+                IndexKeyKind::Column(id) => vec![*id],
+                IndexKeyKind::Expression(expr, _) => mentioned_columns(table, expr),
+            };
+            for column in columns {
+                self.push(Object(CLASS, table.id, column), Object(CLASS, table.id, 0), INTERNAL);
+            }
         }
         for parent in &table.inheritance.parents {
             self.push(
@@ -200,6 +206,7 @@ impl Edges<'_> {
         let mut from = Object(CLASS, index.oid, 0);
         if let Some(whole) = table.inheritance.parent_of(index.oid) {
             self.push(from, Object(CLASS, whole, 0), PARTITION);
+            self.push(from, Object(CLASS, table.id, 0), OF_PARTITION);
             if index.constraint {
                 self.push(Object(CONSTRAINT, index.oid, 0), Object(CONSTRAINT, whole, 0), PARTITION);
             }
@@ -208,6 +215,8 @@ impl Edges<'_> {
             let constraint = Object(CONSTRAINT, index.oid, 0);
             self.push(from, constraint, INTERNAL);
             from = constraint;
+        } else if layout::key_columns(index).is_empty() && index.include.is_empty() {
+            self.push(from, Object(CLASS, table.id, 0), AUTO);
         }
         self.columns(from, table.id, columns, AUTO);
         let bound = sql::bind_index(table, index, &self.catalog).ok();
@@ -303,8 +312,25 @@ fn columns_of(expr: &Expr, table: &TableDescriptor) -> BTreeSet<u32> {
 }
 
 fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_DEPEND);
+    for (from, to, kind) in edges(ctx) {
+        rows.push([
+            ("classid", Datum::Oid(from.0)),
+            ("objid", oid(from.1)),
+            ("objsubid", Datum::Int4(from.2 as i32)),
+            ("refclassid", Datum::Oid(to.0)),
+            ("refobjid", oid(to.1)),
+            ("refobjsubid", Datum::Int4(to.2 as i32)),
+            ("deptype", text(kind)),
+        ]);
+    }
+    Ok(rows.done())
+}
+
+/// All dependencies in the session's database.
+pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     let catalog = SessionCatalog { rights: None, ..ctx.catalog.clone() };
-    let mut edges = Edges { ctx, catalog, rows: Rows::new(&PG_DEPEND) };
+    let mut edges = Edges { ctx, catalog, found: Vec::new() };
     let (snapshot, database) = (&ctx.catalog.snapshot, ctx.catalog.database);
     for ty in snapshot.types(database) {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
@@ -331,5 +357,5 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for (table, policy) in super::policies::all(ctx) {
         edges.push(Object(POLICY, policy.id, 0), Object(CLASS, table.id, 0), AUTO);
     }
-    Ok(edges.rows.done())
+    edges.found
 }

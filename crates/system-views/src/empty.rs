@@ -1,4 +1,5 @@
 //! Tables for features that Holdfast does not have: they have PostgreSQL's columns, and are always empty.
+//! docs/reference/without-effect.md gives the reason for each.
 
 use catalog::system_tables::information_schema::*;
 use catalog::system_tables::pg_catalog::*;
@@ -14,8 +15,6 @@ fn none(_: &VirtualContext<'_>) -> Result<Batch> {
 /// The tables of this file.
 #[rustfmt::skip]
 pub static TABLES: &[VirtualTable] = &[
-    virtual_table(&IS_CHECK_CONSTRAINT_ROUTINE_USAGE, none),
-    virtual_table(&IS_COLUMN_COLUMN_USAGE, none),
     virtual_table(&IS_COLUMN_OPTIONS, none),
     virtual_table(&IS_FOREIGN_DATA_WRAPPERS, none),
     virtual_table(&IS_FOREIGN_DATA_WRAPPER_OPTIONS, none),
@@ -25,9 +24,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_FOREIGN_TABLE_OPTIONS, none),
     virtual_table(&IS_ROLE_UDT_GRANTS, none),
     virtual_table(&IS_ROUTINE_COLUMN_USAGE, none),
-    virtual_table(&IS_ROUTINE_ROUTINE_USAGE, none),
-    virtual_table(&IS_ROUTINE_SEQUENCE_USAGE, none),
-    virtual_table(&IS_ROUTINE_TABLE_USAGE, none),
     virtual_table(&IS_SQL_FEATURES, none),
     virtual_table(&IS_SQL_PARTS, none),
     virtual_table(&IS_SQL_SIZING, none),
@@ -35,8 +31,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_UDT_PRIVILEGES, none),
     virtual_table(&IS_USER_MAPPINGS, none),
     virtual_table(&IS_USER_MAPPING_OPTIONS, none),
-    virtual_table(&IS_VIEW_COLUMN_USAGE, none),
-    virtual_table(&IS_VIEW_ROUTINE_USAGE, none),
     virtual_table(&PG_BACKEND_MEMORY_CONTEXTS, none),
     virtual_table(&PG_CONFIG, none),
     virtual_table(&PG_CONVERSION, none),
@@ -62,19 +56,13 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_RULES, none),
     virtual_table(&PG_SECLABEL, none),
     virtual_table(&PG_SECLABELS, none),
-    virtual_table(&PG_SHDEPEND, none),
     virtual_table(&PG_SHMEM_ALLOCATIONS, none),
     virtual_table(&PG_SHSECLABEL, none),
-    virtual_table(&PG_STATIO_ALL_INDEXES, none),
-    virtual_table(&PG_STATIO_SYS_INDEXES, none),
     virtual_table(&PG_STATIO_SYS_SEQUENCES, none),
-    virtual_table(&PG_STATIO_USER_INDEXES, none),
     virtual_table(&PG_STATISTIC_EXT, none),
     virtual_table(&PG_STATISTIC_EXT_DATA, none),
     virtual_table(&PG_STATS_EXT, none),
     virtual_table(&PG_STATS_EXT_EXPRS, none),
-    virtual_table(&PG_STAT_DATABASE_CONFLICTS, none),
-    virtual_table(&PG_STAT_GSSAPI, none),
     virtual_table(&PG_STAT_PROGRESS_ANALYZE, none),
     virtual_table(&PG_STAT_PROGRESS_BASEBACKUP, none),
     virtual_table(&PG_STAT_PROGRESS_CLUSTER, none),
@@ -89,10 +77,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_SUBSCRIPTION_STATS, none),
     virtual_table(&PG_STAT_USER_FUNCTIONS, none),
     virtual_table(&PG_STAT_WAL_RECEIVER, none),
-    virtual_table(&PG_STAT_XACT_ALL_TABLES, none),
-    virtual_table(&PG_STAT_XACT_SYS_TABLES, none),
     virtual_table(&PG_STAT_XACT_USER_FUNCTIONS, none),
-    virtual_table(&PG_STAT_XACT_USER_TABLES, none),
     virtual_table(&PG_SUBSCRIPTION, none),
     virtual_table(&PG_SUBSCRIPTION_REL, none),
     virtual_table(&PG_TRANSFORM, none),

@@ -5,11 +5,12 @@
 //!
 //! The crate is synchronous and does no I/O. Most rows come from a snapshot of the catalog. A table that shows the
 //! session or its node asks a [`SessionState`]. For a table that shows all nodes, the caller first gathers the
-//! [`ClusterReport`] that [`VirtualTable::topic`] names.
+//! [`ClusterReport`] that [`VirtualTable::topics`] names.
 
 mod acl;
 mod activity;
 mod cluster;
+mod counters;
 mod cursors;
 mod default_acls;
 mod definitions;
@@ -32,6 +33,7 @@ mod relations;
 mod routine_text;
 mod routines;
 mod rows;
+mod shared_depend;
 mod state;
 mod statements;
 mod statistics;
@@ -39,6 +41,7 @@ mod text_search;
 mod triggers;
 mod type_views;
 mod types;
+mod usage;
 mod user_types;
 mod viewer;
 mod views;
@@ -50,14 +53,17 @@ use catalog::system_tables::SystemTable;
 use catalog::{DescriptorId, SessionCatalog};
 use datum::{Batch, Result};
 
+pub use cluster::TABLESPACES;
+pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
+pub use empty::TABLES as EMPTY_TABLES;
 pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name};
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use state::{
-    AdvisoryLock, ClusterReport, Connection, Cursor, JobStatus, SessionState, Setting, StatementStatistics,
-    Topic,
+    ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, SessionState, Setting,
+    StatementStatistics, Topic,
 };
 pub use statements::is_reported;
 
@@ -67,7 +73,7 @@ pub struct VirtualContext<'a> {
     pub catalog: &'a SessionCatalog,
     /// The session's role.
     pub user: &'a str,
-    /// What all nodes have reported on the table's topic.
+    /// What all nodes have reported on the table's topics.
     pub report: &'a ClusterReport,
     /// The value that the query requires in the first column. Rows with another value may be omitted.
     pub first_column: Option<DescriptorId>,
@@ -86,13 +92,23 @@ pub struct VirtualTable {
 }
 
 impl VirtualTable {
-    /// What all nodes must be asked before its rows are computed.
-    pub fn topic(&self) -> Option<Topic> {
+    /// What must be gathered before its rows are computed. `used`: the positions of the columns that the query uses.
+    pub fn topics(&self, used: &[usize]) -> &'static [Topic] {
+        let uses = |name| used.iter().any(|at| self.table.columns.get(*at).is_some_and(|it| it.0 == name));
         match self.table.name {
-            "pg_stat_activity" | "pg_stat_database" => Some(Topic::Sessions),
-            "pg_stat_statements" | "pg_stat_statements_info" => Some(Topic::Statements),
-            "holdfast_jobs" => Some(Topic::Jobs),
-            _ => None,
+            "pg_class" if uses("relpages") => &[Topic::Sizes],
+            "pg_sequences" if uses("last_value") => &[Topic::Sequences],
+            "pg_locks" => &[Topic::Locks],
+            "pg_stat_activity" if uses("wait_event_type") || uses("wait_event") => &[Topic::WaitingSessions],
+            "pg_stat_activity" | "pg_stat_gssapi" => &[Topic::Sessions],
+            "pg_stat_database" => &[Topic::Sessions, Topic::DatabaseCounters],
+            "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_stat_all_indexes" | "pg_stat_user_indexes" => {
+                &[Topic::RelationCounters]
+            }
+            "pg_stat_xact_all_tables" | "pg_stat_xact_user_tables" => &[Topic::TransactionCounters],
+            "pg_stat_statements" | "pg_stat_statements_info" => &[Topic::Statements],
+            "holdfast_jobs" => &[Topic::Jobs],
+            _ => &[],
         }
     }
 }
@@ -126,12 +142,14 @@ pub static TABLES: &[&[VirtualTable]] = &[
     procs::TABLES,
     range_types::TABLES,
     relations::TABLES,
+    shared_depend::TABLES,
     statements::TABLES,
     statistics::TABLES,
     type_views::TABLES,
     triggers::TABLES,
     text_search::TABLES,
     types::TABLES,
+    usage::TABLES,
     views::TABLES,
 ];
 

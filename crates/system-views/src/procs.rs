@@ -175,18 +175,19 @@ fn arguments(args: &[ArgType], variadic: bool) -> Vec<u32> {
 
 /// All functions with an OID, ordered by OID.
 pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
-    let scalar = all_functions().iter().chain(&sql::EXTENSION_FUNCTIONS).map(|f| Proc {
-        oid: f.oid,
-        name: f.name,
-        args: arguments(f.args, f.variadic),
-        variadic: f.variadic,
-        result: result(f.ret),
-        columns: &[],
-        kind: 'f',
-        set: false,
-        strict: f.strict,
-        volatility: f.volatility,
-    });
+    let scalar =
+        all_functions().iter().chain(&sql::EXTENSION_FUNCTIONS).chain(sql::COUNTER_FUNCTIONS).map(|f| Proc {
+            oid: f.oid,
+            name: f.name,
+            args: arguments(f.args, f.variadic),
+            variadic: f.variadic,
+            result: result(f.ret),
+            columns: &[],
+            kind: 'f',
+            set: false,
+            strict: f.strict,
+            volatility: f.volatility,
+        });
     let sets = all_set_functions().iter().map(|f| Proc {
         oid: f.oid,
         name: f.name,

@@ -33,6 +33,24 @@ pub fn attrdef_oid(table: &TableDescriptor, column: u32) -> Datum {
     Datum::Oid(0x8000_0000 | (table.id.0 << 11) | column)
 }
 
+/// A number for the stored data of a relation, if it has any. It changes when they are written anew.
+pub(crate) fn file_node(relation: &Relation<'_>) -> Option<u32> {
+    let is_stored = |table: &TableDescriptor| table.kind == RelationKind::Table && !table.is_partitioned();
+    match relation {
+        Relation::Table(table) => is_stored(table).then_some(table.storage_id),
+        // The ids of storages use the low bits.
+        Relation::Index(table, index) => {
+            is_stored(table).then_some(table.storage_id ^ index.id.reverse_bits())
+        }
+        Relation::Sequence(sequence) => Some(sequence.id.0),
+    }
+}
+
+/// Sizes are shown in units of the setting `block_size`.
+fn pages(bytes: u64) -> i32 {
+    i32::try_from(bytes.div_ceil(8192)).unwrap_or(i32::MAX)
+}
+
 fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_CLASS);
     for relation in ctx.relations() {
@@ -56,7 +74,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 if t.is_partitioned() { "I" } else { "i" },
                 i.method.oid(),
                 i.keys.len() + i.include.len(),
-                0.0,
+                ctx.catalog.snapshot.statistics(t.id).map_or(0.0, |s| s.rows as f32),
             ),
             Relation::Sequence(s) => (s.id, &s.name, s.schema, &s.owner, "S", 0, 3, 1.0),
         };
@@ -86,7 +104,8 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("reltype", Datum::Oid(table.map_or(0, |t| datum::composite::ROW_TYPE_BIT | t.id.0))),
             ("relowner", ctx.role(owner)),
             ("relam", Datum::Oid(am)),
-            ("relfilenode", oid(id)),
+            ("relfilenode", Datum::Oid(file_node(&relation).unwrap_or(0))),
+            ("relpages", Datum::Int4(pages(ctx.report.sizes.get(&id).copied().unwrap_or(0)))),
             ("reltuples", Datum::Float4(tuples)),
             ("relhasindex", Datum::Bool(table.is_some_and(|t| shown_indexes(t).next().is_some()))),
             ("relpersistence", text(if ctx.is_temporary(schema) { "t" } else { "p" })),

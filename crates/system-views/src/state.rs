@@ -2,9 +2,14 @@
 //!
 //! Times are microseconds since 2000-01-01 UTC.
 
+use std::sync::Arc;
+
 use base::NodeId;
+use base::map::HashMap;
 use catalog::DescriptorId;
 use proto::SessionStatus;
+
+use crate::CounterReport;
 
 /// The session that reads a table, and its node. Only the tables that show a list ask for it.
 pub trait SessionState: datum::expr::Session {
@@ -16,8 +21,6 @@ pub trait SessionState: datum::expr::Session {
     fn node_started(&self) -> i64;
     /// The connections of the node's sessions, by process id.
     fn connections(&self) -> Vec<Connection>;
-    /// The advisory locks that the node's sessions hold or wait for.
-    fn advisory_locks(&self) -> Vec<AdvisoryLock>;
 }
 
 /// A setting of a session, for pg_settings.
@@ -70,18 +73,29 @@ pub struct Connection {
     pub tls: Option<security::Encrypted>,
 }
 
-/// An advisory lock that a session holds or waits for, for pg_locks.
-pub struct AdvisoryLock {
+/// A lock that a session holds or waits for, for pg_locks.
+pub struct Lock {
     /// The database of the lock.
     pub database: DescriptorId,
-    /// The key as the columns classid, objid and objsubid.
-    pub key: (u32, u32, i16),
+    /// What is locked.
+    pub target: LockTarget,
     /// The session's process id.
     pub pid: i32,
     /// The name of the mode.
     pub mode: &'static str,
-    /// When the session began to wait; `None` if it holds the lock.
+    /// The session holds it.
+    pub granted: bool,
+    /// When the session began to wait, if it waits and that is known.
     pub waits_since: Option<i64>,
+}
+
+/// What a [`Lock`] is on.
+#[derive(Clone, Copy)]
+pub enum LockTarget {
+    /// The key of an advisory lock, as the columns classid, objid and objsubid.
+    Advisory(u32, u32, i16),
+    /// A row of a table. The locks of one row have the same number within one report.
+    Row(DescriptorId, u32),
 }
 
 /// What a table shows of all nodes.
@@ -89,17 +103,39 @@ pub struct AdvisoryLock {
 pub enum Topic {
     /// The sessions.
     Sessions,
+    /// The sessions, with their waits for locks at other nodes.
+    WaitingSessions,
+    /// The locks.
+    Locks,
+    /// The sizes of the relations of the session's database.
+    Sizes,
+    /// The last values of the sequences of that database.
+    Sequences,
+    /// The counters of the databases.
+    DatabaseCounters,
+    /// The counters of the tables and indexes of the session's database.
+    RelationCounters,
+    /// What the session's transaction has added to these.
+    TransactionCounters,
     /// The statistics of statements.
     Statements,
     /// The jobs.
     Jobs,
 }
 
-/// What the nodes have reported on one [`Topic`]. The fields of the other topics are empty.
+/// What the nodes have reported on some [`Topic`]s. The fields of the other topics are empty.
 #[derive(Default)]
 pub struct ClusterReport {
     /// The sessions.
     pub sessions: Vec<SessionStatus>,
+    /// The locks.
+    pub locks: Arc<Vec<Lock>>,
+    /// The bytes of relations.
+    pub sizes: Arc<HashMap<DescriptorId, u64>>,
+    /// The last value of each sequence that has given one, if the current user may read it.
+    pub last_values: HashMap<DescriptorId, i64>,
+    /// The counters.
+    pub counters: Arc<CounterReport>,
     /// The statistics of each statement.
     pub statements: Vec<StatementStatistics>,
     /// How often statements were dropped for lack of room.

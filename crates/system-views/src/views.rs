@@ -84,8 +84,7 @@ fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("increment_by", Datum::Int8(s.increment)),
             ("cycle", Datum::Bool(s.cycle)),
             ("cache_size", Datum::Int8(s.cache)),
-            // The value is stored under a key of its own, which is not read here.
-            ("last_value", Datum::Null),
+            ("last_value", ctx.report.last_values.get(&s.id).map_or(Datum::Null, |last| Datum::Int8(*last))),
         ]);
     }
     Ok(rows.done())
@@ -126,7 +125,7 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("tablename", text(&table.name)),
                 ("attname", text(&column.name)),
                 ("null_frac", Datum::Float4(*nulls as f32)),
-                ("avg_width", Datum::Int4(i32::from(column.ty.ty.len().max(16)))),
+                ("avg_width", mean_width(ty, common.iter().map(|(value, _)| value).chain(bounds))),
                 ("n_distinct", Datum::Float4(distinct as f32)),
                 ("correlation", Datum::Null),
                 ("most_common_vals", shown(common.iter().map(|(value, _)| value.clone()).collect())),
@@ -136,4 +135,17 @@ fn stats(ctx: &VirtualContext<'_>) -> Result<Batch> {
         }
     }
     Ok(rows.done())
+}
+
+/// The size of a type, or the mean size of those values of a column that the statistics have. NULL without any.
+fn mean_width<'a>(ty: datum::Type, values: impl Iterator<Item = &'a Datum>) -> Datum {
+    if ty.len() > 0 {
+        return Datum::Int4(ty.len().into());
+    }
+    let (mut bytes, mut count) = (Vec::new(), 0);
+    for value in values {
+        datum::codec::put_datum(&mut bytes, value);
+        count += 1;
+    }
+    bytes.len().checked_div(count).map_or(Datum::Null, |mean| Datum::Int4(mean as i32))
 }

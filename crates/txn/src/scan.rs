@@ -53,6 +53,8 @@ pub struct ScanStream {
     /// The most rows of the next page.
     page_rows: Option<u64>,
     upto: Sequence,
+    /// See [`ScanStream::last_examined`].
+    last_examined: u64,
 }
 
 impl Transaction {
@@ -65,6 +67,7 @@ impl Transaction {
             rows_left: (options.row_limit > 0).then_some(options.row_limit),
             page_rows: (options.first_rows > 0).then_some(options.first_rows),
             upto,
+            last_examined: 0,
             options,
         }
     }
@@ -95,6 +98,11 @@ impl ScanStream {
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()
+    }
+
+    /// How many rows were read for the last page, also those that the program has dropped or aggregated.
+    pub fn last_examined(&self) -> u64 {
+        self.last_examined
     }
 
     /// The next page, which may be empty; `None` at the end.
@@ -133,6 +141,7 @@ impl ScanStream {
             })
             .await?;
         let Response::Scan(found) = response else { return Err(unexpected("scan")) };
+        self.last_examined = found.examined;
         let mut resume = found.resume.filter(|left| !left.is_empty());
         if resume.as_ref().is_some_and(|left| !span.contains_span(left)) {
             return Err(unexpected("scan"));
@@ -164,6 +173,8 @@ impl ScanStream {
             ScanRows::Program(_) if self.is_aggregate() => 0,
             ScanRows::Program(batch) => batch.len() as u64,
         };
+        // An older leaseholder does not count.
+        self.last_examined = self.last_examined.max(got);
         if let Some(left) = &mut self.rows_left {
             *left = left.saturating_sub(got);
             if *left == 0 {
@@ -185,7 +196,7 @@ impl ScanStream {
     /// Applies the row limit and the program to merged rows. If rows are left over, `resume` moves back to just after
     /// the last row used.
     fn finish_merged(
-        &self,
+        &mut self,
         span: &Span,
         resume: &mut Option<Span>,
         mut rows: Vec<(Key, Bytes)>,
@@ -199,10 +210,12 @@ impl ScanStream {
                     *resume = Some(rest(span, last, self.options.reverse));
                 }
             }
+            self.last_examined = rows.len() as u64;
             return Ok(ScanRows::Raw(rows));
         };
         let limit = self.rows_left.unwrap_or(0);
         let (batch, used) = run_program(program, &rows, limit)?;
+        self.last_examined = used as u64;
         if used < rows.len()
             && let Some((last, _)) = used.checked_sub(1).and_then(|i| rows.get(i))
         {

@@ -157,7 +157,7 @@ impl Coordinator {
                     // known: one row was written.
                     let mut row = datum::Batch::new(0);
                     row.push([]);
-                    return Ok(UpdateResponse { row: Some(row), commit_ts: Some(at) });
+                    return Ok(UpdateResponse { row: Some(row), commit_ts: Some(at), existed: false });
                 }
                 Err(KvError::Intents(intents)) => match self.push(intents, &waiter).await {
                     Ok(()) => continue,

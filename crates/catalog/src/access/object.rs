@@ -14,7 +14,8 @@ const SECRET_TABLES: [&str; 5] =
 /// System tables from this OID on are views in PostgreSQL.
 const FIRST_SYSTEM_VIEW: u32 = 12_000;
 /// Functions that PUBLIC may not call.
-const OPERATOR_FUNCTIONS: [&str; 3] = ["pg_reload_conf", "pg_stat_reset", "pg_stat_statements_reset"];
+const OPERATOR_FUNCTIONS: [&str; 4] =
+    ["pg_reload_conf", "pg_stat_reset", "pg_stat_reset_single_table_counters", "pg_stat_statements_reset"];
 
 /// The kinds of objects, as far as their privileges differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,9 +5,11 @@
 //! files of this module, by topic. A test checks that the table and the declarations have the same names.
 
 mod compatibility;
+mod counters;
 mod current_session;
 mod sequences;
 mod server;
+mod sizes;
 mod waiting;
 
 use std::sync::LazyLock;
@@ -24,9 +26,11 @@ use crate::state::StatementSession;
 /// The lists of functions, one per file.
 static FUNCTIONS: &[&[SessionFunction]] = &[
     compatibility::FUNCTIONS,
+    counters::FUNCTIONS,
     current_session::FUNCTIONS,
     sequences::FUNCTIONS,
     server::FUNCTIONS,
+    sizes::FUNCTIONS,
     waiting::FUNCTIONS,
 ];
 
@@ -167,7 +171,11 @@ mod tests {
 
     /// The names that `datum` and the binder pass to a session.
     fn declared() -> BTreeSet<&'static str> {
-        datum::functions::session::names().chain(sql::SESSION_FUNCTIONS.iter().copied()).collect()
+        let counters = sql::COUNTER_FUNCTIONS.iter().map(|function| function.name);
+        datum::functions::session::names()
+            .chain(sql::SESSION_FUNCTIONS.iter().copied())
+            .chain(counters)
+            .collect()
     }
 
     #[test]

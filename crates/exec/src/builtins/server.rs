@@ -5,13 +5,14 @@ use datum::{Datum, Error, Result, Type};
 use proto::SessionSignal;
 
 use super::{Call, SessionFunction, function};
-use crate::waits::Waits;
+use crate::state::Measurement;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_blocking_pids", pg_blocking_pids),
     function("pg_cancel_backend", |call| signal(call, SessionSignal::Cancel)),
     function("pg_conf_load_time", start_time),
+    function("pg_notification_queue_usage", pg_notification_queue_usage),
     function("pg_notify", pg_notify),
     function("pg_postmaster_start_time", start_time),
     function("pg_settings_get_flags", pg_settings_get_flags),
@@ -25,8 +26,10 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
 fn pg_blocking_pids(call: &Call<'_>) -> Result<Datum> {
     let [pid] = call.args()?;
     let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
-    let pids = Waits::new(&call.session.node).blockers(pid);
-    Ok(Datum::array(Type::Int4, pids.into_iter().map(Datum::Int4).collect()))
+    call.session.measured(Measurement::Blockers, |known| {
+        let pids = known.blockers.get(&pid).into_iter().flat_map(|blocked| &blocked.by);
+        Datum::array(Type::Int4, pids.copied().map(Datum::Int4).collect())
+    })
 }
 
 fn signal(call: &Call<'_>, signal: SessionSignal) -> Result<Datum> {
@@ -41,6 +44,12 @@ fn start_time(call: &Call<'_>) -> Result<Datum> {
 fn pg_notify(call: &Call<'_>) -> Result<Datum> {
     call.session.notify(call.text(0), call.text(1));
     Ok(Datum::Null)
+}
+
+/// Each session has its own queue. This is the fullest one of the node.
+fn pg_notification_queue_usage(call: &Call<'_>) -> Result<Datum> {
+    let sessions = call.session.node.sessions();
+    Ok(Datum::Float8(sessions.iter().map(|session| session.mailbox.usage()).fold(0.0, f64::max)))
 }
 
 fn pg_settings_get_flags(call: &Call<'_>) -> Result<Datum> {

@@ -166,6 +166,8 @@ impl Rules<'_> {
                 };
                 tables.iter().try_for_each(|table| rights.require(table.id, needed))
             }
+            S::Cluster(table) => table.iter().try_for_each(|table| rights.require_owner(table.id)),
+            S::Reindex(_) => Ok(()),
             // It checks the owner of each extension when it finds it.
             S::Extension(_) => Ok(()),
             // These check each object when they find it.

@@ -29,6 +29,7 @@ mod owned;
 mod partition_triggers;
 mod partitions;
 mod policies;
+mod reindex;
 mod rewrite;
 mod roles;
 mod routine_dependencies;
@@ -134,11 +135,9 @@ impl Ddl<'_> {
             Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,
             Statement::Owned { roles, new_owner: None, cascade } => self.drop_owned(roles, *cascade).await?,
             Statement::Analyze(tables) => self.analyze(tables).await?,
-            Statement::Vacuum { tables, analyze } => {
-                if *analyze {
-                    self.analyze(tables).await?;
-                }
-            }
+            Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze).await?,
+            Statement::Reindex(reindex) => Box::pin(self.reindex(reindex)).await?,
+            Statement::Cluster(_) => {}
             Statement::LockTable { tables, mode, wait } => self.lock_tables(tables, *mode, *wait).await?,
             _ => return Err(Error::unsupported(tag)),
         }
@@ -217,6 +216,9 @@ impl Ddl<'_> {
             table.inheritance.private_checks.clear();
         }
         let before = self.owner_of(table.id);
+        if self.catalog().table_by_id(table.id).is_some_and(|old| old.storage_id != table.storage_id) {
+            self.shared.counters.begin_storage(table.storage_id, self.node.now());
+        }
         let table = self.tx.put_table(table)?;
         self.follow_owner(table.id, before)?;
         self.check_row_type(&table)?;

@@ -10,6 +10,7 @@ use txn::{OwnWrites, ScanOptions, ScanStream};
 
 use super::Ddl;
 use super::mistyped::EarlierTypes;
+use crate::counters::ScanTarget;
 use crate::dml::RowWriter;
 use crate::error::corrupt;
 use crate::operators::{Cx, eval_rows};
@@ -20,6 +21,8 @@ pub(super) struct TableScan {
     layout: Arc<TableLayout>,
     stream: ScanStream,
     earlier: EarlierTypes,
+    /// As in PostgreSQL, the scan of ANALYZE is not counted.
+    counted: Option<ScanTarget>,
 }
 
 impl TableScan {
@@ -37,7 +40,9 @@ impl TableScan {
         let span = keys::index_span(table.storage_id, table.indexes[0].id);
         let options = ScanOptions { own_writes: OwnWrites::All, untracked, ..ScanOptions::default() };
         let earlier = EarlierTypes::new(table, cx)?;
-        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier })
+        let counted = (!untracked).then_some(ScanTarget::Table(table.id));
+        counted.into_iter().for_each(|table| cx.counters().scanned(table, 1, 0));
+        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
@@ -46,6 +51,7 @@ impl TableScan {
         let ScanRows::Raw(rows) = page else {
             return Err(corrupt("a scan without a program returned rows of a program"));
         };
+        self.counted.into_iter().for_each(|table| cx.counters().scanned(table, 0, rows.len() as u64));
         let decoder = self.layout.primary.decoder(None);
         let width = self.layout.table.columns.len();
         let mut batch = Batch::with_capacity(width, rows.len());

@@ -112,6 +112,8 @@ pub(crate) async fn conflict(
         let options =
             ScanOptions { reverse, row_limit, own_writes: OwnWrites::All, ..ScanOptions::default() };
         let keys = cx.txn.scan_keys(span.clone(), options).await?;
+        let counted = crate::counters::ScanTarget::Index(table.indexes[index.position].oid);
+        cx.counters().scanned(counted, 1, keys.len() as u64);
         for key in keys.iter().filter(|key| is_new || *key != entry) {
             let (other, eval) = (decode(table, index, key)?, cx.eval());
             let mut all_hold = true;

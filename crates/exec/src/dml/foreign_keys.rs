@@ -16,6 +16,7 @@ use sql::plan::{LockWaitPolicy, RowLock};
 
 use super::referencing::{assigned, convert, referencing};
 use super::{RowWriter, erased, routing, target, unique, violation};
+use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::operators::scan::lock_options;
 use crate::operators::{Cx, eval_rows};
@@ -289,7 +290,7 @@ fn target_key(
     columns: &[ColumnId],
     values: &[Datum],
     cx: &Cx<'_>,
-) -> Result<Option<Key>> {
+) -> Result<Option<(Key, ScanTarget)>> {
     if !target.is_partitioned() {
         return unique_key(&*cx.layout(target)?, columns, values);
     }
@@ -298,7 +299,11 @@ fn target_key(
 }
 
 /// The key of the index entry for these values, in a unique index over exactly these columns.
-fn unique_key(layout: &TableLayout, columns: &[ColumnId], values: &[Datum]) -> Result<Option<Key>> {
+fn unique_key(
+    layout: &TableLayout,
+    columns: &[ColumnId],
+    values: &[Datum],
+) -> Result<Option<(Key, ScanTarget)>> {
     let table = &layout.table;
     for index in table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Public) {
         let keys = layout::key_columns(index);
@@ -309,7 +314,9 @@ fn unique_key(layout: &TableLayout, columns: &[ColumnId], values: &[Datum]) -> R
             keys.iter().map(|id| columns.iter().position(|c| c == id).map(|at| values[at].clone())).collect();
         if let Some(ordered) = ordered {
             let layout = layout.row_layout(index.id)?;
-            return layout.encode_key_prefix(&ordered).map(|key| Some(Key::from(key)));
+            return layout
+                .encode_key_prefix(&ordered)
+                .map(|key| Some((Key::from(key), ScanTarget::index(table, index))));
         }
     }
     Ok(None)
@@ -318,7 +325,7 @@ fn unique_key(layout: &TableLayout, columns: &[ColumnId], values: &[Datum]) -> R
 /// Checks that the targets of foreign keys exist.
 async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
     for chunk in checks.chunks(1024) {
-        let mut keys = Vec::with_capacity(chunk.len());
+        let (mut keys, mut indexes) = (Vec::with_capacity(chunk.len()), Vec::with_capacity(chunk.len()));
         for check in chunk {
             let key = foreign_key(&check.table, check.constraint)
                 .ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
@@ -337,9 +344,16 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
                 ));
             };
             let found = target_key(&target, &key.target_columns, &values, cx)?;
-            keys.push(found.ok_or_else(|| corrupt("a foreign key's target has no unique index"))?);
+            let (entry, index) =
+                found.ok_or_else(|| corrupt("a foreign key's target has no unique index"))?;
+            keys.push(entry);
+            indexes.push(index);
         }
         let found = find_targets(&keys, cx).await?;
+        let mut rows = found.iter();
+        for same in indexes.chunk_by(|a, b| a == b) {
+            cx.counters().looked_up(same[0], same.len(), rows.by_ref().take(same.len()).flatten().count());
+        }
         if let Some(at) = found.iter().position(Option::is_none) {
             let check = &chunk[at];
             if let Some(key) = foreign_key(&check.table, check.constraint) {
@@ -388,10 +402,12 @@ async fn check_unreferenced(keys: &[UnreferencedKey], cx: &mut Cx<'_>) -> Result
         let Some(key) = foreign_key(&gone.child, gone.constraint) else { continue };
         let target = target_of(key, cx)?;
 
-        if let Some(entry) = target_key(&target, &key.target_columns, &gone.values, cx)?
-            && cx.txn.get_now(&[entry]).await?.iter().any(Option::is_some)
-        {
-            continue;
+        if let Some((entry, index)) = target_key(&target, &key.target_columns, &gone.values, cx)? {
+            let found = cx.txn.get_now(&[entry]).await?.iter().flatten().count();
+            cx.counters().looked_up(index, 1, found);
+            if found > 0 {
+                continue;
+            }
         }
         if !referencing(&gone.values, (&target, &key.target_columns), (&gone.child, &key.columns), 1, cx)
             .await?

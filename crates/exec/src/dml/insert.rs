@@ -186,6 +186,10 @@ pub(super) async fn conflicting_row(
             cx.txn.get_now_locked(&keys, lock).await?
         }
     };
+    for ((_, at), value) in candidates.iter().zip(&found) {
+        let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
+        cx.counters().looked_up(crate::counters::ScanTarget::index(table, index), 1, value.is_some().into());
+    }
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
     if let OnConflict::Nothing(_) = conflict {
         return Ok(Some(Vec::new()));

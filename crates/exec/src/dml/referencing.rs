@@ -19,6 +19,7 @@ use sql::plan::{KeyBound, KeyBounds};
 use txn::{OwnWrites, ScanOptions};
 
 use super::tree_writer::TreeWriter;
+use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::operators::Cx;
 
@@ -153,7 +154,8 @@ async fn stored_rows(
         wanted.push(ColumnValue { id: *id, value, is_padded });
     }
     let layout = cx.layout(table)?;
-    let (spans, program) = search(&layout, &wanted, cx)?;
+    let (spans, program, counted) = search(&layout, &wanted, cx)?;
+    cx.counters().scanned(counted, 1, 0);
     let (program, decoder, mut out) = (Arc::new(program), layout.primary.decoder(None), Vec::new());
     for span in spans {
         let options = ScanOptions {
@@ -167,6 +169,8 @@ async fn stored_rows(
             let ScanRows::Program(batch) = page else {
                 return Err(corrupt("a scan with a program returned raw rows"));
             };
+            cx.counters().scanned(counted, 0, stream.last_examined());
+            cx.counters().fetched(counted, batch.len());
             let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
             let found = cx.txn.get_now(&keys).await?;
             for (key, value) in keys.iter().zip(found) {
@@ -185,8 +189,12 @@ async fn stored_rows(
     Ok(out)
 }
 
-/// The spans to scan for rows with these values, and the program that returns their primary keys.
-fn search(layout: &TableLayout, wanted: &[ColumnValue], cx: &Cx<'_>) -> Result<(Vec<Span>, Program)> {
+/// The spans to scan for rows with these values, the program that returns their primary keys, and what the scan counts as.
+fn search(
+    layout: &TableLayout,
+    wanted: &[ColumnValue],
+    cx: &Cx<'_>,
+) -> Result<(Vec<Span>, Program, ScanTarget)> {
     let table = &layout.table;
     let of = |id: &ColumnId| wanted.iter().find(|column| column.id == *id);
     let usable = |index: &&IndexDescriptor| {
@@ -229,7 +237,8 @@ fn search(layout: &TableLayout, wanted: &[ColumnValue], cx: &Cx<'_>) -> Result<(
     };
     let output = layout.key_ordinals.iter().map(|&o| Expr::Column(o as u32, ty(o))).collect();
     let filter = (!tests.is_empty()).then_some(Expr::And(tests));
-    Ok((spans, Program { layout: rows.clone(), filter, output: Output::Rows(output) }))
+    let counted = index.map_or(ScanTarget::Table(table.id), |index| ScanTarget::index(table, index));
+    Ok((spans, Program { layout: rows.clone(), filter, output: Output::Rows(output) }, counted))
 }
 
 /// The part of an index with these values of its first columns, up to the first one that may be padded.

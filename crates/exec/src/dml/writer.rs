@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
 use super::{unique, violation};
+use crate::counters::RowChange;
 use crate::operators::Cx;
 
 /// Writes rows of one table.
@@ -228,8 +229,10 @@ impl RowWriter {
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
+        let is_filling = self.greatest.lock().is_some();
+        let change = if is_filling { RowChange::Copy } else { RowChange::Insert };
+        cx.counters().changed(&self.layout.table, change, rows.len());
         if unique::is_needed(self.table()) {
-            let is_filling = self.greatest.lock().is_some();
             let rows = rows.iter().map(|row| (None, *row)).collect();
             super::erased(unique::written(&self.layout, rows, is_filling, cx)).await?;
         }
@@ -255,7 +258,9 @@ impl RowWriter {
             return tree.delete(row, cx);
         }
         cx.node.changes.add(self.layout.table.id, 1);
-        self.delete_entries(row, cx)
+        self.delete_entries(row, cx)?;
+        cx.counters().changed(&self.layout.table, RowChange::Delete, 1);
+        Ok(())
     }
 
     /// [`RowWriter::delete`] for many rows.
@@ -269,6 +274,9 @@ impl RowWriter {
                 None => self.delete_entries(row, cx),
             })
             .await?;
+        }
+        if self.tree.is_none() {
+            cx.counters().changed(&self.layout.table, RowChange::Delete, rows.len());
         }
         Ok(())
     }
@@ -299,8 +307,10 @@ impl RowWriter {
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
+        let mut in_place = 0;
         {
             for (i, (old, new)) in pairs.iter().enumerate() {
+                let written = puts.len() + deletes.len();
                 let (old_key, new_key) = (self.layout.row_key(old)?, self.layout.row_key(new)?);
                 if old_key != new_key {
                     deletes.push(old_key);
@@ -333,6 +343,8 @@ impl RowWriter {
                     }
                     puts.push((after.key, after.value));
                 }
+                in_place +=
+                    usize::from(puts.len() + deletes.len() == written + 1 && self.layout.inverted.is_empty());
             }
         }
         if !self.layout.inverted.is_empty() {
@@ -359,6 +371,7 @@ impl RowWriter {
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
+        cx.counters().changed(&self.layout.table, RowChange::Update(in_place), pairs.len());
         if unique::is_needed(self.table()) {
             let rows = pairs.iter().map(|(old, new)| (Some(*old), *new)).collect();
             super::erased(unique::written(&self.layout, rows, false, cx)).await?;

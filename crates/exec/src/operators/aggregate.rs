@@ -15,6 +15,7 @@ use super::chunks::Chunks;
 use super::cte::piece;
 use super::groups::{Groups, Input};
 use super::{BoxOperator, Cx, Next, Operator, eval_into, eval_row};
+use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::pushdown;
 
@@ -177,6 +178,7 @@ impl Operator for Aggregate<'_> {
 struct PushedAggregate<'p> {
     bounds: &'p [KeyBounds],
     program: Arc<Program>,
+    target: ScanTarget,
 }
 
 impl<'p> PushedAggregate<'p> {
@@ -253,7 +255,11 @@ impl<'p> PushedAggregate<'p> {
             filter,
             output: Output::Partial { group_by: groups, aggregates: calls },
         };
-        Ok(Some(PushedAggregate { bounds: &scan.bounds, program: Arc::new(program) }))
+        Ok(Some(PushedAggregate {
+            bounds: &scan.bounds,
+            program: Arc::new(program),
+            target: ScanTarget::of(scan),
+        }))
     }
 
     async fn run(self, key_width: usize, aggregates: &[AggregateCall], cx: &mut Cx<'_>) -> Result<Groups> {
@@ -261,10 +267,12 @@ impl<'p> PushedAggregate<'p> {
         let Program { layout, filter, .. } = &*self.program;
         let spans =
             cx.waiting(|cx| crate::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval())).await?;
+        cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
         for span in spans {
             let options = ScanOptions { program: Some(self.program.clone()), ..ScanOptions::default() };
             let mut stream = cx.txn.scan(span, options);
             while let Some(page) = cx.txn.next_page(&mut stream).await? {
+                cx.counters().scanned(self.target, 0, stream.last_examined());
                 let ScanRows::Program(batch) = page else {
                     return Err(corrupt("a scan with a program returned raw rows"));
                 };

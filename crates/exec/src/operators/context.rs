@@ -27,7 +27,7 @@ pub(crate) struct StatementState {
     /// Rows of the last round of recursive queries, by id.
     pub work: HashMap<u32, Arc<Batch>>,
     /// Rows of the large catalog tables that subqueries have scanned, with their memory.
-    pub catalog_rows: HashMap<catalog::DescriptorId, (Batch, base::memory::Reservation)>,
+    pub catalog_rows: HashMap<(catalog::DescriptorId, bool), (Batch, base::memory::Reservation)>,
     /// The state for calls of user functions.
     pub calls: Calls,
     /// The number of rows that the top node of the statement has written or deleted.
@@ -87,6 +87,11 @@ impl<'e> Cx<'e> {
     /// The session as the statement sees it.
     pub fn session(&self) -> &Arc<StatementSession> {
         &self.state.session
+    }
+
+    /// The session's counters of tables and indexes.
+    pub fn counters(&self) -> &crate::counters::SessionCounters {
+        &self.state.session.shared.counters
     }
 
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.

@@ -2,13 +2,15 @@
 //! and beyond that in a temporary file.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 
-use super::row_bytes;
 use super::spill::{SpillFile, block_bytes, corrupt, put_row, take_rows};
+use super::{StatementState, row_bytes};
 use crate::node::Node;
+use crate::state::SessionShared;
 
 /// The number of pages that a [`PageCache`] holds: half of work_mem.
 const CACHED_PAGES: usize = 32;
@@ -24,6 +26,8 @@ pub(crate) struct KeptRows {
     tail_bytes: u64,
     len: usize,
     memory: Reservation,
+    /// It counts the file.
+    session: Arc<SessionShared>,
 }
 
 /// Rows in the file.
@@ -39,9 +43,10 @@ struct Page {
 pub(crate) struct PageCache(VecDeque<(usize, Batch)>);
 
 impl KeptRows {
-    pub fn new(width: usize, memory: Reservation) -> KeptRows {
+    pub fn new(width: usize, state: &StatementState) -> KeptRows {
         let file = SpillFile::new("rows");
-        KeptRows { pages: Vec::new(), file, tail: Batch::new(width), tail_bytes: 0, len: 0, memory }
+        let (memory, session) = (state.memory.reservation(), state.session.shared.clone());
+        KeptRows { pages: Vec::new(), file, tail: Batch::new(width), tail_bytes: 0, len: 0, memory, session }
     }
 
     /// How many rows there are.
@@ -82,7 +87,7 @@ impl KeptRows {
             self.pages.push(Page { first, at: self.file.len() + start as u64, bytes: encoded.len() - start });
             (first, start, bytes) = (next, encoded.len(), 0);
             if start as u64 >= WRITTEN_PAGES * page_bytes || next == self.len {
-                self.file.append(std::mem::take(&mut encoded), node).await?;
+                self.file.append(std::mem::take(&mut encoded), node, &self.session.counters).await?;
                 start = 0;
             }
         }

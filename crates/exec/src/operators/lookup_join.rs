@@ -15,6 +15,7 @@ use super::filter::filter_batch;
 use super::scan::{self, Fetcher};
 use super::{BATCH_BYTES, BATCH_ROWS, BoxOperator, Cx, Next, Operator, batch_bytes, build};
 use crate::bounds::{Preconditions, key_values};
+use crate::counters::ScanTarget;
 use crate::pushdown;
 
 pub(super) struct LookupJoin<'p> {
@@ -119,6 +120,7 @@ impl Open {
         wanted.sort_unstable();
         wanted.dedup();
         let mut rows = fetcher.fetch(&wanted, cx).await?;
+        cx.counters().scanned(ScanTarget::lookup(plan), wanted.len() as u64, rows.len() as u64);
         if let Some(filter) = filter {
             rows = filter_batch(rows, filter, cx).await?;
         }

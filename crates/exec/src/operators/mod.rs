@@ -75,14 +75,14 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
-        PlanKind::VirtualScan(table) => Box::new(virtual_scan::VirtualScan::new(table, None)),
+        PlanKind::VirtualScan(table, used) => Box::new(virtual_scan::VirtualScan::new(table, used, None)),
         PlanKind::FunctionScan { calls, ordinality } => {
             Box::new(function_scan::FunctionScan::new(calls, *ordinality))
         }
         PlanKind::Filter { input, condition } => {
             let rows: BoxOperator<'p> = match &input.kind {
-                PlanKind::VirtualScan(table) => {
-                    let scan = virtual_scan::VirtualScan::new(table, Some(condition));
+                PlanKind::VirtualScan(table, used) => {
+                    let scan = virtual_scan::VirtualScan::new(table, used, Some(condition));
                     Box::new(context::Monitor::new(input, Box::new(scan)))
                 }
                 _ if condition.calls_volatile_routine() => Box::new(OneByOne::new(build(input))),

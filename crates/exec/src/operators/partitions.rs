@@ -106,7 +106,7 @@ impl Partitions {
             part.blocks.push_back((self.file.len() + blocks.len() as u64, part.buffer.len()));
             blocks.extend(std::mem::take(&mut part.buffer));
         }
-        self.file.append(blocks, cx.node).await?;
+        self.file.append(blocks, cx.node, cx.counters()).await?;
         cx.yield_point().await
     }
 

@@ -43,7 +43,7 @@ impl Run {
     }
 
     async fn flush(&mut self, cx: &Cx<'_>) -> Result<()> {
-        self.file.append(std::mem::take(&mut self.buffer), cx.node).await?;
+        self.file.append(std::mem::take(&mut self.buffer), cx.node, cx.counters()).await?;
         cx.yield_point().await
     }
 

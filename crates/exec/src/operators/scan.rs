@@ -25,6 +25,7 @@ use super::get_rows::get_rows;
 use super::one_by_one::PendingRows;
 use super::{BATCH_ROWS, Cx, Next, Operator, eval_count};
 use crate::bounds::{self, Preconditions};
+use crate::counters::ScanTarget;
 use crate::error::not_obtained_in;
 use crate::hot_rows::{AccessPath, Guard};
 use crate::pushdown;
@@ -119,6 +120,9 @@ pub(super) struct Open {
     limit: Option<u64>,
     /// The most rows of the first page of a span; 0 = no limit.
     first_rows: u64,
+    target: ScanTarget,
+    /// The scans that have begun and are not counted yet.
+    uncounted: u64,
 }
 
 impl Open {
@@ -148,7 +152,7 @@ impl Open {
             None => None,
         };
         let filter = plan.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
-        let (mut index_id, mut candidates) = (plan.index, None);
+        let (mut index_id, mut candidates, mut target) = (plan.index, None, ScanTarget::of(plan));
         if let Some(inverted) = layout.inverted.iter().find(|index| index.id == plan.index) {
             // Without candidates, the whole table is read.
             index_id = plan.table.indexes[0].id;
@@ -158,6 +162,10 @@ impl Open {
                 let search =
                     super::inverted_scan::candidates(&layout, inverted, filter, plan.skips_locked, cx);
                 candidates = Box::pin(search).await?;
+                cx.counters().scanned(target, 1, candidates.as_ref().map_or(0, Vec::len) as u64);
+            }
+            if candidates.is_none() {
+                target = ScanTarget::Table(plan.table.id);
             }
         }
         let primary = catalog::layout::is_primary_index(&plan.table, index_id);
@@ -187,6 +195,8 @@ impl Open {
                 untracked: plan.skips_locked,
                 limit,
                 first_rows: 0,
+                target,
+                uncounted: 0,
                 layout,
             });
         }
@@ -201,12 +211,16 @@ impl Open {
             false => limit.or(plan.first_rows).unwrap_or(0),
         };
         let mut open = Open::of_index(plan, layout, index_id, filter, lock, plan.skips_locked, cx.node)?;
+        open.target = target;
         open.restart(spans, limit, first_rows);
         Ok(open)
     }
 
     /// Makes the scan read these spans of its index, in this order.
     pub(super) fn restart(&mut self, spans: Vec<Span>, limit: Option<u64>, first_rows: u64) {
+        // One search has a span in each bucket.
+        let buckets = self.program.as_ref().and_then(|program| program.layout.buckets.as_ref());
+        self.uncounted = (spans.len() as u64).div_ceil(buckets.map_or(1, |it| u64::from(it.count).max(1)));
         self.source = Source::Spans { left: spans.into_iter(), stream: None };
         (self.limit, self.first_rows) = (limit, first_rows);
         self.unfiltered = PendingRows::default();
@@ -279,6 +293,8 @@ impl Open {
             untracked,
             limit: None,
             first_rows: 0,
+            target: ScanTarget::lookup(plan),
+            uncounted: 0,
             layout,
         })
     }
@@ -336,10 +352,16 @@ impl Open {
         match &mut self.source {
             Source::Points(keys) => {
                 let chunk: Vec<Key> = keys.by_ref().take(BATCH_ROWS).collect();
-                match &self.fetcher {
-                    Some(fetcher) if !chunk.is_empty() => fetcher.fetch(&chunk, cx).await.map(Some),
-                    _ => Ok(None),
+                let Some(fetcher) = self.fetcher.as_ref().filter(|_| !chunk.is_empty()) else {
+                    return Ok(None);
+                };
+                let rows = fetcher.fetch(&chunk, cx).await?;
+                match self.target {
+                    // An inverted index has found the keys.
+                    ScanTarget::Index(_) => cx.counters().fetched(self.target, rows.len()),
+                    target => cx.counters().scanned(target, chunk.len() as u64, rows.len() as u64),
                 }
+                Ok(Some(rows))
             }
             Source::Spans { left, stream } => loop {
                 if stream.is_none() {
@@ -367,6 +389,11 @@ impl Open {
                     *stream = None;
                     continue;
                 };
+                cx.counters().scanned(
+                    self.target,
+                    std::mem::take(&mut self.uncounted),
+                    current.last_examined(),
+                );
                 let ScanRows::Program(batch) = page else {
                     return Err(crate::error::corrupt("a scan with a program returned raw rows"));
                 };
@@ -379,6 +406,7 @@ impl Open {
                 for row in batch.rows() {
                     keys.push(self.layout.key_of(row)?);
                 }
+                cx.counters().fetched(self.target, keys.len());
                 return fetcher.fetch(&keys, cx).await.map(Some);
             },
         }

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use datum::wire::Wire;
 use datum::{Batch, Datum, Error, Interval, Numeric, Result, Type};
+use system_views::Counter;
 
+use crate::counters::SessionCounters;
 use crate::node::Node;
 
 /// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
@@ -53,7 +55,7 @@ impl SpillFile {
         self.len
     }
 
-    pub async fn append(&mut self, bytes: Vec<u8>, node: &Node) -> Result<()> {
+    pub async fn append(&mut self, bytes: Vec<u8>, node: &Node, counters: &SessionCounters) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
@@ -66,6 +68,8 @@ impl SpillFile {
         };
         let (at, count) = (self.len, bytes.len() as u64);
         node.env.run_blocking(move || file.write_all_at(&bytes, at)).await.map_err(io)?;
+        counters.add(Counter::TempFiles, u64::from(at == 0));
+        counters.add(Counter::TempBytes, count);
         self.len += count;
         Ok(())
     }

@@ -6,12 +6,10 @@ use base::memory::Reservation;
 use catalog::{DescriptorId, TableDescriptor};
 use datum::function::Comparison;
 use datum::{Datum, Expr};
-use system_views::VirtualContext;
+use system_views::{ClusterReport, VirtualContext};
 
 use super::{Cx, Next, Operator, batch_bytes};
-use crate::api::Severity;
 use crate::error::out_of_memory;
-use crate::gateways::{Gathered, warnings};
 use crate::view_state;
 
 /// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
@@ -21,6 +19,8 @@ const OF_ALL_DATABASES: [&str; 4] = ["pg_database", "pg_db_role_setting", "pg_sh
 
 pub(super) struct VirtualScan<'p> {
     table: &'p Arc<TableDescriptor>,
+    /// The positions of the columns that the query uses.
+    used: &'p [usize],
     /// The filter above the scan. It can reduce the rows that are computed.
     condition: Option<&'p Expr>,
     done: bool,
@@ -29,8 +29,12 @@ pub(super) struct VirtualScan<'p> {
 }
 
 impl<'p> VirtualScan<'p> {
-    pub fn new(table: &'p Arc<TableDescriptor>, condition: Option<&'p Expr>) -> VirtualScan<'p> {
-        VirtualScan { table, condition, done: false, memory: None }
+    pub fn new(
+        table: &'p Arc<TableDescriptor>,
+        used: &'p [usize],
+        condition: Option<&'p Expr>,
+    ) -> VirtualScan<'p> {
+        VirtualScan { table, used, condition, done: false, memory: None }
     }
 }
 
@@ -66,33 +70,33 @@ impl Operator for VirtualScan<'_> {
                 cx.txn.tx().read_all_databases();
             }
             let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
+            let topics = table.topics(self.used);
+            let session = cx.state.session.clone();
+            let mut report = ClusterReport::default();
+            for topic in topics {
+                Box::pin(view_state::gather(&session, *topic, first_column, &mut report)).await?;
+            }
+            // Rows with sizes are kept apart from those without.
+            let key = (self.table.id, topics.is_empty());
             // A correlated subquery scans the table again for each outer row.
             let is_kept =
                 first_column.is_none() && !cx.state.registers.is_empty() && KEPT.contains(&table.table.name);
-            if let Some((batch, _)) = cx.state.catalog_rows.get(&self.table.id).filter(|_| is_kept) {
+            if let Some((batch, _)) = cx.state.catalog_rows.get(&key).filter(|_| is_kept) {
                 self.memory = Some(cx.state.memory.reserve(batch_bytes(batch)).map_err(out_of_memory)?);
                 return Ok((!batch.is_empty()).then(|| batch.clone()));
-            }
-            let report = match table.topic() {
-                Some(topic) => view_state::gather(cx.node, topic).await,
-                None => Gathered::default(),
-            };
-            let session = &cx.state.session;
-            for warning in warnings(&report.missing, "its rows are missing") {
-                session.shared.notice(Severity::Warning, warning);
             }
             let context = VirtualContext {
                 catalog: &session.catalog,
                 user: &session.user,
-                report: &report.found,
+                report: &report,
                 first_column,
-                session: &**session,
+                session: &*session,
             };
             let batch = (table.rows)(&context)?;
             self.memory = Some(cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?);
             if is_kept {
                 let memory = cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?;
-                cx.state.catalog_rows.insert(self.table.id, (batch.clone(), memory));
+                cx.state.catalog_rows.insert(key, (batch.clone(), memory));
             }
             Ok((!batch.is_empty()).then_some(batch))
         })

@@ -119,7 +119,7 @@ impl<'p> Window<'p> {
     /// The rows of the next partition, as [`Partition`] needs them.
     async fn read_partition(&mut self, cx: &mut Cx<'_>) -> Result<KeptRows> {
         let width = self.width + self.arguments.len() + ADDED_COLUMNS;
-        let mut rows = KeptRows::new(width, cx.state.memory.reservation());
+        let mut rows = KeptRows::new(width, cx.state);
         // The values of PARTITION BY and ORDER BY in the last row, and the number of its group of peers.
         let (mut last, mut group) = (Vec::new(), -1);
         loop {

@@ -332,6 +332,9 @@ impl Session {
 
     fn leave_block(&mut self, committed: bool) {
         self.audit_transaction(None, committed);
+        if self.block != Block::None && !self.is_nested {
+            self.shared.counters.end_transaction(committed);
+        }
         self.block = Block::None;
         self.first_attempt = None;
         self.shared.set_read_only(false);

@@ -1,10 +1,12 @@
-//! Counts the statements of a session for pg_stat_statements, and lists its long ones as jobs.
+//! Counts the statements of a session for pg_stat_statements and its end for pg_stat_database, and lists its long ones as jobs.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Error, Result};
 use sql::StatementKind;
+use system_views::Counter;
 
 use super::Session;
 use super::portal::{Portal, Prepared};
@@ -30,7 +32,7 @@ pub(super) struct Copying {
 
 fn job_kind(kind: StatementKind) -> Option<&'static str> {
     Some(match kind {
-        StatementKind::Ddl("CREATE INDEX") => "index build",
+        StatementKind::Ddl("CREATE INDEX") | StatementKind::Utility("REINDEX") => "index build",
         StatementKind::Ddl(_) => "schema change",
         StatementKind::Copy => "copy",
         StatementKind::Utility("ANALYZE" | "VACUUM") => "analyze",
@@ -39,6 +41,16 @@ fn job_kind(kind: StatementKind) -> Option<&'static str> {
 }
 
 impl Session {
+    /// The session ends although its client has not asked for that: with this error, or because the connection is lost.
+    pub fn count_abnormal_end(&self, error: Option<&Error>) {
+        let counter = match error.map(Error::code) {
+            None => Counter::SessionsAbandoned,
+            Some(sqlstate::ADMIN_SHUTDOWN) => Counter::SessionsKilled,
+            Some(_) => Counter::SessionsFatal,
+        };
+        self.shared.counters.add(counter, 1);
+    }
+
     /// Before a portal runs.
     pub(super) fn count_begin(&self, portal: &Portal, began: Duration) -> Counting {
         let job = portal.prepared.parsed.as_ref().and_then(|parsed| {

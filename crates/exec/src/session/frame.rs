@@ -295,6 +295,8 @@ impl<'a> Frame<'a> {
         };
         let session = state.session.clone();
         session.row_done();
+        // The state outlasts the statement, and a loop may wait until a lock is gone.
+        session.forget_measurements();
         let mut result = expr.eval(&[], &EvalContext { params, registers: &[], session: &*session });
         if result.is_err() && session.take_operation().is_some() {
             session.rewind();

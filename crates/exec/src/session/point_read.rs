@@ -8,13 +8,14 @@ use std::sync::Arc;
 use catalog::TableLayout;
 use datum::function::Volatility;
 use datum::row::{Decoder, KeyColumn};
-use datum::{Batch, Datum, EvalContext, Expr, Result, key_bound};
+use datum::{Batch, Datum, Error, EvalContext, Expr, Result, key_bound};
 use sql::plan::{KeyBounds, PlanKind, Query, Scan};
 
 use super::Session;
 use super::output::Output;
 use super::portal::{Bound, Portal};
 use crate::api::Completion;
+use crate::counters::{ScanTarget, SessionCounters};
 use crate::kv::Txn;
 
 /// A query that reads one row by its primary key, without operators.
@@ -25,6 +26,7 @@ pub(super) struct PointRead {
     /// Decodes the columns of `filter` and `output`.
     decoder: Decoder,
     output: Vec<usize>,
+    target: ScanTarget,
 }
 
 /// Whether an expression needs nothing but its row and the parameters.
@@ -69,17 +71,24 @@ impl PointRead {
             filter: scan.filter.clone(),
             decoder: layout.primary.decoder(Some(&needed)),
             output: scan.output.clone(),
+            target: ScanTarget::lookup(scan),
             layout,
         })
     }
 
     /// The row, if there is one.
-    async fn read(&self, params: &[Datum], txn: &mut Txn) -> Result<Option<Batch>> {
+    async fn read(
+        &self,
+        params: &[Datum],
+        txn: &mut Txn,
+        counters: &SessionCounters,
+    ) -> Result<Option<Batch>> {
         let eval = || EvalContext { params, ..EvalContext::none() };
         // A NULL gives no key.
         let keys = crate::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
             .unwrap_or_default();
         let values = txn.get(&keys, None).await?;
+        counters.scanned(self.target, keys.len() as u64, values.iter().flatten().count() as u64);
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };
         let mut row = Vec::with_capacity(self.layout.table.columns.len());
         self.decoder.decode(key.as_bytes(), value, &mut row)?;
@@ -115,7 +124,10 @@ impl Session {
         output: &mut Output<'_, '_>,
     ) -> Result<Completion> {
         self.node.counters.point_reads.inc();
-        let row = read.read(&portal.params, &mut self.parts()?.0.txn).await?;
+        let Some(tx) = &mut self.tx else {
+            return Err(Error::internal("a query runs without a transaction"));
+        };
+        let row = read.read(&portal.params, &mut tx.txn, &self.shared.counters).await?;
         self.describe_output(bound, portal.formats(bound.width()), output);
         let Some(row) = row else { return Ok(Completion::Done("SELECT 0".to_owned())) };
         output.hold(row);

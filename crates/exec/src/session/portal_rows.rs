@@ -118,7 +118,7 @@ impl PortalRows {
         let Some(source) = &self.source else { return };
         if self.kept.is_none() {
             let width = self.bound.fields.as_ref().map_or(0, |fields| fields.len()) + self.key_width();
-            self.kept = Some(Arc::new(KeptRows::new(width, source.state.memory.reservation())));
+            self.kept = Some(Arc::new(KeptRows::new(width, &source.state)));
             self.kept_from = self.position;
         }
     }

@@ -245,6 +245,9 @@ impl Session {
 
     pub(super) fn with_conflict(&mut self, error: Error) -> Failure {
         let conflict = self.tx.as_mut().and_then(|tx| tx.txn.take_conflict());
+        if conflict.is_some() {
+            self.shared.count_if_deadlock(&error);
+        }
         (error, conflict)
     }
 
@@ -436,6 +439,9 @@ impl Session {
     pub(super) async fn ensure_tx(&mut self) -> Result<()> {
         if self.tx.is_none() {
             let first = self.first_attempt.take();
+            if first.is_some() {
+                self.shared.counters.retry();
+            }
             let moment = match (self.read_at, self.log.stay_at) {
                 (Some(past), _) => ReadsAt::AsOf(past),
                 (None, Some(shown)) => ReadsAt::Shown(shown),

@@ -18,6 +18,7 @@ use super::portal::{Bound, Portal, Progress};
 use super::{Block, Session};
 use crate::api::Completion;
 use crate::bounds::Preconditions;
+use crate::counters::{RowChange, ScanTarget};
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
@@ -123,6 +124,27 @@ impl Session {
         Ok(Some(SingleRow { bound, key, update: Arc::new(update), reads }))
     }
 
+    /// Counts what the leaseholder has read and written.
+    fn count_pushed(&self, statement: &PlanKind, answer: &proto::UpdateResponse) {
+        let (table, change, searches) = match statement {
+            PlanKind::Insert { table, on_conflict, .. } if !answer.existed => {
+                (table, RowChange::Insert, on_conflict.is_some())
+            }
+            PlanKind::Insert { table, .. } | PlanKind::Update { table, .. } => {
+                (table, RowChange::Update(1), true)
+            }
+            PlanKind::Delete { table, .. } => (table, RowChange::Delete, true),
+            _ => return,
+        };
+        let counters = &self.shared.counters;
+        if searches {
+            counters.scanned(ScanTarget::PrimaryKey(table.indexes[0].oid), 1, answer.existed.into());
+        }
+        if answer.commit_ts.is_some() {
+            counters.changed(table, change, 1);
+        }
+    }
+
     /// Sends the change, and turns the answer into the portal's result.
     pub(super) async fn run_pushed(
         &mut self,
@@ -151,6 +173,9 @@ impl Session {
                 return Err((sql, error.is_retryable().then_some(error)));
             }
         };
+        if let Some(query) = &pushed.bound.query {
+            self.count_pushed(&query.root.kind, &answer);
+        }
         // The transaction itself has written nothing; it only provided the snapshot.
         if let (Some(tx), Some(_)) = (&mut self.tx, answer.commit_ts) {
             tx.txn.set_counted();

@@ -269,6 +269,8 @@ impl Session {
         let outside_block = match statement {
             Statement::CreateDatabase { .. } => Some("CREATE DATABASE"),
             Statement::Vacuum { .. } => Some("VACUUM"),
+            Statement::Reindex(reindex) => reindex.outside_block(),
+            Statement::Cluster(None) => Some("CLUSTER"),
             Statement::AlterTable(alter)
                 if alter.actions.iter().any(|action| {
                     matches!(

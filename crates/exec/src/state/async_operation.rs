@@ -39,12 +39,12 @@ impl StatementSession {
             }
             AsyncOperation::ResetStatements(filter) => {
                 let missing = self.node.reset_statements(filter).await;
-                for warning in crate::gateways::warnings(&missing, "its statistics may not be reset") {
-                    self.shared.notice(Severity::Warning, warning);
-                }
+                self.warn_of(&missing, "its statistics may not be reset");
                 self.recorded.note_reset(filter);
                 Ok(())
             }
+            AsyncOperation::Measure(measurement) => Box::pin(self.measure(measurement)).await,
+            AsyncOperation::ResetCounters(relation) => Box::pin(self.do_reset_counters(relation)).await,
             AsyncOperation::Look(id) => {
                 let sequence =
                     self.catalog.snapshot.sequence_by_id(id).cloned().ok_or_else(|| undefined(id))?;
@@ -68,7 +68,8 @@ impl StatementSession {
             lock_timeout: settings.fast().lock_timeout,
             deadlock_timeout: settings.timeout("deadlock_timeout").unwrap_or(Duration::from_secs(1)),
         });
-        let (done, warning) = self.shared.advisory.call(&self.node, call, limits).await?;
+        let called = self.shared.advisory.call(&self.node, call, limits).await;
+        let (done, warning) = called.inspect_err(|error| self.shared.count_if_deadlock(error))?;
         if let Some(warning) = warning {
             self.shared.notice(Severity::Warning, warning);
         }

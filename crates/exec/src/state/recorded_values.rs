@@ -115,6 +115,8 @@ struct Recording {
     signalled: Series<(i32, SessionSignal, bool)>,
     /// pg_stat_statements_reset
     reset: Series<StatementKey>,
+    /// pg_stat_reset, pg_stat_reset_single_table_counters
+    reset_counters: Series<Option<DescriptorId>>,
     /// Calls of advisory lock functions in the current row. After the row, the session's locks remember them.
     advised: Series<(Call, bool)>,
     /// The results of user functions in the current row. A replay calls the functions again.
@@ -137,6 +139,7 @@ impl Recording {
         visit(&mut self.slept, usize::MAX);
         visit(&mut self.signalled, usize::MAX);
         visit(&mut self.reset, usize::MAX);
+        visit(&mut self.reset_counters, usize::MAX);
     }
 }
 
@@ -313,6 +316,16 @@ impl RecordedValues {
     /// Records a reset that the row waited for.
     pub fn note_reset(&self, filter: StatementKey) {
         self.recording().reset.note(filter);
+    }
+
+    /// Whether the counters of this relation, or of the database, have been reset.
+    pub fn has_reset_counters(&self, relation: Option<DescriptorId>) -> bool {
+        self.recording().reset_counters.has(relation)
+    }
+
+    /// Records a reset of counters that the row waited for.
+    pub fn note_reset_counters(&self, relation: Option<DescriptorId>) {
+        self.recording().reset_counters.note(relation);
     }
 
     /// Whether the session existed, if this signal has been sent.

@@ -14,6 +14,7 @@ use crate::advisory::SessionLocks;
 use crate::api::{Severity, Startup};
 use crate::audit::Classes;
 use crate::cancel::CancelHandle;
+use crate::counters::SessionCounters;
 use crate::notify::{Channel, Mailbox};
 use crate::settings::{Identity, Settings};
 
@@ -30,6 +31,8 @@ pub struct Activity {
     pub xact_start: Option<i64>,
     /// active, idle, idle in transaction, idle in transaction (aborted)
     pub state: &'static str,
+    /// The microseconds for which it has been active, and idle in a transaction, since they were last counted.
+    busy_times: (i64, i64),
 }
 
 /// The settings to restore at the end of a transaction.
@@ -72,6 +75,7 @@ pub struct SessionShared {
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) advisory: SessionLocks,
+    pub(crate) counters: SessionCounters,
     pub(crate) compiled: super::routine_cache::RoutineCache,
     pub(crate) call_stack: super::call_stack::CallStack,
     /// The current transaction, or the last one.
@@ -121,6 +125,7 @@ impl SessionShared {
             lastval: Mutex::default(),
             mailbox: Arc::default(),
             advisory,
+            counters: SessionCounters::new(started),
             call_stack: Default::default(),
             compiled: Default::default(),
             txn: Mutex::default(),
@@ -182,7 +187,27 @@ impl SessionShared {
     }
 
     pub(crate) fn set_activity(&self, change: impl FnOnce(&mut Activity)) {
-        change(&mut self.activity.lock());
+        let mut activity = self.activity.lock();
+        let (state, since) = (activity.state, activity.state_change);
+        change(&mut activity);
+        let passed = (activity.state_change - since).max(0);
+        match state {
+            "idle" => {}
+            "active" => activity.busy_times.0 += passed,
+            _ => activity.busy_times.1 += passed,
+        }
+    }
+
+    /// The microseconds for which the session has been active, and idle in a transaction, since the last call.
+    pub(crate) fn take_busy_times(&self) -> (i64, i64) {
+        std::mem::take(&mut self.activity.lock().busy_times)
+    }
+
+    /// Counts an error for pg_stat_database, if it is a deadlock.
+    pub(crate) fn count_if_deadlock(&self, error: &Error) {
+        if error.code() == datum::error::sqlstate::DEADLOCK_DETECTED {
+            self.counters.add(system_views::Counter::Deadlocks, 1);
+        }
     }
 
     /// The session's settings.

@@ -14,6 +14,7 @@ use proto::{Notification, SessionSignal};
 use sql::BindContext;
 
 use super::deferred::Deferred;
+use super::measurements::{Measurement, Measurements};
 use super::{RecordedValues, SessionShared};
 use crate::advisory::Call;
 use crate::cancel::CancelHandle;
@@ -58,6 +59,10 @@ pub(crate) enum AsyncOperation {
     Signal(i32, SessionSignal),
     /// pg_stat_statements_reset, at all nodes.
     ResetStatements(StatementKey),
+    /// Sizes, counters or locks of all nodes.
+    Measure(Measurement),
+    /// pg_stat_reset, or the reset of one relation's counters, at all nodes.
+    ResetCounters(Option<DescriptorId>),
     /// A call of a user's function. The recorded values have its arguments.
     Routine,
 }
@@ -93,6 +98,8 @@ pub(crate) struct StatementSession {
     pub recorded: Arc<RecordedValues>,
     /// The open cursors and portals, for queries that read pg_cursors.
     pub portals: Mutex<Vec<OpenPortal>>,
+    /// What it has gathered from the nodes.
+    pub(super) measured: Mutex<Option<Box<Measurements>>>,
     /// The operation that an expression waits for.
     operation: Mutex<Option<AsyncOperation>>,
 }
@@ -133,6 +140,7 @@ impl StatementSession {
             guard,
             recorded,
             portals: Mutex::default(),
+            measured: Mutex::default(),
             operation: Mutex::default(),
         }
     }
@@ -159,7 +167,7 @@ impl StatementSession {
         self.operation.lock().take()
     }
 
-    fn wait_for(&self, operation: AsyncOperation) -> Error {
+    pub(super) fn wait_for(&self, operation: AsyncOperation) -> Error {
         *self.operation.lock() = Some(operation);
         if operation == AsyncOperation::Routine {
             return Error::unsupported("a user-defined function in this place");

@@ -87,6 +87,7 @@ pub(crate) struct SavepointFrame {
     frame: Option<SettingsFrame>,
     notifications: usize,
     read_only: bool,
+    changes: crate::counters::SavedChanges,
     /// The position to restore in [`SessionLocks`](crate::advisory::SessionLocks).
     pub advisory: usize,
 }
@@ -442,6 +443,7 @@ impl Tx {
             frame: shared.frame.lock().clone(),
             notifications: self.notifications.len(),
             read_only: shared.is_read_only(),
+            changes: shared.counters.savepoint(),
             advisory: shared.advisory.mark(),
         });
     }
@@ -474,6 +476,7 @@ impl Tx {
         self.notifications.truncate(frame.notifications);
         shared.advisory.rollback_to(frame.advisory);
         shared.set_read_only(frame.read_only);
+        shared.counters.rollback_to(&frame.changes);
         Ok(at)
     }
 

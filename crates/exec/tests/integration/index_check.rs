@@ -99,6 +99,28 @@ async fn missing_and_dangling_entries_are_found_in_each_kind_of_index() {
 }
 
 #[tokio::test]
+async fn reindex_repairs_an_index() {
+    for statement in
+        ["REINDEX INDEX by_unique", "REINDEX TABLE t", "REINDEX INDEX t_pkey", "REINDEX DATABASE"]
+    {
+        let world = world().await;
+        run_without(&world, 1, "UPDATE t SET a = 11 WHERE id = 1").await;
+        assert_eq!(problems(&world).await.len(), 2);
+        world.client().await.rows(statement).await;
+        assert_eq!(problems(&world).await, [""; 0], "{statement}");
+    }
+}
+
+#[tokio::test]
+async fn reindex_refuses_duplicates_that_a_damaged_index_has_let_in() {
+    let world = world().await;
+    let mut client = world.client().await;
+    write(&world, entries(&world, 1).await.into_iter().map(|(key, _)| (key, None))).await;
+    client.rows("INSERT INTO t VALUES (6, 10, 'One')").await;
+    assert_eq!(client.code("REINDEX INDEX by_unique").await, "23505");
+}
+
+#[tokio::test]
 async fn an_entry_of_a_row_that_left_a_partial_index_or_the_table_is_dangling() {
     for statement in ["UPDATE t SET m = 'sad'", "DELETE FROM t"] {
         let world = world().await;

@@ -115,8 +115,11 @@ mod tests {
         assert_eq!(format!("{back:?}"), format!("{request:?}"));
         let mut rows = Batch::new(2);
         rows.push([Datum::Int4(1), Datum::text("x")]);
-        let answer: Result<Response, KvError> =
-            Ok(Response::Scan(ScanResponse { rows: ScanRows::Program(rows), resume: Some(Span::all()) }));
+        let answer: Result<Response, KvError> = Ok(Response::Scan(ScanResponse {
+            rows: ScanRows::Program(rows),
+            resume: Some(Span::all()),
+            examined: 0,
+        }));
         let back: Result<Response, KvError> = decode(&encode(&answer)).expect("reads what it wrote");
         assert_eq!(format!("{back:?}"), format!("{answer:?}"));
         let refused = KvError::Eval(datum::Error::new("23505", "duplicate").detail("Key (a)=(1)."));

@@ -68,7 +68,7 @@ pub(crate) async fn answer(
         tokio::task::yield_now().await;
     };
     let locked = pass.locked.take();
-    Ok((ScanResponse { rows: pass.sink.finish()?, resume }, locked))
+    Ok((ScanResponse { rows: pass.sink.finish()?, resume, examined: pass.examined }, locked))
 }
 
 /// One pass over a span, in turns of a few rows.
@@ -84,6 +84,8 @@ struct Pass {
     byte_limit: u64,
     /// The keys of the returned rows, if they are to be locked.
     locked: Option<Vec<Key>>,
+    /// How many rows it has read.
+    examined: u64,
 }
 
 /// The state of a pass after a turn.
@@ -119,15 +121,17 @@ impl Pass {
             rows_left: if row_limit == 0 { u64::MAX } else { row_limit },
             byte_limit: if byte_limit == 0 { bytes_max } else { bytes_max.min(byte_limit) },
             locked: read.lock.map(|_| Vec::new()),
+            examined: 0,
         })
     }
 
     /// Reads the next rows.
     fn turn(&mut self) -> Result<Progress, KvError> {
-        let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, .. } = self;
+        let Pass { scanner, sink, rows_left, byte_limit, locked, rows_per_turn, examined, .. } = self;
         let with_keys = locked.is_some() || sink.needs_keys();
         let (mut is_full, mut failure) = (false, None);
         let visited = scanner.visit(with_keys, *rows_per_turn as usize, |key, value| {
+            *examined += 1;
             match sink.push(key, value) {
                 Ok(false) => {}
                 Ok(true) => {

@@ -74,6 +74,6 @@ impl Write for UpdateRequest {
                 Some(commit_ts)
             }
         };
-        Ok(Response::Updated(UpdateResponse { row: changed.returning, commit_ts }))
+        Ok(Response::Updated(UpdateResponse { row: changed.returning, commit_ts, existed: old.is_some() }))
     }
 }

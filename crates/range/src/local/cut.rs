@@ -63,7 +63,7 @@ async fn send_scan(kv: &LocalKv, request: &ScanRequest) -> Result<Response, KvEr
         pieces.reverse();
     }
     let mut joined: Option<ScanRows> = None;
-    let (mut rows, mut bytes) = (0, 0);
+    let (mut rows, mut bytes, mut examined) = (0, 0, 0);
     let count = pieces.len();
     for (i, piece) in pieces.into_iter().enumerate() {
         let part = ScanRequest {
@@ -79,6 +79,7 @@ async fn send_scan(kv: &LocalKv, request: &ScanRequest) -> Result<Response, KvEr
         let (new_rows, new_bytes) = size(&found.rows);
         rows += new_rows;
         bytes += new_bytes;
+        examined += found.examined;
         joined = Some(match joined {
             None => found.rows,
             Some(before) => join(before, found.rows)?,
@@ -107,6 +108,7 @@ async fn send_scan(kv: &LocalKv, request: &ScanRequest) -> Result<Response, KvEr
             return Ok(Response::Scan(ScanResponse {
                 rows: joined.unwrap_or(ScanRows::Raw(Vec::new())),
                 resume,
+                examined,
             }));
         }
     }
@@ -114,7 +116,7 @@ async fn send_scan(kv: &LocalKv, request: &ScanRequest) -> Result<Response, KvEr
         Some(_) => ScanRows::Program(Batch::default()),
         None => ScanRows::Raw(Vec::new()),
     });
-    Ok(Response::Scan(ScanResponse { rows, resume: None }))
+    Ok(Response::Scan(ScanResponse { rows, resume: None, examined }))
 }
 
 fn size(rows: &ScanRows) -> (u64, u64) {

@@ -41,6 +41,8 @@ pub(super) struct Waiter {
     pub holds: Option<LockStrength>,
     /// Whether it takes the lock, or only waits until the lock is free.
     pub takes: bool,
+    /// When it began to wait.
+    pub since: Instant,
     /// The transactions that it waits for, as last reported to the wait graph.
     pub targets: Targets,
     pub answer: oneshot::Sender<Result<(), KvError>>,

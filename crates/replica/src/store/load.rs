@@ -1,7 +1,5 @@
 //! The size and the load of the ranges that this node leads, and where they can be split.
 
-use std::time::Duration;
-
 use base::{Key, NodeId, RangeId, Span};
 use proto::{KvError, RangeDescriptor, RangeLoad};
 use storage::{Space, keys, split_key};
@@ -9,9 +7,6 @@ use storage::{Space, keys, split_key};
 use super::{RangeSelection, Store};
 use crate::load::Indivisible;
 use crate::replica::{Replica, Size};
-
-/// A size is estimated again after this time even without writes, because data move from memory to files.
-const ESTIMATED_AGAIN: Duration = Duration::from_secs(60);
 
 impl Store {
     /// The load of the ranges that this node leads, in the order of their ids.
@@ -57,20 +52,12 @@ impl Store {
     /// # Errors
     /// If the engine cannot be read, or this node has no replica of the range.
     pub fn size(&self, range: RangeId) -> Result<u64, KvError> {
-        self.recent_size(range, ESTIMATED_AGAIN)
-    }
-
-    /// Like [`Store::size`], but estimated less than `age_max` ago.
-    ///
-    /// # Errors
-    /// As for [`Store::size`].
-    pub fn recent_size(&self, range: RangeId, age_max: Duration) -> Result<u64, KvError> {
         let replica = self.0.get(range).ok_or(KvError::RangeChanged { newer: Vec::new() })?;
         let applied = replica.applied_index();
         let known = *replica.size.lock();
         if let Some(known) = known
             && known.applied == applied
-            && known.at.elapsed() < age_max
+            && known.at.elapsed() < self.0.shared.config.size_check_interval
         {
             return Ok(known.bytes);
         }

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::NodeId;
+use base::version::Version;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::wire::message::{decode, encode};
-use proto::{BoxFuture, Reading};
+use proto::{BoxFuture, Reading, Response};
 use range::WaitGraph;
 use replica::Message;
 
@@ -86,10 +87,14 @@ impl Handlers {
                 if let (Some(there), Some(ts)) = (request.begun_mut(), begun) {
                     *there = Some(Reading { clock: store.clock(), ts });
                 }
+                let counts = self.ranges.peers.network().version().is_active(Version::RELEASE_0_3);
+                let sent = |response: Response| if counts { response.with_statistics() } else { response };
                 if is_traced {
-                    return encode(&Box::pin(traced_requests::answer(store, from, range, request)).await);
+                    let (answer, spans) =
+                        Box::pin(traced_requests::answer(store, from, range, request)).await;
+                    return encode(&(answer.map(sent), spans));
                 }
-                encode(&store.send_from(from, range, request).await)
+                encode(&store.send_from(from, range, request).await.map(sent))
             }
             Call::Raft { range, message } => {
                 let reply = match Message::decode(&message) {
@@ -145,6 +150,10 @@ impl Handlers {
                 encode(&Box::pin(store.followers(within, |node| network.is_live(node))).await)
             }
             Call::IsStopping => encode(&self.stopping.load(Ordering::SeqCst)),
+            Call::Measure(question) => {
+                let sql = self.txns.sql.get();
+                Box::pin(question.answer(store, sql.as_deref())).await
+            }
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gateways::Notices;
 use super::inspection::Inspection;
+use super::measurement::Measurement;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
 use crate::repair::RepairCall;
@@ -96,6 +97,8 @@ pub enum Call {
     Followers(Duration),
     /// `bool`: whether the node stops, or is about to.
     IsStopping,
+    /// The type that the question names: sizes, counters and locks.
+    Measure(Measurement),
 }
 
 impl Call {
@@ -125,7 +128,7 @@ impl Call {
             | Call::Repair(_)
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
-            Call::Followers(_) | Call::IsStopping => Version::RELEASE_0_3,
+            Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
         }
     }
 }

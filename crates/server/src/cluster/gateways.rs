@@ -7,7 +7,9 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::{NodeId, ProcessId};
 use exec::Gathered;
+use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
+use exec::locks::{NodeLocks, NodeWaits};
 use exec::statement_stats::{StatementKey, StatementReport};
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -16,7 +18,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::calls::Call;
-use super::inspection::{self, Inspection};
+use super::inspection::{self, Inspection, Work};
+use super::measurement::Measurement;
 use super::peers::Peers;
 use super::range_status::RangeStatuses;
 
@@ -91,6 +94,39 @@ impl exec::Gateways for OtherGateways {
 
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>> {
         Box::pin(inspection::jobs(&self.0.ranges))
+    }
+
+    fn counters(&self, scope: u32) -> BoxFuture<'_, Gathered<Vec<(NodeId, NodeCounters)>>> {
+        Box::pin(async move { self.0.peers.ask_all(&Call::Measure(Measurement::Counters(scope))).await })
+    }
+
+    fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>> {
+        let call = Call::Measure(Measurement::ResetCounters(filters));
+        Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
+    }
+
+    fn waits(&self) -> BoxFuture<'_, Gathered<NodeWaits>> {
+        Box::pin(async move {
+            let answers = self.0.peers.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
+            let mut all = NodeWaits::default();
+            for (_, work) in answers.found {
+                all.sessions.extend(work.sessions);
+                all.rows.extend(work.waits.into_iter().map(|(waiter, _, holders)| (waiter, holders)));
+            }
+            Gathered { found: all, missing: answers.missing }
+        })
+    }
+
+    fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>> {
+        Box::pin(async move {
+            let answers = self.0.peers.ask_all::<NodeLocks>(&Call::Measure(Measurement::Locks)).await;
+            let mut all = NodeLocks { rows: self.0.ranges.store.row_locks(), advisory_waits: Vec::new() };
+            for (_, locks) in answers.found {
+                all.rows.extend(locks.rows);
+                all.advisory_waits.extend(locks.advisory_waits);
+            }
+            Gathered { found: all, missing: answers.missing }
+        })
     }
 
     fn notify(&self, notifications: Vec<Notification>) {

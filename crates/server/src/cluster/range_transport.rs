@@ -50,7 +50,7 @@ impl RangeSender for RangeTransport {
                     if matches!(&answer, Err(KvError::RangeChanged { newer }) if newer.is_empty()) {
                         self.store.doubt_leader(range);
                     }
-                    answer
+                    answer.map(Response::received)
                 }
                 Err(error @ (CallError::NotSent(_) | CallError::TooOld(_))) => {
                     Err(KvError::Unavailable { range, why: error.to_string() })

@@ -26,7 +26,7 @@ pub type Listed = Result<Vec<RangeStatus>, String>;
 
 pub async fn list(visit: &Visit<'_>) -> Arc<Listed> {
     let listing = async {
-        match tokio::time::timeout(LIST_WITHIN, visit.parts().ranges.all(&Span::all())).await {
+        match tokio::time::timeout(LIST_WITHIN, visit.parts().ranges.all_with_unflushed(&Span::all())).await {
             Ok(listed) => listed.map(without_stale_leaders).map_err(|error| error.to_string()),
             Err(_) => Err(format!("no answer within {} s", LIST_WITHIN.as_secs())),
         }

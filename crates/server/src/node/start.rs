@@ -333,6 +333,7 @@ impl Start {
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
                 hibernate_after: self.config.hibernate_after,
                 snapshot_bytes_per_second: self.config.rebalance_rate,
+                size_check_interval: self.config.range_limits.size_check_interval,
                 ..replica::Config::default()
             },
             metrics: self.metrics.clone(),
@@ -569,6 +570,10 @@ impl Start {
         let (analyzing, stopping) = (node.clone(), stop.clone());
         self.spawn("analyze", async move {
             stopping.run_until_cancelled(analyzing.analyze_in_background()).await;
+        });
+        let (saving, stopping) = (node.clone(), stop.clone());
+        self.spawn("counters", async move {
+            stopping.run_until_cancelled(saving.save_counters_in_background()).await;
         });
         self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
         let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());

@@ -93,7 +93,7 @@ impl Splitter {
             if rows.is_empty() {
                 continue;
             }
-            if self.store.recent_size(range, interval)? > bytes_max {
+            if self.store.size(range)? > bytes_max {
                 self.split_by_size(range, rows, bytes_max).await?;
             } else if self.is_busy(&load) {
                 self.split_by_load(range, &rows, &load).await?;

@@ -190,7 +190,8 @@ impl<'p, 'a> Lowering<'p, 'a> {
             }
             Rel::Barrier { input } => self.lower_for(input, needed, request),
             Rel::Virtual { table, cols } => {
-                Ok(self.done(PlanKind::VirtualScan(table.clone()), cols.clone(), rows, rows))
+                let used = (0..cols.len()).filter(|at| needed.contains(&cols[*at])).collect();
+                Ok(self.done(PlanKind::VirtualScan(table.clone(), used), cols.clone(), rows, rows))
             }
             Rel::Functions { calls, ordinality, cols } => {
                 let none = HashMap::default();

@@ -5,6 +5,7 @@ mod ddl;
 mod dml;
 mod expr;
 mod inheritance;
+mod maintenance;
 mod query;
 mod routine;
 mod trigger;
@@ -14,6 +15,7 @@ pub use ddl::*;
 pub use dml::*;
 pub use expr::*;
 pub use inheritance::*;
+pub use maintenance::*;
 pub use query::*;
 pub use routine::*;
 pub use trigger::*;
@@ -278,11 +280,14 @@ pub enum Statement {
     },
     /// SHOW ZONE CONFIGURATION; `None` is SHOW ZONE CONFIGURATIONS
     ShowZone(Option<ZoneOf>),
-    Analyze(Vec<QName>),
+    Analyze(Vec<MaintainedTable>),
     Vacuum {
-        tables: Vec<QName>,
+        tables: Vec<MaintainedTable>,
         analyze: bool,
     },
+    Reindex(Reindex),
+    /// CLUSTER, with its table and index.
+    Cluster(Option<(QName, Option<Name>)>),
     Nothing(&'static str),
     Discard(crate::clause::Discard),
     Lock {

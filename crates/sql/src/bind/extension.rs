@@ -36,7 +36,7 @@ impl Binder<'_> {
     /// The functions of this name. A view or a default may store the call, so the cluster version is checked here.
     pub(super) fn extension_functions(&self, name: &str) -> Result<&'static [Function]> {
         if name != RESET_STATEMENTS {
-            return Ok(&[]);
+            return Ok(super::statistics::functions(name));
         }
         self.ctx.session.call(MAY_RESET_STATEMENTS, &[])?;
         Ok(&EXTENSION_FUNCTIONS)

@@ -45,6 +45,7 @@ mod sample;
 pub(crate) mod scope;
 pub(crate) mod semantics;
 mod statement;
+pub(crate) mod statistics;
 pub(crate) mod system_time;
 pub(crate) mod table;
 pub(crate) mod trigger;

@@ -211,6 +211,11 @@ impl Binder<'_> {
             Ast::Vacuum { tables, analyze } => {
                 Ok(Statement::Vacuum { tables: self.maintained(tables)?, analyze: *analyze })
             }
+            Ast::Reindex(reindex) => self.reindex(reindex).map(Statement::Reindex),
+            Ast::Cluster(None) => Ok(Statement::Cluster(None)),
+            Ast::Cluster(Some((table, index))) => {
+                Ok(Statement::Cluster(Some(self.clustered(table, index.as_ref())?)))
+            }
             Ast::Nothing(tag) => Ok(Statement::Nothing(tag)),
             Ast::Discard(what) => Ok(Statement::Discard(*what)),
             Ast::Lock { tables, mode, nowait } => Ok(Statement::LockTable {

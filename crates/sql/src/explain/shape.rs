@@ -86,7 +86,7 @@ fn collect(plan: &Plan, tables: &mut BTreeMap<DescriptorId, String>) {
             PlanKind::Scan(scan) | PlanKind::LookupJoin { right: scan, .. } => {
                 tables.insert(scan.table.id, scan.table.name.clone());
             }
-            PlanKind::VirtualScan(table) => {
+            PlanKind::VirtualScan(table, _) => {
                 tables.insert(table.id, table.name.clone());
             }
             _ => {}
@@ -290,7 +290,7 @@ impl<'p> Shape<'p> {
         match &plan.kind {
             PlanKind::Values(rows) => self.values(plan, rows),
             PlanKind::Scan(scan) => self.scan(plan, scan),
-            PlanKind::VirtualScan(table) => {
+            PlanKind::VirtualScan(table, _) => {
                 let mut shown = self.shown(plan, "Function Scan");
                 shown.title = format!("Virtual Scan on {}", quote_identifier(&table.name));
                 shown.facts.push(("Relation Name", table.name.clone()));

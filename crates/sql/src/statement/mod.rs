@@ -7,6 +7,7 @@
 mod alter;
 mod copy;
 mod inheritance;
+mod maintenance;
 mod objects;
 mod role;
 mod routine;
@@ -16,6 +17,7 @@ mod trigger;
 pub use alter::*;
 pub use copy::*;
 pub use inheritance::*;
+pub use maintenance::*;
 pub use objects::*;
 pub use role::*;
 pub use routine::*;
@@ -346,16 +348,20 @@ pub enum Statement {
     },
     /// SHOW ZONE CONFIGURATION; `None` is all objects that have settings of their own.
     ShowZone(Option<ZoneOf>),
-    /// ANALYZE; no tables means all.
-    Analyze(Vec<Arc<TableDescriptor>>),
-    /// VACUUM: accepted; with `analyze`, as ANALYZE.
+    /// ANALYZE.
+    Analyze(Maintained),
+    /// VACUUM: it is only counted; with `analyze`, as ANALYZE.
     Vacuum {
-        /// Which tables; none means all.
-        tables: Vec<Arc<TableDescriptor>>,
+        /// Which tables.
+        tables: Maintained,
         /// VACUUM ANALYZE.
         analyze: bool,
     },
-    /// CHECKPOINT, REINDEX, CLUSTER, LOAD …: accepted, nothing to do. The command tag.
+    /// REINDEX.
+    Reindex(Reindex),
+    /// CLUSTER, with its table if it names one. Rows always stay in the order of their primary key.
+    Cluster(Option<Arc<TableDescriptor>>),
+    /// CHECKPOINT, and statements whose object does not exist: nothing to do. The command tag.
     Nothing(&'static str),
     /// DISCARD.
     Discard(Discard),

@@ -4,3 +4,4 @@ mod conformance;
 mod directory;
 mod ingest;
 mod shared_snapshots;
+mod sizes;

@@ -97,7 +97,11 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
     match class {
         CLASS_CLASS => {
             if let Some(table) = snapshot.table_by_id(id) {
-                let word = if matches!(table.kind, RelationKind::View { .. }) { "view" } else { "table" };
+                let word = match table.kind {
+                    RelationKind::View { .. } => "view",
+                    _ if table.materialized.is_some() => "materialized view",
+                    _ => "table",
+                };
                 let name = relation_name(catalog, table.schema, &table.name);
                 let column = table.columns.iter().find(|c| i64::from(c.id) == column);
                 return Some(match column {

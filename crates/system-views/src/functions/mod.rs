@@ -117,3 +117,8 @@ pub(crate) fn missing_relation(name: &str) -> Error {
 pub(crate) fn rule_oid(table: &TableDescriptor) -> u32 {
     0x4000_0000 | table.id.0
 }
+
+/// The inverse of [`rule_oid`].
+pub(crate) fn view_of_rule(rule: DescriptorId) -> DescriptorId {
+    DescriptorId(rule.0 & !0x4000_0000)
+}

@@ -1,4 +1,4 @@
-//! Functions on the sizes, the properties and the counters of tables, indexes, sequences and schemas.
+//! Functions on the properties of tables, indexes, sequences and schemas.
 
 use catalog::access::Privileges;
 use catalog::names::quote;
@@ -6,13 +6,13 @@ use catalog::*;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 
-use super::{CatalogCall, CatalogFunction, function, missing, missing_relation, oid};
-use crate::rows::{shown_columns, shown_indexes};
+use super::{CatalogCall, CatalogFunction, function, missing_relation, oid};
+use crate::relations::file_node;
+use crate::rows::Relation as Listed;
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("pg_column_is_updatable", pg_column_is_updatable),
-    function("pg_database_size", pg_database_size),
     function("pg_get_serial_sequence", pg_get_serial_sequence),
     function("pg_index_column_has_property", pg_index_column_has_property),
     function("pg_index_has_property", pg_index_has_property),
@@ -23,32 +23,6 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("pg_relation_is_publishable", pg_relation_is_publishable),
     function("pg_relation_is_updatable", pg_relation_is_updatable),
     function("pg_sequence_parameters", pg_sequence_parameters),
-    function("pg_indexes_size", size),
-    function("pg_relation_size", size),
-    function("pg_table_size", size),
-    function("pg_total_relation_size", size),
-    function("pg_stat_get_live_tuples", live_tuples),
-    // Holdfast has metrics instead of counters per table.
-    function("pg_stat_get_numscans", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_dead_tuples", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_inserted", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_updated", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_deleted", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_returned", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_fetched", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_tuples_hot_updated", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_mod_since_analyze", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_ins_since_vacuum", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_analyze_count", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_autoanalyze_count", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_vacuum_count", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_autovacuum_count", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_blocks_fetched", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_blocks_hit", |_| Ok(Datum::Int8(0))),
-    function("pg_stat_get_last_analyze_time", |_| Ok(Datum::Null)),
-    function("pg_stat_get_last_autoanalyze_time", |_| Ok(Datum::Null)),
-    function("pg_stat_get_last_vacuum_time", |_| Ok(Datum::Null)),
-    function("pg_stat_get_last_autovacuum_time", |_| Ok(Datum::Null)),
 ];
 
 fn pg_column_is_updatable(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -57,23 +31,6 @@ fn pg_column_is_updatable(call: &CatalogCall<'_>) -> Result<Datum> {
         let columns = sql::updatable_columns(table, call.catalog, call.flag(2));
         is_stored(table) || columns.iter().any(|id| Some(i64::from(*id)) == column.as_i64())
     })))
-}
-
-fn pg_database_size(call: &CatalogCall<'_>) -> Result<Datum> {
-    let [database] = call.args()?;
-    let snapshot = call.snapshot();
-    let found = match database {
-        Datum::Text(name) => match snapshot.database(name) {
-            Some(found) => Some(found),
-            None => return Err(missing(sqlstate::INVALID_CATALOG_NAME, "database", database)),
-        },
-        id => snapshot.database_by_id(oid(id)),
-    };
-    let Some(database) = found else { return Ok(Datum::Null) };
-    if !call.rights.user.has_role(system::READ_ALL_STATS) {
-        call.rights.require(database.id, Privileges::CONNECT)?;
-    }
-    Ok(Datum::Int8(snapshot.tables(database.id).map(|table| table_bytes(snapshot, table)).sum()))
 }
 
 fn pg_get_serial_sequence(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -129,10 +86,13 @@ fn pg_is_other_temp_schema(call: &CatalogCall<'_>) -> Result<Datum> {
 }
 
 fn pg_relation_filenode(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(match call.snapshot().table_by_id(call.id()) {
-        Some(table) if is_stored(table) => Datum::Oid(table.storage_id),
-        _ => Datum::Null,
-    })
+    let (snapshot, id) = (call.snapshot(), call.id());
+    let relation = snapshot
+        .table_by_id(id)
+        .map(|table| Listed::Table(table))
+        .or_else(|| snapshot.index_by_oid(id).map(|(table, index)| Listed::Index(table, index)))
+        .or_else(|| snapshot.sequence_by_id(id).map(|sequence| Listed::Sequence(sequence)));
+    Ok(relation.as_ref().and_then(file_node).map_or(Datum::Null, Datum::Oid))
 }
 
 fn pg_relation_is_publishable(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -169,46 +129,8 @@ fn pg_sequence_parameters(call: &CatalogCall<'_>) -> Result<Datum> {
     ))
 }
 
-fn size(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(relation_size(call.snapshot(), call.name, call.id()))
-}
-
-fn live_tuples(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(Datum::Int8(call.snapshot().statistics(call.id()).map_or(0, |found| found.rows as i64)))
-}
-
 fn is_stored(table: &TableDescriptor) -> bool {
     table.kind == RelationKind::Table
-}
-
-/// The size of a table's rows in bytes, estimated from the statistics of ANALYZE.
-fn table_bytes(snapshot: &Snapshot, table: &TableDescriptor) -> i64 {
-    const OVERHEAD: f64 = 24.0;
-    let rows = snapshot.statistics(table.id).map_or(0.0, |found| found.rows);
-    let width: f64 = shown_columns(table).map(|c| f64::from(c.ty.ty.len().max(16))).sum();
-    (rows * (width + OVERHEAD)) as i64
-}
-
-fn index_bytes(snapshot: &Snapshot, table: &TableDescriptor, index: &IndexDescriptor) -> i64 {
-    let rows = snapshot.statistics(table.id).map_or(0.0, |found| found.rows);
-    (rows * (index.keys.len() + index.include.len() + 1) as f64 * 16.0) as i64
-}
-
-fn relation_size(snapshot: &Snapshot, what: &str, id: DescriptorId) -> Datum {
-    if let Some((table, index)) = snapshot.index_by_oid(id) {
-        return Datum::Int8(if what == "pg_indexes_size" { 0 } else { index_bytes(snapshot, table, index) });
-    }
-    if let Some(table) = snapshot.table_by_id(id) {
-        let rows = table_bytes(snapshot, table);
-        let indexes: i64 =
-            shown_indexes(table).filter(|i| !i.primary).map(|i| index_bytes(snapshot, table, i)).sum();
-        return Datum::Int8(match what {
-            "pg_indexes_size" => indexes,
-            "pg_total_relation_size" => rows + indexes,
-            _ => rows,
-        });
-    }
-    if snapshot.sequence_by_id(id).is_some() { Datum::Int8(0) } else { Datum::Null }
 }
 
 fn index_column_property(snapshot: &Snapshot, id: DescriptorId, column: i64, property: &str) -> Datum {

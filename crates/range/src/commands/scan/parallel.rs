@@ -149,7 +149,7 @@ impl Team {
                 |e| KvError::Unavailable { range: job.range, why: format!("a part of a scan was lost: {e}") };
             answers.extend(helper.await.map_err(lost)?);
         }
-        job.join(rows, answers)
+        job.join(rows, begun.examined, answers)
     }
 }
 
@@ -172,13 +172,19 @@ impl Job {
         part < self.needed.load(Ordering::Relaxed)
     }
 
-    fn join(&self, mut rows: ScanRows, mut answers: Answers) -> Result<ScanResponse, KvError> {
+    fn join(
+        &self,
+        mut rows: ScanRows,
+        mut examined: u64,
+        mut answers: Answers,
+    ) -> Result<ScanResponse, KvError> {
         answers.sort_by_key(|(part, _)| *part);
         let mut answers = answers.into_iter();
         for (part, span) in self.parts.iter().enumerate() {
             let left = match answers.next().filter(|(answered, _)| *answered == part) {
                 Some((_, answer)) => {
                     let answer = answer?;
+                    examined += answer.examined;
                     match (&mut rows, answer.rows) {
                         (ScanRows::Program(all), ScanRows::Program(more)) => all.append(more),
                         _ => return Err(KvError::Corrupt("a part of a scan has raw rows".into())),
@@ -189,10 +195,10 @@ impl Job {
             };
             if let Some(left) = left {
                 let resume = Some(Span::new(left.start, self.request.span.end.clone()));
-                return Ok(ScanResponse { rows, resume });
+                return Ok(ScanResponse { rows, resume, examined });
             }
         }
-        Ok(ScanResponse { rows, resume: None })
+        Ok(ScanResponse { rows, resume: None, examined })
     }
 }
 
@@ -228,7 +234,8 @@ impl Worker {
             }
             Ok((Progress::Done(resume), pass)) => {
                 job.bytes.fetch_add(pass.bytes(), Ordering::Relaxed);
-                pass.sink.finish().map(|rows| ScanResponse { rows, resume })
+                let examined = pass.examined;
+                pass.sink.finish().map(|rows| ScanResponse { rows, resume, examined })
             }
             Err(error) => Err(error),
         };

@@ -16,6 +16,7 @@ mod grant;
 mod index;
 mod index_method;
 mod inheritance;
+mod maintenance;
 mod materialized;
 mod names;
 mod partition;

@@ -152,20 +152,6 @@ impl Binder<'_> {
         Ok(out)
     }
 
-    /// Tables of ANALYZE and VACUUM. Views are skipped.
-    pub(crate) fn maintained(&mut self, names: &[ast::QName]) -> Result<Vec<Arc<catalog::TableDescriptor>>> {
-        let mut out = Vec::with_capacity(names.len());
-        for name in names {
-            let table = self.table(name)?;
-            if table.is_partitioned() {
-                out.extend(catalog::with_descendants(table.id, |id| self.catalog.table_by_id(id)));
-            } else if matches!(table.kind, RelationKind::Table) {
-                out.push(table);
-            }
-        }
-        Ok(out)
-    }
-
     pub(super) fn name_change(&self, action: &Alter) -> Result<Option<NameChange>> {
         Ok(Some(match action {
             Alter::RenameTo(name) => NameChange::Rename(name.text.to_string()),

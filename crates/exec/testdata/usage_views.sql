@@ -1,0 +1,27 @@
+-- Views of the catalog that say what uses what, and who owns it.
+CREATE FUNCTION is_even(int) RETURNS bool LANGUAGE sql IMMUTABLE RETURN $1 % 2 = 0;
+CREATE TABLE box (width int CONSTRAINT even CHECK (is_even(width)), depth int, area int GENERATED ALWAYS AS (width * depth) STORED);
+CREATE SEQUENCE ticket;
+CREATE SEQUENCE unused;
+CREATE VIEW wide AS SELECT width, is_even(depth) FROM box;
+CREATE FUNCTION next_box() RETURNS bigint LANGUAGE sql RETURN (SELECT nextval('ticket') FROM box WHERE is_even(depth));
+SELECT table_name, column_name, dependent_column FROM information_schema.column_column_usage ORDER BY 2;
+SELECT view_name, table_name, column_name FROM information_schema.view_column_usage WHERE view_schema = 'public' ORDER BY 3;
+SELECT table_name, specific_name LIKE 'is\_even\_%' AS named FROM information_schema.view_routine_usage WHERE table_schema = 'public';
+SELECT constraint_name, specific_name LIKE 'is\_even\_%' AS named FROM information_schema.check_constraint_routine_usage;
+SELECT routine_name, table_name FROM information_schema.routine_table_usage WHERE routine_schema = 'public';
+SELECT routine_name, sequence_name FROM information_schema.routine_sequence_usage;
+SELECT specific_name LIKE 'next\_box\_%' AS caller, routine_name LIKE 'is\_even\_%' AS called FROM information_schema.routine_routine_usage WHERE specific_schema = 'public';
+SELECT setval('ticket', 41);
+SELECT sequencename, last_value FROM pg_sequences ORDER BY 1;
+BEGIN;
+CREATE ROLE packer;
+ALTER SEQUENCE unused OWNER TO packer;
+GRANT SELECT ON wide TO packer;
+GRANT UPDATE (depth) ON box TO packer;
+SELECT objid::regclass, objsubid, deptype FROM pg_shdepend WHERE refobjid = 'packer'::regrole ORDER BY objid::regclass::text;
+ROLLBACK;
+CREATE TABLE crate (day int, size int) PARTITION BY RANGE (day);
+CREATE TABLE crate_1 PARTITION OF crate DEFAULT;
+CREATE INDEX by_half ON crate ((size / 2));
+SELECT pg_describe_object(classid, objid, objsubid) AS object, pg_describe_object(refclassid, refobjid, refobjsubid) AS needs, deptype FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid IN ('crate'::regclass, 'crate_1_expr_idx'::regclass) ORDER BY 1, 2, 3;

@@ -1,0 +1,45 @@
+//! [`Measurement`]: questions to other nodes about sizes, counters and locks, for the views of statistics.
+
+use base::{RangeId, Span};
+use exec::counters::CounterFilter;
+use exec::locks::NodeLocks;
+use proto::wire::message::encode;
+use replica::Store;
+use serde::{Deserialize, Serialize};
+
+use super::sizes;
+
+/// The comment of each question begins with the type of its answer.
+#[derive(Serialize, Deserialize)]
+pub enum Measurement {
+    /// `Vec<Option<Vec<u64>>>`: the sizes of spans of ranges before compression. `None` for a range that the node cannot
+    /// measure.
+    Sizes(Vec<(RangeId, Vec<Span>)>),
+    /// `Vec<(RangeId, u64)>`: the bytes that are in no file yet, for the ranges that the node leads.
+    Unflushed,
+    /// `NodeCounters`: the node's counters of one scope.
+    Counters(u32),
+    /// `bool`: sets counters to 0. Always true.
+    ResetCounters(Vec<CounterFilter>),
+    /// [`NodeLocks`]: the locks of the node.
+    Locks,
+}
+
+impl Measurement {
+    /// The encoded answer. It is empty if it needs the SQL layer, and that has not started.
+    pub async fn answer(self, store: &Store, sql: Option<&exec::Node>) -> Vec<u8> {
+        match (self, sql) {
+            (Measurement::Sizes(parts), _) => encode(&sizes::measure_here(store, parts).await),
+            (Measurement::Unflushed, _) => encode(&store.unflushed_sizes().await),
+            (_, None) => Vec::new(),
+            (Measurement::Counters(scope), Some(sql)) => encode(&sql.counters_here(scope)),
+            (Measurement::ResetCounters(filters), Some(sql)) => {
+                sql.reset_counters_here(&filters);
+                encode(&true)
+            }
+            (Measurement::Locks, Some(sql)) => {
+                encode(&NodeLocks { rows: store.row_locks(), advisory_waits: sql.advisory_waits_here() })
+            }
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Functions on the counters of databases and transactions. The session evaluates them.
+
+use datum::Type;
+use datum::function::Volatility::{Stable, Volatile};
+use datum::function::{ArgType, Function, ReturnType};
+
+const OID: &[ArgType] = &[ArgType::Exact(Type::Oid)];
+const NONE: &[ArgType] = &[];
+
+macro_rules! functions {
+    ($($name:ident($args:ident) -> $ret:ident = $oid:literal, $volatility:ident;)*) => {
+        &[$(Function {
+            name: stringify!($name),
+            oid: $oid,
+            args: $args,
+            variadic: false,
+            ret: ReturnType::Exact(Type::$ret),
+            strict: true,
+            volatility: $volatility,
+            eval: |args, context| context.session.call(stringify!($name), args),
+            typed: None,
+            comparison: None,
+            operator: None,
+        }),*]
+    };
+}
+
+/// The functions, with PostgreSQL's OIDs.
+pub static COUNTER_FUNCTIONS: &[Function] = functions! {
+    pg_stat_force_next_flush(NONE) -> Void = 2137, Volatile;
+    pg_stat_get_db_active_time(OID) -> Float8 = 6186, Stable;
+    pg_stat_get_db_deadlocks(OID) -> Int8 = 3152, Stable;
+    pg_stat_get_db_idle_in_transaction_time(OID) -> Float8 = 6187, Stable;
+    pg_stat_get_db_numbackends(OID) -> Int4 = 1941, Stable;
+    pg_stat_get_db_session_time(OID) -> Float8 = 6185, Stable;
+    pg_stat_get_db_sessions(OID) -> Int8 = 6188, Stable;
+    pg_stat_get_db_sessions_abandoned(OID) -> Int8 = 6189, Stable;
+    pg_stat_get_db_sessions_fatal(OID) -> Int8 = 6190, Stable;
+    pg_stat_get_db_sessions_killed(OID) -> Int8 = 6191, Stable;
+    pg_stat_get_db_stat_reset_time(OID) -> TimestampTz = 3074, Stable;
+    pg_stat_get_db_temp_bytes(OID) -> Int8 = 3151, Stable;
+    pg_stat_get_db_temp_files(OID) -> Int8 = 3150, Stable;
+    pg_stat_get_db_tuples_deleted(OID) -> Int8 = 2762, Stable;
+    pg_stat_get_db_tuples_fetched(OID) -> Int8 = 2759, Stable;
+    pg_stat_get_db_tuples_inserted(OID) -> Int8 = 2760, Stable;
+    pg_stat_get_db_tuples_returned(OID) -> Int8 = 2758, Stable;
+    pg_stat_get_db_tuples_updated(OID) -> Int8 = 2761, Stable;
+    pg_stat_get_db_xact_commit(OID) -> Int8 = 1942, Stable;
+    pg_stat_get_db_xact_rollback(OID) -> Int8 = 1943, Stable;
+    pg_stat_get_xact_numscans(OID) -> Int8 = 3037, Volatile;
+    pg_stat_get_xact_tuples_deleted(OID) -> Int8 = 3042, Volatile;
+    pg_stat_get_xact_tuples_fetched(OID) -> Int8 = 3039, Volatile;
+    pg_stat_get_xact_tuples_hot_updated(OID) -> Int8 = 3043, Volatile;
+    pg_stat_get_xact_tuples_inserted(OID) -> Int8 = 3040, Volatile;
+    pg_stat_get_xact_tuples_returned(OID) -> Int8 = 3038, Volatile;
+    pg_stat_get_xact_tuples_updated(OID) -> Int8 = 3041, Volatile;
+    pg_stat_reset_single_table_counters(OID) -> Void = 3776, Volatile;
+};
+
+/// The functions of this name.
+pub(super) fn functions(name: &str) -> &'static [Function] {
+    COUNTER_FUNCTIONS.iter().find(|function| function.name == name).map_or(&[], std::slice::from_ref)
+}

@@ -1,0 +1,37 @@
+//! The size of a span before compression, in memory and in files.
+
+use base::{Key, Span, Timestamp};
+use storage::keys::version_key;
+use storage::{Engine, Space, WriteBatch, size};
+use storage_rocks::{Options, open};
+use tempfile::TempDir;
+
+/// Writes rows that compress well, and returns their size.
+fn write(engine: &dyn Engine, table: u8, rows: std::ops::Range<u32>) -> u64 {
+    let (mut batch, mut bytes) = (WriteBatch::new(), 0);
+    for row in rows {
+        let key = version_key(&[&[table][..], &row.to_be_bytes()].concat(), Timestamp::new(1, 0));
+        batch.put(Space::Mvcc, &key, &[b'x'; 1000]);
+        bytes += key.len() as u64 + 1000;
+    }
+    engine.write(&batch).unwrap();
+    bytes
+}
+
+#[test]
+fn a_flush_does_not_change_the_size_of_a_span() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    let size = |table: u8| size::uncompressed(&engine, &Span::prefix(Key::from(vec![table]))).unwrap();
+    let (small, mut large) = (write(&engine, 1, 0..3), write(&engine, 2, 1000..6000));
+    assert_eq!([size(1), size(2), size(3)], [small, large, 0]);
+
+    engine.sync().unwrap();
+    assert_eq!(engine.unflushed_size(Space::Mvcc, &[], &[]).unwrap(), 0);
+    assert_eq!([size(1), size(3)], [small, 0]);
+    assert!(size(2).abs_diff(large) < large / 5, "{} for {large}", size(2));
+
+    // The first rows, which are the sample, are in memory again.
+    large += write(&engine, 2, 0..1000);
+    assert!(size(2).abs_diff(large) < large / 5, "{} for {large}", size(2));
+}

@@ -1,0 +1,206 @@
+//! [`Counts`]: the counters of a table, an index or a database, and how those of several nodes add up.
+//!
+//! No node knows the sums, so none can set a sum to 0 or to the number of rows that ANALYZE has found. Instead ANALYZE
+//! and VACUUM note the sums of their time, and a value "since" them is a difference.
+
+use std::ops::{Index, IndexMut};
+
+use base::map::HashMap;
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use datum::Datum;
+
+/// One counter. Times are microseconds, points in time since 2000-01-01 UTC. The order is stored and sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counter {
+    /// Sequential scans of a table, or searches of an index.
+    Scans,
+    /// The rows or entries that they have read.
+    RowsRead,
+    /// The rows that were found through an index.
+    RowsFetched,
+    /// Rows, also those of transactions that were rolled back.
+    Inserted,
+    /// The same for UPDATE.
+    Updated,
+    /// Updated rows for which no index entry was written.
+    UpdatedInPlace,
+    /// The same for DELETE.
+    Deleted,
+    /// Inserted, updated and deleted rows of committed transactions.
+    Changes,
+    /// Inserted minus deleted rows of committed transactions. It belongs to the id of a table's storage.
+    Rows,
+    /// Runs of the statement ANALYZE.
+    Analyzes,
+    /// Runs of the analysis in the background.
+    AutoAnalyzes,
+    /// Runs of VACUUM.
+    Vacuums,
+    /// Committed transactions.
+    Commits,
+    /// Transactions that were rolled back.
+    Rollbacks,
+    /// Deadlocks, also those after which the transaction was retried.
+    Deadlocks,
+    /// Temporary files of statements.
+    TempFiles,
+    /// The bytes written to them.
+    TempBytes,
+    /// Sessions that have begun.
+    Sessions,
+    /// Sessions whose connection was lost.
+    SessionsAbandoned,
+    /// Sessions that an error has ended.
+    SessionsFatal,
+    /// Sessions that an operator has ended.
+    SessionsKilled,
+    /// The time for which sessions were open.
+    SessionTime,
+    /// The time for which they have run statements.
+    ActiveTime,
+    /// The time for which they were idle in a transaction.
+    IdleInTransactionTime,
+    /// The last statement ANALYZE. This is the first counter that is not a sum: of two values the higher one holds.
+    LastAnalyze,
+    /// The last analysis in the background.
+    LastAutoAnalyze,
+    /// The last VACUUM.
+    LastVacuum,
+    /// [`Counter::Changes`] of all nodes at the last analysis.
+    ChangesAtAnalyze,
+    /// [`Counter::Inserted`] of all nodes at the last VACUUM.
+    InsertedAtVacuum,
+    /// When the number of rows in a storage was last known.
+    RowsKnownAt,
+    /// That number minus [`Counter::Rows`] of all nodes at that time.
+    RowsOffset,
+    /// When the counting began. Of two values the lower one holds.
+    Since,
+}
+
+const COUNTERS: usize = Counter::Since as usize + 1;
+
+/// A value for each [`Counter`]. For a point in time, 0 means never.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Counts(pub [i64; COUNTERS]);
+
+impl Index<Counter> for Counts {
+    type Output = i64;
+
+    fn index(&self, counter: Counter) -> &i64 {
+        &self.0[counter as usize]
+    }
+}
+
+impl IndexMut<Counter> for Counts {
+    fn index_mut(&mut self, counter: Counter) -> &mut i64 {
+        &mut self.0[counter as usize]
+    }
+}
+
+impl Counts {
+    /// Adds what another transaction, session or node has counted.
+    pub fn add(&mut self, other: &Counts) {
+        use Counter::{LastAnalyze, RowsKnownAt, RowsOffset, Since};
+        let (sums, marks) = (LastAnalyze as usize, RowsKnownAt as usize);
+        for (own, other) in self.0[..sums].iter_mut().zip(&other.0) {
+            *own = own.wrapping_add(*other);
+        }
+        let replaces = |own: i64, other: i64, is_better: bool| other != 0 && (own == 0 || is_better);
+        for (own, other) in self.0[sums..marks].iter_mut().zip(&other.0[sums..]) {
+            if replaces(*own, *other, *other > *own) {
+                *own = *other;
+            }
+        }
+        if replaces(self[RowsKnownAt], other[RowsKnownAt], other[RowsKnownAt] >= self[RowsKnownAt]) {
+            (self[RowsKnownAt], self[RowsOffset]) = (other[RowsKnownAt], other[RowsOffset]);
+        }
+        if replaces(self[Since], other[Since], other[Since] < self[Since]) {
+            self[Since] = other[Since];
+        }
+    }
+}
+
+/// The counters of all databases, or of the tables and indexes of one.
+#[derive(Clone, Default)]
+pub struct CounterReport {
+    /// The counters by OID.
+    pub counts: HashMap<DescriptorId, Counts>,
+    /// Some node has not answered, so its last counts are missing.
+    pub is_partial: bool,
+}
+
+impl CounterReport {
+    /// One counter of an object.
+    pub fn get(&self, id: DescriptorId, counter: Counter) -> i64 {
+        self.counts.get(&id).map_or(0, |counts| counts[counter])
+    }
+
+    /// The same as SQL shows it. Durations are in milliseconds.
+    pub fn shown(&self, id: DescriptorId, counter: Counter) -> Datum {
+        use Counter::{ActiveTime, IdleInTransactionTime, LastAnalyze, LastAutoAnalyze, LastVacuum};
+        use Counter::{SessionTime, Since};
+        match (counter, self.get(id, counter)) {
+            (LastAnalyze | LastAutoAnalyze | LastVacuum | Since, 0) => Datum::Null,
+            (LastAnalyze | LastAutoAnalyze | LastVacuum | Since, at) => Datum::TimestampTz(at),
+            (SessionTime | ActiveTime | IdleInTransactionTime, time) => Datum::Float8(time as f64 / 1e3),
+            (_, count) => Datum::Int8(count),
+        }
+    }
+
+    /// The scans of an index. NULL in place of 0 if a node that has not answered may use it: people drop such indexes.
+    pub fn index_scans(&self, index: DescriptorId) -> Datum {
+        match self.get(index, Counter::Scans) {
+            0 if self.is_partial => Datum::Null,
+            scans => Datum::Int8(scans),
+        }
+    }
+
+    /// How much a counter has grown since it had the value of `mark`.
+    pub fn since(&self, id: DescriptorId, counter: Counter, mark: Counter) -> Datum {
+        Datum::Int8(self.get(id, counter).saturating_sub(self.get(id, mark)).max(0))
+    }
+
+    /// The estimated number of a table's rows.
+    pub fn live_rows(&self, table: &TableDescriptor, catalog: &Snapshot) -> Datum {
+        let storage = DescriptorId(table.storage_id);
+        let offset = match self.get(storage, Counter::RowsKnownAt) {
+            // It may have been analyzed before there were counters.
+            0 => catalog.statistics(table.id).map_or(0, |found| found.rows as i64),
+            _ => self.get(storage, Counter::RowsOffset),
+        };
+        Datum::Int8(offset.saturating_add(self.get(storage, Counter::Rows)).max(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Counter::{LastAnalyze, RowsKnownAt, RowsOffset, Scans, Since};
+    use super::*;
+
+    fn counts(values: [i64; 5]) -> Counts {
+        let mut counts = Counts::default();
+        for (counter, value) in [Scans, LastAnalyze, RowsKnownAt, RowsOffset, Since].into_iter().zip(values) {
+            counts[counter] = value;
+        }
+        counts
+    }
+
+    #[test]
+    fn the_counts_of_nodes_add_up_in_any_order() {
+        let nodes = [counts([1, 50, 50, 900, 7]), counts([2, 0, 60, -4, 5]), counts([4, 40, 0, 0, 0])];
+        for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
+            let mut sum = Counts::default();
+            order.into_iter().for_each(|node| sum.add(&nodes[node]));
+            assert_eq!(sum, counts([7, 50, 60, -4, 5]));
+        }
+    }
+
+    #[test]
+    fn an_index_does_not_look_unused_while_a_node_is_missing() {
+        let mut report = CounterReport::default();
+        assert_eq!(report.index_scans(DescriptorId(1)), Datum::Int8(0));
+        report.is_partial = true;
+        assert!(report.index_scans(DescriptorId(1)).is_null());
+    }
+}
