@@ -215,3 +215,11 @@ def test_the_audit_file_has_records_and_no_log_has_a_password(start, certs, tmp_
     assert {"login", "role", "ddl"} <= {record["class"] for record in records}
     for secret in ("hunter", "SCRAM-SHA-256$", "PRIVATE KEY"):
         assert secret not in text + node.log.read_text()
+
+
+def test_passwords_are_normalised_as_libpq_does(start, certs):
+    node = start(certs=certs)
+    psql(node.url(), "-c", "CREATE ROLE ann LOGIN")
+    for password in ("\u2168", "a\u0340", "\U0001f130", "\u05d0\u2122\u05d0", "\u00ad"):
+        psql(node.url(), "-c", f"ALTER ROLE ann PASSWORD '{password}'")
+        assert login(node, "ann", password=password) == "ann", ascii(password)

@@ -3,7 +3,7 @@
 use ring::digest::{self, SHA256, SHA384, SHA512};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
+use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate, X509Version};
 use x509_parser::signature_algorithm::SignatureAlgorithm;
 
 use crate::{Error, Result};
@@ -28,6 +28,10 @@ pub struct Facts {
     pub public_key: Vec<u8>,
     /// The data for the channel binding `tls-server-end-point` (RFC 5929). Not every kind of signature defines it.
     pub end_point: Option<Vec<u8>>,
+    /// It is of X.509 version 1 or 2, which rustls accepts only for a root authority.
+    is_old: bool,
+    /// The kind of its key, if ring has no code for it.
+    pub unsupported_key: Option<&'static str>,
 }
 
 impl Facts {
@@ -49,7 +53,50 @@ impl Facts {
             expires: certificate.validity().not_after.timestamp(),
             public_key: certificate.public_key().subject_public_key.data.to_vec(),
             end_point: signature_hash(&certificate).map(|hash| digest::digest(hash, der).as_ref().to_vec()),
+            is_old: certificate.version() != X509Version::V3,
+            unsupported_key: unsupported_key(&certificate),
         })
+    }
+
+    /// Why it cannot identify a node or a client, as the rest of a sentence about it.
+    pub fn flaw(&self) -> Option<String> {
+        let old = "is of X.509 version 1, which is not supported: make it again as version 3, with an extension such as \
+                   basicConstraints=CA:FALSE";
+        let key = self.unsupported_key.map(|key| format!("has {key}, which is not supported: {KEYS}"));
+        key.or_else(|| self.is_old.then(|| old.to_owned()))
+    }
+}
+
+const KEYS: &str = "use a key of P-256, P-384, Ed25519 or RSA";
+
+/// The same for a certificate that is followed by its intermediate authorities, and for the root that has signed them.
+pub fn flaw_of_chain(chain: &[Facts], authorities: &[Facts]) -> Option<String> {
+    let (own, intermediates) = chain.split_first()?;
+    let issuer = &chain.last()?.names.1;
+    let of_intermediates = || {
+        let (name, flaw) = intermediates.iter().find_map(|facts| Some((&facts.names.0, facts.flaw()?)))?;
+        Some(format!("is signed by the authority `{name}`, whose certificate {flaw}"))
+    };
+    let of_root = || {
+        let key = authorities
+            .iter()
+            .filter(|root| root.names.0 == *issuer)
+            .find_map(|root| root.unsupported_key)?;
+        Some(format!("is signed by the authority `{issuer}`, which has {key}. That is not supported: {KEYS}"))
+    };
+    own.flaw().or_else(of_intermediates).or_else(of_root)
+}
+
+fn unsupported_key(certificate: &X509Certificate<'_>) -> Option<&'static str> {
+    let algorithm = &certificate.public_key().algorithm;
+    let curve = algorithm.parameters.as_ref().and_then(|any| any.as_oid().ok()).map(|oid| oid.to_id_string());
+    match (algorithm.algorithm.to_id_string().as_str(), curve.as_deref()) {
+        // ECDSA with P-256 or P-384.
+        ("1.2.840.10045.2.1", Some("1.2.840.10045.3.1.7" | "1.3.132.0.34")) => None,
+        ("1.2.840.10045.2.1", Some("1.3.132.0.35")) => Some("a P-521 key"),
+        ("1.2.840.10045.2.1", _) => Some("a key of an unusual elliptic curve"),
+        ("1.3.101.113", _) => Some("an Ed448 key"),
+        _ => None,
     }
 }
 

@@ -69,7 +69,10 @@ pub(crate) fn roots(pem: &[u8]) -> Result<Arc<RootCertStore>> {
 
 /// A certificate with its key. `name` names it in errors.
 pub(crate) fn certified_key(certificate: &[u8], key: &[u8], name: &str) -> Result<CertifiedKey> {
-    let chain = parse_all(certificate, name)?.into_iter().map(|(der, _)| der).collect();
+    let (chain, facts): (Vec<_>, Vec<_>) = parse_all(certificate, name)?.into_iter().unzip();
+    if let Some(flaw) = facts.first().and_then(Facts::flaw) {
+        return Err(Error(format!("{name} {flaw}")));
+    }
     let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|_| Error(format!("the key of {name} is not an unencrypted private key in PEM format")))?;
     CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
@@ -96,6 +99,10 @@ impl ServerCertVerifier for Verifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> std::result::Result<ServerCertVerified, rustls::Error> {
+        let facts = Facts::of(own);
+        if let Some(flaw) = facts.as_ref().and_then(Facts::flaw) {
+            return Err(rustls::Error::General(format!("the server's certificate {flaw}")));
+        }
         if self.verify != Verify::Nothing {
             let parsed = ParsedCertificate::try_from(own)?;
             verify_server_cert_signed_by_trust_anchor(
@@ -109,7 +116,7 @@ impl ServerCertVerifier for Verifier {
                 verify_server_name(&parsed, host)?;
             }
         }
-        if self.verify == Verify::Node && !Facts::of(own).is_some_and(|facts| facts.is_node) {
+        if self.verify == Verify::Node && !facts.is_some_and(|facts| facts.is_node) {
             return Err(rustls::Error::General(format!("the certificate does not have the name `{NODE}`")));
         }
         Ok(ServerCertVerified::assertion())

@@ -83,12 +83,14 @@ impl Authority {
     /// # Errors
     /// If none has it.
     pub fn new(certificates: &[u8], key: &[u8]) -> Result<Authority> {
-        let key = KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(|_| {
-            Error(
-                "the key of the authority is not an unencrypted private key in PKCS #8 PEM format".to_owned(),
-            )
-        })?;
         let all = parse_all(certificates, "ca.crt")?;
+        let key = KeyPair::from_pem(&String::from_utf8_lossy(key)).map_err(|_| {
+            Error(match all.first().and_then(|(_, facts)| facts.unsupported_key) {
+                Some(key) => format!("the authority has {key}, which is not supported"),
+                None => "the key of the authority is not an unencrypted private key in PKCS #8 PEM format"
+                    .to_owned(),
+            })
+        })?;
         let found = all.iter().find(|(_, facts)| facts.public_key == key.public_key_raw());
         let (der, facts) =
             found.ok_or_else(|| Error("the key of the authority does not fit ca.crt".to_owned()))?;

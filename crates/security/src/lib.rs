@@ -10,12 +10,14 @@
 
 mod certificate;
 pub mod client;
+mod client_verifier;
 pub mod files;
 pub mod hba;
 pub mod issue;
 pub mod net;
 mod pending;
 mod reload;
+mod saslprep;
 pub mod scram;
 mod throttle;
 mod tls;

@@ -54,8 +54,11 @@ impl Verifier {
 
     fn derive(password: &[u8], salt: Vec<u8>, iterations: NonZeroU32) -> Verifier {
         // As in PostgreSQL, a password that cannot be normalised is used as it is.
-        let normal = std::str::from_utf8(password).ok().and_then(|text| stringprep::saslprep(text).ok());
-        let password = normal.as_ref().map_or(password, |text| text.as_bytes());
+        let normal = std::str::from_utf8(password).ok().and_then(crate::saslprep::normalize);
+        Verifier::of_normalized(normal.as_ref().map_or(password, |text| text.as_bytes()), salt, iterations)
+    }
+
+    fn of_normalized(password: &[u8], salt: Vec<u8>, iterations: NonZeroU32) -> Verifier {
         let mut salted = Key::default();
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &salt, password, &mut salted);
         let (stored_key, server_key) = (hash(&sign(&salted, b"Client Key")), sign(&salted, b"Server Key"));
@@ -85,11 +88,18 @@ impl Verifier {
     /// Whether this is the password. It takes milliseconds, or longer if the verifier asks for that.
     pub fn matches(&self, password: &[u8]) -> bool {
         // More iterations would occupy a thread for seconds.
-        self.iterations.get() <= 2_000_000
-            && Verifier::derive(password, self.salt.clone(), self.iterations)
-                .stored_key
-                .ct_eq(&self.stored_key)
-                .into()
+        if self.iterations.get() > 2_000_000 {
+            return false;
+        }
+        let is_same = |other: Verifier| bool::from(other.stored_key.ct_eq(&self.stored_key));
+        // Version 0.2.0 stored passwords in the normal form of RFC 4013, which differs for a few.
+        let is_as_released = || {
+            let normal = std::str::from_utf8(password).ok().and_then(|text| stringprep::saslprep(text).ok());
+            let normal = normal.as_ref().map_or(password, |text| text.as_bytes());
+            is_same(Verifier::of_normalized(normal, self.salt.clone(), self.iterations))
+        };
+        is_same(Verifier::derive(password, self.salt.clone(), self.iterations))
+            || !password.is_ascii() && is_as_released()
     }
 }
 
@@ -236,6 +246,8 @@ mod tests {
     #[test]
     fn passwords_are_normalised() {
         assert!(verifier("\u{2168}").matches(b"IX"));
+        let released = Verifier::of_normalized(b"A", vec![1], ITERATIONS);
+        assert!(released.matches("\u{1f130}".as_bytes()) && !verifier("\u{1f130}").matches(b"A"));
     }
 
     #[test]

@@ -20,8 +20,9 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ProtocolVersion, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::certificate::{Facts, NODE, OPERATOR, parse_all};
+use crate::certificate::{Facts, NODE, OPERATOR, flaw_of_chain, parse_all};
 use crate::client::{self, Verifier, Verify, certified_key, provider, roots};
+use crate::client_verifier::{SqlClientVerifier, checked_facts};
 use crate::{Error, Result};
 
 /// The name of PostgreSQL's protocol in ALPN.
@@ -100,7 +101,10 @@ impl Tls {
         let now = UnixTime::now();
         let checked = as_server.verify_server_cert(own, intermediates, &any_node(), &[], now);
         let checked = checked.and_then(|_| required.verify_client_cert(own, intermediates, now));
-        checked.map_err(|error| Error(format!("{name} {}", explain(&error))))?;
+        let authorities: Vec<Facts> =
+            parse_all(&pem.authorities, "ca.crt")?.into_iter().map(|(_, facts)| facts).collect();
+        let why = |error| flaw_of_chain(&facts, &authorities).unwrap_or_else(|| explain(&error));
+        checked.map_err(|error| Error(format!("{name} {}", why(error))))?;
 
         let identity = Arc::new(SingleCertAndKey::from(identity));
         let acceptor = |clients: Arc<dyn ClientCertVerifier>, protocols: &[&[u8]]| {
@@ -112,11 +116,10 @@ impl Tls {
             (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
             Ok(TlsAcceptor::from(Arc::new(config)))
         };
-        let authorities = parse_all(&pem.authorities, "ca.crt")?;
-        let issuers = authorities.iter().filter(|(_, authority)| authority.names.0 == last.names.1);
-        let root_expires = issuers.map(|(_, authority)| authority.expires).max().unwrap_or(last.expires);
+        let issuers = authorities.iter().filter(|authority| authority.names.0 == last.names.1);
+        let root_expires = issuers.map(|authority| authority.expires).max().unwrap_or(last.expires);
         Ok(Tls {
-            sql: acceptor(optional, &[POSTGRESQL])?,
+            sql: acceptor(Arc::new(SqlClientVerifier { inner: optional, authorities }), &[POSTGRESQL])?,
             rpc: acceptor(required, &[])?,
             http: acceptor(WebPkiClientVerifier::no_client_auth(), &[])?,
             connector: connector(pem)?,
@@ -181,7 +184,7 @@ pub(crate) fn any_node() -> ServerName<'static> {
 }
 
 fn client_of(connection: &rustls::ServerConnection) -> Option<Facts> {
-    Facts::of(connection.peer_certificates()?.first()?)
+    checked_facts(connection.peer_certificates()?.first()?)
 }
 
 /// What is wrong with a certificate, as the rest of a sentence about it.
