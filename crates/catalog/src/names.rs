@@ -34,11 +34,30 @@ pub fn split_identifiers(list: &str) -> Vec<String> {
     }
 }
 
+/// A name without the spaces around it and around its dots.
+pub fn without_spaces(name: &str) -> String {
+    let mut out = String::with_capacity(name.len());
+    let (mut is_quoted, mut follows_dot) = (false, false);
+    for c in name.trim().chars() {
+        if follows_dot && c.is_whitespace() {
+            continue;
+        }
+        is_quoted ^= c == '"';
+        follows_dot = c == '.' && !is_quoted;
+        if follows_dot {
+            out.truncate(out.trim_end().len());
+        }
+        out.push(c);
+    }
+    out
+}
+
 /// The parts of a possibly qualified name.
 pub fn name_parts(name: &str) -> Vec<String> {
     let mut parts = Vec::new();
     let mut part = String::new();
-    let mut chars = name.trim().chars().peekable();
+    let name = without_spaces(name);
+    let mut chars = name.chars().peekable();
     while let Some(c) = chars.next() {
         match c {
             '"' => {

@@ -349,6 +349,9 @@ for n in ('json_each', 'json_each_text', 'json_object_keys', 'json_array_element
           'pg_get_keywords', 'pg_partition_ancestors', 'pg_listening_channels', 'pg_timezone_names',
           'pg_timezone_abbrevs', 'pg_options_to_table', 'pg_partition_tree'):
     SETS[n] = n
+for n in ('pg_available_extensions', 'pg_available_extension_versions', 'pg_prepared_statement'):
+    SETS[n] = n
+SETS['show_all_settings'] = 'pg_show_all_settings'
 SETS['ts_token_type_byid'] = SETS['ts_token_type_byname'] = 'ts_token_type'
 text = 'Exact(Type::Text)'
 COLUMNS = {
@@ -360,6 +363,18 @@ COLUMNS = {
     'pg_timezone_names': [('name', 'Text'), ('abbrev', 'Text'), ('utc_offset', 'Interval'), ('is_dst', 'Bool')],
     'pg_timezone_abbrevs': [('abbrev', 'Text'), ('utc_offset', 'Interval'), ('is_dst', 'Bool')],
     'pg_options_to_table': [('option_name', 'Text'), ('option_value', 'Text')],
+    'pg_available_extensions': [('name', 'Name'), ('default_version', 'Text'), ('comment', 'Text')],
+    'pg_available_extension_versions': [
+        ('name', 'Name'), ('version', 'Text'), ('superuser', 'Bool'), ('trusted', 'Bool'), ('relocatable', 'Bool'),
+        ('schema', 'Name'), ('requires', 'Array(&Type::Name)'), ('comment', 'Text')],
+    'pg_prepared_statement': [
+        ('name', 'Text'), ('statement', 'Text'), ('prepare_time', 'TimestampTz'), ('parameter_types', 'Array(&Type::RegType)'),
+        ('from_sql', 'Bool'), ('generic_plans', 'Int8'), ('custom_plans', 'Int8')],
+    'pg_show_all_settings': [
+        ('name', 'Text'), ('setting', 'Text'), ('unit', 'Text'), ('category', 'Text'), ('short_desc', 'Text'),
+        ('extra_desc', 'Text'), ('context', 'Text'), ('vartype', 'Text'), ('source', 'Text'), ('min_val', 'Text'),
+        ('max_val', 'Text'), ('enumvals', 'Array(&Type::Text)'), ('boot_val', 'Text'), ('reset_val', 'Text'),
+        ('sourcefile', 'Text'), ('sourceline', 'Int4'), ('pending_restart', 'Bool')],
     'pg_partition_ancestors': [('relid', 'RegClass')],
     'pg_partition_tree': [('relid', 'RegClass'), ('parentrelid', 'RegClass'), ('isleaf', 'Bool'), ('level', 'Int4')],
     'ts_token_type': [('tokid', 'Int4'), ('alias', 'Text'), ('description', 'Text')],

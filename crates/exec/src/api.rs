@@ -52,6 +52,15 @@ pub struct Field {
     pub column_id: u16,
     /// Type and modifier.
     pub ty: ColumnType,
+    /// The modifier that clients see. For a domain it is that of the base type.
+    pub shown_typmod: i32,
+}
+
+impl Field {
+    /// A column that comes from no table.
+    pub(crate) fn computed(name: &str, ty: ColumnType) -> Field {
+        Field { name: name.to_owned(), table_oid: 0, column_id: 0, ty, shown_typmod: ty.shown_typmod() }
+    }
 }
 
 /// Text or binary.

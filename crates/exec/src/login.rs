@@ -120,6 +120,9 @@ impl Node {
         for (name, value) in stored.iter().copied().chain(&startup.settings) {
             settings.set_default(name, value)?;
         }
+        for (name, value) in &self.config.shown_settings {
+            settings.show(name, value);
+        }
         if self.config.secure {
             settings.force("ssl", "on");
             settings.force("enforce_privileges", "on");

@@ -61,6 +61,8 @@ pub struct NodeConfig {
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
     /// The default of `log_min_duration_statement`.
     pub slow_after: Option<Duration>,
+    /// The values of read-only settings that describe the node, such as `port`.
+    pub shown_settings: Vec<(&'static str, String)>,
     /// Where the traces of statements go.
     pub traces: Option<TraceExport>,
 }
@@ -79,6 +81,7 @@ impl Default for NodeConfig {
             secure: false,
             audit_file: None,
             slow_after: None,
+            shown_settings: Vec::new(),
             traces: None,
         }
     }

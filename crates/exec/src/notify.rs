@@ -28,6 +28,11 @@ impl Mailbox {
         self.queue.lock().len() as f64 / QUEUE_MAX as f64
     }
 
+    /// Drops the notifications of other channels than these.
+    pub fn keep(&self, channels: &[String]) {
+        self.queue.lock().retain(|notification| channels.contains(&notification.channel));
+    }
+
     pub async fn arrived(&self) {
         loop {
             let arrived = self.arrived.notified();
@@ -37,6 +42,15 @@ impl Mailbox {
             arrived.await;
         }
     }
+}
+
+/// The channels of a session.
+#[derive(Default)]
+pub(crate) struct Listening {
+    /// As of the last commit, in the order of their LISTEN.
+    pub committed: Vec<String>,
+    /// Those that the current transaction has named in LISTEN, even if it has taken that back.
+    pub added: Vec<String>,
 }
 
 /// A channel of one database.

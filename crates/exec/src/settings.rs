@@ -8,12 +8,13 @@ pub(crate) mod units;
 
 use std::sync::Arc;
 
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use base::trace::TraceParent;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
 use datum::{Error, FormatSettings, Result};
+use parking_lot::Mutex;
 
 use crate::audit::Classes;
 pub use identity::{Identity, Role};
@@ -85,7 +86,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("autovacuum_naptime", "1min", Kind::Fixed, "Shown for compatibility."),
     s("autovacuum_vacuum_scale_factor", "0.2", Kind::Fixed, "Shown for compatibility."),
     s("autovacuum_vacuum_threshold", "50", Kind::Fixed, "Shown for compatibility."),
-    s("backslash_quote", "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), "Sets whether \"\\'\" is allowed in string literals."),
+    s("backslash_quote", "safe_encoding", Kind::Enum(&["safe_encoding", "on", "off"]), "Accepted and ignored."),
     s("block_size", "8192", Kind::Fixed, "Shows the size of a disk block."),
     s("bytea_output", "hex", Kind::Enum(&["hex", "escape"]), "Sets the output format for bytea."),
     s("check_function_bodies", "on", Kind::Bool, "CREATE FUNCTION and CREATE PROCEDURE check the body."),
@@ -131,7 +132,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("enable_sort", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_tidscan", "on", Kind::Bool, "Accepted and ignored."),
     s("enforce_privileges", "off", Kind::Bool, "Checks privileges on an insecure node. A secure node always checks them."),
-    s("escape_string_warning", "on", Kind::Bool, "Warn about backslash escapes in ordinary string literals."),
+    s("escape_string_warning", "on", Kind::Bool, "Accepted and ignored."),
     s("extra_float_digits", "1", Kind::Int(-15, 3), "Sets the number of digits displayed for floating-point values."),
     s("force_parallel_mode", "off", Kind::Enum(&["off", "on", "regress"]), "Accepted and ignored."),
     s("from_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "Accepted and ignored."),
@@ -189,7 +190,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("pg_trgm.word_similarity_threshold", "0.6", Kind::Real, "Sets the threshold used by the <% operator."),
     s("plan_cache_mode", "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), "Whether expensive statements are planned for the values of their parameters."),
     s("port", "5433", Kind::Fixed, "Sets the TCP port the server listens on."),
-    s("quote_all_identifiers", "off", Kind::Bool, "When generating SQL fragments, quote all identifiers."),
+    s("quote_all_identifiers", "off", Kind::Bool, "Accepted and ignored."),
     s("random_page_cost", "4", Kind::Real, "Accepted and ignored."),
     s("role", "none", Kind::Special, "Sets the current role."),
     s("row_security", "on", Kind::Bool, "Applies row security. If off, a statement that a policy would affect fails."),
@@ -221,7 +222,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("transaction_read_only", "off", Kind::Special, "Sets the current transaction's read-only status."),
     s("transaction_replay", "on", Kind::Bool, "Retries transactions after a conflict if their results stay the same."),
     s("transaction_timeout", "0", Kind::Millis(0), "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction)."),
-    s("transform_null_equals", "off", Kind::Bool, "Accepted and ignored."),
+    s("transform_null_equals", "off", Kind::Bool, "Treats \"expr = NULL\" as \"expr IS NULL\" in statements, but not in stored expressions."),
     s("vacuum_cost_delay", "0", Kind::Millis(0), "Accepted and ignored."),
     s("vacuum_cost_limit", "200", Kind::Int(1, 10_000), "Accepted and ignored."),
     s("vacuum_freeze_min_age", "50000000", Kind::Int(0, 1_000_000_000), "Accepted and ignored."),
@@ -313,6 +314,8 @@ pub struct Fast {
 pub struct Settings {
     values: Arc<HashMap<String, String>>,
     defaults: Arc<HashMap<String, String>>,
+    /// The custom settings that the session has named. They stay known, and empty, even after a rollback.
+    custom: Arc<Mutex<HashSet<String>>>,
     format: Arc<FormatSettings>,
     fast: Arc<Fast>,
     identity: Arc<Identity>,
@@ -325,6 +328,7 @@ impl Default for Settings {
         let mut settings = Settings {
             values: Arc::default(),
             defaults: Arc::default(),
+            custom: Arc::default(),
             format: Arc::new(FormatSettings::default()),
             fast: Arc::default(),
             identity: Arc::default(),
@@ -357,7 +361,15 @@ impl Settings {
         if let Some(value) = self.defaults.get(&key) {
             return Some(value.clone());
         }
-        definition(&key).map(|d| d.default.to_owned())
+        match definition(&key) {
+            Some(d) => Some(d.default.to_owned()),
+            None => self.custom.lock().contains(&key).then(String::new),
+        }
+    }
+
+    /// The value that RESET gives a setting.
+    pub fn after_reset(&self, d: &Definition) -> &str {
+        self.defaults.get(d.name).map_or(d.default, String::as_str)
     }
 
     /// The settings that every statement uses.
@@ -403,6 +415,9 @@ impl Settings {
     /// Checks and sets a value; `None` resets it. Returns the canonical name.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<String> {
         let key = canonical(name)?;
+        if key.contains('.') {
+            self.custom.lock().insert(key.clone());
+        }
         let Some(value) = value else {
             Arc::make_mut(&mut self.values).remove(&key);
             self.changed(&key)?;
@@ -440,8 +455,13 @@ impl Settings {
 
     /// Sets a value that comes from the node's configuration.
     pub fn force(&mut self, name: &str, value: &str) {
-        Arc::make_mut(&mut self.defaults).insert(name.to_owned(), value.to_owned());
+        self.show(name, value);
         self.refresh_fast();
+    }
+
+    /// The same for a setting that is only shown.
+    pub fn show(&mut self, name: &str, value: &str) {
+        Arc::make_mut(&mut self.defaults).insert(name.to_owned(), value.to_owned());
     }
 
     /// The roles of the session.

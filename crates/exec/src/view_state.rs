@@ -7,7 +7,8 @@ use catalog::access::Privileges;
 use datum::Result;
 use datum::expr::Session as _;
 use system_views::{
-    ClusterReport, Connection, Cursor, JobStatus, SessionState, Setting, StatementStatistics, Topic,
+    ClusterReport, Connection, Cursor, JobStatus, PreparedStatement, SessionState, Setting,
+    StatementStatistics, Topic,
 };
 
 use crate::counters;
@@ -18,7 +19,10 @@ use crate::statement_stats::StatementRow;
 
 impl SessionState for StatementSession {
     fn settings(&self) -> Vec<Setting> {
-        DEFINITIONS.iter().map(|d| setting(d, &self.setting(d.name).unwrap_or_default())).collect()
+        let settings = self.shared.settings();
+        let shown =
+            |d: &Definition| setting(d, &self.setting(d.name).unwrap_or_default(), settings.after_reset(d));
+        DEFINITIONS.iter().map(shown).collect()
     }
 
     fn cursors(&self) -> Vec<Cursor> {
@@ -32,6 +36,10 @@ impl SessionState for StatementSession {
             created: portal.created,
         });
         cursors.collect()
+    }
+
+    fn prepared_statements(&self) -> Vec<PreparedStatement> {
+        self.shared.prepared.lock().values().map(|listed| listed.shown()).collect()
     }
 
     fn node_started(&self) -> i64 {
@@ -125,7 +133,7 @@ fn job(job: Job) -> JobStatus {
     JobStatus { kind, description, state: state.name(), progress, node, session, started, ended }
 }
 
-fn setting(d: &Definition, value: &str) -> Setting {
+fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {
     let (type_name, unit) = match d.kind {
         Kind::Bool => ("bool", None),
         Kind::Int(..) => ("integer", None),
@@ -165,6 +173,7 @@ fn setting(d: &Definition, value: &str) -> Setting {
         description: d.description,
         value: base(value),
         default: base(d.default),
+        after_reset: base(after_reset),
         unit,
         type_name,
         limits,

@@ -118,7 +118,7 @@ impl Out {
                 field.column_id as i16,
                 field.ty.ty.oid(),
                 field.ty.ty.len(),
-                field.ty.shown_typmod(),
+                field.shown_typmod,
                 match format_of(formats, i) {
                     Format::Text => 0,
                     Format::Binary => 1,

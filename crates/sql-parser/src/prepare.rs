@@ -1,4 +1,4 @@
-//! PREPARE.
+//! PREPARE and EXECUTE.
 
 use datum::Result;
 
@@ -30,5 +30,13 @@ impl Parser<'_> {
             _ => return Err(self.error_at(pos)),
         }
         Ok(Statement::Prepare { name, types, statement: Box::new(statement) })
+    }
+
+    /// `EXECUTE name (arguments)`
+    pub(crate) fn execute(&mut self) -> Result<(Name, Vec<Expr>)> {
+        self.expect(K::EXECUTE)?;
+        let name = self.col_id()?;
+        let args = if self.is_punct(b'(') { self.paren_list(Self::expr)? } else { Vec::new() };
+        Ok((name, args))
     }
 }

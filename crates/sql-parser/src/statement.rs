@@ -93,10 +93,8 @@ impl Parser<'_> {
             }
             K::PREPARE => self.nested(|p| p.prepare()),
             K::EXECUTE => {
-                self.next();
-                let name = self.col_id()?;
-                let args = if self.is_punct(b'(') { self.paren_list(Self::expr)? } else { Vec::new() };
-                Ok(Statement::Execute { name, args })
+                let (name, args) = self.execute()?;
+                Ok(Statement::Execute { name, args, into: None })
             }
             K::DEALLOCATE => {
                 self.next();

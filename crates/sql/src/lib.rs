@@ -91,9 +91,39 @@ pub struct BindContext<'a> {
 pub struct ExecuteArgs {
     pub(crate) args: Arc<Vec<parse::ast::Expr>>,
     pub(crate) source: Arc<str>,
+    pub(crate) into: Option<Box<parse::ast::CreateTableAs>>,
 }
 
 impl ExecuteArgs {
+    /// Whether it is CREATE TABLE AS EXECUTE.
+    pub fn creates_table(&self) -> bool {
+        self.into.is_some()
+    }
+
+    /// For CREATE TABLE AS EXECUTE: the statement with the prepared query in place of EXECUTE.
+    ///
+    /// # Errors
+    /// 42809 if what is prepared is not a query.
+    pub fn table_from(&self, prepared: Option<&Parsed>) -> Result<Option<Parsed>> {
+        use parse::ast::{CreateTableAs, Statement};
+        let Some(create) = &self.into else { return Ok(None) };
+        let prepared = prepared.filter(|prepared| prepared.kind() == StatementKind::Select);
+        let Some((prepared, Statement::Query(query))) = prepared.map(|parsed| (parsed, &*parsed.statement))
+        else {
+            let code = datum::error::sqlstate::WRONG_OBJECT_TYPE;
+            return Err(datum::Error::new(code, "prepared statement is not a SELECT"));
+        };
+        if prepared.has_system_time() {
+            return Err(datum::Error::unsupported("CREATE TABLE AS EXECUTE with AS OF SYSTEM TIME"));
+        }
+        let create =
+            Statement::CreateTableAs(Box::new(CreateTableAs { query: query.clone(), ..(**create).clone() }));
+        let Parsed { source, start, end, .. } = prepared;
+        let mut parsed = Parsed::new(create, source.clone(), *start, *end, prepared.params() as u32);
+        parsed.param_domains.clone_from(&prepared.param_domains);
+        Ok(Some(parsed))
+    }
+
     /// How many there are.
     pub fn len(&self) -> usize {
         self.args.len()

@@ -243,7 +243,7 @@ fn settings(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("max_val", optional(setting.limits.map(|(_, high)| high.to_string()))),
             ("enumvals", words.unwrap_or(Datum::Null)),
             ("boot_val", text(&setting.default)),
-            ("reset_val", text(&setting.default)),
+            ("reset_val", text(&setting.after_reset)),
         ]);
     }
     Ok(rows.done())

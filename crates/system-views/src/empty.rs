@@ -44,7 +44,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_LARGEOBJECT, none),
     virtual_table(&PG_LARGEOBJECT_METADATA, none),
     virtual_table(&PG_PARAMETER_ACL, none),
-    virtual_table(&PG_PREPARED_STATEMENTS, none),
     virtual_table(&PG_PREPARED_XACTS, none),
     virtual_table(&PG_PUBLICATION, none),
     virtual_table(&PG_PUBLICATION_NAMESPACE, none),

@@ -26,6 +26,7 @@ mod inheritance;
 mod legacy_objects;
 mod locks;
 mod policies;
+mod prepared;
 mod privileges;
 mod procs;
 mod range_types;
@@ -62,7 +63,7 @@ pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use state::{
-    ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, SessionState, Setting,
+    ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
     StatementStatistics, Topic,
 };
 pub use statements::is_reported;
@@ -139,6 +140,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     inheritance::TABLES,
     locks::TABLES,
     policies::TABLES,
+    prepared::TABLES,
     procs::TABLES,
     range_types::TABLES,
     relations::TABLES,

@@ -17,6 +17,8 @@ pub trait SessionState: datum::expr::Session {
     fn settings(&self) -> Vec<Setting>;
     /// The session's cursors and portals.
     fn cursors(&self) -> Vec<Cursor>;
+    /// The session's prepared statements that have a name.
+    fn prepared_statements(&self) -> Vec<PreparedStatement>;
     /// When the node started.
     fn node_started(&self) -> i64;
     /// The connections of the node's sessions, by process id.
@@ -33,6 +35,8 @@ pub struct Setting {
     pub value: String,
     /// Its default, in the same form.
     pub default: String,
+    /// The value that RESET gives it, in the same form.
+    pub after_reset: String,
     /// The base unit, such as `ms`.
     pub unit: Option<&'static str>,
     /// `bool`, `integer`, `real`, `enum` or `string`.
@@ -61,6 +65,25 @@ pub struct Cursor {
     pub scroll: bool,
     /// When it was made.
     pub created: i64,
+}
+
+/// A prepared statement, for pg_prepared_statements.
+#[derive(Clone)]
+pub struct PreparedStatement {
+    /// Its name.
+    pub name: String,
+    /// The text with which the client has prepared it.
+    pub statement: String,
+    /// When that was.
+    pub prepared: i64,
+    /// The OIDs of its parameters' types.
+    pub parameter_types: Vec<u32>,
+    /// It comes from PREPARE, not from the protocol.
+    pub from_sql: bool,
+    /// How often it has run with its generic plan.
+    pub generic_plans: i64,
+    /// How often it has run with a plan for the values of its parameters.
+    pub custom_plans: i64,
 }
 
 /// The connection of a session, for pg_stat_ssl.

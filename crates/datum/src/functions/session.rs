@@ -78,6 +78,10 @@ session! {
     to_regproc;
     to_regprocedure;
     to_regnamespace;
+    to_regrole;
+    to_regoper;
+    to_regoperator;
+    to_regcollation;
     oidvectortypes;
     acldefault;
     has_table_privilege;

@@ -217,6 +217,10 @@ session_sets! {
     pg_get_keywords;
     pg_partition_ancestors;
     pg_listening_channels;
+    pg_available_extensions;
+    pg_available_extension_versions;
+    pg_prepared_statement;
+    pg_show_all_settings;
     pg_timezone_names;
     pg_timezone_abbrevs;
     pg_options_to_table;

@@ -3,7 +3,7 @@
 
 use datum::{Datum, Result, Type};
 
-use super::{Call, SessionFunction, function, unsupported};
+use super::{Call, SessionFunction, function};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
@@ -36,9 +36,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_xact_commit_timestamp", null),
     function("txid_current_if_assigned", null),
     function("txid_status", null),
-    // A statement can name these, but fails when it calls them.
-    function("pg_listening_channels", |call| Err(unsupported(call.name))),
-    function("setseed", |call| Err(unsupported(call.name))),
 ];
 
 fn null(_: &Call<'_>) -> Result<Datum> {

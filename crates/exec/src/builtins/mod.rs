@@ -9,6 +9,7 @@ mod counters;
 mod current_session;
 mod sequences;
 mod server;
+mod session_state;
 mod sizes;
 mod waiting;
 
@@ -31,6 +32,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     sequences::FUNCTIONS,
     server::FUNCTIONS,
     sizes::FUNCTIONS,
+    session_state::FUNCTIONS,
     waiting::FUNCTIONS,
 ];
 
@@ -114,7 +116,10 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn random(&self) -> f64 {
-        self.recorded.random(|| self.node.env.rng().next_f64())
+        self.recorded.random(|| match &mut *self.shared.seeded.lock() {
+            Some(seeded) => seeded.draw(),
+            None => self.node.env.rng().next_f64(),
+        })
     }
 
     fn random_uuid(&self) -> [u8; 16] {

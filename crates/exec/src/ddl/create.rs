@@ -505,7 +505,12 @@ impl Ddl<'_> {
                             "Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.",
                         ));
                     }
-                    if *ty != column.ty {
+                    // Earlier versions gave some expressions no modifier, and others one too many.
+                    let is_same_view =
+                        matches!(&old.kind, RelationKind::View { query, .. } if *query == create.query);
+                    let is_known_better =
+                        ty.ty == column.ty.ty && (column.ty.typmod == -1 && ty.typmod >= 0 || is_same_view);
+                    if *ty != column.ty && !is_known_better {
                         return Err(Error::new(
                             sqlstate::INVALID_TABLE_DEFINITION,
                             format!(

@@ -340,6 +340,7 @@ impl Session {
         self.shared.set_read_only(false);
         (self.read_at, self.isolation) = (None, None);
         self.log = Log::default();
+        self.end_listening(committed);
         self.shared.end_frame(committed);
         self.observer.end_transaction();
         self.end_portals(committed);

@@ -156,7 +156,7 @@ impl Session {
             objects: Default::default(),
             statement: None,
             params: Vec::new(),
-            fields: Some(Arc::new(fields_of(&query.root))),
+            fields: Some(Arc::new(fields_of(&query.root, &state.session.catalog))),
             query: Some(query.clone()),
         };
         let created = state.session.statement_ts;
@@ -397,7 +397,7 @@ impl Session {
         let tell = |portal: &Portal| {
             Some(OpenPortal {
                 name: portal.name.clone()?,
-                statement: portal.prepared.text.clone(),
+                statement: portal.prepared.as_sent().to_owned(),
                 hold: portal.hold != Hold::No,
                 binary: portal.binary,
                 scroll: portal.scroll,

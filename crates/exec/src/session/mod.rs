@@ -21,6 +21,7 @@ mod custom_plan;
 mod exported_snapshot;
 mod frame;
 mod limits;
+mod listen;
 mod nested;
 mod observe;
 mod output;
@@ -28,6 +29,7 @@ mod plan;
 mod point_read;
 mod portal;
 mod portal_rows;
+mod prepared_statements;
 mod privileges;
 mod procedures;
 mod ranges;
@@ -219,6 +221,11 @@ impl Session {
         }
     }
 
+    /// Whether no transaction is open, not even an implicit one that waits for Sync.
+    pub fn is_outside_transaction(&self) -> bool {
+        self.block == Block::None
+    }
+
     /// A handle to stop this session's statements or the session itself (`CancelHandle::ended`), from anywhere.
     /// Cancel requests by (pid, secret) go through [`Node::cancel`].
     pub fn cancel_handle(&self) -> CancelHandle {
@@ -354,7 +361,7 @@ impl Session {
             }
         }
         self.observe_preparation(Some(&prepared), began, parsed_at);
-        self.statements.insert(name.to_owned(), prepared);
+        self.add_statement(name, prepared, false);
         Ok(())
     }
 
@@ -583,11 +590,6 @@ impl Session {
             }
             result
         })
-    }
-
-    /// Close of a statement; no error if there is none.
-    pub fn close_statement(&mut self, name: &str) {
-        self.statements.remove(name);
     }
 
     /// Close of a portal; no error if there is none.

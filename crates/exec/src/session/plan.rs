@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use base::trace::{self, Kind};
 use base::version::Version;
+use catalog::SessionCatalog;
 use datum::{Datum, Error, Result, Type};
 use sql::plan::Plan;
 use sql::statement::ExplainFormat;
@@ -197,13 +198,11 @@ impl Session {
         kind: StatementKind,
         versions: BoundVersions,
     ) -> Result<Bound> {
-        let text = |name: &str| {
-            vec![Field { name: name.to_owned(), table_oid: 0, column_id: 0, ty: Type::Text.into() }]
-        };
+        let text = |name: &str| vec![Field::computed(name, Type::Text.into())];
         let (fields, params) = match &statement {
             Statement::Query(query) => {
                 let rows = kind == StatementKind::Select || !query.root.columns.is_empty();
-                (rows.then(|| fields_of(&query.root)), query.params.clone())
+                (rows.then(|| fields_of(&query.root, &self.session_catalog())), query.params.clone())
             }
             Statement::Explain(explain) => {
                 let params = match &explain.statement {
@@ -237,7 +236,7 @@ impl Session {
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?, Vec::new())
             }
-            Statement::Execute { name, .. } => {
+            Statement::Execute { name, args } if !args.creates_table() => {
                 let target = self.statement(name)?;
                 match &target.parsed {
                     Some(parsed) if parsed.kind() != StatementKind::Execute => {
@@ -252,12 +251,7 @@ impl Session {
                 sql::statement::CopyWhat::From { .. } => (None, Vec::new()),
             },
             Statement::Call(call) => {
-                let field = |(name, ty): &(String, _)| Field {
-                    name: name.clone(),
-                    table_oid: 0,
-                    column_id: 0,
-                    ty: *ty,
-                };
+                let field = |(name, ty): &(String, _)| Field::computed(name, *ty);
                 (
                     call.columns.as_ref().map(|columns| columns.iter().map(field).collect()),
                     call.params.clone(),
@@ -291,7 +285,13 @@ impl Session {
         let bound = self.bind_prepared(&portal.prepared).await?;
         let Some(Statement::Execute { name, args }) = &bound.statement else { return Ok(()) };
         let (target, params) = self.execute_target(name, args, &portal.params).await?;
-        portal.prepared = target;
+        portal.prepared = match args.table_from(target.parsed.as_ref())? {
+            Some(create) => {
+                let types = self.bind_prepared(&target).await?.params.iter().copied().map(Some).collect();
+                Arc::new(Prepared::new(Some(create), types, portal.prepared.text.clone()))
+            }
+            None => target,
+        };
         portal.params = params;
         // The log would name the EXECUTE, and the name may belong to another prepared statement at a replay.
         portal.logged = false;
@@ -319,7 +319,7 @@ impl Session {
 }
 
 /// The columns of a plan as the client sees them.
-pub(super) fn fields_of(plan: &Plan) -> Vec<Field> {
+pub(super) fn fields_of(plan: &Plan, catalog: &SessionCatalog) -> Vec<Field> {
     plan.columns
         .iter()
         .take(plan.columns.len() - plan.cursor_keys().len())
@@ -328,7 +328,8 @@ pub(super) fn fields_of(plan: &Plan) -> Vec<Field> {
                 Some((table, id)) => (table.0, u16::try_from(id).unwrap_or(0)),
                 None => (0, 0),
             };
-            Field { name: column.name.clone(), table_oid, column_id, ty: column.ty }
+            let shown_typmod = catalog.snapshot.base_type(column.ty).shown_typmod();
+            Field { name: column.name.clone(), table_oid, column_id, ty: column.ty, shown_typmod }
         })
         .collect()
 }

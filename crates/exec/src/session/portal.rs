@@ -15,7 +15,7 @@ use super::point_read::PointRead;
 use super::portal_rows::PortalRows;
 use crate::api::{Field, Format};
 use crate::audit::Objects;
-use crate::state::Tx;
+use crate::state::{ListedStatement, Tx};
 
 /// A prepared statement.
 pub(super) struct Prepared {
@@ -23,10 +23,12 @@ pub(super) struct Prepared {
     pub parsed: Option<Parsed>,
     /// The parameter types that the client gave.
     pub hints: Vec<Option<Type>>,
-    /// Text, for pg_prepared_statements.
+    /// Its text.
     pub text: String,
     /// Part of a simple query: it never gets parameters.
     pub simple: bool,
+    /// Its row in pg_prepared_statements, if it has a name.
+    pub listed: OnceLock<Arc<ListedStatement>>,
     /// The result of the last binding.
     bound: Mutex<Option<Arc<Bound>>>,
     /// What the first binding returned. It never changes.
@@ -42,12 +44,25 @@ struct Description {
 
 impl Prepared {
     pub fn new(parsed: Option<Parsed>, hints: Vec<Option<Type>>, text: String) -> Prepared {
-        Prepared { parsed, hints, text, simple: false, bound: Mutex::default(), described: OnceLock::new() }
+        Prepared {
+            parsed,
+            hints,
+            text,
+            simple: false,
+            listed: OnceLock::new(),
+            bound: Mutex::default(),
+            described: OnceLock::new(),
+        }
     }
 
     /// A statement of a simple query.
     pub fn simple(parsed: Parsed, text: String) -> Prepared {
         Prepared { simple: true, ..Prepared::new(Some(parsed), Vec::new(), text) }
+    }
+
+    /// Its text in pg_prepared_statements and pg_cursors. As in PostgreSQL, that is the client's whole message.
+    pub fn as_sent(&self) -> &str {
+        self.parsed.as_ref().filter(|parsed| !parsed.is_cursor).map_or(&self.text, |parsed| parsed.source())
     }
 
     /// Whether it is a query with AS OF SYSTEM TIME.

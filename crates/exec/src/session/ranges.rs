@@ -54,12 +54,7 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
         Statement::ShowRangeLog => &LOG_COLUMNS,
         _ => &RANGE_COLUMNS[..],
     };
-    let field = |(name, ty): &(&str, Type)| Field {
-        name: (*name).to_owned(),
-        table_oid: 0,
-        column_id: 0,
-        ty: (*ty).into(),
-    };
+    let field = |(name, ty): &(&str, Type)| Field::computed(name, (*ty).into());
     columns.iter().map(field).collect()
 }
 

@@ -155,6 +155,9 @@ impl Session {
                 return self.control_once(portal, kind).await;
             }
         }
+        if let Some(listed) = portal.prepared.listed.get().filter(|_| !portal.has_begun()) {
+            listed.count_run();
+        }
         loop {
             let mut output = Output::new(&mut *recorder, run.describe, &self.memory);
             let failure = match self.execute_once(portal, kind, run, deadline, &mut output).await {
@@ -350,6 +353,11 @@ impl Session {
     ) -> Result<Option<Completion>> {
         let mut state = self.statement_state(portal.params.clone())?;
         let query = self.plan_for(query, &bound.custom_tries, &state)?;
+        if let Some(listed) = portal.prepared.listed.get()
+            && bound.query.as_ref().is_some_and(|generic| !Arc::ptr_eq(generic, &query))
+        {
+            listed.count_custom_plan();
+        }
         self.pass_cursors(&query, portal, &state);
         let mut running = Running::new(query.clone(), &state.memory);
         let tag = Tag::Counted(kind.command_tag());

@@ -145,16 +145,16 @@ impl Session {
                     let text = portal.prepared.text.clone();
                     let prepared = Prepared::new(Some(parsed), types.clone(), text);
                     Box::pin(self.bind_prepared(&prepared)).await?;
-                    self.statements.insert(name.clone(), Arc::new(prepared));
+                    self.add_statement(name, Arc::new(prepared), true);
                     done("PREPARE")
                 }
                 Statement::Deallocate(None) => {
-                    self.statements.clear();
+                    self.close_all_statements();
                     done("DEALLOCATE ALL")
                 }
                 Statement::Deallocate(Some(name)) => {
                     self.statement(name)?;
-                    self.statements.remove(name);
+                    self.close_statement(name);
                     done("DEALLOCATE")
                 }
                 Statement::DeclareCursor { name, binary, hold, query, scroll } => {
@@ -178,17 +178,11 @@ impl Session {
                 }
                 Statement::Discard(what) => self.discard(*what).await,
                 Statement::Listen(channel) => {
-                    let channel = self.shared.channel(channel);
-                    self.node.channels.listen(channel, self.shared.pid, &self.shared.mailbox);
+                    self.listen(channel);
                     done("LISTEN")
                 }
                 Statement::Unlisten(channel) => {
-                    match channel {
-                        Some(channel) => {
-                            self.node.channels.unlisten(&self.shared.channel(channel), self.shared.pid);
-                        }
-                        None => self.node.channels.unlisten_all(self.shared.pid),
-                    }
+                    self.unlisten(channel.as_deref());
                     done("UNLISTEN")
                 }
                 Statement::Notify { channel, payload } => {
@@ -370,8 +364,8 @@ impl Session {
                     ));
                 }
                 self.portals.clear();
-                self.statements.clear();
-                self.node.channels.unlisten_all(self.shared.pid);
+                self.close_all_statements();
+                self.unlisten(None);
                 self.shared.advisory.unlock_all();
                 self.statement_session().set("session_authorization", None, false)?;
                 self.statement_session().reset_all();
@@ -416,6 +410,9 @@ impl Session {
                 let (target, values) = self.execute_target(name, args, &params).await?;
                 if explain.analyze && target.reads_as_of() {
                     return Err(Error::unsupported("EXPLAIN ANALYZE of EXECUTE with AS OF SYSTEM TIME"));
+                }
+                if args.table_from(target.parsed.as_ref())?.is_some() && explain.analyze {
+                    return Err(Error::unsupported("EXPLAIN ANALYZE of CREATE TABLE AS EXECUTE"));
                 }
                 params = values;
                 let bound = Box::pin(self.bind_prepared(&target)).await?;

@@ -1,5 +1,6 @@
 //! [`SessionShared`]: the part of a session that other sessions may see, and that its statements share.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -15,7 +16,7 @@ use crate::api::{Severity, Startup};
 use crate::audit::Classes;
 use crate::cancel::CancelHandle;
 use crate::counters::SessionCounters;
-use crate::notify::{Channel, Mailbox};
+use crate::notify::{Channel, Listening, Mailbox};
 use crate::settings::{Identity, Settings};
 
 /// What a session is doing, for pg_stat_activity.
@@ -40,6 +41,8 @@ pub struct Activity {
 pub(crate) struct SettingsFrame {
     pub at_start: Settings,
     pub at_commit: Settings,
+    /// The channels that the session listens on after a commit, if the transaction has changed them.
+    pub channels: Option<Vec<String>>,
 }
 
 /// The part of a session that other sessions may see, and that its statements share.
@@ -74,6 +77,11 @@ pub struct SessionShared {
     pub(crate) domains: crate::domains::DomainCache,
     pub(crate) lastval: Mutex<Option<DescriptorId>>,
     pub(crate) mailbox: Arc<Mailbox>,
+    pub(crate) listening: Mutex<Listening>,
+    /// The prepared statements, by name.
+    pub(crate) prepared: Mutex<BTreeMap<String, Arc<super::ListedStatement>>>,
+    /// The source of random() after setseed().
+    pub(crate) seeded: Mutex<Option<super::seeded_random::SeededRandom>>,
     pub(crate) advisory: SessionLocks,
     pub(crate) counters: SessionCounters,
     pub(crate) compiled: super::routine_cache::RoutineCache,
@@ -124,6 +132,9 @@ impl SessionShared {
             domains: crate::domains::DomainCache::default(),
             lastval: Mutex::default(),
             mailbox: Arc::default(),
+            listening: Mutex::default(),
+            prepared: Mutex::default(),
+            seeded: Mutex::default(),
             advisory,
             counters: SessionCounters::new(started),
             call_stack: Default::default(),
@@ -247,14 +258,14 @@ impl SessionShared {
         let mut frame = self.frame.lock();
         if frame.is_none() {
             self.cancel.transaction_begins(settings.fast().transaction_timeout);
-            *frame = Some(SettingsFrame { at_start: settings.clone(), at_commit: settings });
+            *frame = Some(SettingsFrame { at_start: settings.clone(), at_commit: settings, channels: None });
         }
     }
 
     /// Restores the settings from the start of the transaction.
     pub(crate) fn rewind_frame(&self) {
         if let Some(frame) = &mut *self.frame.lock() {
-            frame.at_commit = frame.at_start.clone();
+            (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
             let mut settings = self.settings.lock();
             let generation = settings.generation;
             if generation != frame.at_start.generation {

@@ -207,7 +207,7 @@ pub struct CreateTableAs {
     pub temporary: bool,
     /// ON COMMIT
     pub on_commit: catalog::OnCommit,
-    /// Query, or EXECUTE (refused).
+    /// Query.
     pub query: Box<Query>,
     /// WITH [NO] DATA
     pub with_data: bool,

@@ -205,6 +205,8 @@ pub enum Statement {
     Execute {
         name: Name,
         args: Vec<Expr>,
+        /// CREATE TABLE AS EXECUTE. Its query is empty: the prepared statement takes that place.
+        into: Option<Box<CreateTableAs>>,
     },
     Deallocate(Option<Name>),
     Declare {

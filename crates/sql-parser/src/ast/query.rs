@@ -297,3 +297,20 @@ pub struct Alias {
     /// Column names.
     pub columns: Vec<Name>,
 }
+
+impl Query {
+    /// A query without clauses and rows.
+    pub fn empty() -> Query {
+        Query {
+            with: None,
+            body: SetExpr::Values(Vec::new()),
+            order_by: Vec::new(),
+            limit: None,
+            offset: None,
+            with_ties: false,
+            locking: Vec::new(),
+            pos: 0,
+            end: 0,
+        }
+    }
+}

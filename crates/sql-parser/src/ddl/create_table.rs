@@ -41,17 +41,12 @@ impl Parser<'_> {
                 self.col_id()?;
             }
             self.expect(K::AS)?;
-            if self.is(K::EXECUTE) {
-                return self.refuse("CREATE TABLE AS EXECUTE");
-            }
-            let query = Box::new(self.query()?);
-            let with_data = if self.eat_all(&[K::WITH, K::NO, K::DATA]) {
-                false
-            } else {
-                self.eat_all(&[K::WITH, K::DATA]);
-                true
+            let (prepared, query) = match self.is(K::EXECUTE) {
+                true => (Some(self.execute()?), Query::empty()),
+                false => (None, self.query()?),
             };
-            return Ok(Statement::CreateTableAs(Box::new(CreateTableAs {
+            let (query, with_data) = (Box::new(query), self.data_option());
+            let create = Box::new(CreateTableAs {
                 name,
                 columns,
                 if_not_exists,
@@ -59,7 +54,11 @@ impl Parser<'_> {
                 on_commit,
                 query,
                 with_data,
-            })));
+            });
+            return Ok(match prepared {
+                Some((name, args)) => Statement::Execute { name, args, into: Some(create) },
+                None => Statement::CreateTableAs(create),
+            });
         }
         if self.is(K::OF) {
             return self.refuse("CREATE TABLE OF");

@@ -41,7 +41,7 @@ impl Parser<'_> {
     }
 
     /// False for WITH NO DATA.
-    fn data_option(&mut self) -> bool {
+    pub(super) fn data_option(&mut self) -> bool {
         self.eat_all(&[K::WITH, K::DATA]) || !self.eat_all(&[K::WITH, K::NO, K::DATA])
     }
 }

@@ -368,10 +368,21 @@ impl Binder<'_> {
             Expr::Cast { to, .. } => to.typmod,
             Expr::Coalesce(items, ty) => self.same_typmod(items.iter(), *ty),
             Expr::MinMax { args, ty, .. } => self.same_typmod(args.iter(), *ty),
-            Expr::Case { whens, otherwise, ty } => match otherwise {
-                Some(e) => self.same_typmod(whens.iter().map(|w| &w.1).chain(std::iter::once(&**e)), *ty),
-                None => -1,
+            Expr::Case { whens, otherwise, ty } => match (whens.as_slice(), otherwise) {
+                // NULLIF
+                ([(Expr::Call { args, .. }, Expr::Const(Datum::Null, _))], Some(value))
+                    if args.first().is_some_and(|first| crate::logical::same_expr(first, value)) =>
+                {
+                    self.typmod(value).max(-1)
+                }
+                (_, Some(e)) => {
+                    self.same_typmod(whens.iter().map(|w| &w.1).chain(std::iter::once(&**e)), *ty)
+                }
+                (_, None) => -1,
             },
+            Expr::Array(items, _) => {
+                items.first().map_or(-1, |first| self.same_typmod(items.iter(), first.ty()).max(-1))
+            }
             Expr::Subscript { array, .. } | Expr::Slice { array, .. } => {
                 self.column_type(array).element().map_or(-1, |element| element.typmod)
             }
@@ -424,7 +435,10 @@ impl Binder<'_> {
             return self.row_to_composite(items.clone(), pos, composite, how).map(Some);
         }
         match expr {
-            Expr::Const(Datum::Null, Type::Unknown) => return Ok(Some(Expr::Const(Datum::Null, to.ty))),
+            Expr::Const(Datum::Null, Type::Unknown) => {
+                let null = Expr::Const(Datum::Null, to.ty);
+                return Ok(Some(if explicit { self.with_typmod(null, to, explicit, how) } else { null }));
+            }
             Expr::Const(Datum::Text(text), Type::Unknown) => {
                 if let Type::Enum(found) = to.ty {
                     self.note_label(found.definition().oid, pos);

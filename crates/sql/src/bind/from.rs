@@ -101,7 +101,7 @@ impl Binder<'_> {
             let rel = match entry.kind {
                 CteKind::Scan(index) => {
                     for (own, source) in cols.iter().zip(self.ctes[index].rel.cols()) {
-                        self.cols[*own as usize].fields = self.cols[source as usize].fields.clone();
+                        self.copy_origin(source, *own);
                     }
                     Rel::CteScan { index, cols: cols.clone() }
                 }
@@ -343,8 +343,8 @@ impl Binder<'_> {
             ast::ExprKind::Function(call) => call.name.last().is_some_and(|own| own.text != name),
             _ => false,
         };
-        for ((_, _, types), names) in bound.iter().zip(&names) {
-            for (ty, name) in types.iter().zip(names) {
+        for ((function, args, types), names) in bound.iter().zip(&names) {
+            for (ty, name) in super::result_types::of_function(function, args, types).into_iter().zip(names) {
                 // A lone scalar function's column takes the alias.
                 let name = match alias {
                     Some(a)
@@ -357,7 +357,7 @@ impl Binder<'_> {
                     }
                     _ => name.clone(),
                 };
-                cols.push(self.new_col(name, ColumnType::plain(*ty)));
+                cols.push(self.new_col(name, ty));
             }
         }
         if ordinality {

@@ -1,7 +1,7 @@
 //! Joins: ON, USING and NATURAL, and which columns of both sides can be seen.
 
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Expr, Result, Type};
+use datum::{Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
 use super::Binder;
@@ -136,7 +136,7 @@ impl Binder<'_> {
             let id = match value {
                 Expr::Column(id, _) => id,
                 value => {
-                    let id = self.new_col(name.as_str(), ColumnType::plain(*ty));
+                    let id = self.new_col(name.as_str(), self.column_type(&value));
                     computed.push((id, value));
                     id
                 }

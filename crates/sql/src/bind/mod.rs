@@ -37,6 +37,7 @@ mod prepare;
 mod query;
 mod ranges;
 mod repeated_subqueries;
+mod result_types;
 pub(crate) mod routine_body;
 pub(crate) mod routine_call;
 mod routine_overloads;

@@ -141,9 +141,13 @@ impl Binder<'_> {
             Ast::Show(name) => Ok(Statement::Show(name.clone())),
             Ast::Reset(name) => Ok(Statement::Reset(name.clone())),
             Ast::Prepare { name, types, statement } => self.prepare(name, types, statement, parsed),
-            Ast::Execute { name, args } => Ok(Statement::Execute {
+            Ast::Execute { name, args, into } => Ok(Statement::Execute {
                 name: name.text.to_string(),
-                args: ExecuteArgs { args: Arc::new(args.clone()), source: self.source.clone() },
+                args: ExecuteArgs {
+                    args: Arc::new(args.clone()),
+                    source: self.source.clone(),
+                    into: into.clone(),
+                },
             }),
             Ast::Deallocate(name) => Ok(Statement::Deallocate(text(name))),
             Ast::Declare { name, binary, scroll, hold, query } => {

@@ -2,7 +2,7 @@
 //! `pg_…_is_visible`.
 
 use catalog::access::Privileges;
-use catalog::names::{regclass, regclass_name, split_identifiers};
+use catalog::names::{name_parts, regclass, regclass_name, split_identifiers, without_spaces};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Result, Type};
@@ -32,9 +32,13 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("regrolein", regrolein),
     function("regtypein", regtypein),
     function("to_regclass", regclassin),
+    function("to_regcollation", |call| null_if_unknown(regcollationin(call))),
     function("to_regnamespace", regnamespacein),
+    function("to_regoper", |call| null_if_unknown(regoperin(call))),
+    function("to_regoperator", |call| null_if_unknown(regoperin(call))),
     function("to_regproc", regprocin),
     function("to_regprocedure", regprocedurein),
+    function("to_regrole", |call| null_if_unknown(regrolein(call))),
     function("to_regtype", regtypein),
     function("regclassout", |call| Ok(Datum::text(regclass_name(call.catalog, call.id())))),
     function("regnamespaceout", regnamespaceout),
@@ -87,6 +91,13 @@ fn is_lenient(call: &CatalogCall<'_>) -> bool {
     call.name.starts_with("to_")
 }
 
+fn null_if_unknown(found: Result<Datum>) -> Result<Datum> {
+    found.or_else(|error| match error.code() {
+        sqlstate::UNDEFINED_OBJECT | sqlstate::UNDEFINED_FUNCTION => Ok(Datum::Null),
+        _ => Err(error),
+    })
+}
+
 fn regclassin(call: &CatalogCall<'_>) -> Result<Datum> {
     let [name] = call.args()?;
     let name = name.as_str().unwrap_or_default();
@@ -111,7 +122,7 @@ pub(super) fn relation(call: &CatalogCall<'_>, name: &str) -> Result<Option<Desc
 
 fn regcollationin(call: &CatalogCall<'_>) -> Result<Datum> {
     let [text] = call.args()?;
-    match plain_name(text) {
+    match plain_name(text).as_str() {
         "default" => Ok(Datum::Oid(100)),
         "C" => Ok(Datum::Oid(950)),
         "POSIX" => Ok(Datum::Oid(951)),
@@ -192,7 +203,10 @@ fn user_routine(call: &CatalogCall<'_>, text: &str) -> Result<Option<Datum>> {
 
 fn regrolein(call: &CatalogCall<'_>) -> Result<Datum> {
     let [text] = call.args()?;
-    let role = call.snapshot().role(plain_name(text));
+    let parts = name_parts(text.as_str().unwrap_or_default());
+    let folded = parts.first().filter(|_| parts.len() == 1).and_then(|name| call.snapshot().role(name));
+    // Earlier versions took the name as it is written.
+    let role = folded.or_else(|| call.snapshot().role(&plain_name(text)));
     role.map(|role| Datum::Oid(role.id.0)).ok_or_else(|| missing(sqlstate::UNDEFINED_OBJECT, "role", text))
 }
 
@@ -308,7 +322,7 @@ fn format_type(catalog: &SessionCatalog, ty: &Datum, typmod: &Datum) -> Option<S
 
 /// The built-in type for the text of a `::regtype`, with or without pg_catalog and a modifier.
 fn named_type(name: &Datum) -> Option<Type> {
-    let text = name.as_str()?.trim();
+    let text = without_spaces(name.as_str()?);
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         return Type::from_oid(text.parse().ok()?);
     }
@@ -341,9 +355,9 @@ fn system_type_oid(name: &Datum) -> Option<u32> {
 }
 
 /// A name without pg_catalog and quotes.
-fn plain_name(name: &Datum) -> &str {
-    let text = name.as_str().unwrap_or_default().trim();
-    text.strip_prefix("pg_catalog.").unwrap_or(text).trim_matches('"')
+fn plain_name(name: &Datum) -> String {
+    let text = without_spaces(name.as_str().unwrap_or_default());
+    text.strip_prefix("pg_catalog.").unwrap_or(&text).trim_matches('"').to_owned()
 }
 
 /// Finds a function by `name(type, …)`.
@@ -369,8 +383,8 @@ fn types_of(list: &str) -> Option<Vec<u32>> {
 
 /// Finds an operator by `+(integer,integer)`, or by `+` if it is not overloaded.
 fn operator(text: &str) -> Option<u32> {
-    let text = text.trim();
-    let text = text.strip_prefix("pg_catalog.").unwrap_or(text);
+    let text = without_spaces(text);
+    let text = text.strip_prefix("pg_catalog.").unwrap_or(&text);
     match text.strip_suffix(')').and_then(|text| text.split_once('(')) {
         Some((symbol, args)) => {
             let [left, right] = *types_of(args)?.as_slice() else { return None };

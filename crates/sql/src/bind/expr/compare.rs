@@ -12,6 +12,16 @@ use crate::parse::ast::{self, ExprKind, OpName, Pos};
 
 impl Binder<'_> {
     pub(super) fn binary(&mut self, op: &OpName, left: &ast::Expr, right: &ast::Expr) -> Result<Expr> {
+        let (other, null) = if matches!(left.kind, ExprKind::Null) { (right, left) } else { (left, right) };
+        if matches!(null.kind, ExprKind::Null)
+            && op.symbol == "="
+            // Stored text means the same in all sessions.
+            && !self.stored_text
+            && self.views.depth == 0
+            && self.ctx.session.setting("transform_null_equals").is_some_and(|value| value == "on")
+        {
+            return self.null_test(other, false);
+        }
         if let (ExprKind::Row(a), ExprKind::Row(b)) = (&left.kind, &right.kind) {
             return self.compare_rows(op, a, b);
         }

@@ -144,10 +144,7 @@ impl Binder<'_> {
         let mut exprs: Vec<(ColId, Expr)> = Vec::with_capacity(items.len());
         let mut ids: Vec<ColId> = Vec::with_capacity(items.len());
         for (item, late) in items.iter().zip(&late) {
-            let id = self.column_for(item.name.as_str(), &item.expr);
-            if self.cols[id as usize].ty.typmod >= 0 && is_cast_to_plain_type(select, item) {
-                self.cols[id as usize].ty.typmod = -1;
-            }
+            let id = self.result_column(&item.name, &item.expr, &select.items, item.pos)?;
             ids.push(id);
             if !late {
                 exprs.push((id, item.expr.clone()));
@@ -392,20 +389,11 @@ impl Binder<'_> {
         let mut out = Vec::with_capacity(bound.len());
         for item in bound {
             let expr = self.resolve_unknown(item.expr)?;
-            let id = self.column_for(item.name.as_str(), &expr);
+            let id = self.result_column(&item.name, &expr, items, item.pos)?;
             out.push((id, expr));
         }
         Ok(out)
     }
-}
-
-/// Whether an item is written as `price::numeric`. That cast computes nothing, but its result has no modifier.
-fn is_cast_to_plain_type(select: &ast::Select, item: &Item) -> bool {
-    let is_it = |own: &ast::SelectItem| {
-        own.expr.pos == item.pos
-            && matches!(&own.expr.kind, ExprKind::Cast(_, ty) if ty.modifiers.is_empty() && ty.interval_fields < 0)
-    };
-    matches!(item.expr, Expr::Column(..)) && select.items.iter().any(is_it)
 }
 
 /// Adds set-returning functions and subqueries to a relation, each after those whose results it reads.

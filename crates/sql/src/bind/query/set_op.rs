@@ -14,20 +14,7 @@ use crate::stack::with_stack;
 impl Binder<'_> {
     pub(super) fn set_expr(&mut self, body: &SetExpr) -> Result<Rel> {
         with_stack(|| match body {
-            SetExpr::Select(select) => {
-                let query = ast::Query {
-                    with: None,
-                    body: SetExpr::Values(Vec::new()),
-                    order_by: Vec::new(),
-                    limit: None,
-                    offset: None,
-                    with_ties: false,
-                    locking: Vec::new(),
-                    pos: 0,
-                    end: 0,
-                };
-                self.select(select, &query)
-            }
+            SetExpr::Select(select) => self.select(select, &ast::Query::empty()),
             SetExpr::Values(rows) => self.values(rows),
             SetExpr::Query(query) => self.query(query),
             SetExpr::SetOp { op, all, left, right, pos } => {

@@ -1,0 +1,84 @@
+-- A custom setting stays known once the session has named it.
+SELECT current_setting('shop.tenant', true) IS NULL;
+SET shop.tenant = 'north';
+RESET shop.tenant;
+SHOW shop.tenant;
+BEGIN;
+SET LOCAL shop.user_id = '4';
+SAVEPOINT s;
+SELECT set_config('shop.inner', 'x', false);
+ROLLBACK TO s;
+SELECT current_setting('shop.inner'), current_setting('shop.user_id');
+ROLLBACK;
+SET shop.every = 'y';
+RESET ALL;
+SELECT current_setting('shop.user_id', true) = '', current_setting('shop.every') = '', current_setting('shop.never', true) IS NULL;
+CREATE FUNCTION scoped() RETURNS text LANGUAGE sql SET shop.scope = 'in' AS $$ SELECT current_setting('shop.scope') $$;
+SELECT scoped();
+SELECT current_setting('shop.scope') = '';
+-- Functions behind views.
+SET work_mem = '9MB';
+SELECT name, setting, unit, reset_val FROM pg_show_all_settings() WHERE name = 'work_mem';
+SELECT e.extname, a.default_version FROM pg_extension e LEFT JOIN pg_catalog.pg_available_extensions() a (name, default_version, comment) ON a.name = e.extname;
+SELECT version, relocatable, schema FROM pg_available_extension_versions() WHERE name = 'plpgsql';
+SELECT gss_authenticated, principal, encrypted FROM pg_stat_gssapi WHERE pid = pg_backend_pid();
+-- Prepared statements.
+CREATE TABLE item (id int PRIMARY KEY, label varchar(9));
+INSERT INTO item VALUES (1, 'bolt'), (2, 'nut'), (3, NULL);
+PREPARE cheap (int) AS SELECT * FROM item WHERE id < $1 AND label <> $2;
+PREPARE wipe AS DELETE FROM item;
+EXECUTE cheap(2, '');
+SELECT name, statement, parameter_types, from_sql, generic_plans + custom_plans AS runs, prepare_time <= now() FROM pg_prepared_statements ORDER BY 1;
+CREATE FUNCTION prepared() RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT count(*) FROM pg_prepared_statement()); END $$;
+SELECT prepared();
+CREATE TABLE copied (number) AS EXECUTE cheap(1 + 2, 'nut');
+TABLE copied;
+CREATE TEMP TABLE hollow AS EXECUTE cheap(9, '') WITH NO DATA;
+TABLE hollow;
+CREATE TABLE wrong AS EXECUTE wipe;
+CREATE TABLE wrong AS EXECUTE absent;
+DEALLOCATE cheap;
+SELECT name FROM pg_prepared_statements;
+DEALLOCATE ALL;
+SELECT prepared();
+BEGIN;
+DECLARE items CURSOR FOR TABLE item;
+SELECT statement FROM pg_cursors;
+COMMIT;
+-- Channels change at the commit.
+LISTEN orders;
+LISTEN alerts;
+LISTEN orders;
+BEGIN;
+UNLISTEN orders;
+LISTEN never;
+SELECT pg_listening_channels();
+ROLLBACK;
+BEGIN;
+LISTEN kept;
+SAVEPOINT s;
+UNLISTEN *;
+ROLLBACK TO s;
+UNLISTEN alerts;
+COMMIT;
+SELECT pg_listening_channels();
+DISCARD ALL;
+SELECT pg_listening_channels();
+-- A seed.
+SELECT setseed(0.25);
+SELECT random() FROM generate_series(1, 3);
+SELECT setseed(-1), random();
+SELECT setseed(1.5);
+-- = NULL
+SET transform_null_equals = on;
+SELECT id FROM item WHERE label = NULL AND NULL = label;
+RESET transform_null_equals;
+SELECT id FROM item WHERE label = NULL;
+-- Names of objects.
+SELECT to_regrole('PG_Monitor'), to_regrole('"PG_Monitor"'), to_regrole('nobody');
+SELECT to_regoperator('+(int4, int4)'), to_regoperator('+(uuid, uuid)'), to_regoper('+'), to_regoper('=!=');
+SELECT to_regcollation('"C"'), to_regcollation('pg_catalog . "POSIX"'), to_regcollation('nothing');
+CREATE TABLE "a . b" ();
+SELECT ' public . item '::regclass, '"public" ."a . b"'::regclass, 'pg_catalog . int8'::regtype, 'public . item'::regtype;
+SELECT 'pg_catalog . pi'::regproc, 'pg_catalog . abs(int4)'::regprocedure, 'public . scoped'::regproc;
+SELECT has_table_privilege('public . item', 'SELECT');

@@ -1,0 +1,60 @@
+//! The modifiers of result columns where the bound expression does not show them.
+
+use datum::functions::populate;
+use datum::{ColumnType, Datum, Expr, Result, Type, routine};
+
+use super::Binder;
+use crate::logical::ColId;
+use crate::parse::ast::{ExprKind, Pos, SelectItem};
+
+impl Binder<'_> {
+    /// A new column for the item of a select list that is written at `pos`.
+    ///
+    /// `price::numeric` has no modifier, even if `price` has one. The binder leaves such a cast out, because it would
+    /// keep conditions from using indexes.
+    pub(super) fn result_column(
+        &mut self,
+        name: &str,
+        value: &Expr,
+        list: &[SelectItem],
+        pos: Pos,
+    ) -> Result<ColId> {
+        if self.typmod(value) >= 0
+            && let Some(written) = list.iter().find(|item| item.expr.pos == pos)
+            && let ExprKind::Cast(_, ty) = &written.expr.kind
+            && ty.modifiers.is_empty()
+            && self.resolve_type(ty)?.typmod == -1
+        {
+            return Ok(self.new_col(name, value.ty().into()));
+        }
+        Ok(self.column_for(name, value))
+    }
+}
+
+/// The types of the columns of a function in FROM, with the modifiers of its row type or its column definition list.
+pub(super) fn of_function(name: &str, args: &[Expr], types: &[Type]) -> Vec<ColumnType> {
+    let numbers = |all: &[Datum]| -> Vec<i32> {
+        all.iter().map(|typmod| if let Datum::Int4(typmod) = typmod { *typmod } else { -1 }).collect()
+    };
+    let typmods = match (name, args) {
+        (routine::NAME, _) => match args.get(routine::HEADER - 1) {
+            Some(Expr::Const(Datum::Record(columns), _)) => numbers(&columns.fields),
+            _ => Vec::new(),
+        },
+        ("" | "unnest", [rows]) => match (rows.ty().innermost().composite(), rows) {
+            (Some(row), _) => row.fields().iter().map(|field| field.ty.typmod).collect(),
+            (None, Expr::Call { function, args, .. }) => match args.as_slice() {
+                [_, _, Expr::Const(Datum::Array(typmods), _)]
+                    if populate::function(function.name).is_some() =>
+                {
+                    numbers(&typmods.items)
+                }
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    };
+    let typmod = |at: usize| typmods.get(at).map_or(-1, |typmod| (*typmod).max(-1));
+    types.iter().enumerate().map(|(at, ty)| ColumnType::with_typmod(*ty, typmod(at))).collect()
+}
