@@ -39,8 +39,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     let (reader, writer) = tokio::io::split(stream);
     let mut sink = ClientSink::new(writer);
     let Some(entry) = gateway.registry.enter() else {
-        let error = Error::new(sqlstate::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
-        return refuse(&mut sink, &error).await;
+        return refuse(&mut sink, &too_many_clients()).await;
     };
     if gateway.draining() {
         return refuse(&mut sink, &no_new_sessions()).await;
@@ -447,6 +446,11 @@ fn formats(codes: &[i16]) -> Result<Vec<Format>, Error> {
 
 fn bad_target(message: &str, kind: u8) -> Error {
     Error::new(sqlstate::PROTOCOL_VIOLATION, format!("invalid {message} message subtype {kind}"))
+}
+
+/// The error for a client for which the node has no room.
+pub fn too_many_clients() -> Error {
+    Error::new(sqlstate::TOO_MANY_CONNECTIONS, "sorry, too many clients already")
 }
 
 /// The error for a client that arrives during a drain.

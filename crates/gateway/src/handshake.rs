@@ -13,12 +13,13 @@ use base::env::Stream;
 use bytes::BytesMut;
 use datum::Error;
 use exec::Startup;
+use futures::FutureExt as _;
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::startup::NegotiateProtocolVersion;
 use security::{Encrypted, Security};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::conn::no_new_sessions;
+use crate::conn::{no_new_sessions, too_many_clients};
 use crate::error::{ErrorSeverity, with_hint};
 use crate::out::Out;
 use crate::startup::{self, Opening, violation};
@@ -69,19 +70,16 @@ pub struct Wire {
     pub buf: BytesMut,
     /// The result of the TLS handshake, if there was one.
     pub encrypted: Option<Encrypted>,
+    /// The client has sent a message of PostgreSQL's protocol, and so understands an error.
+    has_spoken: bool,
 }
 
 /// Returns the client if it may open a session. Otherwise it has been told why not.
 pub async fn run(gateway: &Gateway, stream: Stream, peer: String) -> Option<Authenticated> {
-    let ticket = gateway.config.security.as_ref().map(|_| gateway.pending.enter(&peer));
-    let deadline = if ticket.is_some() { LOGIN_MAX } else { STARTUP_MAX };
-    let displaced = async {
-        match &ticket {
-            Some(ticket) => ticket.displaced().await,
-            None => std::future::pending().await,
-        }
-    };
-    let mut wire = Wire { stream, buf: BytesMut::with_capacity(8 << 10), encrypted: None };
+    let room = gateway.config.sockets_max.saturating_sub(gateway.registry.len());
+    let ticket = gateway.pending.enter_within(&peer, room);
+    let deadline = if gateway.config.security.is_some() { LOGIN_MAX } else { STARTUP_MAX };
+    let mut wire = Wire { stream, buf: BytesMut::with_capacity(8 << 10), encrypted: None, has_spoken: false };
     let answering = async {
         let opened = tokio::select! {
             biased;
@@ -95,9 +93,16 @@ pub async fn run(gateway: &Gateway, stream: Stream, peer: String) -> Option<Auth
     };
     let startup = tokio::select! {
         biased;
-        startup = answering => startup?,
+        startup = answering => Some(startup?),
         () = tokio::time::sleep(deadline) => return None,
-        () = displaced => return None,
+        () = ticket.displaced() => None,
+    };
+    let Some(startup) = startup else {
+        if wire.has_spoken {
+            // Its descriptor is needed now, so a client that does not read is not awaited.
+            wire.refuse(&too_many_clients()).now_or_never();
+        }
+        return None;
     };
     Some(Authenticated { stream: wire.stream, buf: wire.buf, startup })
 }
@@ -116,7 +121,9 @@ impl Wire {
         }
         let (mut startup, negotiate) = loop {
             let offered = security.filter(|_| self.encrypted.is_none());
-            match (startup::read(&mut self.stream, &mut self.buf, offered.is_some()).await?, offered) {
+            let opening = startup::read(&mut self.stream, &mut self.buf, offered.is_some()).await?;
+            self.has_spoken = true;
+            match (opening, offered) {
                 (Opening::Session { startup, negotiate }, _) => break (startup, negotiate),
                 (Opening::Tls, Some(security)) => {
                     self.stream.write_all(b"S").await?;

@@ -32,6 +32,8 @@ pub use watched::Watched;
 pub struct Config {
     /// The greatest number of connections. Further ones are refused with 53300.
     pub connections_max: usize,
+    /// The greatest number of connections together with those that have not logged in.
+    pub sockets_max: usize,
     /// The greatest size of a message in bytes. A longer one fails with 54000, and the session continues.
     pub statement_bytes_max: usize,
     /// Certificates and rules. Without them there is no TLS, and every client is the role that it names.
@@ -43,7 +45,13 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Config {
         // 10,000 idle connections need about 100 MB. PostgreSQL drivers send no statements near 64 MiB.
-        Config { connections_max: 10_000, statement_bytes_max: 64 << 20, security: None, secret: 0 }
+        Config {
+            connections_max: 10_000,
+            sockets_max: usize::MAX,
+            statement_bytes_max: 64 << 20,
+            security: None,
+            secret: 0,
+        }
     }
 }
 
@@ -64,11 +72,13 @@ impl Gateway {
     /// A gateway for this node.
     pub fn new(node: Arc<exec::Node>, config: Config, rng: base::env::Rng) -> Gateway {
         let registry = Registry::new(node.coordinator.node(), config.connections_max, rng);
+        // Without authentication, only the sockets limit how many clients can connect at the same moment.
+        let pending = if config.security.is_some() { Pending::default() } else { Pending::new(usize::MAX) };
         Gateway {
             node,
             config,
             registry,
-            pending: Pending::default(),
+            pending,
             throttle: Throttle::default(),
             hashing: Arc::new(tokio::sync::Semaphore::new(1)),
             drain: CancellationToken::new(),

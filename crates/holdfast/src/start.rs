@@ -13,7 +13,7 @@ use futures::FutureExt as _;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
-use server::{Config, Listening, Node};
+use server::{Config, Listening, Node, descriptors};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
@@ -33,9 +33,17 @@ const HINT_AFTER: Duration = Duration::from_secs(20);
 /// Runs a node until SIGTERM or Ctrl-C.
 pub fn run(options: StartOptions) -> Result<()> {
     let options = options.with_file()?;
-    let settings = NodeSettings::from(&options)?;
+    let descriptors_max = raise_file_limit();
+    let settings = NodeSettings::from(&options, descriptors_max)?;
     let (telemetry, _exporter) = crate::telemetry::start(&options)?;
-    raise_file_limit();
+    if settings.descriptors.sessions < settings.connections_max {
+        tracing::warn!(
+            "the limit of {descriptors_max} open files allows only {} of the {} connections of --max-connections; \
+             raise it with `ulimit -n` or LimitNOFILE",
+            settings.descriptors.sessions,
+            settings.connections_max
+        );
+    }
     report_file_size_limit();
     // The standard library counts the CPU limit of the cgroup.
     let threads = settings.memory.threads(std::thread::available_parallelism().map_or(1, usize::from));
@@ -60,6 +68,7 @@ struct NodeSettings {
     join: Vec<String>,
     max_offset: Duration,
     connections_max: usize,
+    descriptors: descriptors::Shares,
     memory: Shares,
     gc_ttl: Duration,
     drain_wait: Duration,
@@ -76,7 +85,7 @@ struct NodeSettings {
 }
 
 impl NodeSettings {
-    fn from(options: &StartOptions) -> Result<NodeSettings> {
+    fn from(options: &StartOptions, descriptors_max: usize) -> Result<NodeSettings> {
         let wrong = |text: &str| -> anyhow::Error { WrongOption(text.to_owned()).into() };
         let data_dir = options.data_dir.clone().ok_or_else(|| wrong("--data-dir DIR is required"))?;
         let security = match (options.insecure, &options.certs_dir) {
@@ -128,6 +137,7 @@ impl NodeSettings {
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
             connections_max: options.max_connections.unwrap_or(10_000),
+            descriptors: descriptors::Shares::of(descriptors_max),
             memory: Shares::of(options, crate::cgroup::memory_limit()),
             gc_ttl: gc_ttl.unwrap_or(Duration::from_secs(4 * 3600)),
             drain_wait: duration("drain-wait", options.drain_wait.as_deref().unwrap_or("0s"))?,
@@ -158,7 +168,11 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let mut hangup = settings.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
     let mut dir = DataDir::open_beside(&settings.data_dir, settings.audit_file.as_deref())?;
-    let options = storage_rocks::Options { create: !dir.was_used(), ..settings.memory.engine_options() };
+    let options = storage_rocks::Options {
+        create: !dir.was_used(),
+        max_open_files: i32::try_from(settings.descriptors.data_files)?,
+        ..settings.memory.engine_options()
+    };
     if dir.is_empty() {
         check_first_use(&settings)?;
         dir.check_free_space(options.free_bytes_min)?;
@@ -322,6 +336,7 @@ async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) ->
         check_interval: settings.check_interval,
         max_offset: settings.max_offset,
         connections_max: settings.connections_max,
+        descriptors: settings.descriptors,
         statement_bytes_max: settings.memory.statement_bytes,
         memory_bytes: settings.memory.query_bytes,
         process_bytes: settings.memory.process_bytes,
@@ -405,16 +420,17 @@ fn report_file_size_limit() {
 }
 
 /// Raises the limit of open files to the hard limit, because thousands of connections need thousands of file
-/// descriptors.
-fn raise_file_limit() {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: both calls only read or write `limit`, which outlives them.
+/// descriptors. Returns the limit that applies then.
+fn raise_file_limit() -> usize {
+    // The usual limit, in case the system does not tell.
+    let mut limit = libc::rlimit { rlim_cur: 1024, rlim_max: 1024 };
+    // SAFETY: both calls only read or write their argument, which outlives them.
     unsafe {
-        if libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit) == 0 && limit.rlim_cur < limit.rlim_max {
-            limit.rlim_cur = limit.rlim_max.min(1 << 20);
-            if libc::setrlimit(libc::RLIMIT_NOFILE, &limit) != 0 {
-                tracing::warn!("cannot raise the limit of open files");
-            }
+        libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit);
+        let raised = libc::rlimit { rlim_cur: limit.rlim_max.min(1 << 20), ..limit };
+        if raised.rlim_cur > limit.rlim_cur && libc::setrlimit(libc::RLIMIT_NOFILE, &raised) == 0 {
+            limit = raised;
         }
     }
+    usize::try_from(limit.rlim_cur).unwrap_or(usize::MAX)
 }

@@ -3,12 +3,14 @@
 //! ```text
 //!   frame 1   Hello      all releases. `protocol` is the sender's minimum version
 //!   frame 2   Versions   absent from a node of the first release, which also ignores it
+//!   frame 3   max_offset absent from a node before version 6, which also ignores it
 //! ```
 //!
-//! Two nodes exchange it before they have agreed on a version, so these two frames never change. A later release may
+//! Two nodes exchange it before they have agreed on a version, so these frames never change. A later release may
 //! add frames of the kind `Hello`, which this one ignores.
 
 use std::io;
+use std::time::Duration;
 
 use base::version::Version;
 use proto::wire::message::{decode, encode};
@@ -34,12 +36,15 @@ pub(crate) struct Hello {
 pub(crate) struct Greeting {
     pub hello: Hello,
     pub versions: Versions,
+    /// The sender's `--max-offset`, if it tells it.
+    pub max_offset: Option<Duration>,
 }
 
 impl Greeting {
     /// The packet. For `remembered`, see [`packet::greeting`].
     pub fn to_packet(&self, remembered: u64) -> Vec<u8> {
-        packet::greeting(Kind::Hello, &[&encode(&self.hello), &encode(&self.versions)], remembered)
+        let frames = [encode(&self.hello), encode(&self.versions), encode(&self.max_offset)];
+        packet::greeting(Kind::Hello, &frames.each_ref().map(Vec::as_slice), remembered)
     }
 
     /// Reads the frames of the first packet. A refusal is an error of the kind `PermissionDenied`.
@@ -51,7 +56,11 @@ impl Greeting {
                     Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
                     None => Versions::only(hello.protocol),
                 };
-                Ok(Greeting { hello, versions })
+                let max_offset = match rest.get(1) {
+                    Some(frame) => decode(&frame.body).map_err(io::Error::other)?,
+                    None => None,
+                };
+                Ok(Greeting { hello, versions, max_offset })
             }
             [Frame { kind: Kind::Refusal, body, .. }, ..] => {
                 let why = String::from_utf8_lossy(body).into_owned();

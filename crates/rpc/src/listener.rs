@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::env::{Env, Listener, Stream};
 use bytes::Bytes;
 use futures::channel::mpsc;
+use security::{Pending, Ticket};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -23,10 +24,11 @@ const STOP_WAIT_MAX: Duration = Duration::from_secs(2);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Serves until `stop`. `network` is `None` until the node belongs to a cluster; until then it only answers admin
-/// calls.
+/// calls. All connections are `pending` except those of nodes, so idle ones cannot keep a node out.
 pub async fn serve(
     env: Env,
     mut listener: Box<dyn Listener>,
+    pending: Pending,
     admin: Arc<dyn Admin>,
     network: watch::Receiver<Option<Network>>,
     stop: CancellationToken,
@@ -63,7 +65,8 @@ pub async fn serve(
         };
         match accepted {
             Ok((stream, peer)) => {
-                connections.spawn(dispatch(stream, peer, admin_conns.clone(), network.clone()));
+                let ticket = pending.enter(&peer);
+                connections.spawn(dispatch(stream, peer, ticket, admin_conns.clone(), network.clone()));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection on the rpc port");
@@ -80,20 +83,27 @@ pub async fn serve(
 async fn dispatch(
     mut stream: Stream,
     peer: String,
+    ticket: Ticket,
     admin_conns: mpsc::UnboundedSender<std::io::Result<Peeked>>,
     network: watch::Receiver<Option<Network>>,
 ) {
     let mut start = [0; PREFACE.len()];
-    if !matches!(tokio::time::timeout(PREFACE_TIMEOUT, stream.read_exact(&mut start)).await, Ok(Ok(_))) {
-        return;
+    tokio::select! {
+        biased;
+        read = stream.read_exact(&mut start) => if read.is_err() {
+            return;
+        },
+        () = tokio::time::sleep(PREFACE_TIMEOUT) => return,
+        () = ticket.displaced() => return,
     }
     if start == PREFACE {
+        drop(ticket);
         let network = network.borrow().clone();
         if let Some(network) = network {
             network.accept(stream, &peer).await;
         }
     } else {
-        let peeked = Peeked { start: Bytes::copy_from_slice(&start), rest: stream };
+        let peeked = Peeked { start: Bytes::copy_from_slice(&start), rest: ticket.attach(stream) };
         // Fails only if the node is stopping.
         drop(admin_conns.unbounded_send(Ok(peeked)));
     }

@@ -148,6 +148,8 @@ pub(crate) struct Shared {
     pub cluster_version: ClusterVersion,
     /// For each node, the last run of its process that was refused because of its version.
     pub refused: Mutex<BTreeMap<NodeId, ProcessId>>,
+    /// For each node, the last run of its process that had another `max_offset`.
+    other_offsets: Mutex<BTreeMap<NodeId, ProcessId>>,
     pub history: Arc<dyn DiskHistory>,
     pub directory: NodeDirectory,
     pub routes: Routes,
@@ -184,13 +186,13 @@ impl Shared {
             physical: self.clock.physical(),
             directory: self.directory.all(),
         };
-        Greeting { hello, versions }
+        Greeting { hello, versions, max_offset: Some(self.clock.max_offset()) }
     }
 
     /// Checks a greeting. If it is valid, learns the addresses in it, and returns its sender and the version of the
     /// connection. Otherwise says what is wrong.
     pub fn check_greeting(&self, greeting: Greeting) -> Result<(NodeEntry, Version), String> {
-        let Greeting { hello, versions } = greeting;
+        let Greeting { hello, versions, max_offset } = greeting;
         let known = self.directory.get(hello.me.node);
         if hello.cluster != self.cluster {
             return Err(format!("the node at {} belongs to another cluster", hello.me.addr));
@@ -207,7 +209,26 @@ impl Shared {
         }
         self.learn(hello.directory);
         self.directory.met(hello.me.clone());
+        if let Some(there) = max_offset {
+            self.compare_max_offsets(&hello.me, there);
+        }
         Ok((hello.me, version))
+    }
+
+    /// Warns of a node with another `max_offset`, once for each of its runs. It is not refused, because the value could
+    /// then not be changed node by node. Nor does the smaller value apply here: one mistyped flag would stop all nodes.
+    fn compare_max_offsets(&self, other: &NodeEntry, there: Duration) {
+        let here = self.clock.max_offset();
+        if there != here && self.other_offsets.lock().insert(other.node, other.process) != Some(other.process)
+        {
+            tracing::warn!(
+                "node {} at {} has --max-offset {there:?}, and this node has {here:?}. Give all nodes the same value. \
+                 Until then reads can be stale if two clocks differ by more than {:?}",
+                other.node.0,
+                other.addr,
+                here.min(there)
+            );
+        }
     }
 
     /// The version of a connection with another node. A refusal is logged here too, once for each run of that node,
@@ -336,6 +357,7 @@ impl Network {
             versions: watch::Sender::new(parts.versions),
             cluster_version: ClusterVersion::new(parts.versions.active),
             refused: Mutex::default(),
+            other_offsets: Mutex::default(),
             history: parts.history,
             service: parts.service,
             timing: parts.timing,

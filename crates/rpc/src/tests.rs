@@ -172,7 +172,8 @@ impl Node {
             timing: Timing { silent_max: Duration::from_secs(5), ..Timing::default() },
         });
         let open = watch::Sender::new(Some(network.clone())).subscribe();
-        let serving = tokio::spawn(serve(env.clone(), listener, echo.clone(), open, stop.clone()));
+        let serving =
+            tokio::spawn(serve(env.clone(), listener, Default::default(), echo.clone(), open, stop.clone()));
         Node { env, addr, network, echo, clock, stop, serving }
     }
 

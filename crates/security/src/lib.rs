@@ -23,7 +23,7 @@ mod throttle;
 mod tls;
 pub mod token;
 
-pub use pending::{Pending, Ticket};
+pub use pending::{PENDING_MAX, Pending, Ticket};
 pub use reload::Security;
 pub use throttle::Throttle;
 pub use tls::{Encrypted, Pem, Tls};

@@ -65,10 +65,14 @@ pub enum Port {
     Http,
 }
 
-/// A listener that returns only connections whose handshake has succeeded.
-pub fn listener(plain: Box<dyn Listener>, port: Port, security: Security) -> Box<dyn Listener> {
-    let (pending, handshakes) = (Pending::default(), JoinSet::new());
-    Box::new(Encrypting { plain, port, security, pending, handshakes, logged: None })
+/// A listener that returns only connections whose handshake has succeeded. Until then they are `pending`.
+pub fn listener(
+    plain: Box<dyn Listener>,
+    port: Port,
+    security: Security,
+    pending: Pending,
+) -> Box<dyn Listener> {
+    Box::new(Encrypting { plain, port, security, pending, handshakes: JoinSet::new(), logged: None })
 }
 
 struct Encrypting {

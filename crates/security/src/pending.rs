@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 /// More than the connections that the pools of many applications open at the same moment.
-const PENDING_MAX: usize = 2048;
+pub const PENDING_MAX: usize = 2048;
 
 /// The connections of a port that have not authenticated yet, by host. Cheap to clone.
 #[derive(Clone)]
@@ -23,6 +23,7 @@ pub struct Pending(Arc<Mutex<Hosts>>);
 
 struct Hosts {
     room: usize,
+    len: usize,
     next: u64,
     /// The connections of each host, by age.
     all: BTreeMap<String, BTreeMap<u64, CancellationToken>>,
@@ -50,13 +51,18 @@ impl Default for Pending {
 impl Pending {
     /// Room for so many connections.
     pub fn new(room: usize) -> Pending {
-        Pending(Arc::new(Mutex::new(Hosts { room, next: 0, all: BTreeMap::new() })))
+        Pending(Arc::new(Mutex::new(Hosts { room, len: 0, next: 0, all: BTreeMap::new() })))
     }
 
     /// Adds a connection from this address.
     pub fn enter(&self, peer: &str) -> Ticket {
+        self.enter_within(peer, usize::MAX)
+    }
+
+    /// The same while there is room for at most so many, because others use the rest.
+    pub fn enter_within(&self, peer: &str, room: usize) -> Ticket {
         let mut hosts = self.0.lock();
-        if hosts.room == 0 {
+        if hosts.len >= hosts.room.min(room) {
             let oldest = |(host, of_host): (&String, &BTreeMap<u64, _>)| {
                 Some((of_host.len(), std::cmp::Reverse(*of_host.keys().next()?), host.clone()))
             };
@@ -65,7 +71,7 @@ impl Pending {
             }
         }
         let (host, number, displaced) = (host_of(peer).to_owned(), hosts.next, CancellationToken::new());
-        (hosts.next, hosts.room) = (number + 1, hosts.room.saturating_sub(1));
+        (hosts.next, hosts.len) = (number + 1, hosts.len + 1);
         hosts.all.entry(host.clone()).or_default().insert(number, displaced.clone());
         Ticket { pending: self.clone(), host, number, displaced }
     }
@@ -78,7 +84,7 @@ impl Hosts {
         if of_host.is_empty() {
             self.all.remove(host);
         }
-        self.room += 1;
+        self.len -= 1;
         Some(removed)
     }
 }
@@ -90,7 +96,7 @@ impl Ticket {
     }
 
     /// A stream that keeps the place as long as it exists, and fails when it is displaced.
-    pub(crate) fn attach(self, stream: Stream) -> Stream {
+    pub fn attach(self, stream: Stream) -> Stream {
         let displaced = Box::pin(self.displaced.clone().cancelled_owned());
         Box::new(Displaceable { stream, displaced, _ticket: self })
     }
@@ -161,7 +167,7 @@ mod tests {
         assert_eq!(flood.iter().position(|ticket| !is_displaced(ticket)), Some(7));
         drop((honest, flood));
         let hosts = pending.0.lock();
-        assert!(hosts.all.is_empty() && hosts.room == 4);
+        assert!(hosts.all.is_empty() && hosts.len == 0);
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@
 //! - The addresses of the other nodes after a restart: `rediscovery`.
 //! - Calls to other nodes: `peers` for all of them, `range_transport`, `range_status`, `leaders` and `txn_status` on
 //!   top of it.
+//! - Lines in the log about nodes and quorums that are lost: `outage_log`.
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
 //! - Signals and notifications for sessions at other nodes: `gateways`.
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
@@ -27,6 +28,7 @@ pub(crate) mod leaders;
 pub mod measurement;
 pub mod membership;
 pub mod old_copy;
+pub mod outage_log;
 pub mod peers;
 pub mod range_status;
 pub mod range_transport;

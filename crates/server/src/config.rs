@@ -7,6 +7,7 @@ use base::version::Version;
 use security::Security;
 
 use crate::cluster::Identity;
+use crate::descriptors::Shares;
 use crate::placement::{Limits, Locality};
 use crate::telemetry::Telemetry;
 
@@ -49,6 +50,8 @@ pub struct Config {
     pub max_offset: Duration,
     /// The greatest number of connections.
     pub connections_max: usize,
+    /// The file descriptors for each purpose. They may allow fewer connections.
+    pub descriptors: Shares,
     /// The greatest size of a client message in bytes.
     pub statement_bytes_max: usize,
     /// Memory for all sessions together, in bytes.
@@ -77,4 +80,16 @@ pub struct Config {
     pub drain_wait: Duration,
     /// How long a drain waits for open transactions. The whole stop takes up to eight seconds more.
     pub drain_timeout: Duration,
+}
+
+impl Config {
+    /// The greatest number of SQL sessions.
+    pub(crate) fn sessions_max(&self) -> usize {
+        self.connections_max.min(self.descriptors.sessions)
+    }
+
+    /// The greatest number of connections at the SQL port, with those that have not logged in.
+    pub(crate) fn sql_sockets_max(&self) -> usize {
+        self.descriptors.sessions + self.descriptors.pending
+    }
 }

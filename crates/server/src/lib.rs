@@ -12,6 +12,7 @@ mod clock;
 pub mod cluster;
 mod config;
 mod console;
+pub mod descriptors;
 mod gc;
 mod http;
 mod listen;

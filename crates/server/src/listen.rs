@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use base::env::{Env, Listener};
 use gateway::Gateway;
+use security::Pending;
+use security::net::Port as TlsPort;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::config::Config;
+use crate::descriptors::{Shares, bounded};
 use crate::node::StartError;
 
 /// Pause after a failed accept, for example when the process is out of file descriptors.
@@ -23,12 +26,34 @@ pub struct Port {
 }
 
 impl Port {
+    /// As the SQL port. The gateway adds TLS, and keeps room for new connections.
+    pub fn for_sql(self, config: &Config) -> Port {
+        Port { listener: bounded(self.listener, config.sql_sockets_max(), None), ..self }
+    }
+
+    /// As the rpc port. Connections that are not known to come from a node are `pending`.
+    pub fn for_rpc(self, config: &Config, pending: &Pending) -> Port {
+        let Shares { pending: others, peers, .. } = config.descriptors;
+        let port = Port { listener: bounded(self.listener, others + peers, None), ..self };
+        port.with_tls(TlsPort::Rpc, config, pending.clone())
+    }
+
+    /// As the HTTP port, whose connections are all pending.
+    pub fn for_http(self, config: &Config) -> Port {
+        let room = config.descriptors.pending;
+        let pending = Pending::new(room);
+        let without_tls = config.security.is_none().then(|| pending.clone());
+        let port = Port { listener: bounded(self.listener, room, without_tls), ..self };
+        port.with_tls(TlsPort::Http, config, pending)
+    }
+
     /// The same port with TLS, if the node has certificates.
-    pub fn with_tls(self, kind: security::net::Port, config: &Config) -> Port {
+    fn with_tls(self, kind: TlsPort, config: &Config, pending: Pending) -> Port {
         match &config.security {
-            Some(security) => {
-                Port { listener: security::net::listener(self.listener, kind, security.clone()), ..self }
-            }
+            Some(security) => Port {
+                listener: security::net::listener(self.listener, kind, security.clone(), pending),
+                ..self
+            },
             None => self,
         }
     }

@@ -22,7 +22,12 @@ impl Sampler {
         sampler.gauge("build_info", &version, "Always 1. The label has the version of the binary.", 1);
         sampler.gauge("node_id", &[], "The id of this node.", ranges.store.node().0);
         let connections = gateway.connections_max() as u64;
-        sampler.gauge("sql_connections_limit", &[], "The value of --max-connections.", connections);
+        sampler.gauge(
+            "sql_connections_limit",
+            &[],
+            "--max-connections, or fewer if open files limit them.",
+            connections,
+        );
         sampler
     }
 

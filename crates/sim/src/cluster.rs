@@ -410,6 +410,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         check_interval: Duration::from_secs(3),
         max_offset: settings.max_offset,
         connections_max: 100,
+        descriptors: server::descriptors::Shares::of(usize::MAX),
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,
         temp_dir: temp_dir.to_owned(),

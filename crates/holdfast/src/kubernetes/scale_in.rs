@@ -20,6 +20,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 const FIRST_LOOK_WITHIN: Duration = Duration::from_secs(15);
 /// Timeout of a request to leave or to stay.
 const CHANGE_WITHIN: Duration = Duration::from_secs(5);
+/// The first attempts to leave can fail while another pod starts or a leader changes. Then nobody needs to act.
+const TRANSIENT_FAILURES: u32 = 5;
 /// A node that has left cannot stay. These attempts last long enough for it to hear that from the planner.
 const STAY_ATTEMPTS: u32 = 6;
 
@@ -101,20 +103,25 @@ impl Pod {
             let changed = timeout(CHANGE_WITHIN, set_leaving(leaving)).await;
             changed.unwrap_or_else(|_| Err("the cluster does not answer".to_owned()))
         };
-        let mut outcome = None;
+        let (mut is_leaving, mut failures, mut logged) = (false, 0, None);
         loop {
-            if outcome != Some(Ok(())) {
-                let now = Some(change(true).await);
-                if let Some(Err(why)) = &now
-                    && now != outcome
-                {
-                    tracing::error!(
-                        why,
-                        "cannot decommission this node; it serves until that is possible, `replicas` is raised again, \
-                         or the grace period of the pod ends"
-                    );
+            if !is_leaving {
+                match change(true).await {
+                    Ok(()) => is_leaving = true,
+                    Err(why) => {
+                        failures += 1;
+                        if failures == 1 {
+                            tracing::warn!(why, "cannot decommission this node yet; trying again");
+                        } else if failures >= TRANSIENT_FAILURES && logged.as_ref() != Some(&why) {
+                            tracing::error!(
+                                why,
+                                "cannot decommission this node; it serves until that is possible, `replicas` is raised \
+                                 again, or the grace period of the pod ends"
+                            );
+                            logged = Some(why);
+                        }
+                    }
                 }
-                outcome = now;
             }
             sleep(LOOK_EVERY).await;
             if matches!(is_surplus().await, Ok(false)) {

@@ -9,7 +9,7 @@ use base::env::os::Tcp;
 use security::hba::Rules;
 use security::issue::{self, Authority, Issued, Validity};
 use security::net::{Mutual, Port, listener};
-use security::{Pem, Security, files};
+use security::{Pem, Pending, Security, files};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -33,7 +33,8 @@ fn client(authority: &Authority, role: &str) -> Pem {
 
 /// Whether a client with this identity gets a byte from the rpc port of a node.
 async fn is_served(node: &Security, client: &Pem) -> bool {
-    let mut port = listener(Tcp.listen("127.0.0.1:0").await.unwrap(), Port::Rpc, node.clone());
+    let mut port =
+        listener(Tcp.listen("127.0.0.1:0").await.unwrap(), Port::Rpc, node.clone(), Pending::default());
     let addr = port.addr().unwrap();
     let serving = async {
         let (mut stream, _) = port.accept().await.unwrap();
@@ -103,7 +104,8 @@ async fn new_files_apply_only_when_they_fit_together() {
 async fn a_connection_without_a_handshake_is_closed_after_ten_seconds() {
     let security = Security::fixed(node(&authority()), Rules::default()).unwrap();
     for kind in [Port::Rpc, Port::Http] {
-        let mut port = listener(Tcp.listen("127.0.0.1:0").await.unwrap(), kind, security.clone());
+        let mut port =
+            listener(Tcp.listen("127.0.0.1:0").await.unwrap(), kind, security.clone(), Pending::default());
         let mut silent = Tcp.connect(&port.addr().unwrap()).await.unwrap();
         // Short steps, because paused time jumps to the next timer while the kernel delivers a packet.
         let steps = async {

@@ -24,7 +24,7 @@ use range::WaitGraph;
 use replica::{Ranges, Store};
 use router::Router;
 use rpc::{Network, NodeEntry};
-use security::net::Port as TlsPort;
+use security::Pending;
 use storage::{Engines, Health};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
@@ -45,7 +45,7 @@ use crate::cluster::range_transport::{RaftTransport, RangeTransport};
 use crate::cluster::txn_status::{LocalSql, TxnStatus};
 use crate::cluster::upgrade::Upgrade;
 use crate::cluster::{
-    Identity, deadlocks, identity, membership, old_copy, rediscovery, replica_gc, replication,
+    Identity, deadlocks, identity, membership, old_copy, outage_log, rediscovery, replica_gc, replication,
 };
 use crate::config::Config;
 use crate::listen::Port;
@@ -82,6 +82,7 @@ pub struct Listening {
     health: Arc<http::Health>,
     sql_port: Port,
     rpc_port: Port,
+    rpc_pending: Pending,
     http_addr: String,
     http: JoinHandle<()>,
     running: StopOnDrop,
@@ -100,9 +101,10 @@ impl Listening {
             }
             None => env,
         };
-        let sql_port = listen::open(&env, "SQL", &config.sql_addr).await?;
-        let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.with_tls(TlsPort::Rpc, &config);
-        let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.with_tls(TlsPort::Http, &config);
+        let sql_port = listen::open(&env, "SQL", &config.sql_addr).await?.for_sql(&config);
+        let rpc_pending = Pending::new(config.descriptors.pending);
+        let rpc_port = listen::open(&env, "rpc", &config.rpc_addr).await?.for_rpc(&config, &rpc_pending);
+        let http_port = listen::open(&env, "HTTP", &config.http_addr).await?.for_http(&config);
         if let Some(path) = &config.audit_file {
             audit_file::append(path, "")
                 .map_err(|error| StartError::AuditFile(path.display().to_string(), error))?;
@@ -110,7 +112,17 @@ impl Listening {
         let (health, running) =
             (Arc::new(http::Health::new("opening the data directory")), StopOnDrop::default());
         let http = env.spawn("http", http::serve(http_port.listener, health.clone(), running.stop.clone()));
-        Ok(Listening { env, config, health, sql_port, rpc_port, http_addr: http_port.addr, http, running })
+        Ok(Listening {
+            env,
+            config,
+            health,
+            sql_port,
+            rpc_port,
+            rpc_pending,
+            http_addr: http_port.addr,
+            http,
+            running,
+        })
     }
 
     /// Sets [`Config::identity`], which is known only when the engines are open.
@@ -138,8 +150,9 @@ impl Listening {
         identify: Identify,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
-            let Listening { env, config, health, sql_port, rpc_port, http_addr, http, running } = self;
-            let rpc_addr = rpc_port.addr.clone();
+            let Listening { env, config, health, sql_port, rpc_port, rpc_pending, http_addr, http, running } =
+                self;
+            let (sql_addr, rpc_addr) = (sql_port.addr.clone(), rpc_port.addr.clone());
             let mut start = Start {
                 env,
                 config,
@@ -160,10 +173,10 @@ impl Listening {
                     reload::run(env.clone(), security, metrics.clone(), reload.clone(), start.stop());
                 start.spawn("certificates", reloading);
             }
-            let member = start.join_cluster(rpc_port, identify).await?;
+            let member = start.join_cluster(rpc_port, rpc_pending, identify).await?;
             let opening = async {
                 let ranges = start.open_ranges(&member).await?;
-                let sql = start.start_sql(&member, &ranges).await?;
+                let sql = start.start_sql(&member, &ranges, &sql_addr).await?;
                 start.upgrade(&member).await;
                 Ok::<_, StartError>((ranges, sql))
             };
@@ -234,11 +247,19 @@ impl Start {
     }
 
     /// Opens the clock, finds out which node this is, and connects to the other nodes.
-    async fn join_cluster(&mut self, rpc_port: Port, identify: Identify) -> Result<Member, StartError> {
+    async fn join_cluster(
+        &mut self,
+        rpc_port: Port,
+        pending: Pending,
+        identify: Identify,
+    ) -> Result<Member, StartError> {
         let (env, log) = (self.env.clone(), self.engines.log.clone());
         let open = watch::Sender::new(None);
         let admin = Arc::new(AdminCalls(self.join_service.clone()));
-        self.spawn("rpc", rpc::serve(env.clone(), rpc_port.listener, admin, open.subscribe(), self.stop()));
+        self.spawn(
+            "rpc",
+            rpc::serve(env.clone(), rpc_port.listener, pending, admin, open.subscribe(), self.stop()),
+        );
 
         let history = DiskHistory::open(&env, &log).await?;
         let clock = clock::open(&env, log.clone(), self.config.max_offset)
@@ -403,7 +424,12 @@ impl Start {
     }
 
     /// Starts transactions and sessions, and prepares the system tables.
-    async fn start_sql(&mut self, member: &Member, ranges: &LocalRanges) -> Result<Sql, StartError> {
+    async fn start_sql(
+        &mut self,
+        member: &Member,
+        ranges: &LocalRanges,
+        addr: &str,
+    ) -> Result<Sql, StartError> {
         let Member { identity, processes: (_, process), clock, peers, .. } = member;
         let LocalRanges { status, waits, txns, gateways, overview, .. } = ranges;
         let transport = Arc::new(RangeTransport { peers: peers.clone(), store: status.store.clone() });
@@ -453,6 +479,7 @@ impl Start {
             peers: Some(txns.clone()),
         })?;
         let ranges = Arc::new(RangesOfCluster::new(status.clone(), coordinator.clone()));
+        let (host, port) = addr.rsplit_once(':').unwrap_or_default();
         let node = exec::Node::new(exec::NodeParts {
             coordinator: coordinator.clone(),
             ranges: ranges.clone(),
@@ -466,6 +493,11 @@ impl Start {
                 secure: config.security.is_some(),
                 audit_file,
                 slow_after: config.telemetry.slow_after,
+                shown_settings: vec![
+                    ("listen_addresses", host.trim_matches(['[', ']']).to_owned()),
+                    ("max_connections", config.sessions_max().to_string()),
+                    ("port", port.to_owned()),
+                ],
                 traces: config.telemetry.traces.clone(),
                 zone: Zone {
                     range_max_bytes: config.range_limits.bytes,
@@ -533,7 +565,8 @@ impl Start {
         let Sql { coordinator, node, memory, ranges } = sql;
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
-            connections_max: self.config.connections_max,
+            connections_max: self.config.sessions_max(),
+            sockets_max: self.config.sql_sockets_max(),
             statement_bytes_max: self.config.statement_bytes_max,
             security: self.config.security.clone(),
             secret: identity.cluster,
@@ -575,6 +608,10 @@ impl Start {
         self.spawn("counters", async move {
             stopping.run_until_cancelled(saving.save_counters_in_background()).await;
         });
+        self.spawn(
+            "outage-log",
+            outage_log::run(peers.clone(), store.clone(), overview.clone(), stop.clone()),
+        );
         self.spawn("lost-nodes", replication::mind_losses(store.clone(), network.clone(), stop.clone()));
         let replicating = replication::run(store.clone(), network.clone(), overview.clone(), stop.clone());
         self.spawn("replicas", replicating);

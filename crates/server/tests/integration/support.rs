@@ -83,6 +83,7 @@ pub async fn start(
         http_addr: any(),
         max_offset: Duration::from_millis(20),
         connections_max: 100,
+        descriptors: server::descriptors::Shares::of(usize::MAX),
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,
         temp_dir: temp.path().to_owned(),

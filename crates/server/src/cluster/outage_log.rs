@@ -1,0 +1,85 @@
+//! Logs when another node or a quorum is lost, and when it is back. Each is logged once, however long it lasts.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base::{NodeId, RangeId};
+use replica::Store;
+use tokio_util::sync::CancellationToken;
+
+use super::peers::Peers;
+use crate::placement::overview::Overview;
+
+/// A connection that is back within this time is not worth a warning.
+const LOST_AFTER: Duration = Duration::from_secs(2);
+/// Interval between two looks while a node cannot be reached.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Runs until `stop`.
+pub async fn run(peers: Peers, store: Store, overview: Overview, stop: CancellationToken) {
+    let logging = async {
+        let network = peers.network();
+        let (mut links, mut nodes) = (network.watch_links(), network.watch_nodes());
+        let (mut lost, mut has_quorum) = (BTreeSet::new(), true);
+        loop {
+            let members = peers.members();
+            let now = lost_nodes(&peers, &members, &overview);
+            for entry in network.nodes() {
+                let (node, addr) = (entry.node, entry.addr);
+                if now.contains(&node) && !lost.contains(&node) {
+                    tracing::warn!(%node, addr, "lost a peer: the node cannot be reached");
+                } else if lost.contains(&node) && !now.contains(&node) && network.is_live(node) {
+                    tracing::info!(%node, addr, "the peer is back: the node can be reached again");
+                }
+            }
+            // The descriptors are on disk, so they are read only if the answer may have changed.
+            if (now != lost || !has_quorum)
+                && let Some(ranges) = without_quorum(&store, &now)
+            {
+                match (has_quorum, ranges.first()) {
+                    (true, Some(first)) => tracing::warn!(
+                        ranges = ranges.len(),
+                        %first,
+                        nodes = ?now,
+                        "lost the quorum: most replicas of some ranges are on nodes that cannot be reached. \
+                         Statements that need these ranges fail with 57P03"
+                    ),
+                    (false, None) => tracing::info!("the quorum is back for all ranges of this node"),
+                    _ => {}
+                }
+                has_quorum = ranges.is_empty();
+            }
+            lost = now;
+            let is_whole = lost.is_empty() && members.iter().all(|node| network.is_live(*node));
+            tokio::select! {
+                biased;
+                // `peers` owns the senders, so these never fail.
+                _ = links.changed(), if is_whole => {}
+                _ = nodes.changed(), if is_whole => {}
+                () = tokio::time::sleep(LOOK_EVERY), if !is_whole => {}
+            }
+        }
+    };
+    stop.run_until_cancelled(logging).await;
+}
+
+/// The members that have been silent for too long. A decommissioned node is expected to stop.
+fn lost_nodes(peers: &Peers, members: &BTreeSet<NodeId>, overview: &Overview) -> BTreeSet<NodeId> {
+    let summary = overview.summary();
+    let has_left = |node: NodeId| {
+        summary.left.contains(&node)
+            || summary.node(node).is_some_and(|known| known.leaving && known.replicas == 0)
+    };
+    let is_silent = |node: NodeId| peers.network().silent_for(node).is_some_and(|time| time >= LOST_AFTER);
+    members.iter().copied().filter(|node| is_silent(*node) && !has_left(*node)).collect()
+}
+
+/// The ranges with a replica here of whose voters at least half are lost. `None` if the engine cannot be read.
+fn without_quorum(store: &Store, lost: &BTreeSet<NodeId>) -> Option<Vec<RangeId>> {
+    let mut ranges = store.descriptors().ok()?;
+    ranges.retain(|range| {
+        let away = range.voters().filter(|node| lost.contains(node)).count();
+        away > 0 && away * 2 >= range.voters().count()
+    });
+    Some(ranges.iter().map(|range| range.id).collect())
+}
