@@ -102,3 +102,13 @@ def test_enums_and_temporary_tables(database):
         row = await c.fetchrow("SELECT t FROM t WHERE n = 3")
         assert tuple(row["t"]) == ("happy", 3)
     run(database, program)
+
+
+def test_a_cached_statement_is_prepared_again_after_its_table_has_changed(database):
+    async def program(c):
+        await c.execute("CREATE TABLE note (id int); INSERT INTO note VALUES (7)")
+        before = await c.fetchrow("TABLE note")
+        await c.execute("ALTER TABLE note ADD body text DEFAULT 'x'")
+        return tuple(before), tuple(await c.fetchrow("TABLE note"))
+
+    assert run(database, program) == ((7,), (7, "x"))

@@ -3,8 +3,11 @@
 //! ```text
 //!   reader ─► Framer ─► handle ─► Session ─► ClientSink ─► writer
 //!      ▲                   │ while a statement runs, the reader is watched: if the client disconnects, it is cancelled
-//!      └── read only when the buffer has no complete message left: then all answers to a pipeline are written at once
+//!      └── read only when the buffer has no complete message left
 //! ```
+//!
+//! As in PostgreSQL, answers are written at ReadyForQuery, Flush, an error and the start of COPY FROM, and when the buffer
+//! is full. Drivers rely on this: psycopg takes a result that arrives earlier for that of the pipeline's last query.
 
 use std::time::Duration;
 
@@ -12,7 +15,7 @@ use bytes::BytesMut;
 use datum::Error;
 use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
-use exec::{CancelHandle, Session, TxnStatus};
+use exec::{CancelHandle, Session, Sink as _, TxnStatus};
 use pgwire::messages::extendedquery::{Bind, Describe, Parse};
 use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
@@ -88,7 +91,6 @@ async fn refuse<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, error: &
 
 /// Sends the messages that follow a successful startup.
 fn greet<W: AsyncWrite + Unpin + Send>(sink: &mut ClientSink<W>, session: &Session, entry: &Entry) {
-    use exec::Sink as _;
     sink.out.message(PgWireBackendMessage::Authentication(Authentication::Ok));
     for (name, value) in session.parameters() {
         sink.parameter(name, &value);
@@ -157,9 +159,13 @@ where
     W: AsyncWrite + Unpin + Send,
 {
     async fn run(&mut self) -> Result<(), Closing> {
+        self.sink.flush().await?;
         loop {
             let frame = self.next_frame().await?;
             self.handle(frame).await?;
+            if self.sink.is_full() {
+                self.sink.flush().await?;
+            }
         }
     }
 
@@ -170,7 +176,7 @@ where
             if let Some(frame) = self.framer.next(&mut self.buf).map_err(Closing::Fatal)? {
                 return Ok(frame);
             }
-            self.sink.flush().await?;
+            let may_notify = self.session.is_outside_transaction() && self.sink.out.buf.is_empty();
             tokio::select! {
                 biased;
                 error = self.cancel.ended() => return Err(Closing::Fatal(error)),
@@ -185,7 +191,10 @@ where
                         return Err(Closing::Quiet);
                     }
                 }
-                () = self.session.notified() => self.session.deliver_notifications(&mut self.sink),
+                () = self.session.notified(), if may_notify => {
+                    self.session.deliver_notifications(&mut self.sink);
+                    self.sink.flush().await?;
+                }
                 error = idle_too_long(self.session.idle_limit()) => return Err(Closing::Fatal(error)),
             }
         }
@@ -393,9 +402,9 @@ where
         self.error(error)?;
         if extended {
             self.skip_to_sync = true;
-            return Ok(());
+        } else {
+            self.ready();
         }
-        self.ready();
         Ok(self.sink.flush().await?)
     }
 

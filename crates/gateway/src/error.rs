@@ -5,6 +5,8 @@ use datum::error::sqlstate;
 use exec::api::Severity;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse};
 
+use crate::routine;
+
 /// What an error means for the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorSeverity {
@@ -78,6 +80,7 @@ fn fields(severity: &str, error: &Error) -> Vec<(u8, String)> {
     if let Some(origin) = f.origin.0 {
         out.extend([(b'F', origin.file().to_owned()), (b'L', origin.line().to_string())]);
     }
+    out.extend(routine::of(error).map(|name| (b'R', name.to_owned())));
     out
 }
 

@@ -11,6 +11,7 @@ mod handshake;
 mod out;
 mod password_login;
 mod registry;
+mod routine;
 mod sink;
 mod startup;
 mod text;
