@@ -244,3 +244,10 @@ def prose(text: str) -> str:
         escaped = re.sub(r"[\\*<]", r"\\\g<0>", parts[at])
         parts[at] = re.sub(r"(?<![\w-])(--[a-z][a-z-]*|[A-Z]+_[A-Z_]+)", r"`\1`", escaped)
     return "`".join(parts)
+
+
+def test_each_ignored_setting_has_a_reason(secure_node):
+    page = (ROOT / "docs" / "reference" / "without-effect.md").read_text()
+    with psycopg.connect(secure_node.url()) as session:
+        ignored = session.execute("SELECT name FROM pg_settings WHERE short_desc LIKE 'Accepted%'").fetchall()
+    assert ignored and [name for (name,) in ignored if f"`{name}`" not in page] == []
