@@ -109,3 +109,43 @@ fn is_listed(list: &str, oid: u32) -> bool {
             .is_some_and(|range| range.contains(&oid))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Datum;
+    use crate::function::{self, Function};
+    use crate::wire::Wire as _;
+
+    /// If this fails, a new overload has the OID of an old function, or no OID and an old name. Give it its own OID.
+    #[test]
+    fn only_the_overloads_of_the_release_pass_for_old() {
+        let count = |all: &mut dyn Iterator<Item = (u32, &str)>| {
+            all.filter(|(oid, name)| has_function(*oid, name)).count()
+        };
+        let scalars = count(&mut function::all_functions().iter().map(|f| (f.oid, f.name)));
+        let sets = count(&mut function::all_set_functions().iter().map(|f| (f.oid, f.name)));
+        let aggregates = count(&mut function::all_aggregates().iter().map(|f| (f.oid, f.name)));
+        assert_eq!((scalars, sets, aggregates), (0, 0, 0));
+    }
+
+    #[test]
+    fn a_new_or_corrected_function_is_not_sent_to_the_release() {
+        let text = Expr::Column(0, Type::Text);
+        let call = |function, pattern: &str| {
+            Expr::call(function, vec![text.clone(), Expr::Const(Datum::text(pattern), Type::Text)])
+        };
+        let substring = function::function("substring", &[Type::Text, Type::Text]).expect("it exists");
+        let new: &Function = Box::leak(Box::new(Function { name: "new", oid: 0, ..substring.clone() }));
+        assert!(!has_expression(&Expr::IsNull(Box::new(call(new, "a")))));
+        assert!(has_expression(&call(substring, "a+")));
+
+        let (current, row) = (call(substring, "a|ab"), [Datum::text("ab")]);
+        let old = legacy::of_node(current.clone());
+        assert!(has_expression(&old) && !has_expression(&current));
+        for (expr, expected) in [(current, "ab"), (old, "a")] {
+            let received = Expr::from_bytes(&expr.to_bytes()).expect("it decodes");
+            assert_eq!(received.eval(&row, &crate::EvalContext::none()), Ok(Datum::text(expected)));
+        }
+    }
+}

@@ -4,6 +4,7 @@
     crates/holdfast/testdata/released/write.py BINARY NAME [PORT]
 
 starts BINARY, runs schema.sql, and kills the node while clients transfer money. NAME is the commit that BINARY was built from.
+With a NAME such as legacy_expressions/30750f7 it runs only the schema.sql of that directory.
 The node listens on PORT and the next two ports, or on free ports. Needs psql.
 """
 
@@ -69,12 +70,15 @@ class Node:
         self.process.wait()
 
 
-def write(binary: str, directory: pathlib.Path, ports: list[int]) -> None:
+def create(binary: str, directory: pathlib.Path, ports: list[int], schema: pathlib.Path) -> None:
     with Node(binary, directory, ports) as node:
-        subprocess.run([*node.psql, "-f", HERE / "schema.sql"], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([*node.psql, "-f", schema], check=True, stdout=subprocess.DEVNULL)
         # A clean stop flushes the data engine.
         node.process.terminate()
         node.process.wait()
+
+
+def kill_during_transfers(binary: str, directory: pathlib.Path, ports: list[int]) -> None:
     with Node(binary, directory, ports) as node:
         clients = [subprocess.Popen(node.psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
                    for _ in range(CLIENTS)]
@@ -91,8 +95,10 @@ def main(binary: str, name: str, port: str = "0") -> None:
     ports = [int(port) + i if int(port) else 0 for i in range(3)]
     with tempfile.TemporaryDirectory() as temporary:
         directory = pathlib.Path(temporary) / "data"
-        write(binary, directory, ports)
         archive = HERE / f"{name}.tar.gz"
+        create(binary, directory, ports, archive.with_name("schema.sql"))
+        if archive.parent == HERE:
+            kill_during_transfers(binary, directory, ports)
         with open(archive, "wb") as file, gzip.GzipFile(fileobj=file, mode="wb", mtime=0, filename="") as packed:
             with tarfile.open(fileobj=packed, mode="w") as tar:
                 tar.add(directory, arcname=".", filter=small)

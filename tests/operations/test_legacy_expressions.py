@@ -1,0 +1,129 @@
+"""Stored expressions keep the meaning of version 0.2.0 until their objects are rebuilt."""
+
+import re
+import tarfile
+
+import pytest
+
+from conftest import ROOT, eventually, holdfast, psql
+
+RELEASED = ROOT / "crates/holdfast/testdata/released/legacy_expressions"
+HELD = ["--hold-version", "5"]
+LISTED = [
+    "column rest of table public.person",
+    "column title of table public.badge",
+    "constraint digits of domain public.code",
+    "constraint short_title of table public.person",
+    "index public.by_function",
+    "index public.by_order",
+    "index public.by_title",
+    "index public.with_digit",
+    "partition key of table public.letter",
+]
+
+
+@pytest.fixture(params=["written by 0.2.0", "created at version 5"])
+def held(request, start, tmp_path):
+    """A node at cluster version 5 with the objects of schema.sql."""
+    if request.param == "written by 0.2.0":
+        with tarfile.open(RELEASED / "30750f7.tar.gz") as archive:
+            archive.extractall(tmp_path / "node0")
+        return start(flags=HELD)
+    node = start(flags=HELD)
+    psql(node.url(), "-f", RELEASED / "schema.sql")
+    return node
+
+
+def run(node, sql):
+    """The rows or the error, on one line."""
+    return " ".join(psql(node.url(), "-c", sql, check=False).splitlines())
+
+
+def finish_upgrade(node):
+    assert node.stop() == 0
+    node.flags = [flag for flag in node.flags if flag not in HELD]
+    node.start()
+    eventually(lambda: node.metrics()["holdfast_cluster_version"] == 6)
+
+
+def legacy_objects(node):
+    """What `debug check` lists, with the statements that rebuild it. All indexes must be consistent."""
+    status, output = holdfast("debug", "check", "--only", "indexes", "--rpc-addr", node.rpc_addr)
+    assert status == 0, output
+    return dict(re.findall(r"^(.*) in database holdfast keeps the meaning .*\n  (.*)", output, re.MULTILINE))
+
+
+def assert_old_meaning(node, name="name"):
+    # Writes follow the old meaning, so they find the old entries.
+    assert run(node, "INSERT INTO person VALUES (4, 'Mrs Dale ٤', '٤') RETURNING rest") == "s Dale ٤"
+    assert run(node, f"UPDATE person SET {name} = {name} || '.' WHERE id > 1") == ""
+    upsert = f"INSERT INTO person VALUES (4, 'Mrs Dale') ON CONFLICT (substring({name} FROM 'Mr|Mrs'), id) DO NOTHING"
+    assert run(node, upsert) == ""
+    assert '"capital"' in run(node, "INSERT INTO person VALUES (5, 'mr Mr')")
+    assert run(node, f"INSERT INTO letter VALUES ('Mrs Dale') RETURNING {name}") == "Mrs Dale"
+    assert run(node, "SELECT count(*) FROM letter_other") == "0"
+    assert run(node, "UPDATE badge SET name = 'Mrs Dale' WHERE id = 1 RETURNING title") == "Mr"
+    # Queries have the new meaning, and must not trust those entries.
+    for condition, ids in [
+        (f"substring({name} FROM 'Mr|Mrs') = 'Mrs'", "2 3 4"),
+        (f"title_length({name}) = 3", "2 3 4"),
+        (f"{name} ~ '\\d'", ""),
+    ]:
+        assert run(node, f"SELECT id FROM person WHERE {condition} ORDER BY id") == ids
+    assert run(node, f"SELECT count(*) FROM letter WHERE substring({name} FROM 'Mr|Mrs') = 'Mr'") == "0"
+    for key, index in [(f"regexp_replace({name}, '[^a-z]+', '', 'g')", "by_letters"), (f"shout({name})", "by_shout")]:
+        assert index in run(node, f"EXPLAIN SELECT id FROM person WHERE {key} = 'x'")
+    assert list(legacy_objects(node)) == LISTED
+    assert run(node, "DELETE FROM person WHERE id = 4") == ""
+
+
+def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
+    node = held
+    assert_old_meaning(node)
+    assert run(node, "REINDEX TABLE person") == ""
+    assert_old_meaning(node)
+    finish_upgrade(node)
+    assert_old_meaning(node)
+    assert run(node, "ALTER TABLE person RENAME name TO label; ALTER TABLE letter RENAME name TO label") == ""
+    assert_old_meaning(node, "label")
+
+    rebuild = legacy_objects(node)
+    for index in [name for name in LISTED if name.startswith("index")]:
+        assert run(node, rebuild[index]) == ""
+    assert run(node, rebuild["column rest of table public.person"]) == ""
+    assert run(node, rebuild["column title of table public.badge"]) == ""
+    # Rows that only the old meaning allows stop the rebuild, and the constraint stays.
+    assert "violate" in run(node, rebuild["constraint short_title of table public.person"])
+    assert "violate" in run(node, rebuild["constraint digits of domain public.code"])
+    assert run(node, "UPDATE person SET code = '2' WHERE id = 2") == ""
+    assert run(node, rebuild["constraint digits of domain public.code"]) == ""
+    assert run(node, "ALTER TABLE person RENAME label TO name") == ""
+
+    assert list(legacy_objects(node)) == [LISTED[3], LISTED[-1]]
+    for query, index in [("substring(name FROM 'Mr|Mrs') = 'Mrs'", "by_title"), ("title_length(name) = 3", "by_function")]:
+        assert index in run(node, f"EXPLAIN SELECT id FROM person WHERE {query}")
+        assert run(node, f"SELECT id FROM person WHERE {query} ORDER BY id") == "2 3"
+    assert run(node, "SELECT left(rest, 6) FROM person WHERE id = 2") == " Birch"
+    assert run(node, "UPDATE badge SET name = 'Mrs Elm' WHERE id = 1 RETURNING title") == "Mrs"
+    assert "/*" not in run(node, "SELECT indexprs, indpred, pg_get_indexdef(indexrelid) FROM pg_index")
+
+
+def test_a_new_function_is_not_stored_below_version_6(start):
+    node = start(flags=HELD)
+    assert run(node, "CREATE TABLE t (a text); INSERT INTO t VALUES ('root')") == ""
+    assert run(node, "SELECT to_regrole(a) FROM t") == "root"
+    statements = [
+        "CREATE VIEW v AS SELECT to_regrole(a) FROM t",
+        "CREATE MATERIALIZED VIEW m AS SELECT to_regrole(a)::text FROM t",
+        "ALTER TABLE t ALTER a SET DEFAULT to_regrole('root')",
+        "ALTER TABLE t ADD CHECK (to_regrole(a) IS NOT NULL)",
+        "CREATE POLICY p ON t USING (to_regrole(a) IS NULL)",
+        "CREATE FUNCTION f() RETURNS oid LANGUAGE sql AS $$ SELECT to_regrole('root')::oid $$",
+        "CREATE DOMAIN d AS xid8",
+        "CREATE TABLE u AS SELECT '1'::xid8 AS id",
+    ]
+    for statement in statements:
+        assert "needs cluster version 6" in run(node, statement), statement
+    finish_upgrade(node)
+    for statement in statements:
+        assert run(node, statement) == "", statement
