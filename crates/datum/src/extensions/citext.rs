@@ -7,6 +7,7 @@ use crate::expr::EvalContext;
 use crate::function::ScalarFn;
 use crate::functions::{arity, get, regexp, scalars, sets, text};
 use crate::search::config::lower;
+use crate::semantics::Semantics;
 use crate::settings::FormatSettings;
 use crate::types::{ColumnType, Type, TypeFacts};
 use crate::value::Datum;
@@ -137,17 +138,18 @@ fn call<const N: usize>(function: ScalarFn, args: [String; N], ctx: &EvalContext
     function(&args.map(Datum::text), ctx)
 }
 
-/// A regular expression that matches this text.
+/// A regular expression that matches this text. It needs no choice of a match, so it stays with the legacy engine, on
+/// whose folding of case stored data may depend.
 fn literal(text: &str) -> String {
     format!("***={text}")
 }
 
 fn replaced(s: String, part: &str, with: String, ctx: &EvalContext<'_>) -> Result<Datum> {
-    call(regexp::textregexreplace, [s, literal(part), with, "gi".to_owned()], ctx)
+    Semantics::Legacy.scope(|| call(regexp::textregexreplace, [s, literal(part), with, "gi".to_owned()], ctx))
 }
 
 fn part(s: &str, separator: &str, n: i32) -> Result<Option<Datum>> {
-    let parts = regexp::split(s, &literal(separator), "i", "split_part")?;
+    let parts = Semantics::Legacy.scope(|| regexp::split(s, &literal(separator), "i", "split_part"))?;
     Ok(usize::try_from(n).ok().and_then(|n| parts.into_iter().nth(n.checked_sub(1)?)))
 }
 

@@ -30,6 +30,7 @@ pub mod pattern;
 pub mod populate;
 pub mod regexp;
 pub(crate) mod regexp_engine;
+mod regexp_legacy;
 pub mod registry;
 pub mod series;
 pub mod session;

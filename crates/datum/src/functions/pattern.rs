@@ -3,6 +3,7 @@
 use crate::error::{Error, Result, sqlstate};
 use crate::functions::scalars;
 use crate::functions::text::lower_text;
+use crate::semantics;
 
 scalars! {
     textlike(s: txt, pattern: txt) => like(s.as_bytes(), pattern.as_bytes(), true);
@@ -149,10 +150,10 @@ pub(crate) fn similar(pattern: &str, escape: Option<&str>) -> Result<String> {
     };
     let mut out = String::with_capacity(pattern.len() + 10);
     out.push_str("^(?:");
-    let (mut after_escape, mut quotes, mut in_class) = (false, 0, false);
+    let (mut after_escape, mut quotes, mut class) = (false, 0, Brackets::default());
     for c in pattern.chars() {
         if after_escape {
-            if c == '"' && !in_class {
+            if c == '"' && class.depth == 0 {
                 match quotes {
                     0 => out.push_str("){1,1}?("),
                     1 => out.push_str("){1,1}(?:"),
@@ -167,23 +168,22 @@ pub(crate) fn similar(pattern: &str, escape: Option<&str>) -> Result<String> {
             } else {
                 out.push('\\');
                 out.push(c);
+                class.has_member = true;
             }
             after_escape = false;
         } else if Some(c) == escape {
             after_escape = true;
-        } else if in_class {
+        } else if class.depth > 0 {
             if c == '\\' {
                 out.push('\\');
             }
             out.push(c);
-            if c == ']' {
-                in_class = false;
-            }
+            class.pass(c);
         } else {
             match c {
                 '[' => {
                     out.push(c);
-                    in_class = true;
+                    class = Brackets { depth: 1, ..Brackets::default() };
                 }
                 '%' => out.push_str(".*"),
                 '_' => out.push('.'),
@@ -198,4 +198,25 @@ pub(crate) fn similar(pattern: &str, escape: Option<&str>) -> Result<String> {
     }
     out.push_str(")$");
     Ok(out)
+}
+
+/// Where a pattern of SIMILAR TO is within brackets, as in `[^][:alpha:]%]`.
+#[derive(Default)]
+struct Brackets {
+    depth: usize,
+    is_negated: bool,
+    /// Before the first member, `]` is an ordinary character.
+    has_member: bool,
+}
+
+impl Brackets {
+    fn pass(&mut self, c: char) {
+        match c {
+            _ if semantics::is_legacy() => self.depth = usize::from(c != ']'),
+            ']' if self.has_member => self.depth -= 1,
+            '[' => (self.depth, self.has_member) = (self.depth + 1, true),
+            '^' if !self.is_negated => self.is_negated = true,
+            _ => self.has_member = true,
+        }
+    }
 }

@@ -1,114 +1,161 @@
-//! [`Regex`]: a compiled regular expression, in one of two engines.
+//! [`Regex`]: a compiled regular expression, and the cache of them.
 //!
-//! The crate `regex` takes linear time. The crate `fancy-regex` also has back references and look-around. It
-//! backtracks, which can take exponential time, so the steps of one search are limited.
+//! The crate `posix-regex` reads patterns and chooses matches. Where it only matters whether a text matches, the crate
+//! `regex` answers if it can: it skips over a text faster.
 
-use super::regexp::bad;
-use crate::error::{Error, Result};
+use std::cell::{OnceCell, RefCell};
+use std::rc::Rc;
 
-/// The size of a compiled pattern.
-const SIZE_MAX: usize = 16 << 20;
-/// How often one search may go back. Trying the next start position counts too.
-const BACKTRACKS_MAX: usize = 10_000_000;
+use base::map::HashMap;
+use posix_regex::{Groups, Options};
 
-/// A compiled regular expression, in the linear or the backtracking engine.
-pub(crate) enum Regex {
-    Linear(regex::Regex),
-    Backtracking(fancy_regex::Regex),
+use super::invalid;
+use super::regexp_legacy::LegacyRegex;
+use crate::error::{Error, Result, sqlstate};
+use crate::semantics;
+
+/// The compiled patterns that a thread keeps, and the transitions of their automata.
+const CACHED_MAX: usize = 128;
+const CACHED_SIZE_MAX: usize = 1 << 20;
+/// The memory of a pattern in the crate `regex`. Its search time grows with it, and has no limit.
+const LINEAR_BYTES_MAX: usize = 256 << 10;
+/// A new stack, which has room for the deepest pattern.
+const STACK_BYTES: usize = 8 << 20;
+
+thread_local! {
+    /// By pattern, flags, and whether the meaning is the legacy one.
+    static CACHE: RefCell<HashMap<(String, String, bool), Rc<Regex>>> = RefCell::default();
 }
 
-/// How a pattern is compiled.
-#[derive(Clone, Copy)]
-pub(crate) struct Flags {
-    pub insensitive: bool,
-    pub dot_matches_newline: bool,
-    /// `^` and `$` match at lines.
-    pub lines: bool,
-    /// The pattern has a back reference or a look-around.
-    pub backtracks: bool,
+/// A compiled regular expression.
+pub(crate) struct Regex(Engine);
+
+enum Engine {
+    Current { posix: posix_regex::Regex, linear: OnceCell<Option<regex::Regex>> },
+    Legacy(LegacyRegex),
 }
 
-fn too_complex() -> Error {
-    bad("regular expression is too complex")
+/// The compiled form of a pattern under PostgreSQL's flag letters (without `g`).
+pub(crate) fn compile(pattern: &str, flags: &str) -> Result<Rc<Regex>> {
+    CACHE.with_borrow_mut(|cache| {
+        // The probe allocates two strings; next to a match that is little.
+        let key = (pattern.to_string(), flags.to_string(), semantics::is_legacy());
+        if let Some(found) = cache.get(&key) {
+            return Ok(found.clone());
+        }
+        let compiled = Rc::new(Regex::new(pattern, flags)?);
+        if cache.len() >= CACHED_MAX
+            || cache.values().map(|regex| regex.size()).sum::<usize>() > CACHED_SIZE_MAX
+        {
+            cache.clear();
+        }
+        cache.insert(key, compiled.clone());
+        Ok(compiled)
+    })
+}
+
+pub(super) fn bad(what: impl std::fmt::Display) -> Error {
+    Error::new(sqlstate::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {what}"))
+}
+
+pub(super) fn unknown_flag(flag: char) -> Error {
+    invalid(format!("invalid regular expression option: \"{flag}\""))
+}
+
+fn with_stack<T>(
+    bytes: usize,
+    run: impl FnOnce() -> std::result::Result<T, posix_regex::Error>,
+) -> Result<T> {
+    stacker::maybe_grow(bytes, STACK_BYTES, run).map_err(bad)
 }
 
 impl Regex {
-    /// Compiles a pattern in the syntax of the crates. `None` if it is malformed.
-    pub fn new(pattern: &str, flags: Flags) -> Result<Option<Regex>> {
-        if flags.backtracks {
-            let built = fancy_regex::RegexBuilder::new(pattern)
-                .case_insensitive(flags.insensitive)
-                .dot_matches_new_line(flags.dot_matches_newline)
-                .multi_line(flags.lines)
-                .delegate_size_limit(SIZE_MAX)
-                .backtrack_limit(BACKTRACKS_MAX)
-                .build();
-            return match built {
-                Err(fancy_regex::Error::CompileError(error)) => {
-                    Err(Error::unsupported("this regular expression").detail(error.to_string()))
-                }
-                built => Ok(built.ok().map(Regex::Backtracking)),
-            };
+    fn new(pattern: &str, flags: &str) -> Result<Regex> {
+        if semantics::is_legacy() {
+            return LegacyRegex::new(pattern, flags).map(|legacy| Regex(Engine::Legacy(legacy)));
         }
-        let built = regex::RegexBuilder::new(pattern)
-            .case_insensitive(flags.insensitive)
-            .dot_matches_new_line(flags.dot_matches_newline)
-            .multi_line(flags.lines)
-            .size_limit(SIZE_MAX)
-            .build();
-        match built {
-            Err(regex::Error::CompiledTooBig(_)) => Err(too_complex()),
-            built => Ok(built.ok().map(Regex::Linear)),
-        }
+        let options = Options::of_flags(flags).map_err(unknown_flag)?;
+        let posix =
+            with_stack(posix_regex::stack_bytes(pattern), || posix_regex::Regex::new(pattern, options))?;
+        Ok(Regex(Engine::Current { posix, linear: OnceCell::new() }))
     }
 
     pub fn is_match(&self, text: &str) -> Result<bool> {
-        match self {
-            Regex::Linear(regex) => Ok(regex.is_match(text)),
-            Regex::Backtracking(regex) => regex.is_match(text).map_err(|_| too_complex()),
+        let (posix, linear) = match &self.0 {
+            Engine::Current { posix, linear } => (posix, linear),
+            Engine::Legacy(legacy) => return legacy.is_match(text),
+        };
+        let pattern = posix.linear_pattern().filter(|pattern| !pattern.needs_ascii || text.is_ascii());
+        let build = |text: &str| {
+            let mut builder = regex::RegexBuilder::new(text);
+            stacker::maybe_grow(posix.stack_bytes(), STACK_BYTES, || {
+                builder.size_limit(LINEAR_BYTES_MAX).build().ok()
+            })
+        };
+        match pattern.and_then(|pattern| linear.get_or_init(|| build(&pattern.text)).as_ref()) {
+            Some(linear) => Ok(linear.is_match(text)),
+            None => with_stack(posix.stack_bytes(), || posix.search(text).is_match()),
         }
     }
 
-    /// The first match that begins at or after an offset.
-    pub fn captures_at<'t>(&self, text: &'t str, at: usize) -> Result<Option<Captures<'t>>> {
-        Ok(match self {
-            Regex::Linear(regex) => regex.captures_at(text, at).map(Captures::Linear),
-            Regex::Backtracking(regex) => {
-                regex.captures_from_pos(text, at).map_err(|_| too_complex())?.map(Captures::Backtracking)
+    /// The first match.
+    pub fn first<'t>(&self, text: &'t str) -> Result<Option<Captures<'t>>> {
+        self.matches(text, 0).next().transpose()
+    }
+
+    /// The matches from a byte offset on, one after the other, empty ones included.
+    pub fn matches<'r, 't: 'r>(
+        &'r self,
+        text: &'t str,
+        from: usize,
+    ) -> impl Iterator<Item = Result<Captures<'t>>> {
+        let (mut next, mut search) = (Some(from), None);
+        std::iter::from_fn(move || {
+            let at = next.take()?;
+            let found = match &self.0 {
+                Engine::Current { posix, .. } => with_stack(posix.stack_bytes(), || {
+                    search.get_or_insert_with(|| posix.search(text)).find(at)
+                }),
+                Engine::Legacy(legacy) => legacy.find(text, at),
+            };
+            if let Ok(Some(groups)) = &found
+                && let Some(Some(whole)) = groups.first()
+            {
+                let after_next = || text[whole.end..].chars().next().map(|c| whole.end + c.len_utf8());
+                next = if whole.is_empty() { after_next() } else { Some(whole.end) };
             }
+            found.map(|found| found.map(|groups| Captures { text, groups })).transpose()
         })
     }
 
-    /// The number of groups, the whole match included.
-    pub fn captures_len(&self) -> usize {
-        match self {
-            Regex::Linear(regex) => regex.captures_len(),
-            Regex::Backtracking(regex) => regex.captures_len(),
+    /// The number of its capturing groups.
+    pub fn groups(&self) -> usize {
+        match &self.0 {
+            Engine::Current { posix, .. } => posix.groups(),
+            Engine::Legacy(legacy) => legacy.groups(),
         }
+    }
+
+    fn size(&self) -> usize {
+        if let Engine::Current { posix, .. } = &self.0 { posix.size() } else { 0 }
     }
 }
 
 /// The groups of a match. Group 0 is the whole match.
-pub(crate) enum Captures<'t> {
-    Linear(regex::Captures<'t>),
-    Backtracking(fancy_regex::Captures<'t, str>),
+#[derive(Debug, PartialEq)]
+pub(crate) struct Captures<'t> {
+    text: &'t str,
+    groups: Groups,
 }
 
 impl<'t> Captures<'t> {
     pub fn get(&self, group: usize) -> Option<Match<'t>> {
-        match self {
-            Captures::Linear(all) => all.get(group).map(|m| Match { start: m.start(), text: m.as_str() }),
-            Captures::Backtracking(all) => {
-                all.get(group).map(|m| Match { start: m.start(), text: m.as_str() })
-            }
-        }
+        let span = self.groups.get(group)?.clone()?;
+        Some(Match { start: span.start, text: &self.text[span] })
     }
 
     pub fn len(&self) -> usize {
-        match self {
-            Captures::Linear(all) => all.len(),
-            Captures::Backtracking(all) => all.len(),
-        }
+        self.groups.len()
     }
 }
 
@@ -130,5 +177,48 @@ impl<'t> Match<'t> {
 
     pub fn as_str(self) -> &'t str {
         self.text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::env::Rng;
+
+    use super::*;
+    use crate::functions::regexp::{has_same_first_match, has_same_matches};
+    use crate::semantics::Semantics;
+
+    fn random(rng: &Rng, pieces: &str, count: u64) -> String {
+        let pieces: Vec<&str> = pieces.split('~').collect();
+        (0..rng.next_u64() % count).map(|_| pieces[rng.next_u64() as usize % pieces.len()]).collect()
+    }
+
+    /// The shortcuts rely on this: the crate `regex` for `~`, and old indexes for patterns that count as unchanged.
+    #[test]
+    fn the_engines_agree_where_one_stands_in_for_another() {
+        let (rng, mut unchanged) = (Rng::new(1), 0);
+        for round in 0..1500 {
+            let pattern = random(
+                &rng,
+                r"a~a~b~é~.~*~+~?~|~(~)~(a|b)~^~$~[~]~[^a]~[a-é]~-~{1,2}~{~\.~\<~\d~\W~\y~\Y~\m~&&",
+                6,
+            );
+            let flags = ["", "", "i", "n"][round % 4];
+            let Ok(regex) = compile(&pattern, flags) else { continue };
+            for _ in 0..6 {
+                let text = random(&rng, "a~a~b~A~é~É~.~-~<~&~]~{~1~٣~ ~\n", 7);
+                let found: Vec<_> = regex.matches(&text, 0).collect();
+                assert_eq!(regex.is_match(&text), Ok(!found.is_empty()), "{pattern:?} {flags} in {text:?}");
+                if flags.is_empty() && has_same_matches(&pattern) {
+                    let legacy = Semantics::Legacy.scope(|| compile(&pattern, "")).expect("it is unchanged");
+                    assert_eq!(legacy.is_match(&text), Ok(!found.is_empty()), "{pattern:?} in {text:?}");
+                    if has_same_first_match(&pattern) {
+                        assert_eq!(legacy.matches(&text, 0).collect::<Vec<_>>(), found, "{pattern:?}");
+                        unchanged += 1;
+                    }
+                }
+            }
+        }
+        assert!(unchanged > 500, "{unchanged}");
     }
 }

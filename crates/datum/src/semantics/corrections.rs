@@ -41,6 +41,10 @@ static CORRECTIONS: &[Correction] = &[
         },
     },
     Correction {
+        names: &["similar_escape", "similar_to_escape"],
+        may_differ: |_, args| text(args, 0).is_none_or(|pattern| pattern.contains('[')),
+    },
+    Correction {
         names: &[
             "texticregexeq",
             "texticregexne",

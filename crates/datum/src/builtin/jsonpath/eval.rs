@@ -10,7 +10,7 @@ use super::{COMPARISON, LAST_LEVEL, Node, Step, priority, regex_flags};
 use crate::error::{Error, sqlstate};
 use crate::expr::with_stack;
 use crate::format::read_standard;
-use crate::functions::{Answer, regexp, too_large, value_bytes_max};
+use crate::functions::{Answer, regexp_engine, too_large, value_bytes_max};
 use crate::json::Jsonb;
 use crate::settings::FormatSettings;
 use crate::{Datum, Numeric};
@@ -186,7 +186,7 @@ impl Evaluation<'_> {
             }
             Node::LikeRegex(inner, pattern, flags) => {
                 let Some(items) = or_unknown(self.items(inner, scope, true))? else { return Ok(None) };
-                let regex = regexp::compile(pattern, &regex_flags(flags))?;
+                let regex = regexp_engine::compile(pattern, &regex_flags(flags))?;
                 self.any(
                     items
                         .iter()

@@ -6,7 +6,7 @@ use super::lexer::{self, Token, syntax_error};
 use super::{COMPARISON, LAST_LEVEL, Node, Path, Step, priority, regex_flags};
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::with_stack;
-use crate::functions::regexp;
+use crate::functions::regexp_engine;
 use crate::json::Jsonb;
 use crate::text::invalid_syntax;
 
@@ -147,7 +147,7 @@ impl Parser<'_> {
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
         }
         let flags: String = FLAGS.chars().filter(|c| written.contains(*c)).collect();
-        regexp::compile(&pattern, &regex_flags(&flags))?;
+        regexp_engine::compile(&pattern, &regex_flags(&flags))?;
         Ok(Node::LikeRegex(Box::new(operand), pattern, flags))
     }
 
