@@ -14,7 +14,7 @@ def whole(start, *flags, count=3):
     nodes = list(founders(start, count, *flags))
     for node in nodes:
         node.await_ready()
-    psql(nodes[0].url(), "-c", "CREATE TABLE t (a int, b text)")
+    psql(nodes[0].url(), "-c", "CREATE TABLE t (a int, b bytea)")
     eventually(lambda: all(map(is_ready, nodes)) and "|target|" in psql(nodes[0].url(), "-c", "SHOW RANGES"))
     return nodes
 
@@ -77,8 +77,10 @@ def test_a_cluster_that_cannot_spare_a_node_does_not_wait(start, count):
 def test_a_node_that_is_behind_is_not_ready_and_counts_in_no_quorum(start):
     first, second, third = whole(start)
     third.kill()
-    for _ in range(20):
-        psql(first.url(), "-c", "INSERT INTO t SELECT g, repeat(md5(g::text), 1000) FROM generate_series(1, 32) g")
+    # 25 MB that cannot be compressed.
+    noise = "SELECT decode(string_agg(md5(g::text), ''), 'hex') AS b FROM generate_series(1, 8000) g"
+    psql(first.url(), "-c", f"CREATE TABLE noise AS {noise}",
+         *["-c", "INSERT INTO t SELECT g, b FROM noise, generate_series(1, 8) g"] * 25)
 
     def restart_both(*flags):
         for node in (first, second):

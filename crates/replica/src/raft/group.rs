@@ -452,7 +452,7 @@ impl Group {
     pub(crate) async fn step_down(&self, term: u64, target: NodeId) -> Result<(), GroupError> {
         let longer_log = log_id_to(LogId { term: term + 1, index: 0 });
         let mut request = VoteRequest::new(RaftVote::new(term + 1, target.0), Some(longer_log));
-        request.leadership_transfer_from = Some(RaftVote::new_committed(term, self.node.0));
+        request.leadership_transfer_from = self.log.vote().filter(|vote| vote.term == term).map(vote_to);
         self.scoped(self.raft().await?.vote(request)).await.map(drop).map_err(|e| self.error(e))
     }
 

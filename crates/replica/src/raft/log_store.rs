@@ -703,7 +703,7 @@ mod tests {
 
     /// Waits until everything that was handed to the writer is in the engine: it keeps the order.
     async fn written(store: &mut LogStore) {
-        store.save_vote(&RaftVote::new_committed(1, 1)).await.unwrap();
+        store.flush().await;
     }
 
     fn indexes(entries: &[RaftEntry]) -> Vec<u64> {
