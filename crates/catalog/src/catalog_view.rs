@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::access::Rights;
 use crate::{
-    DatabaseDescriptor, DescriptorId, IndexId, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
-    TableStatistics, TypeDescriptor,
+    CollationDescriptor, DatabaseDescriptor, DescriptorId, IndexId, SchemaDescriptor, SequenceDescriptor,
+    TableDescriptor, TableStatistics, TypeDescriptor,
 };
 
 /// The catalog as the binder reads it. It is immutable: the same call always gives the same result.
@@ -69,6 +69,27 @@ pub trait CatalogView: Send + Sync {
     /// What SQL calls a type, without a length or a precision. A domain has its own name.
     fn type_name(&self, ty: datum::ColumnType) -> String {
         ty.ty.to_string()
+    }
+    /// A collation by name.
+    fn collation(&self, schema: DescriptorId, name: &str) -> Option<Arc<CollationDescriptor>> {
+        CollationDescriptor::predefined_by_name(name).filter(|found| found.schema == schema).cloned()
+    }
+    /// A collation by id.
+    fn collation_by_id(&self, id: DescriptorId) -> Option<Arc<CollationDescriptor>> {
+        CollationDescriptor::predefined_by_id(id).cloned()
+    }
+    /// The collation of the database, unless it has the order of the bytes and the simple case mapping.
+    fn default_collation(&self) -> Option<datum::collation::Collation> {
+        None
+    }
+    /// The name of a collation, with its schema unless the search path finds it.
+    fn collation_name(&self, id: DescriptorId) -> Option<String> {
+        let (own, quote) = (self.collation_by_id(id)?, datum::deparse::quote_name);
+        let first = self.search_path().into_iter().find_map(|schema| self.collation(schema.id, &own.name));
+        if first.is_some_and(|first| first.id == id) {
+            return Some(quote(&own.name));
+        }
+        Some(format!("{}.{}", quote(&self.schema_by_id(own.schema)?.name), quote(&own.name)))
     }
     /// An extension of the current database.
     fn extension(&self, _name: &str) -> Option<Arc<crate::ExtensionDescriptor>> {

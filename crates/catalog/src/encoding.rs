@@ -2,6 +2,7 @@
 //! begin with their length. The decoder rejects unknown versions and tags (XX001).
 
 mod access;
+mod collation;
 mod constraints;
 mod distribution;
 mod first_release;
@@ -31,11 +32,13 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
     match descriptor {
         Descriptor::Database(d) => {
-            w.byte(1);
+            w.byte(if d.collation.is_some() { collation::DATABASE_KIND } else { 1 });
             w.id(d.id);
             w.text(&d.name);
             w.text(&d.owner);
+            d.collation.into_iter().for_each(|collation| w.collation(collation));
         }
+        Descriptor::Collation(d) => w.collation_descriptor(d),
         Descriptor::Schema(d) => {
             w.byte(if d.temporary.is_some() { 8 } else { 2 });
             w.id(d.id);
@@ -154,9 +157,12 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         other => return Err(corrupt(format!("descriptor has unknown format version {other}"))),
     }
     let descriptor = match r.byte()? {
-        1 => {
-            Descriptor::Database(DatabaseDescriptor { id: r.id()?, name: r.text()?, owner: r.text()? }.into())
+        kind @ (1 | collation::DATABASE_KIND) => {
+            let (id, name, owner) = (r.id()?, r.text()?, r.text()?);
+            let collation = (kind != 1).then(|| r.collation()).transpose()?;
+            Descriptor::Database(DatabaseDescriptor { id, name, owner, collation }.into())
         }
+        collation::COLLATION_KIND => Descriptor::Collation(r.collation_descriptor()?.into()),
         kind @ (2 | 8) => Descriptor::Schema(
             SchemaDescriptor {
                 id: r.id()?,
@@ -338,6 +344,39 @@ mod tests {
         let Descriptor::Table(after) = decode(&bytes).expect("decodes") else { panic!("not a table") };
         assert_eq!(after.columns[0].ty, table.columns[0].ty);
         assert_eq!(after.columns[0].missing, table.columns[0].missing);
+    }
+
+    #[test]
+    fn the_formats_of_collations_do_not_change() {
+        let collation = CollationDescriptor {
+            id: DescriptorId(1),
+            database: DescriptorId(2),
+            schema: DescriptorId(3),
+            name: "n".into(),
+            owner: "o".into(),
+            definition: datum::collation::Definition::icu("sv"),
+            version: Some("v".into()),
+        };
+        let database = DatabaseDescriptor {
+            id: DescriptorId(2),
+            name: "n".into(),
+            owner: "o".into(),
+            collation: Some(collation.collation().unwrap()),
+        };
+        for (descriptor, bytes) in [
+            (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),
+            (Descriptor::Database(database.into()), &b"\x29\x02\x01n\x01o\x01\x07id|||sv"[..]),
+        ] {
+            let encoded = encode(&descriptor).unwrap();
+            assert_eq!(&encoded[1..], bytes);
+            assert_eq!(format!("{:?}", decode(&encoded).unwrap()), format!("{descriptor:?}"));
+        }
+        // Columns and indexes store these OIDs.
+        for (name, oid) in
+            [("default", 100), ("C", 950), ("POSIX", 951), ("und-x-icu", 12400), ("en_US", 13584)]
+        {
+            assert_eq!(CollationDescriptor::predefined_by_name(name).unwrap().id.0, oid);
+        }
     }
 
     #[test]

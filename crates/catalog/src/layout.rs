@@ -9,7 +9,7 @@
 //! each of them, in order of the keys.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use datum::row::{KeyColumn, ValueColumn};
+use datum::row::{KeyCollation, KeyColumn, ValueColumn};
 use datum::{Buckets, Datum, RowLayout};
 
 use crate::{ColumnId, IndexDescriptor, IndexId, IndexKey, IndexKeyKind, TableDescriptor};
@@ -62,8 +62,14 @@ pub fn key_columns(index: &IndexDescriptor) -> Vec<ColumnId> {
 
 /// The keys by which the entries of an ordered index are sorted: its own, then the other columns of the primary key.
 pub fn sort_keys(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<IndexKey> {
-    let own = key_columns(index);
-    let rest = primary_key(table).into_iter().filter(|id| !own.contains(id));
+    // A key in a nondeterministic collation does not tell all values of its column apart.
+    let has = |id: ColumnId| {
+        let is_it = |(at, key): (usize, &IndexKey)| {
+            key.what == IndexKeyKind::Column(id) && index.equality(at).is_none()
+        };
+        is_primary_index(table, index.id) || index.keys.iter().enumerate().any(is_it)
+    };
+    let rest = primary_key(table).into_iter().filter(|id| !has(*id));
     let rest = rest.map(|id| IndexKey { what: IndexKeyKind::Column(id), desc: false, nulls_first: false });
     index.keys.iter().cloned().chain(rest).collect()
 }
@@ -100,10 +106,10 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
     let mut key = Vec::with_capacity(descriptor.keys.len());
     if descriptor.is_inverted() {
         // The term takes the place of all keys.
-        key.push(KeyColumn { ordinal: width, ty: datum::Type::Bytea, desc: false, nulls_first: false });
+        key.push(KeyColumn::plain(width, datum::Type::Bytea));
         width += 1;
     }
-    for part in descriptor.keys.iter().filter(|_| !descriptor.is_inverted()) {
+    for (at, part) in descriptor.keys.iter().enumerate().filter(|_| !descriptor.is_inverted()) {
         let (ordinal, ty) = match &part.what {
             IndexKeyKind::Column(id) => {
                 let ordinal = table.column_ordinal(*id)?;
@@ -114,7 +120,10 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
                 (width - 1, ty.ty)
             }
         };
-        key.push(KeyColumn { ordinal, ty, desc: part.desc, nulls_first: part.nulls_first });
+        let is_current = descriptor.method.collations.is_current();
+        let order =
+            descriptor.order(at).map(|collation| KeyCollation { rules: collation.rules(), is_current });
+        key.push(KeyColumn { ordinal, ty, desc: part.desc, nulls_first: part.nulls_first, order });
     }
     if descriptor.is_exclusion() {
         // The keys that are compared with `=` come first, so that rows that can conflict are neighbours.
@@ -140,9 +149,9 @@ pub fn row_layout(table: &TableDescriptor, index: IndexId) -> Option<RowLayout> 
             unique_prefix = Some(key.len() as u32);
         }
         for ordinal in primary_key_ordinals(table) {
-            if !key.iter().any(|k| k.ordinal == ordinal as u32) {
+            if !key.iter().any(|k| k.ordinal == ordinal as u32 && !k.is_nondeterministic()) {
                 let ty = table.columns[ordinal].ty.ty;
-                key.push(KeyColumn { ordinal: ordinal as u32, ty, desc: false, nulls_first: false });
+                key.push(KeyColumn::plain(ordinal as u32, ty));
             }
         }
         for id in descriptor.include.iter().filter(|_| !descriptor.is_inverted()) {

@@ -30,6 +30,7 @@ impl Snapshot {
             Descriptor::Table(table) => Scope::Inside(table.database),
             Descriptor::Sequence(sequence) => Scope::Inside(sequence.database),
             Descriptor::Routine(routine) => Scope::Inside(routine.database),
+            Descriptor::Collation(collation) => Scope::Inside(collation.database),
             Descriptor::Type(ty) => Scope::Inside(ty.database),
             Descriptor::Extension(extension) => Scope::Inside(extension.database),
             Descriptor::DefaultPrivileges(defaults) => Scope::Inside(defaults.database),

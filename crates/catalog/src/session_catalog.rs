@@ -192,6 +192,23 @@ impl CatalogView for SessionCatalog {
         self.snapshot.extension(self.database, name).cloned()
     }
 
+    fn collation(&self, schema: DescriptorId, name: &str) -> Option<Arc<CollationDescriptor>> {
+        self.snapshot.collation(schema, name).cloned()
+    }
+
+    fn collation_by_id(&self, id: DescriptorId) -> Option<Arc<CollationDescriptor>> {
+        self.snapshot
+            .collation_by_id(id)
+            .filter(|found| [0, self.database.0].contains(&found.database.0))
+            .cloned()
+    }
+
+    fn default_collation(&self) -> Option<datum::collation::Collation> {
+        let own = self.snapshot.database_by_id(self.database)?.collation?;
+        let case = own.rules().case();
+        (!own.is_bytewise() || !(case.is_ascii() || case.is_simple())).then_some(own)
+    }
+
     fn rights(&self) -> Option<&Rights> {
         self.rights.as_deref()
     }

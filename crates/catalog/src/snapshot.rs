@@ -40,6 +40,8 @@ pub struct Snapshot {
     /// Types by the OID of their array type.
     array_types: OrdMap<DescriptorId, DescriptorId>,
     roles: OrdMap<String, DescriptorId>,
+    /// Collations by schema and name.
+    collations: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Extensions by database and name.
     extensions: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Indexes by their OID, which is not the id of a descriptor.
@@ -97,6 +99,9 @@ impl Snapshot {
             }
             Descriptor::Extension(d) => {
                 self.extensions.insert((d.database, d.name.clone()), id);
+            }
+            Descriptor::Collation(d) => {
+                self.collations.insert((d.schema, d.name.clone()), id);
             }
             Descriptor::Comment(on, _) => {
                 self.comments.insert(*on, id);
@@ -169,6 +174,12 @@ impl Snapshot {
                 let name = (d.database, d.name.clone());
                 if self.extensions.get(&name) == Some(&id) {
                     self.extensions.remove(&name);
+                }
+            }
+            Descriptor::Collation(d) => {
+                let name = (d.schema, d.name.clone());
+                if self.collations.get(&name) == Some(&id) {
+                    self.collations.remove(&name);
                 }
             }
             Descriptor::Comment(on, _) => {
@@ -479,6 +490,31 @@ impl Snapshot {
     /// All such extensions of a database.
     pub fn extensions(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<ExtensionDescriptor>> {
         datum::extensions::EXTENSIONS.iter().filter_map(move |known| self.extension(database, known.name))
+    }
+
+    /// A collation by name, including the predefined ones.
+    pub fn collation(&self, schema: DescriptorId, name: &str) -> Option<&Arc<CollationDescriptor>> {
+        if schema == system::PG_CATALOG {
+            return CollationDescriptor::predefined_by_name(name);
+        }
+        self.collation_by_id(*self.collations.get(&(schema, name.to_owned()))?)
+    }
+
+    /// A collation, including the predefined ones.
+    pub fn collation_by_id(&self, id: DescriptorId) -> Option<&Arc<CollationDescriptor>> {
+        match self.get(id) {
+            Some(Descriptor::Collation(collation)) => Some(collation),
+            _ if id.0 < FIRST_USER_ID => CollationDescriptor::predefined_by_id(id),
+            _ => None,
+        }
+    }
+
+    /// The collations of a database that CREATE COLLATION has made.
+    pub fn collations(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<CollationDescriptor>> {
+        self.collations
+            .values()
+            .filter_map(|id| self.collation_by_id(*id))
+            .filter(move |c| c.database == database)
     }
 
     /// A role by name.

@@ -87,7 +87,7 @@ impl Snapshot {
     pub fn base_type(&self, ty: ColumnType) -> ColumnType {
         let below = |ty: &ColumnType| {
             let domain = self.type_by_id(DescriptorId(ty.domain()?))?.domain()?;
-            Some(ColumnType { ty: ty.ty, typmod: domain.base.typmod })
+            Some(ColumnType { typmod: domain.base.typmod, ..*ty })
         };
         std::iter::successors(Some(ty), below).take(DEPTH_MAX).last().unwrap_or(ty)
     }
@@ -132,7 +132,10 @@ impl Snapshot {
 impl TypeDescriptor {
     /// The type of a column that is declared with it, given the type of its values.
     pub fn column_type(&self, values: Type) -> ColumnType {
-        if self.domain().is_some() { ColumnType::of_domain(self.id.0, values) } else { values.into() }
+        match self.domain() {
+            Some(domain) => ColumnType::of_domain(self.id.0, values).collated(domain.base.collation),
+            None => values.into(),
+        }
     }
 }
 

@@ -324,7 +324,7 @@ pub fn apply_typmod(datum: Datum, ty: ColumnType, explicit: bool) -> Result<Datu
         (Datum::TimestampTz(t), _) => Datum::TimestampTz(datetime::round_micros(t, ty.typmod)),
         (Datum::Interval(i), _) => Datum::Interval(i.apply_typmod(ty.typmod)?),
         (Datum::Array(array), Type::Array(element)) => {
-            let element = ColumnType { ty: *element, typmod: ty.typmod };
+            let element = ColumnType::with_typmod(*element, ty.typmod);
             let items = array.items.iter().map(|item| apply_typmod(item.clone(), element, explicit));
             array.with_items(array.element, items.collect::<Result<_>>()?).into()
         }
@@ -480,7 +480,7 @@ fn convert(datum: Datum, from: Type, to: ColumnType, explicit: bool, s: &FormatS
             D::named_record(row.fields.clone(), row.types.clone(), row.names.clone())
         }
         (D::Array(array), Type::Array(element)) => {
-            let element = ColumnType { ty: *element, typmod: to.typmod };
+            let element = ColumnType::with_typmod(*element, to.typmod);
             let items =
                 array.items.iter().map(|item| cast(item.clone(), array.element, element, explicit, s));
             array.with_items(element.ty, items.collect::<Result<_>>()?).into()
@@ -501,7 +501,7 @@ fn through_text(
         // The modifier is applied by the caller, by the rules of casts.
         return text::from_text(
             text,
-            ColumnType { ty: to.ty, typmod: if to.ty == Type::Interval { to.typmod } else { -1 } },
+            ColumnType::with_typmod(to.ty, if to.ty == Type::Interval { to.typmod } else { -1 }),
             s,
         );
     }

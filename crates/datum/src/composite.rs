@@ -64,11 +64,12 @@ pub struct CompositeType {
     depth: usize,
     all_fields: usize,
     has_domains: bool,
+    has_collations: bool,
     facts: OnceLock<TypeFacts>,
 }
 
 /// Tells definitions apart. Versions of a field's type are equal as types, so the address of its facts is added.
-type Identity = (u32, Vec<u32>, String, Vec<(u32, SmolStr, u32, i32, usize)>);
+type Identity = (u32, Vec<u32>, String, Vec<(u32, SmolStr, u32, (i32, u32), usize)>);
 
 static KNOWN: LazyLock<Mutex<BTreeMap<(u32, Identity), &'static CompositeType>>> =
     LazyLock::new(Mutex::default);
@@ -77,7 +78,8 @@ impl CompositeDefinition {
     /// The type of this definition.
     pub fn intern(self) -> Type {
         let field = |f: &Field| {
-            (f.id, f.name.clone(), f.ty.ty.oid(), f.ty.typmod, std::ptr::from_ref(f.ty.ty.facts()).addr())
+            let modifiers = (f.ty.typmod, f.ty.collation.map_or(0, |own| own.oid()));
+            (f.id, f.name.clone(), f.ty.ty.oid(), modifiers, std::ptr::from_ref(f.ty.ty.facts()).addr())
         };
         let key = (
             self.oid,
@@ -96,6 +98,7 @@ impl CompositeDefinition {
                 depth: 1 + nested().map(|inner| inner.depth).max().unwrap_or(0),
                 all_fields: nested().fold(self.fields.len(), |n, inner| n.saturating_add(inner.all_fields)),
                 has_domains: self.fields.iter().any(|field| field.ty.has_domains()),
+                has_collations: self.fields.iter().any(|field| field.ty.has_collations()),
                 facts: OnceLock::new(),
                 definition: self,
             };
@@ -132,6 +135,10 @@ impl CompositeType {
 
     pub(crate) fn has_domains(&self) -> bool {
         self.has_domains
+    }
+
+    pub(crate) fn has_collations(&self) -> bool {
+        self.has_collations
     }
 
     /// The value with these fields, which have the types of the type's fields. Missing ones are NULL.

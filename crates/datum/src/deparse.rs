@@ -44,6 +44,10 @@ pub fn quote_string(text: &str) -> String {
 
 /// A constant as SQL: numbers bare, everything else quoted with its type.
 pub fn constant(value: &Datum, ty: Type) -> String {
+    if crate::collation::key::is_key(value) {
+        let ty = if matches!(ty, Type::Array(_)) { Type::Array(&Type::Text) } else { Type::Text };
+        return constant(&crate::collation::key::value(value, ty), ty);
+    }
     // Shown as `bpchar`: `character` alone would mean character(1), and truncate the value.
     let shown = ColumnType::plain(ty);
     let text = match value {
@@ -85,6 +89,11 @@ fn show(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
 }
 
 fn show_inner(expr: &Expr, names: &dyn Fn(u32) -> String, out: &mut String) {
+    if let Some((before, operand, after)) = crate::collation::calls::shown(expr) {
+        out.push_str(&before);
+        show(operand, names, out);
+        return out.push_str(&after);
+    }
     match expr {
         Expr::Const(value, ty) => out.push_str(&constant(value, *ty)),
         Expr::Column(i, _) => out.push_str(&names(*i)),

@@ -104,7 +104,7 @@ impl ColumnType {
     /// The domain with this OID over a base type.
     pub fn of_domain(oid: u32, base: Type) -> ColumnType {
         let code = (oid << 1 | u32::from(matches!(base, Type::Array(_)))) & i32::MAX as u32;
-        ColumnType { ty: base, typmod: -(code as i32) }
+        ColumnType::with_typmod(base, -(code as i32))
     }
 
     /// The OID of the domain that it is.
@@ -129,7 +129,7 @@ impl ColumnType {
 
     /// The type without a length or a precision. A domain stays a domain.
     pub fn without_modifier(self) -> ColumnType {
-        ColumnType { ty: self.ty, typmod: self.typmod.min(-1) }
+        ColumnType { typmod: self.typmod.min(-1), ..self }
     }
 
     /// The modifier that clients see: a domain has none.

@@ -169,6 +169,11 @@ pub trait Session: Send + Sync {
     fn call_routine(&self, _args: &[Datum], _types: &[Type]) -> Result<Arc<[Datum]>> {
         Err(crate::Error::unsupported("a user-defined function in this place"))
     }
+    /// Whether a COLLATE clause takes effect. During an upgrade from a release that ignores them, none does. Then the
+    /// session warns of one that `would_matter`.
+    fn applies_collation(&self, _would_matter: bool) -> bool {
+        true
+    }
     /// The settings that text formats, casts and date functions depend on. Sessions override it with their own.
     fn format_settings(&self) -> &FormatSettings {
         default_settings()

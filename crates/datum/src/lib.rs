@@ -9,6 +9,7 @@ pub mod builtin;
 pub mod cast;
 pub mod charset;
 pub mod codec;
+pub mod collation;
 pub mod composite;
 pub mod datetime;
 pub mod deparse;

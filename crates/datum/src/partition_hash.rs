@@ -62,7 +62,7 @@ pub(crate) fn of_value(value: &Datum, seed: u64) -> Option<u64> {
         Datum::Text(text) => of_bytes(text.as_bytes()),
         Datum::Bytea(bytes) => of_bytes(bytes),
         Datum::Uuid(bytes) => of_bytes(bytes),
-        _ => return None,
+        other => of_bytes(crate::collation::key::compared_bytes(other)?),
     })
 }
 

@@ -16,6 +16,7 @@
 use base::encoding::DecodeError;
 use bytes::Bytes;
 
+use crate::collation::{self, Rules};
 use crate::error::{Error, Result, sqlstate};
 use crate::types::Type;
 use crate::value::Datum;
@@ -35,6 +36,70 @@ pub struct KeyColumn {
     pub desc: bool,
     /// NULLs before other values.
     pub nulls_first: bool,
+    /// The collation whose [keys](crate::collation::key) take the place of the values, unless their bytes give the order.
+    pub order: Option<KeyCollation>,
+}
+
+/// The collation of a column inside a key.
+#[derive(Clone, Copy, Debug)]
+pub struct KeyCollation {
+    /// Its rules.
+    pub rules: &'static Rules,
+    /// The stored keys have the [version](crate::collation::VERSION) of this program. Others can only be read.
+    pub is_current: bool,
+}
+
+impl KeyColumn {
+    /// An ascending column in the order of its type.
+    pub fn plain(ordinal: u32, ty: Type) -> KeyColumn {
+        KeyColumn { ordinal, ty, desc: false, nulls_first: false, order: None }
+    }
+
+    /// Appends a value, or its collation key. 55000 if the stored keys have another version.
+    #[inline]
+    pub fn encode(&self, value: &Datum, out: &mut Vec<u8>) -> Result<()> {
+        match self.order {
+            None => key::encode(value, self.desc, self.nulls_first, out),
+            Some(KeyCollation { rules, is_current: true }) => {
+                key::encode(&collation::key::of(value, self.ty, rules)?, self.desc, self.nulls_first, out)
+            }
+            Some(KeyCollation { rules, .. }) => Err(Error::new(
+                sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                format!(
+                    "an index was built with another version of collation \"{}\"",
+                    rules.definition().locale()
+                ),
+            )
+            .hint("Rebuild the indexes of the table with REINDEX TABLE.")),
+        }
+    }
+
+    /// Reads a value. In a nondeterministic collation it is only a collation key: the row's value has the text.
+    #[inline]
+    pub fn decode(&self, input: &mut &[u8]) -> Result<Datum> {
+        let stored = key::decode(input, self.stored_type(), self.desc, self.nulls_first)?;
+        Ok(match self.order {
+            None => stored,
+            Some(order) => collation::key::from_index(stored, self.ty, order.rules),
+        })
+    }
+
+    /// Whether values with different bytes can have the same key.
+    pub fn is_nondeterministic(&self) -> bool {
+        self.order.is_some_and(|order| !order.rules.definition().is_deterministic)
+    }
+
+    #[inline]
+    fn stored_type(&self) -> Type {
+        if self.order.is_some() { collation::key::type_for(self.ty) } else { self.ty }
+    }
+
+    /// Whether the key does not give back this very value.
+    #[inline]
+    fn loses(&self, value: &Datum) -> bool {
+        let loses_text = || self.is_nondeterministic() || self.ty.innermost() == Type::Bpchar;
+        loses_in_key(value) || (self.order.is_some() && !value.is_null() && loses_text())
+    }
 }
 
 /// A column inside a value.
@@ -133,7 +198,7 @@ impl RowLayout {
         };
         let mut columns = Vec::with_capacity(9 * values.len() + 8);
         for (column, value) in self.key.iter().zip(values) {
-            key::encode(value, column.desc, column.nulls_first, &mut columns)?;
+            column.encode(value, &mut columns)?;
         }
         let with = |bucket: u16| [&self.prefix[..], &[bucket as u8], &columns].concat();
         Ok((0..buckets.count).map(with).collect())
@@ -146,7 +211,7 @@ impl RowLayout {
             out.push(0);
         }
         for ((n, column), value) in (1_u32..).zip(&self.key).zip(values) {
-            key::encode(value, column.desc, column.nulls_first, out)?;
+            column.encode(value, out)?;
             if let Some((buckets, at)) = unknown
                 && buckets.columns == n
             {
@@ -177,7 +242,7 @@ impl RowLayout {
         }
         out.push(FORMAT_VERSION);
         let kept = |(position, column): &(usize, &KeyColumn)| {
-            *position >= in_key || loses_in_key(&row[column.ordinal as usize])
+            *position >= in_key || column.loses(&row[column.ordinal as usize])
         };
         let count = self.key.iter().enumerate().filter(kept).count();
         codec::put_varint(out, count as u64);
@@ -360,11 +425,11 @@ impl Decoder {
                 break;
             }
             if *needed {
-                let datum = key::decode(&mut rest, column.ty, column.desc, column.nulls_first)?;
+                let datum = column.decode(&mut rest)?;
                 has_null |= datum.is_null();
                 row[column.ordinal as usize] = datum;
             } else {
-                has_null |= key::skip(&mut rest, column.ty, column.desc)?;
+                has_null |= key::skip(&mut rest, column.stored_type(), column.desc)?;
             }
         }
         if self.last_key == self.key.len() && !rest.is_empty() {

@@ -429,24 +429,26 @@ pub struct ColumnType {
     pub ty: Type,
     /// Its modifier, -1 if none. A smaller number names a domain: see [`crate::domains`].
     pub typmod: i32,
+    /// The collation that a column, a field or a domain was declared with. `None`: the default of the type.
+    pub collation: Option<crate::collation::Collation>,
 }
 
 impl ColumnType {
     /// The type without a modifier.
     pub const fn plain(ty: Type) -> ColumnType {
-        ColumnType { ty, typmod: -1 }
+        ColumnType { ty, typmod: -1, collation: None }
     }
 }
 
 impl ColumnType {
     /// A type with a modifier.
     pub const fn with_typmod(ty: Type, typmod: i32) -> ColumnType {
-        ColumnType { ty, typmod }
+        ColumnType { ty, typmod, collation: None }
     }
 
     /// varchar(n) and character(n).
     pub const fn with_length(ty: Type, length: i32) -> ColumnType {
-        ColumnType { ty, typmod: length + 4 }
+        ColumnType { ty, typmod: length + 4, collation: None }
     }
 
     /// Whether it is `bpchar` without a length, whose equal values can differ in their trailing blanks.
@@ -456,7 +458,7 @@ impl ColumnType {
 
     /// numeric(precision, scale); the scale may be negative.
     pub const fn numeric(precision: i32, scale: i32) -> ColumnType {
-        ColumnType { ty: Type::Numeric, typmod: ((precision << 16) | (scale & 0x7ff)) + 4 }
+        ColumnType { ty: Type::Numeric, typmod: ((precision << 16) | (scale & 0x7ff)) + 4, collation: None }
     }
 
     /// The modifier of numeric as (precision, scale).
@@ -476,7 +478,7 @@ impl ColumnType {
     /// The element's type and modifier (PostgreSQL keeps an array's modifier for its elements).
     pub fn element(self) -> Option<ColumnType> {
         let typmod = if self.is_domain_over_array() { -1 } else { self.typmod };
-        self.ty.element().map(|ty| ColumnType { ty, typmod })
+        self.ty.element().map(|ty| ColumnType { ty, typmod, ..self })
     }
 }
 

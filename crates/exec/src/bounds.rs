@@ -214,7 +214,7 @@ fn span(
     };
     let with = |value: &Datum| -> Result<Key> {
         let mut key = prefix.clone();
-        datum::key::encode(value, next.desc, next.nulls_first, &mut key)?;
+        next.encode(value, &mut key)?;
         Ok(Key::from(key))
     };
     if bound.is_null {
@@ -235,8 +235,10 @@ fn span(
         if value.is_null() {
             return Ok(None);
         }
-        let (value, inclusive) =
-            key_bound::bound(value, bound.inclusive, side, next.ty, &eval.settings().timezone);
+        let (value, inclusive) = match next.order {
+            Some(_) => (value, bound.inclusive),
+            None => key_bound::bound(value, bound.inclusive, side, next.ty, &eval.settings().timezone),
+        };
         let key = with(&value)?;
         // A descending column swaps the bounds in key order.
         if (side == End::Lower) != next.desc {

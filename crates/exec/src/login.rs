@@ -123,6 +123,10 @@ impl Node {
         for (name, value) in &self.config.shown_settings {
             settings.show(name, value);
         }
+        if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
+            settings.force("lc_collate", &definition.collate);
+            settings.force("lc_ctype", &definition.ctype);
+        }
         if self.config.secure {
             settings.force("ssl", "on");
             settings.force("enforce_privileges", "on");

@@ -35,7 +35,7 @@ impl<'c> TableKey<'c> {
             if rest.is_empty() {
                 break;
             }
-            let value = datum::key::decode(&mut rest, column.ty, column.desc, column.nulls_first).ok()?;
+            let value = column.decode(&mut rest).ok()?;
             values.push((value, column.ty));
         }
         Some(TableKey { table, index: Some(index), bucket, values })
@@ -63,7 +63,12 @@ pub(crate) fn index_key(
 
 /// A value as the details of PostgreSQL's errors show it: without quotes, so that users find what they have stored.
 pub(crate) fn show(datum: &Datum, ty: Type, settings: &FormatSettings) -> String {
-    if datum.is_null() { "null".to_owned() } else { datum::text::to_string(datum, ty, settings) }
+    match datum {
+        Datum::Null => "null".to_owned(),
+        // A key in a nondeterministic collation does not have the text.
+        key if datum::collation::key::is_key(key) => "…".to_owned(),
+        value => datum::text::to_string(value, ty, settings),
+    }
 }
 
 /// The text `(keys)=(values)` of an index with the names of functions in place of their ids.
@@ -105,7 +110,7 @@ pub(crate) fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSetting
     };
     let values = values.iter().map(|(value, ty)| match value {
         Datum::Null => "NULL".to_owned(),
-        value => datum::text::to_string(value, *ty, format),
+        value => show(value, *ty, format),
     });
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
     let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];

@@ -215,11 +215,7 @@ impl Parser<'_> {
     fn column_definitions(&mut self) -> Result<Vec<(Name, TypeName)>> {
         self.paren_list(|p| {
             let name = p.col_id()?;
-            let ty = p.type_name()?;
-            if p.eat(K::COLLATE) {
-                p.qname()?;
-            }
-            Ok((name, ty))
+            Ok((name, p.collated_type_name()?))
         })
     }
 

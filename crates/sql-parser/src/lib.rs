@@ -273,6 +273,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
             ObjectKind::Sequence => "DROP SEQUENCE",
             ObjectKind::Type => "DROP TYPE",
             ObjectKind::Domain => "DROP DOMAIN",
+            ObjectKind::Collation => "DROP COLLATION",
             ObjectKind::Schema => "DROP SCHEMA",
             ObjectKind::Database => "DROP DATABASE",
             ObjectKind::Role => "DROP ROLE",
@@ -327,6 +328,8 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
             (_, true) => "REVOKE",
         }),
         S::Trigger(trigger) => StatementKind::Ddl(trigger.action.tag()),
+        S::CreateCollation { .. } => StatementKind::Ddl("CREATE COLLATION"),
+        S::AlterCollation { .. } => StatementKind::Ddl("ALTER COLLATION"),
         S::Extension(change) => StatementKind::Ddl(change.tag()),
         S::Policy(policy) => StatementKind::Ddl(match policy.action {
             PolicyAction::Create { .. } => "CREATE POLICY",

@@ -14,7 +14,7 @@ mod tree;
 
 use catalog::{
     BUCKET_COUNT, CheckDescriptor, ColumnId, ForeignKeyDescriptor, IndexDescriptor, IndexKey, IndexKeyKind,
-    ReferentialAction, TableDescriptor,
+    KeyCollations, ReferentialAction, TableDescriptor,
 };
 
 use crate::parse::ast;
@@ -34,6 +34,10 @@ pub trait ShownNames {
     fn relation(&self, name: &str) -> Option<String>;
     /// A user's function, and whether its last parameter is VARIADIC.
     fn routine(&self, _id: catalog::DescriptorId) -> Option<(String, bool)> {
+        None
+    }
+    /// A collation.
+    fn collation(&self, _id: catalog::DescriptorId) -> Option<String> {
         None
     }
     /// A user's type, by the parts of its name.
@@ -129,6 +133,13 @@ fn index_key(table: &TableDescriptor, key: &IndexKey, style: Style<'_>) -> Strin
     }
 }
 
+/// ` COLLATE name`, if a key has another collation than its column or expression.
+fn collate_clause(collations: &KeyCollations, at: usize, style: Style<'_>) -> String {
+    let Some(oid) = collations.written(at).map(|own| own.oid()) else { return String::new() };
+    let shown = style.names.and_then(|names| names.collation(catalog::DescriptorId(oid)));
+    format!(" COLLATE {}", shown.unwrap_or_else(|| crate::stored_collation_name(oid)))
+}
+
 /// The name of an expression in the generated name of an index.
 pub fn index_key_name(text: &str) -> String {
     crate::parse::parse_expr(text)
@@ -175,7 +186,10 @@ pub fn index(table: &TableDescriptor, index: &IndexDescriptor, on: &str, style: 
                     schema.map_or_else(|| format!(" {class}"), |schema| format!(" {schema}.{class}"))
                 }
             };
-            index_key(table, key, style) + &class + direction(key.desc, key.nulls_first)
+            index_key(table, key, style)
+                + &collate_clause(&index.method.collations, at, style)
+                + &class
+                + direction(key.desc, key.nulls_first)
         })
         .collect();
     let only = if table.is_partitioned() { "ONLY " } else { "" };
@@ -216,7 +230,8 @@ pub fn exclusion_constraint(table: &TableDescriptor, index: &IndexDescriptor, st
     let keys = index.keys.iter().zip(&index.method.exclusion).enumerate().map(|(at, (key, symbol))| {
         let class = index.method.class(at);
         let (space, order) = (if class.is_empty() { "" } else { " " }, direction(key.desc, key.nulls_first));
-        format!("{}{space}{class}{order} WITH {symbol}", index_key(table, key, style))
+        let collate = collate_clause(&index.method.collations, at, style);
+        format!("{}{collate}{space}{class}{order} WITH {symbol}", index_key(table, key, style))
     });
     let mut out = format!("EXCLUDE USING {} ({})", index.method.shown(), keys.collect::<Vec<_>>().join(", "));
     if !index.include.is_empty() {

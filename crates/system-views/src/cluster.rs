@@ -35,28 +35,28 @@ pub const TABLESPACES: [(u32, &str); 2] = [(DEFAULT_TABLESPACE, "pg_default"), (
 const DATABASE_CLASS: u32 = 1262;
 const ROLE_CLASS: u32 = 1260;
 
-fn setting(ctx: &VirtualContext<'_>, name: &str) -> String {
-    ctx.session.setting(name).unwrap_or_default()
-}
-
 fn database(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_DATABASE);
     for d in ctx.catalog.snapshot.databases() {
         let template = d.id == system::TEMPLATE0 || d.id == system::TEMPLATE1;
+        let plain = datum::collation::Definition::libc("C");
+        let locale = d.collation.map_or(&plain, |own| own.rules().definition());
         rows.push([
             ("oid", oid(d.id)),
             ("datname", text(&d.name)),
             ("datdba", ctx.role(&d.owner)),
             ("encoding", Datum::Int4(UTF8)),
-            ("datlocprovider", text("c")),
+            ("datlocprovider", super::collations::provider(locale)),
             ("datistemplate", Datum::Bool(template)),
             ("datallowconn", Datum::Bool(d.id != system::TEMPLATE0)),
             ("datconnlimit", Datum::Int4(-1)),
             ("datfrozenxid", Datum::Oid(1)),
             ("datminmxid", Datum::Oid(1)),
             ("dattablespace", Datum::Oid(DEFAULT_TABLESPACE)),
-            ("datcollate", text(setting(ctx, "lc_collate"))),
-            ("datctype", text(setting(ctx, "lc_ctype"))),
+            ("datcollate", text(&locale.collate)),
+            ("datctype", text(&locale.ctype)),
+            ("daticulocale", optional(locale.icu_locale.as_ref())),
+            ("datcollversion", optional(locale.version())),
             ("datacl", super::acl::of_database(&ctx.catalog.snapshot, d.id)),
         ]);
     }

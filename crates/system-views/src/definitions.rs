@@ -51,6 +51,10 @@ impl ShownNames for Reader<'_> {
         Some((super::routine_text::name(self.catalog, &routine), is_variadic))
     }
 
+    fn collation(&self, id: DescriptorId) -> Option<String> {
+        self.catalog.collation_name(id)
+    }
+
     fn extension_schema(&self, extension: &datum::extensions::Extension) -> Option<String> {
         super::extensions::schema_to_show(self.catalog, extension)
     }
@@ -97,7 +101,7 @@ impl<'a> Reader<'a> {
         ViewText::new(query, &catalog, &context).ok()
     }
 
-    /// The name of a relation or a user-defined type.
+    /// The name of a relation, a user-defined type or a collation.
     fn object(&self, id: DescriptorId) -> Option<String> {
         if let Some((name, _)) = self.routine(id) {
             return Some(name);
@@ -108,7 +112,9 @@ impl<'a> Reader<'a> {
         }
         match self.catalog.table_by_id(id) {
             Some(table) => Some(relation_name(self.catalog, table.schema, &table.name)),
-            None => super::user_types::type_name(self.catalog, id.0),
+            None => {
+                super::user_types::type_name(self.catalog, id.0).or_else(|| self.catalog.collation_name(id))
+            }
         }
     }
 

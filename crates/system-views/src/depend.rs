@@ -7,6 +7,7 @@ use catalog::*;
 use datum::composite::{ROW_ARRAY_BITS, ROW_TYPE_BIT};
 use datum::{Batch, Datum, Expr, Result, Type};
 
+use super::collations::COLLATION_CLASS;
 use super::relations::{attrdef_oid, mentioned_columns, target_index};
 use super::rows::{Rows, oid, shown_columns, shown_indexes, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -69,9 +70,16 @@ impl Edges<'_> {
 
     /// Built-in types always exist, and need no entry.
     fn user_type(&mut self, from: Object, ty: datum::ColumnType) {
+        self.collation(from, ty.collation_oid());
         let id = self.catalog.snapshot.type_oid(ty);
         if catalog::user_type_id(ty).is_some() || datum::extensions::of_member(id).is_some() {
             self.push(from, Object(TYPE, DescriptorId(id), 0), NORMAL);
+        }
+    }
+
+    fn collation(&mut self, from: Object, id: u32) {
+        if id >= FIRST_USER_ID {
+            self.push(from, Object(COLLATION_CLASS, DescriptorId(id), 0), NORMAL);
         }
     }
 
@@ -134,6 +142,9 @@ impl Edges<'_> {
                 self.push(Object(CLASS, table.id, column), Object(CLASS, table.id, 0), INTERNAL);
             }
         }
+        for key in table.inheritance.key.iter().flat_map(|key| &key.collations.keys).flatten() {
+            self.collation(Object(CLASS, table.id, 0), key.collation.oid());
+        }
         for parent in &table.inheritance.parents {
             self.push(
                 Object(CLASS, table.id, 0),
@@ -177,6 +188,9 @@ impl Edges<'_> {
                 Expr::Const(Datum::Oid(id), Type::RegClass) => needed.insert((CLASS, *id)),
                 Expr::Const(_, ty) => needed.insert((TYPE, ty.oid())),
                 Expr::Cast { to, .. } => needed.insert((TYPE, to.ty.oid())),
+                call if let Some(own) = datum::collation::calls::as_collated(call) => {
+                    needed.insert((COLLATION_CLASS, own.collation.oid()))
+                }
                 call if datum::routine::called(call).is_some() => {
                     datum::routine::called(call).is_some_and(|id| needed.insert((PROC, id)))
                 }
@@ -219,6 +233,9 @@ impl Edges<'_> {
             self.push(from, Object(CLASS, table.id, 0), AUTO);
         }
         self.columns(from, table.id, columns, AUTO);
+        for key in index.method.collations.keys.iter().flatten() {
+            self.collation(Object(CLASS, index.oid, 0), key.collation.oid());
+        }
         let bound = sql::bind_index(table, index, &self.catalog).ok();
         let mut called = BTreeSet::new();
         for expr in bound.iter().flat_map(|bound| bound.keys.iter().chain(&bound.predicate)) {
@@ -269,6 +286,8 @@ impl Edges<'_> {
         for object in text.objects().into_iter().filter(|object| object.0 >= FIRST_USER_ID) {
             if self.ctx.catalog.snapshot.routine_by_id(object).is_some() {
                 self.push(rule, Object(PROC, object, 0), NORMAL);
+            } else if self.ctx.catalog.snapshot.collation_by_id(object).is_some() {
+                self.collation(rule, object.0);
             } else if self.ctx.catalog.snapshot.type_by_id(object).is_some() {
                 self.push(rule, Object(TYPE, object, 0), NORMAL);
             } else if let Some(Descriptor::Extension(_)) = self.ctx.catalog.snapshot.get(object) {
@@ -288,6 +307,7 @@ impl Edges<'_> {
         for id in routine.dependencies() {
             let class = match self.catalog.snapshot.get(id) {
                 Some(Descriptor::Routine(_)) => PROC,
+                Some(Descriptor::Collation(_)) => COLLATION_CLASS,
                 Some(Descriptor::Table(_) | Descriptor::Sequence(_)) => CLASS,
                 _ => TYPE,
             };
@@ -336,6 +356,9 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
         edges.push(Object(TYPE, ty.array_id, 0), Object(TYPE, ty.id, 0), INTERNAL);
         edges.parts_of_type(ty);
+    }
+    for own in snapshot.collations(database) {
+        edges.push(Object(COLLATION_CLASS, own.id, 0), Object(NAMESPACE, own.schema, 0), NORMAL);
     }
     for routine in ctx.routines() {
         edges.routine(&routine);

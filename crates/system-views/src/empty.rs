@@ -83,7 +83,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_USER_MAPPING, none),
     virtual_table(&PG_USER_MAPPINGS, none),
     virtual_table(&PG_AMPROC, none),
-    virtual_table(&IS_COLLATION_CHARACTER_SET_APPLICABILITY, none),
     virtual_table(&IS_DATA_TYPE_PRIVILEGES, none),
     virtual_table(&IS_SQL_IMPLEMENTATION_INFO, none),
 ];

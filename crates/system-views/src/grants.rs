@@ -5,7 +5,7 @@ use catalog::system_tables::information_schema::*;
 use catalog::{DescriptorId, system};
 use datum::{Batch, Datum, Result};
 
-use super::information_schema::{COLLATIONS, TABLE, names};
+use super::information_schema::{TABLE, names};
 use super::procs::PROCS;
 use super::rows::{Rows, optional, shown_columns, text, yes};
 use super::viewer::Viewer;
@@ -139,8 +139,8 @@ fn of_usage(grants: &Grants<'_>) -> Result<Batch> {
     };
     if grants.with_public || grants.viewer.rights.user.has_role(system::ROOT) {
         let grant = Grant { grantor: system::ROOT, grantee: PUBLIC, privilege: "USAGE", grantable: false };
-        for name in COLLATIONS {
-            push(grant, "COLLATION", system::PG_CATALOG, name);
+        for own in super::collations::all(ctx) {
+            push(grant, "COLLATION", own.schema, &own.name);
         }
     }
     for sequence in ctx.catalog.snapshot.sequences(ctx.catalog.database) {

@@ -30,15 +30,12 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_CHARACTER_SETS, character_sets),
     virtual_table(&IS_ELEMENT_TYPES, element_types),
     virtual_table(&IS_INFORMATION_SCHEMA_CATALOG_NAME, catalog_name),
-    virtual_table(&IS_COLLATIONS, collations),
     virtual_table(&IS_COLUMN_UDT_USAGE, column_udt_usage),
     virtual_table(&IS_VIEW_TABLE_USAGE, view_table_usage),
 ];
 
 /// The schema of all built-in objects.
 const CATALOG: &str = "pg_catalog";
-/// The names of the collations.
-pub const COLLATIONS: [&str; 3] = ["default", "C", "POSIX"];
 
 /// The names of a relation's database, its schema, and the relation, in columns with these names (`table_catalog` …).
 pub fn names<'a>(
@@ -220,11 +217,9 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 Generated::Stored { expr } => Some(expr),
                 _ => None,
             };
-            // System columns of type name and text do not have the default collation.
-            let collation =
-                (c.ty.ty.facts().collation == 950 && !matches!(c.ty.ty, Type::Array(_))).then_some("C");
             let mut row = names(ctx, TABLE, table.schema, &table.name).to_vec();
             row.extend(type_columns(base));
+            row.extend(super::collations::of_type(ctx, c.ty));
             if let Some(domain) = domain {
                 row.extend(names(
                     ctx,
@@ -239,9 +234,6 @@ fn columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("column_default", shown(ctx, c.default.as_deref())?),
                 ("is_nullable", yes(c.nullable && !rules.is_some_and(|rules| rules.not_null))),
                 ("interval_precision", Datum::Null),
-                ("collation_catalog", if collation.is_some() { ctx.database_name() } else { Datum::Null }),
-                ("collation_schema", optional(collation.map(|_| CATALOG))),
-                ("collation_name", optional(collation)),
                 ("udt_catalog", ctx.database_name()),
                 ("udt_schema", udt_schema),
                 ("udt_name", udt_name),
@@ -643,19 +635,6 @@ fn element_types(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn catalog_name(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_INFORMATION_SCHEMA_CATALOG_NAME);
     rows.push([("catalog_name", ctx.database_name())]);
-    Ok(rows.done())
-}
-
-fn collations(ctx: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&IS_COLLATIONS);
-    for name in COLLATIONS {
-        rows.push([
-            ("collation_catalog", ctx.database_name()),
-            ("collation_schema", text(CATALOG)),
-            ("collation_name", text(name)),
-            ("pad_attribute", text("NO PAD")),
-        ]);
-    }
     Ok(rows.done())
 }
 

@@ -48,9 +48,10 @@ fn partitioned(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 }
             }));
         }
-        let each = |oid: fn(Type) -> u32| {
-            vector(Type::Oid, key.types(table).iter().map(|ty| Datum::Oid(oid(ty.ty))).collect())
-        };
+        let types = key.types(table);
+        let classes = types.iter().map(|ty| Datum::Oid(super::types::operator_class(ty.ty)));
+        let collations =
+            types.iter().enumerate().map(|(at, ty)| super::collations::of_key(&key.collations, at, ty.ty));
         let default = ctx.catalog.snapshot.children(table).find(|child| child.is_default_partition());
         rows.push([
             ("partrelid", oid(table.id)),
@@ -58,8 +59,8 @@ fn partitioned(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("partnatts", Datum::Int2(columns.len() as i16)),
             ("partdefid", Datum::Oid(default.map_or(0, |default| default.id.0))),
             ("partattrs", vector(Type::Int2, columns)),
-            ("partclass", each(super::types::operator_class)),
-            ("partcollation", each(|ty| ty.facts().collation)),
+            ("partclass", vector(Type::Oid, classes.collect())),
+            ("partcollation", vector(Type::Oid, collations.collect())),
             ("partexprs", optional((!expressions.is_empty()).then(|| expressions.join(", ")))),
         ]);
     }

@@ -10,6 +10,7 @@
 mod acl;
 mod activity;
 mod cluster;
+mod collations;
 mod counters;
 mod cursors;
 mod default_acls;
@@ -129,6 +130,7 @@ pub fn by_id(id: DescriptorId) -> Option<&'static VirtualTable> {
 pub static TABLES: &[&[VirtualTable]] = &[
     activity::TABLES,
     cluster::TABLES,
+    collations::TABLES,
     cursors::TABLES,
     default_acls::TABLES,
     depend::TABLES,

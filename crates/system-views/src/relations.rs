@@ -157,7 +157,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("attgenerated", text(generated)),
                 ("attislocal", Datum::Bool(is_local)),
                 ("attinhcount", Datum::Int4(parents)),
-                ("attcollation", Datum::Oid(facts.collation)),
+                ("attcollation", Datum::Oid(ty.collation_oid())),
                 ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
             ]);
         };
@@ -196,6 +196,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     let name =
                         std::iter::once(stem.clone()).chain(numbered).find(|name| !taken.contains(name));
                     let name = name.unwrap_or_default();
+                    let ty = ty.collated(i.method.collations.get(number as usize - 1));
                     push(i.oid, &name, ty, number, false, false, "", "");
                     taken.push(name);
                 }
@@ -297,7 +298,10 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                     Datum::Oid(named.map_or_else(|| super::types::operator_class(ty), |class| class.oid))
                 })
                 .collect();
-            let collations: Vec<Datum> = types.map(|ty| Datum::Oid(ty.facts().collation)).collect();
+            let collations: Vec<Datum> = types
+                .enumerate()
+                .map(|(at, ty)| super::collations::of_key(&i.method.collations, at, ty))
+                .collect();
             let expressions: Vec<&str> = i
                 .keys
                 .iter()
@@ -506,6 +510,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for found in super::extensions::installed(ctx.catalog) {
         found.comment.inspect(|comment| push(found.id, super::extensions::EXTENSION_CLASS, 0, comment));
     }
+
     let snapshot = &ctx.catalog.snapshot;
     for ty in snapshot.types(ctx.catalog.database) {
         if let Some(composite) = ty.composite() {
@@ -535,7 +540,12 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
         .routines()
         .into_iter()
         .map(|routine| (routine.id, routine.id, catalog::system_tables::pg_catalog::PG_PROC.oid));
-    for (id, on, class) in schemas.chain(types).chain(routines).chain(constraints).chain(triggers) {
+    let collations = snapshot
+        .collations(ctx.catalog.database)
+        .map(|own| (own.id, own.id, super::collations::COLLATION_CLASS));
+    for (id, on, class) in
+        schemas.chain(types).chain(collations).chain(routines).chain(constraints).chain(triggers)
+    {
         if let Some((_, comment)) = snapshot.comment(on) {
             push(id, class, 0, comment);
         }

@@ -49,7 +49,13 @@ fn domains(ctx: &VirtualContext<'_>) -> Result<Batch> {
         let array = array.map(|_| ("data_type", text(domain.base.ty.to_string())));
         let names =
             names(ctx, DOMAIN, ty.schema, &ty.name).into_iter().chain(type_names(ctx, UDT, domain.base));
-        rows.push(names.chain(type_columns(domain.base)).chain(own).chain(array));
+        rows.push(
+            names
+                .chain(type_columns(domain.base))
+                .chain(super::collations::of_type(ctx, domain.base))
+                .chain(own)
+                .chain(array),
+        );
     }
     Ok(rows.done())
 }
@@ -116,7 +122,12 @@ fn attributes(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ATTRIBUTE_UDT,
                 field.ty,
             ));
-            rows.push(names.chain(type_columns(field.ty)).chain(own));
+            rows.push(
+                names
+                    .chain(type_columns(field.ty))
+                    .chain(super::collations::of_type(ctx, field.ty))
+                    .chain(own),
+            );
         }
     }
     Ok(rows.done())

@@ -19,7 +19,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_OPCLASS, opclass),
     virtual_table(&PG_OPFAMILY, opfamily),
     virtual_table(&PG_AMOP, amop),
-    virtual_table(&PG_COLLATION, collation),
     virtual_table(&PG_LANGUAGE, language),
 ];
 
@@ -297,25 +296,6 @@ fn amop(_: &VirtualContext<'_>) -> Result<Batch> {
                 ("amopmethod", BTREE),
             ]);
         }
-    }
-    Ok(rows.done())
-}
-
-fn collation(_: &VirtualContext<'_>) -> Result<Batch> {
-    let mut rows = Rows::new(&PG_COLLATION);
-    for (oid, name, provider) in [(100, "default", "d"), (950, "C", "c"), (951, "POSIX", "c")] {
-        let locale = if provider == "d" { Datum::Null } else { text(name) };
-        rows.push([
-            ("oid", Datum::Oid(oid)),
-            ("collname", text(name)),
-            ("collnamespace", CATALOG),
-            ("collowner", ROOT),
-            ("collprovider", text(provider)),
-            ("collisdeterministic", Datum::Bool(true)),
-            ("collencoding", Datum::Int4(-1)),
-            ("collcollate", locale.clone()),
-            ("collctype", locale),
-        ]);
     }
     Ok(rows.done())
 }

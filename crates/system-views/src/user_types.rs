@@ -88,6 +88,7 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
                         Datum::Int4(i32::from(matches!(base.ty, Type::Array(_)) && base.domain().is_none())),
                     ),
                     ("typnotnull", Datum::Bool(domain.not_null)),
+                    ("typcollation", Datum::Oid(base.collation_oid())),
                     ("typdefault", optional(domain.default.as_ref())),
                     ("typdefaultbin", optional(domain.default.as_ref())),
                 ];

@@ -161,7 +161,13 @@ static LAYOUT: LazyLock<RowLayout> = LazyLock::new(|| {
         buckets: None,
         key: (0..3)
             .map(column)
-            .map(|(ordinal, ty)| KeyColumn { ordinal, ty, desc: ordinal == 1, nulls_first: false })
+            .map(|(ordinal, ty)| KeyColumn {
+                ordinal,
+                ty,
+                desc: ordinal == 1,
+                nulls_first: false,
+                order: None,
+            })
             .collect(),
         unique_prefix: Some(1),
         value: (3..types.len())

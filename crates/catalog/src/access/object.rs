@@ -189,7 +189,10 @@ impl Snapshot {
                 Descriptor::Type(t) => {
                     (ObjectKind::Type, "type", &t.name, &t.owner, Some(t.schema), t.database)
                 }
-                // An extension has an owner, but no privileges. No statement grants any.
+                // Collations and extensions have an owner, but no privileges. No statement grants any.
+                Descriptor::Collation(c) => {
+                    (ObjectKind::Type, "collation", &c.name, &c.owner, Some(c.schema), c.database)
+                }
                 Descriptor::Extension(e) => {
                     (ObjectKind::Type, "extension", &e.name, &e.owner, None, e.database)
                 }

@@ -16,6 +16,8 @@ pub struct IndexMethod {
     pub classes: Vec<String>,
     /// The operator of each key, if the index belongs to an exclusion constraint.
     pub exclusion: Vec<String>,
+    /// The collations of the keys.
+    pub collations: super::KeyCollations,
 }
 
 /// What an index stores.

@@ -1,6 +1,7 @@
 //! [`Descriptor`]: an object of the catalog. Descriptors are immutable values behind `Arc`; a change makes a new
 //! version.
 
+mod collation;
 mod distribution;
 mod extension;
 mod index_method;
@@ -14,6 +15,7 @@ mod types;
 
 use std::sync::Arc;
 
+pub use collation::*;
 pub use distribution::*;
 pub use extension::*;
 pub use index_method::*;
@@ -64,6 +66,8 @@ pub enum Descriptor {
     Access(DescriptorId, Arc<Access>),
     /// ALTER DEFAULT PRIVILEGES.
     DefaultPrivileges(Arc<DefaultPrivileges>),
+    /// A collation made by CREATE COLLATION.
+    Collation(Arc<CollationDescriptor>),
 }
 
 /// A role.

@@ -15,6 +15,8 @@ pub struct DatabaseDescriptor {
     pub name: String,
     /// Owning role.
     pub owner: String,
+    /// The collation `default`, unless its locale is C.
+    pub collation: Option<datum::collation::Collation>,
 }
 
 /// A schema.

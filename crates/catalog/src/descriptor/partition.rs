@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 
-use datum::{ColumnType, Datum, Type};
+use datum::collation::Collation;
+use datum::collation::calls::KeyOrder;
+use datum::{ColumnType, Datum, Expr, Result, Type};
 
 use super::{IndexKeyKind, TableDescriptor};
 
@@ -13,6 +15,8 @@ pub struct PartitionKey {
     pub strategy: PartitionStrategy,
     /// Its columns and expressions.
     pub parts: Vec<IndexKeyKind>,
+    /// Their collations.
+    pub collations: super::KeyCollations,
 }
 
 /// How the key of a row selects its partition.
@@ -38,7 +42,26 @@ impl PartitionStrategy {
 }
 
 impl PartitionKey {
-    /// The types of its parts.
+    /// The collation of a part, if bounds are compared with its [keys](datum::collation::key) in place of its values.
+    pub fn order(&self, at: usize) -> Option<Collation> {
+        let is_ordered = self.strategy == PartitionStrategy::Range;
+        self.collations.get(at).filter(|own| !own.is_deterministic() || (is_ordered && !own.is_bytewise()))
+    }
+
+    /// The value of a part as it is compared with bounds.
+    pub fn compared(&self, at: usize, value: Expr) -> Expr {
+        match self.order(at) {
+            Some(collation) => KeyOrder::of(collation).key(value),
+            None => value,
+        }
+    }
+
+    /// Whether rows were assigned to partitions with other sort keys than those of this program.
+    pub fn is_outdated(&self) -> bool {
+        !self.collations.is_current() && (0..self.parts.len()).any(|at| self.order(at).is_some())
+    }
+
+    /// The types of its parts, each with the collation of [`PartitionKey::order`].
     pub fn types(&self, table: &TableDescriptor) -> Vec<ColumnType> {
         let ty = |part: &IndexKeyKind| match part {
             IndexKeyKind::Column(id) => table
@@ -48,17 +71,34 @@ impl PartitionKey {
                 .map_or(Type::Unknown.into(), |column| column.ty),
             IndexKeyKind::Expression(_, ty) => *ty,
         };
-        self.parts.iter().map(ty).collect()
+        self.parts
+            .iter()
+            .enumerate()
+            .map(|(at, part)| ColumnType { collation: self.order(at), ..ty(part) })
+            .collect()
     }
 }
 
 /// The keys that belong to a partition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionBound {
-    /// The types of the key, for the encoding of the values.
+    /// The types of the key, for the encoding of the values. Where one has a collation, the values are its keys.
     pub types: Vec<ColumnType>,
     /// The keys.
     pub values: PartitionValues,
+}
+
+/// A value of a bound as it is compared. `ty` is one of [`PartitionKey::types`].
+pub fn compared_bound(value: Datum, ty: ColumnType) -> Result<Datum> {
+    match ty.collation {
+        Some(collation) => datum::collation::key::of(&value, ty.ty, collation.rules()),
+        None => Ok(value),
+    }
+}
+
+/// The inverse of [`compared_bound`].
+pub fn written_bound(value: &Datum, ty: ColumnType) -> Datum {
+    if ty.collation.is_some() { datum::collation::key::value(value, ty.ty) } else { value.clone() }
 }
 
 /// FOR VALUES, or DEFAULT.

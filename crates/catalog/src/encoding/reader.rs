@@ -133,10 +133,17 @@ impl<'a> Reader<'a> {
     }
 
     pub fn column_type(&mut self) -> Result<ColumnType> {
+        let collation = match self.rest {
+            [super::collation::COLLATED, rest @ ..] => {
+                self.rest = rest;
+                Some(self.collation()?)
+            }
+            _ => None,
+        };
         let ty = self.ty()?;
         let typmod =
             i32::try_from(self.int()?).map_err(|_| corrupt("descriptor has a modifier out of range"))?;
-        Ok(ColumnType { ty, typmod })
+        Ok(ColumnType { ty, typmod, collation })
     }
 
     pub fn datum(&mut self, ty: Type) -> Result<Datum> {

@@ -5,6 +5,7 @@
 
 use datum::Result;
 
+use super::collation::{INDEX_COLLATIONS, PARTITION_COLLATIONS};
 use super::constraints::{DELETE_COLUMNS, NOT_VALID};
 use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
@@ -16,6 +17,7 @@ impl Writer {
     /// Writes the sections that the table needs.
     pub fn sections(&mut self, table: &TableDescriptor) -> Result<()> {
         self.table_sections(table)?;
+        self.collation_sections(table);
         self.triggers(&table.triggers);
         self.key_rules(table);
         self.constraint_options(table);
@@ -31,6 +33,7 @@ impl Reader<'_> {
             self.section_tags.push(section);
             match section {
                 tag @ (INDEX_METHOD..=MATERIALIZED | EXCLUSION) => self.table_section(tag, &mut table)?,
+                tag @ (INDEX_COLLATIONS | PARTITION_COLLATIONS) => self.collation_section(tag, &mut table)?,
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,

@@ -92,14 +92,14 @@ impl Writer {
                 self.byte(1);
                 self.uint(values.len() as u64);
                 for (value, ty) in values.iter().zip(bound.types.iter().cycle()) {
-                    self.datum(value, ty.ty)?;
+                    self.datum(&written_bound(value, *ty), ty.ty)?;
                 }
             }
             PartitionValues::Range(from, to) => {
                 self.byte(2);
                 for (end, ty) in from.iter().chain(to).zip(bound.types.iter().cycle()) {
                     match end {
-                        RangeEnd::Value(value) => self.datum(value, ty.ty)?,
+                        RangeEnd::Value(value) => self.datum(&written_bound(value, *ty), ty.ty)?,
                         unbounded => {
                             self.datum(&Datum::Null, ty.ty)?;
                             self.flag(*unbounded == RangeEnd::Max);
@@ -135,6 +135,7 @@ impl Reader<'_> {
                 index.ok_or_else(|| corrupt("descriptor has the method of an unknown index"))?.method =
                     IndexMethod {
                         exclusion: Vec::new(),
+                        collations: KeyCollations::default(),
                         name: self.text()?,
                         entries: self.choice(&[
                             IndexEntries::Ordered,
@@ -160,7 +161,7 @@ impl Reader<'_> {
                     false => Ok(IndexKeyKind::Column(r.small()?)),
                     true => Ok(IndexKeyKind::Expression(r.text()?, r.column_type()?)),
                 })?;
-                family.key = Some(PartitionKey { strategy, parts });
+                family.key = Some(PartitionKey { strategy, parts, collations: KeyCollations::default() });
             }
             PARTITION_BOUND => family.bound = Some(self.partition_bound()?),
             _ => {
@@ -180,17 +181,17 @@ impl Reader<'_> {
 
     fn partition_bound(&mut self) -> Result<PartitionBound> {
         let types = self.list(|r| r.column_type())?;
-        let first = types.first().ok_or_else(|| corrupt("descriptor has a bound without a key"))?.ty;
+        let first = *types.first().ok_or_else(|| corrupt("descriptor has a bound without a key"))?;
         let ends = |r: &mut Self| {
             let end = |ty: &datum::ColumnType| match r.datum(ty.ty)? {
                 Datum::Null => Ok(if r.flag()? { RangeEnd::Max } else { RangeEnd::Min }),
-                value => Ok(RangeEnd::Value(value)),
+                value => compared_bound(value, *ty).map(RangeEnd::Value),
             };
             types.iter().map(end).collect::<Result<Vec<RangeEnd>>>()
         };
         let values = match self.byte()? {
             0 => PartitionValues::Default,
-            1 => PartitionValues::List(self.list(|r| r.datum(first))?),
+            1 => PartitionValues::List(self.list(|r| compared_bound(r.datum(first.ty)?, first))?),
             2 => PartitionValues::Range(ends(self)?, ends(self)?),
             3 => PartitionValues::Hash { modulus: self.small()?, remainder: self.small()? },
             other => return Err(corrupt(format!("descriptor has unknown partition bound {other}"))),

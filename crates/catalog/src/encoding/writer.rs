@@ -83,6 +83,10 @@ impl Writer {
     }
 
     pub fn column_type(&mut self, ty: ColumnType) {
+        if let Some(collation) = ty.collation {
+            self.byte(super::collation::COLLATED);
+            self.collation(collation);
+        }
         if let Some(composite) = ty.ty.innermost().composite() {
             self.uint(u64::from(if ty.ty.is_row() { COMPOSITE } else { COMPOSITE_ARRAY }));
             self.uint(u64::from(composite.definition().oid));

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::{Accumulator, AggregateCall, AggregateFunction, AggregateKind};
 use crate::builtin::Part;
+use crate::collation::calls::as_key;
 use crate::error::{Error, Result, sqlstate};
 use crate::expr::{EvalContext, Expr};
 use crate::function::{ArgType, ReturnType};
@@ -102,7 +103,11 @@ impl AggregateCall {
                 return order;
             }
         }
-        if self.distinct { self.compare_args(self.kept_args(a), self.kept_args(b)) } else { Ordering::Equal }
+        // With collations the sort keys alone tell rows apart: the binder gives each argument one.
+        match self.distinct && !self.order_by.iter().any(|(key, ..)| as_key(key).is_some()) {
+            true => self.compare_args(self.kept_args(a), self.kept_args(b)),
+            false => Ordering::Equal,
+        }
     }
 
     fn compare_args(&self, a: &[Datum], b: &[Datum]) -> Ordering {
@@ -137,7 +142,7 @@ impl Accumulator {
         kept.bytes = 0;
         rows.sort_by(|a, b| call.compare_kept(a, b));
         if call.distinct {
-            rows.dedup_by(|a, b| call.compare_args(call.kept_args(a), call.kept_args(b)).is_eq());
+            rows.dedup_by(|a, b| call.compare_kept(a, b).is_eq());
         }
         rows
     }
@@ -154,7 +159,7 @@ pub struct SortedInput<'c> {
     /// The number of rows that have come, and of all rows.
     seen: usize,
     count: usize,
-    /// For DISTINCT and mode: the arguments in the last row. For dense_rank: that row.
+    /// For DISTINCT, mode and dense_rank: the last row.
     last: Vec<Datum>,
     state: State,
 }
@@ -197,9 +202,9 @@ impl<'c> SortedInput<'c> {
         let (at, args) = (self.seen, self.call.kept_args(row));
         self.seen += 1;
         let compares = self.call.distinct || matches!(self.state, State::Mode { .. });
-        let is_repeated = compares && at > 0 && self.call.compare_args(&self.last, args).is_eq();
+        let is_repeated = compares && at > 0 && self.call.compare_kept(&self.last, row).is_eq();
         if compares && !is_repeated {
-            args.clone_into(&mut self.last);
+            row.clone_into(&mut self.last);
         }
         let value = || args.last().cloned().unwrap_or_default();
         match &mut self.state {

@@ -13,8 +13,6 @@ use crate::types::{ColumnType, Type, TypeFacts};
 use crate::value::Datum;
 
 const TYPE: Type = Type::Builtin(Builtin::Citext);
-/// The OID of the default collation.
-const DEFAULT_COLLATION: u32 = 100;
 
 pub(crate) static CITEXT: Definition = Definition {
     order: Order::Keyed,
@@ -31,7 +29,7 @@ pub(crate) static CITEXT: Definition = Definition {
     ],
     ..Definition::new(
         TypeFacts {
-            collation: DEFAULT_COLLATION,
+            collation: crate::collation::DEFAULT_OID,
             ..facts(
                 Builtin::Citext,
                 "citext",
@@ -73,7 +71,7 @@ const fn from(from: Type) -> Cast {
     }
 }
 
-fn pack(text: &str) -> Vec<u8> {
+pub(crate) fn pack(text: &str) -> Vec<u8> {
     keyed(lower(text).as_bytes(), text.as_bytes())
 }
 

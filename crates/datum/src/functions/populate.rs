@@ -168,7 +168,7 @@ fn value(json: Raw<'_>, key: &str, ty: ColumnType, default: &Datum, ctx: &EvalCo
         (_, Type::Json | Type::Jsonb) => text::from_text(json.0, ty, ctx.settings()),
         (Kind::String, _) => text::from_text(&json.text()?.unwrap_or_default(), ty, ctx.settings()),
         (_, Type::Array(element)) => {
-            array(json, key, ColumnType { ty: *element, typmod: ty.shown_typmod() }, ctx)
+            array(json, key, ColumnType::with_typmod(*element, ty.shown_typmod()), ctx)
         }
         (_, Type::Composite(_) | Type::Record) => {
             Shape::of("populate_composite", default, ty.ty, None)?.row(json, ctx)

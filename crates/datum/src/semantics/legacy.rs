@@ -41,7 +41,7 @@ fn cast(args: &[Datum], types: &[Type], ctx: &EvalContext<'_>) -> Result<Datum> 
     let ([value, Datum::Int4(typmod), _], [from, _, ty]) = (args, types) else {
         return Err(arity(CAST.name));
     };
-    let to = ColumnType { ty: *ty, typmod: *typmod };
+    let to = ColumnType::with_typmod(*ty, *typmod);
     Semantics::Legacy.scope(|| cast_value(value.clone(), *from, to, true, ctx))
 }
 
@@ -92,7 +92,7 @@ pub fn written_cast(node: &Expr) -> Option<Expr> {
     match node {
         Expr::Call { function, args, ty } if std::ptr::eq(*function, &CAST) => {
             let [value, Expr::Const(Datum::Int4(typmod), _), _] = args.as_slice() else { return None };
-            let to = ColumnType { ty: *ty, typmod: *typmod };
+            let to = ColumnType::with_typmod(*ty, *typmod);
             Some(Expr::Cast { expr: Box::new(value.clone()), to, explicit: true })
         }
         _ => None,

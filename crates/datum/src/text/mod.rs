@@ -82,7 +82,7 @@ pub fn from_text(text: &str, ty: ColumnType, settings: &FormatSettings) -> Resul
         | Type::RegRole
         | Type::RegCollation => Datum::Oid(parse_reg(text, ty.ty)?),
         Type::Int2Vector | Type::OidVector => array::parse_vector(text, ty.ty)?,
-        Type::Array(element) => array::parse(text, ColumnType { ty: *element, typmod }, settings)?,
+        Type::Array(element) => array::parse(text, ColumnType::with_typmod(*element, typmod), settings)?,
         Type::Record => {
             return Err(Error::new(
                 sqlstate::FEATURE_NOT_SUPPORTED,

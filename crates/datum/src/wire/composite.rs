@@ -28,7 +28,7 @@ pub(super) fn take(input: &mut &[u8], depth: usize) -> Decoded<CompositeDefiniti
     let mut fields = Vec::new();
     for _ in 0..usize::take(input)? {
         let (id, name, typmod) = Wire::take(input)?;
-        fields.push(Field { id, name, ty: ColumnType { ty: take_type(input, depth + 1)?, typmod } });
+        fields.push(Field { id, name, ty: ColumnType::with_typmod(take_type(input, depth + 1)?, typmod) });
     }
     Ok(CompositeDefinition { oid, array_oid, name, shown, fields, field_oids: Wire::take(input)? })
 }

@@ -3,19 +3,34 @@
 use base::encoding::{DecodeError, take_u8};
 
 use super::{Decoded, Wire, put_list};
+use crate::collation::Rules;
 use crate::program::{OnRow, Output, Program, RowCheck, RowUpdate};
-use crate::row::{Buckets, KeyColumn, RowLayout, ValueColumn};
+use crate::row::{Buckets, KeyCollation, KeyColumn, RowLayout, ValueColumn};
+
+/// Stands before the direction of a column that has a collation. Earlier versions refuse it: it is no Boolean.
+const COLLATED: u8 = 2;
 
 impl Wire for KeyColumn {
     fn put(&self, out: &mut Vec<u8>) {
         (self.ordinal, self.ty).put(out);
+        if let Some(order) = self.order {
+            out.push(COLLATED);
+            (order.rules.tag().to_owned(), order.is_current).put(out);
+        }
         (self.desc, self.nulls_first).put(out);
     }
 
     fn take(input: &mut &[u8]) -> Decoded<KeyColumn> {
         let (ordinal, ty) = Wire::take(input)?;
+        let mut order = None;
+        if let Some(rest) = input.strip_prefix(&[COLLATED]) {
+            *input = rest;
+            let (tag, is_current): (String, bool) = Wire::take(input)?;
+            let rules = Rules::from_tag(&tag).ok_or(DecodeError("unknown collation"))?;
+            order = Some(KeyCollation { rules, is_current });
+        }
         let (desc, nulls_first) = Wire::take(input)?;
-        Ok(KeyColumn { ordinal, ty, desc, nulls_first })
+        Ok(KeyColumn { ordinal, ty, desc, nulls_first, order })
     }
 }
 

@@ -119,7 +119,7 @@ impl Wire for ColumnType {
     }
 
     fn take(input: &mut &[u8]) -> Decoded<ColumnType> {
-        Ok(ColumnType { ty: Wire::take(input)?, typmod: Wire::take(input)? })
+        Ok(ColumnType::with_typmod(Wire::take(input)?, Wire::take(input)?))
     }
 }
 

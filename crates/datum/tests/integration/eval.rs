@@ -280,7 +280,7 @@ const BUILTIN_TEXTS: &[&str] = &[
 ];
 
 fn layout() -> Arc<RowLayout> {
-    let key = KeyColumn { ordinal: 0, ty: Type::Int4, desc: false, nulls_first: false };
+    let key = KeyColumn::plain(0, Type::Int4);
     let value = |ordinal, ty| ValueColumn { ordinal, id: ordinal + 1, ty, missing: Datum::Null };
     Arc::new(RowLayout {
         prefix: bytes::Bytes::from_static(b"t"),

@@ -243,7 +243,7 @@ proptest! {
             prefix: Bytes::from_static(b"\x89\x8a"),
             buckets: buckets.filter(|_| hashed > 0).map(|count| Buckets { count, columns: hashed }),
             key: (0..in_key)
-                .map(|i| KeyColumn { ordinal: i as u32, ty: columns[i].0, desc: columns[i].1, nulls_first: columns[i].2 })
+                .map(|i| KeyColumn { ordinal: i as u32, ty: columns[i].0, desc: columns[i].1, nulls_first: columns[i].2, order: None })
                 .collect(),
             unique_prefix: unique,
             value: (in_key..columns.len())
@@ -293,7 +293,7 @@ fn layout(value: &[(u32, Type, Datum)]) -> RowLayout {
     RowLayout {
         prefix: Bytes::new(),
         buckets: None,
-        key: vec![KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false }],
+        key: vec![KeyColumn::plain(0, Type::Int8)],
         unique_prefix: None,
         value: value
             .iter()
@@ -345,7 +345,7 @@ fn equal_values_share_a_key_and_keep_their_form() {
     let layout = RowLayout {
         prefix: Bytes::new(),
         buckets: None,
-        key: vec![KeyColumn { ordinal: 0, ty: Type::Numeric, desc: false, nulls_first: false }],
+        key: vec![KeyColumn::plain(0, Type::Numeric)],
         unique_prefix: None,
         value: Vec::new(),
         width: 1,
@@ -363,10 +363,7 @@ fn unique_indexes_keep_the_rest_in_the_value_unless_there_are_nulls() {
     let layout = RowLayout {
         prefix: Bytes::new(),
         buckets: None,
-        key: vec![
-            KeyColumn { ordinal: 0, ty: Type::Text, desc: false, nulls_first: false },
-            KeyColumn { ordinal: 1, ty: Type::Int8, desc: false, nulls_first: false },
-        ],
+        key: vec![KeyColumn::plain(0, Type::Text), KeyColumn::plain(1, Type::Int8)],
         unique_prefix: Some(1),
         value: Vec::new(),
         width: 2,

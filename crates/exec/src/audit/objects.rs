@@ -93,6 +93,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         }
         S::Refresh(refresh) => one(refresh.view.id),
         S::CreateRoutine(create) => new(&create.name),
+        S::CreateCollation(create) => new(&create.name),
         S::AlterRoutine(routine) => one(routine.id),
         S::AlterRoutineName { routine, .. } => one(routine.id),
         S::AlterTable(alter) => one(alter.table.id),
@@ -100,6 +101,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::RenameIndex { table, .. } => one(table.id),
         S::AlterSequence { sequence, .. } | S::AlterSequenceName { sequence, .. } => one(sequence.id),
         S::AlterType { ty, .. } => one(ty.id),
+        S::AlterCollation { collation, .. } => one(collation.id),
         S::Extension(change) => (Vec::new(), change.names().iter().map(|name| quote(name)).collect()),
         S::Policy(policy) => one(policy.table),
         S::Trigger(trigger) => one(trigger.table),
@@ -132,6 +134,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
             | CommentObject::Constraint(table, _) => one(table.id),
             CommentObject::Routine(routine) => one(routine.id),
             CommentObject::Sequence(sequence) => one(sequence.id),
+            CommentObject::Collation(id) => one(*id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)
             | CommentObject::DomainConstraint(ty, _) => one(ty.id),
@@ -149,6 +152,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
                     DropObject::Routine(routine) => ids.push(routine.id),
                     DropObject::Sequence(sequence) => ids.push(sequence.id),
                     DropObject::Type(ty) => ids.push(ty.id),
+                    DropObject::Collation(collation) => ids.push(collation.id),
                     DropObject::Schema(name) | DropObject::Database { name, .. } | DropObject::Role(name) => {
                         names.push(quote(name))
                     }

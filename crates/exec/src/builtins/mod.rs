@@ -163,6 +163,18 @@ impl datum::expr::Session for StatementSession {
         if self.node.version.is_active(Version::RELEASE_0_3) { Semantics::Current } else { Semantics::Legacy }
     }
 
+    fn applies_collation(&self, would_matter: bool) -> bool {
+        let is_active = self.node.version.is_active(Version::RELEASE_0_3);
+        if !is_active && would_matter {
+            let warning = Error::new(
+                datum::error::sqlstate::WARNING,
+                "COLLATE has no effect until the upgrade is finished",
+            );
+            self.shared.notice(crate::api::Severity::Warning, warning);
+        }
+        is_active
+    }
+
     fn note_new_feature(&self, what: &str) {
         self.new_feature.lock().get_or_insert_with(|| what.to_owned());
     }

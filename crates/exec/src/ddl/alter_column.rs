@@ -263,14 +263,20 @@ fn check_expressions(new: &TableDescriptor, at: usize, catalog: &SessionCatalog)
     Ok(())
 }
 
-/// Gives the expression keys of indexes the types that they have now.
+/// Gives the expression keys of indexes the types and collations that they have now.
 fn retype_index_keys(new: &mut TableDescriptor, catalog: &SessionCatalog) -> Result<()> {
     let shape = new.clone();
-    for key in new.indexes.iter_mut().flat_map(|index| &mut index.keys) {
-        if let IndexKeyKind::Expression(text, ty) = &mut key.what {
-            let now = crate::expressions::over_table(text, &shape, catalog)?.ty();
-            if now != ty.ty {
-                *ty = now.into();
+    for index in &mut new.indexes {
+        for (at, key) in index.keys.iter_mut().enumerate() {
+            if let IndexKeyKind::Expression(text, ty) = &mut key.what {
+                let now = crate::expressions::over_table(text, &shape, catalog)?.ty();
+                if now != ty.ty {
+                    *ty = now.into();
+                }
+                let is_written = index.method.collations.written(at).is_some();
+                let own = sql::key_collation(text, &shape, catalog)
+                    .or_else(|error| if is_written { Ok(None) } else { Err(error) })?;
+                super::collations::derive(&mut index.method.collations, at, now, own)?;
             }
         }
     }

@@ -8,7 +8,7 @@ use datum::{Error, Result};
 use sql::statement::*;
 
 use super::Ddl;
-use super::inheritance::{mismatch, shared_checks, wrong_type};
+use super::inheritance::{check_column_type, shared_checks, wrong_type};
 use super::partitions::patterns;
 use crate::expressions::{default_value, over_table, rewritten};
 
@@ -285,13 +285,9 @@ impl Ddl<'_> {
             (inherited.generated, inherited.default) = (GeneratedSpec::No, Some(BoundText { text, expr }));
         }
         for table in &change.below {
-            match table.column_named(name).and_then(|at| table.columns.get(at)) {
-                Some(own) if own.ty != column.ty => {
-                    return Err(mismatch(format!(
-                        "child table \"{}\" has different type for column \"{name}\"",
-                        table.name
-                    )));
-                }
+            let own = table.column_named(name).and_then(|at| table.columns.get(at));
+            own.map_or(Ok(()), |own| check_column_type(&table.name, name, own.ty, column.ty))?;
+            match own {
                 Some(_)
                     if change.below.iter().any(|above| {
                         table.inheritance.parents.contains(&above.id) && above.column_named(name).is_some()

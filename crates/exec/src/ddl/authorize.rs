@@ -103,6 +103,9 @@ impl Rules<'_> {
             S::AlterSequenceName { sequence, change } => self.change_name(sequence.id, change),
             S::AlterType { ty, change: AlterType::Name(change) } => self.change_name(ty.id, change),
             S::AlterType { ty, .. } => rights.require_owner(ty.id),
+            S::CreateCollation(create) => self.create_in(create.name.schema),
+            S::AlterCollation { collation, change: Some(change) } => self.change_name(collation.id, change),
+            S::AlterCollation { collation, change: None } => rights.require_owner(collation.id),
             S::AlterTable(alter) => {
                 rights.require_owner(alter.table.id)?;
                 alter.actions.iter().try_for_each(|action| self.alter_table(&alter.table, action))
@@ -318,6 +321,7 @@ impl Rules<'_> {
             DropObject::Routine(routine) => Some(routine.id),
             DropObject::Sequence(sequence) => Some(sequence.id),
             DropObject::Type(ty) => Some(ty.id),
+            DropObject::Collation(collation) => Some(collation.id),
             DropObject::Schema(name) => self.schema(name),
             DropObject::Database { name, .. } => self.catalog.database(name).map(|database| database.id),
             DropObject::Role(_) => None,
@@ -346,6 +350,7 @@ impl Rules<'_> {
             | CommentObject::Constraint(table, _) => Some(table.id),
             CommentObject::Routine(routine) => Some(routine.id),
             CommentObject::Sequence(sequence) => Some(sequence.id),
+            CommentObject::Collation(id) => Some(*id),
             CommentObject::Type(ty)
             | CommentObject::Attribute(ty, _)
             | CommentObject::DomainConstraint(ty, _) => Some(ty.id),

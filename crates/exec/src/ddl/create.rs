@@ -9,6 +9,7 @@ use datum::{Datum, Error, Result, Type};
 use sql::statement::*;
 
 use super::Ddl;
+use super::collations::check_view_collation;
 use super::names::{choose, joined};
 use crate::audit::Classes;
 
@@ -395,6 +396,7 @@ impl Ddl<'_> {
             let keys = layout::key_columns(index);
             index.unique
                 && self.catalog().is_complete_index(parent_ref, index.oid)
+                && index.has_equality_of(parent_ref)
                 && index.predicate.is_none()
                 && keys.len() == index.keys.len()
                 && keys.len() == there.len()
@@ -505,12 +507,13 @@ impl Ddl<'_> {
                             "Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.",
                         ));
                     }
+                    check_view_collation(self.catalog(), column, *ty)?;
                     // Earlier versions gave some expressions no modifier, and others one too many.
                     let is_same_view =
                         matches!(&old.kind, RelationKind::View { query, .. } if *query == create.query);
                     let is_known_better =
                         ty.ty == column.ty.ty && (column.ty.typmod == -1 && ty.typmod >= 0 || is_same_view);
-                    if *ty != column.ty && !is_known_better {
+                    if ty.collated(None) != column.ty.collated(None) && !is_known_better {
                         return Err(Error::new(
                             sqlstate::INVALID_TABLE_DEFINITION,
                             format!(

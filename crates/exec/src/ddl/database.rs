@@ -36,7 +36,8 @@ impl Ddl<'_> {
         }
         self.check_template(template)?;
         let id = self.next_id().await?;
-        let database = DatabaseDescriptor { id, name: name.to_owned(), owner };
+        let collation = self.database_collation(options, template);
+        let database = DatabaseDescriptor { id, name: name.to_owned(), owner, collation };
         self.put(id, Descriptor::Database(Arc::new(database)))?;
         let public = self.next_id().await?;
         let schema = SchemaDescriptor {

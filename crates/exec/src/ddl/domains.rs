@@ -82,10 +82,8 @@ impl Ddl<'_> {
     async fn check_stored_values(&mut self, ty: &TypeDescriptor, condition: Option<&str>) -> Result<()> {
         let catalog = self.state.session.catalog.clone();
         let snapshot = &catalog.snapshot;
-        let base = ColumnType {
-            ty: snapshot.type_of(ty),
-            typmod: ty.domain().map_or(-1, |domain| domain.base.typmod),
-        };
+        let own = snapshot.type_of(ty);
+        let base = ty.domain().map_or(own.into(), |domain| ColumnType { ty: own, ..domain.base });
         let (test, code, problem) = match condition {
             Some(text) => {
                 let test = sql::bind_domain_expr(text, base, &catalog)?;

@@ -91,6 +91,9 @@ impl Ddl<'_> {
                         self.drop_type(ty, drop.cascade, &mut named, &mut along).await?;
                     }
                 }
+                DropObject::Collation(collation) => {
+                    self.drop_collation(collation.id, drop.cascade, &mut named, &mut along).await?
+                }
                 DropObject::Schema(name) => self.drop_schema(name, drop, &mut along).await?,
                 DropObject::Database { name, force } => {
                     self.drop_database(name, drop.if_exists, *force).await?
@@ -144,7 +147,10 @@ impl Ddl<'_> {
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
             Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
-            _ => format!("object {}", id.0),
+            _ => match self.state.session.catalog.collation_name(id) {
+                Some(name) => format!("collation {name}"),
+                None => format!("object {}", id.0),
+            },
         }
     }
 
@@ -535,10 +541,11 @@ impl Ddl<'_> {
         let other = table.indexes.iter().any(|i| {
             i.id != index.id
                 && i.unique
+                && i.has_equality_of(table)
                 && i.predicate.is_none()
                 && layout::key_columns(i).into_iter().collect::<BTreeSet<_>>() == columns
         });
-        if !index.unique || other {
+        if !index.unique || other || !index.has_equality_of(table) {
             return Vec::new();
         }
         let mut out = Vec::new();
@@ -643,8 +650,10 @@ impl Ddl<'_> {
         let routines = self.catalog().routines(schema.database).filter(|r| r.schema == schema.id);
         let mut routines: Vec<DescriptorId> = routines.map(|routine| routine.id).collect();
         routines.sort_unstable();
-        let content: Vec<DescriptorId> =
-            tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id)).collect();
+        let collations = self.catalog().collations(schema.database).filter(|c| c.schema == schema.id);
+        let collations: Vec<DescriptorId> = collations.map(|collation| collation.id).collect();
+        let content = tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id));
+        let content: Vec<DescriptorId> = content.chain(collations.iter().copied()).collect();
         let extensions: Vec<Arc<ExtensionDescriptor>> =
             self.catalog().extensions(schema.database).filter(|e| e.schema == schema.id).cloned().collect();
         if !extensions.is_empty() && !drop.cascade {
@@ -661,13 +670,16 @@ impl Ddl<'_> {
         for id in content {
             if self.catalog().get(id).is_some() {
                 along.push(self.describe(id));
-                if self.catalog().type_by_id(id).is_none() {
+                if self.catalog().type_by_id(id).is_none() && !collations.contains(&id) {
                     self.drop_relation(id, true, &mut named, along)?;
                 }
             }
         }
         for ty in types {
             self.drop_type(&ty, true, &mut named, along).await?;
+        }
+        for id in collations {
+            self.drop_collation(id, true, &mut named, along).await?;
         }
         for extension in extensions {
             along.push(self.describe(extension.id));
@@ -737,6 +749,7 @@ impl Ddl<'_> {
                 Descriptor::Table(t) if t.database == database.id => Some((id, Some(t.storage_id))),
                 Descriptor::Sequence(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Type(t) if t.database == database.id => Some((id, None)),
+                Descriptor::Collation(c) if c.database == database.id => Some((id, None)),
                 Descriptor::Routine(r) if r.database == database.id => Some((id, None)),
                 Descriptor::Extension(e) if e.database == database.id => Some((id, None)),
                 Descriptor::Schema(s) if s.database == database.id => Some((id, None)),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::semantics::unmarked;
-use datum::{Error, Result};
+use datum::{ColumnType, Error, Result};
 use sql::statement::{IndexKeySpecKind, InheritanceChange, NewInheritance};
 
 use super::Ddl;
@@ -35,7 +35,8 @@ pub(super) fn describe_new(table: &mut TableDescriptor, new: &NewInheritance) {
         IndexKeySpecKind::Column(name) => id(name).map(IndexKeyKind::Column),
         IndexKeySpecKind::Expression(expr, ty, _) => Some(IndexKeyKind::Expression(expr.text.clone(), *ty)),
     };
-    let key = new.key.as_ref().map(|(strategy, parts)| PartitionKey {
+    let key = new.key.as_ref().map(|(strategy, parts, collations)| PartitionKey {
+        collations: collations.clone(),
         strategy: *strategy,
         parts: parts.iter().filter_map(part).collect(),
     });
@@ -316,18 +317,25 @@ fn refuse_partitioned_parent(parent: &TableDescriptor) -> Result<()> {
     }
 }
 
+/// Fails unless the column of a child has the type and the collation of its parent's.
+pub(super) fn check_column_type(child: &str, name: &str, own: ColumnType, parents: ColumnType) -> Result<()> {
+    let message = |what| format!("child table \"{child}\" has different {what} for column \"{name}\"");
+    if own.collated(None) != parents.collated(None) {
+        return Err(mismatch(message("type")));
+    }
+    if !sql::fits_parent(parents, own) {
+        return Err(Error::new(sqlstate::COLLATION_MISMATCH, message("collation")));
+    }
+    Ok(())
+}
+
 /// Fails unless an existing table has the columns and CHECK constraints of its future parent.
 pub(super) fn check_fits(child: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
     for column in parent.columns.iter().filter(|column| !column.hidden) {
         let name = &column.name;
         let own = child.column_named(name).and_then(|at| child.columns.get(at));
         let own = own.ok_or_else(|| mismatch(format!("child table is missing column \"{name}\"")))?;
-        if own.ty != column.ty {
-            return Err(mismatch(format!(
-                "child table \"{}\" has different type for column \"{name}\"",
-                child.name
-            )));
-        }
+        check_column_type(&child.name, name, own.ty, column.ty)?;
         let problem = match (&column.generated, &own.generated) {
             _ if own.nullable && !column.nullable => "must be marked NOT NULL",
             (Generated::Stored { expr }, Generated::Stored { expr: own })
@@ -399,14 +407,18 @@ pub(super) fn settle(table: &mut TableDescriptor) -> Result<()> {
             Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(detail))
         };
         let kind = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
-        for part in &key.parts {
+        for (at, part) in key.parts.iter().enumerate() {
             let IndexKeyKind::Column(id) = part else {
                 return refuse(
                     format!("unsupported {kind} constraint with partition key definition"),
                     format!("{kind} constraints cannot be used when partition keys include expressions."),
                 );
             };
-            if !layout::key_columns(index).contains(id) {
+            let has_it = |(own, column): (usize, &IndexKey)| {
+                column.what == *part
+                    && index.equality(own).is_none_or(|equality| key.order(at) == Some(equality))
+            };
+            if !index.keys.iter().enumerate().any(has_it) {
                 let column = column_name(*id).unwrap_or_default();
                 return refuse(
                     "unique constraint on partitioned table must include all partitioning columns".to_owned(),

@@ -11,6 +11,7 @@ mod alter_descendants;
 mod alter_identity;
 mod analyze;
 mod authorize;
+mod collations;
 mod column_names;
 mod comment;
 mod constraints;
@@ -103,6 +104,10 @@ impl Ddl<'_> {
             Statement::CreateType { name, labels, kind } => self.create_type(name, labels, kind).await?,
             Statement::CreateRange { name, multirange, subtype } => {
                 self.create_range(name, multirange, *subtype).await?
+            }
+            Statement::CreateCollation(create) => self.create_collation(create).await?,
+            Statement::AlterCollation { collation, change } => {
+                self.alter_collation(collation, change.as_ref())?
             }
             Statement::AlterType { ty, change } => self.alter_type(ty, change).await?,
             Statement::CreateSchema { name, if_not_exists, owner, .. } => {
@@ -205,6 +210,7 @@ impl Ddl<'_> {
 
     /// Writes a table's next version.
     pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
+        self.settle_collations(&mut table)?;
         inheritance::settle(&mut table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;

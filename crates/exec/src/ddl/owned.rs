@@ -35,6 +35,9 @@ impl Ddl<'_> {
                 Descriptor::Sequence(Arc::new(SequenceDescriptor { owner, ..(**s).clone() }))
             }
             Descriptor::Type(t) => Descriptor::Type(Arc::new(TypeDescriptor { owner, ..(**t).clone() })),
+            Descriptor::Collation(c) => {
+                Descriptor::Collation(Arc::new(CollationDescriptor { owner, ..(**c).clone() }))
+            }
             Descriptor::Extension(e) => {
                 Descriptor::Extension(Arc::new(ExtensionDescriptor { owner, ..(**e).clone() }))
             }
@@ -120,6 +123,7 @@ impl Ddl<'_> {
                 Descriptor::Routine(routine) => DropObject::Routine(routine),
                 Descriptor::Sequence(sequence) => DropObject::Sequence(sequence),
                 Descriptor::Type(ty) => DropObject::Type(ty),
+                Descriptor::Collation(collation) => DropObject::Collation(collation),
                 Descriptor::Schema(schema) => DropObject::Schema(schema.name.clone()),
                 Descriptor::Extension(extension) => {
                     extensions.push(extension.name.clone());
@@ -130,7 +134,11 @@ impl Ddl<'_> {
         }
         // An object goes before those that it may depend on.
         objects.sort_by_key(|object| {
-            (matches!(object, DropObject::Schema(_)), matches!(object, DropObject::Type(_)))
+            (
+                matches!(object, DropObject::Schema(_)),
+                matches!(object, DropObject::Collation(_)),
+                matches!(object, DropObject::Type(_)),
+            )
         });
         let is_one = objects.len() == 1;
         self.drop(&Drop { objects, if_exists: false, skipped: Vec::new(), cascade }).await.map_err(

@@ -5,7 +5,7 @@
 //! damaged. They are deleted when no reader of the past needs them.
 //!
 //! A primary key has no entries: it is the order of the rows. To rebuild it is to copy the table, which happens only if
-//! the statement names that index.
+//! the statement names that index, or if its collation has changed.
 
 use std::sync::Arc;
 
@@ -90,10 +90,11 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Rebuilds the secondary indexes of one table.
+    /// Rebuilds the secondary indexes of one table, and a primary key with an earlier version of its collation.
     async fn rebuild_all(&mut self, table: DescriptorId, statement: &Reindex) -> Result<()> {
         let table = self.table(table)?;
-        for index in table.indexes.iter().skip(1) {
+        let skipped = usize::from(!table.indexes.first().is_some_and(IndexDescriptor::is_outdated));
+        for index in table.indexes.iter().skip(skipped) {
             if statement.concurrently && index.is_exclusion() {
                 let schema = self.catalog().schema_by_id(table.schema).map_or("", |schema| &schema.name);
                 let message = format!(

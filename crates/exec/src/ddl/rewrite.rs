@@ -83,6 +83,7 @@ impl Ddl<'_> {
             // All columns of every row are written.
             column.missing = Datum::Null;
         }
+        new.indexes.iter_mut().for_each(|index| index.method.collations.renew());
         let new = self.put_table(new)?;
         self.refresh();
         let mut cx = self.cx();

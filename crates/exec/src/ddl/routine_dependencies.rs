@@ -20,8 +20,16 @@ pub(super) enum Caller {
 }
 
 fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
-    let name = sql::stored_routine_name(routine) + "(";
-    let calls = |text: &String| text.contains(&name);
+    parts_calling(table, &(sql::stored_routine_name(routine) + "("), Some(routine))
+}
+
+/// The parts of a table with this text in a stored expression.
+pub(super) fn parts_with(table: &TableDescriptor, name: &str) -> Vec<Caller> {
+    parts_calling(table, name, None)
+}
+
+fn parts_calling(table: &TableDescriptor, name: &str, routine: Option<DescriptorId>) -> Vec<Caller> {
+    let calls = |text: &String| text.contains(name);
     let mut found = Vec::new();
     for column in &table.columns {
         match &column.generated {
@@ -42,8 +50,8 @@ fn callers_in(table: &TableDescriptor, routine: DescriptorId) -> Vec<Caller> {
         }
     }
     let triggers = table.triggers.list.iter();
-    let triggers =
-        triggers.filter(|trigger| trigger.function == routine || trigger.when.as_ref().is_some_and(calls));
+    let triggers = triggers
+        .filter(|trigger| Some(trigger.function) == routine || trigger.when.as_ref().is_some_and(calls));
     found.extend(triggers.map(|trigger| Caller::Trigger(trigger.name.clone())));
     found
 }

@@ -55,6 +55,7 @@ impl Ddl<'_> {
             || catalog.tables(database).any(|table| table.schema == public)
             || catalog.sequences(database).any(|sequence| sequence.schema == public)
             || catalog.types(database).any(|ty| ty.schema == public)
+            || catalog.collations(database).next().is_some()
             || catalog.routines(database).any(|routine| routine.schema == public)
             || catalog.default_privileges().any(|defaults| defaults.database == database)
             || catalog.access(public).is_some()

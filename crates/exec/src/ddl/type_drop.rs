@@ -106,17 +106,7 @@ impl Ddl<'_> {
                 Dependent::View(view) if self.catalog().get(view).is_none() => {}
                 Dependent::View(view) => self.drop_relation(view, true, named, along)?,
                 Dependent::Domain(domain) => Box::pin(self.drop_type(&domain, true, named, along)).await?,
-                Dependent::Attribute(owner, id) => {
-                    let Some(mut new) = self.catalog().type_by_id(owner).map(|ty| (**ty).clone()) else {
-                        continue;
-                    };
-                    if let TypeKind::Composite(composite) = &mut new.kind {
-                        composite.fields.retain(|field| field.id != id);
-                        composite.comments.retain(|(on, _)| *on != id);
-                    }
-                    self.put_type(new)?;
-                    self.follow_fields(ty.catalog, owner)?;
-                }
+                Dependent::Attribute(owner, id) => self.drop_attribute(ty.catalog, owner, id)?,
                 Dependent::Column(table, id) => columns.push((table, id)),
             }
         }
@@ -127,6 +117,22 @@ impl Ddl<'_> {
             }
         }
         self.drop_expressions_with(ty, cascade, named, along).await
+    }
+
+    /// CASCADE: removes an attribute from a composite type.
+    pub(super) fn drop_attribute(
+        &mut self,
+        before: &SessionCatalog,
+        owner: DescriptorId,
+        id: ColumnId,
+    ) -> Result<()> {
+        let Some(mut new) = self.catalog().type_by_id(owner).map(|ty| (**ty).clone()) else { return Ok(()) };
+        if let TypeKind::Composite(composite) = &mut new.kind {
+            composite.fields.retain(|field| field.id != id);
+            composite.comments.retain(|(on, _)| *on != id);
+        }
+        self.put_type(new)?;
+        self.follow_fields(before, owner)
     }
 
     /// The dependents with their descriptions and the names of the types that they have.

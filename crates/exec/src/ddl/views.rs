@@ -124,6 +124,7 @@ impl Ddl<'_> {
                 s.id != system::PG_CATALOG
                     || snapshot.relation(s.id, name).is_some()
                     || snapshot.user_type(s.id, name).is_some()
+                    || (snapshot.collation_by_id(id).is_some() && snapshot.collation(s.id, name).is_some())
                     || (snapshot.routine_by_id(id).is_some() && !datum::function::functions(name).is_empty())
             };
             let found = catalog.path.iter().find(holds).is_some_and(|first| first.id == schema);

@@ -137,8 +137,7 @@ fn decode(table: &TableDescriptor, index: &IndexLayout, key: &Key) -> Result<Vec
     let mut row = vec![Datum::Null; index.layout.width as usize];
     let mut input = key.as_bytes().get(index.layout.prefix.len()..).unwrap_or_default();
     for column in index.layout.key.iter().take(table.indexes[index.position].keys.len()) {
-        row[column.ordinal as usize] =
-            datum::key::decode(&mut input, column.ty, column.desc, column.nulls_first)?;
+        row[column.ordinal as usize] = column.decode(&mut input)?;
     }
     Ok(row)
 }

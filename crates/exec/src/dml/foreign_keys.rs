@@ -307,7 +307,11 @@ fn unique_key(
     let table = &layout.table;
     for index in table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Public) {
         let keys = layout::key_columns(index);
-        if keys.len() != columns.len() || index.keys.len() != columns.len() || index.predicate.is_some() {
+        if keys.len() != columns.len()
+            || index.keys.len() != columns.len()
+            || index.predicate.is_some()
+            || !index.has_equality_of(table)
+        {
             continue;
         }
         let ordered: Option<Vec<Datum>> =

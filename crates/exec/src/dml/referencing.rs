@@ -10,6 +10,8 @@ use catalog::{
     ColumnId, DescriptorId, IndexDescriptor, IndexState, TableDescriptor, TableLayout, keys, layout,
 };
 use datum::cast::CastContext;
+use datum::collation::Collation;
+use datum::collation::calls::KeyOrder;
 use datum::error::sqlstate;
 use datum::function::Comparison;
 use datum::program::Output;
@@ -130,6 +132,8 @@ struct ColumnValue {
     value: Datum,
     /// The column may have the value with any number of blanks at the end.
     is_padded: bool,
+    /// The collation of the referenced column, if it makes texts with different bytes equal.
+    equality: Option<Collation>,
 }
 
 /// [`referencing`] for the rows that one table stores.
@@ -151,7 +155,8 @@ async fn stored_rows(
         let is_padded = [theirs, own.ty].contains(&Type::Bpchar)
             && matches!(own.ty, Type::Text | Type::Varchar | Type::Bpchar)
             && padded_length(own, cx).is_none();
-        wanted.push(ColumnValue { id: *id, value, is_padded });
+        let equality = type_at(target, at)?.nondeterministic_collation();
+        wanted.push(ColumnValue { id: *id, value, is_padded, equality });
     }
     let layout = cx.layout(table)?;
     let (spans, program, counted) = search(&layout, &wanted, cx)?;
@@ -204,7 +209,12 @@ fn search(
             && index.is_ordered()
             && keys.len() == index.keys.len()
             && (keys.len() == wanted.len() || (keys.len() > wanted.len() && index.buckets.is_none()))
-            && keys[..wanted.len()].iter().all(|id| of(id).is_some())
+            && !index.is_outdated()
+            && keys[..wanted.len()].iter().enumerate().all(|(at, id)| {
+                of(id).is_some_and(|column| {
+                    column.equality == index.equality(at) && !(column.is_padded && index.order(at).is_some())
+                })
+            })
     };
     let ty = |ordinal: usize| table.columns[ordinal].ty.ty;
     let mut tests = Vec::with_capacity(wanted.len());
@@ -217,10 +227,9 @@ fn search(
         let ty = if column.is_padded { Type::Bpchar } else { ty(ordinal) };
         let equal = datum::function::comparison(Comparison::Eq, ty)
             .ok_or_else(|| corrupt("a foreign key's columns cannot be compared"))?;
-        tests.push(Expr::call(
-            equal,
-            vec![Expr::Column(ordinal as u32, ty), Expr::Const(column.value.clone(), ty)],
-        ));
+        let test =
+            Expr::call(equal, vec![Expr::Column(ordinal as u32, ty), Expr::Const(column.value.clone(), ty)]);
+        tests.push(column.equality.and_then(|own| KeyOrder::of(own).test(&test)).unwrap_or(test));
     }
     let rows = layout.row_layout(index.unwrap_or(&table.indexes[0]).id)?;
     let spans = match index {

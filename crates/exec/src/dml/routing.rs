@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use base::map::HashMap;
 use catalog::{ColumnId, DescriptorId, IndexKeyKind, SessionCatalog, TableDescriptor};
+use datum::collation::{calls, key};
 use datum::error::sqlstate;
 use datum::{Datum, Error, EvalContext, Expr, Result};
 use parking_lot::Mutex;
@@ -39,8 +40,22 @@ impl Level {
                 .ok_or_else(|| corrupt("a partition lacks a column of the partition key")),
             IndexKeyKind::Expression(text, _) => crate::expressions::over_table(text, rows, catalog),
         };
-        let key =
-            partitioned.inheritance.key.iter().flat_map(|key| &key.parts).map(part).collect::<Result<_>>()?;
+        let own =
+            partitioned.inheritance.key.as_ref().ok_or_else(|| corrupt("a partitioned table has no key"))?;
+        if own.is_outdated() {
+            let message = format!(
+                "table \"{}\" was partitioned with another version of its collation",
+                partitioned.name
+            );
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .hint("Copy its rows to a new table."));
+        }
+        let key = own
+            .parts
+            .iter()
+            .enumerate()
+            .map(|(at, kind)| Ok(own.compared(at, part(kind)?)))
+            .collect::<Result<_>>()?;
         Ok(Level { key, partitions, last: AtomicUsize::new(0) })
     }
 
@@ -158,7 +173,10 @@ impl Router {
         if !cx.session().rights.may_see(self.root.id, &read.map(|column| column.id).collect::<Vec<_>>()) {
             return Err(error);
         }
-        let show = |(value, part): (&Datum, &Expr)| crate::table_key::show(value, part.ty(), eval.settings());
+        let show = |(value, part): (&Datum, &Expr)| match calls::as_key(part) {
+            Some(own) => crate::table_key::show(&key::value(value, own.ty()), own.ty(), eval.settings()),
+            None => crate::table_key::show(value, part.ty(), eval.settings()),
+        };
         let values: Vec<String> = level.key(row, &eval)?.iter().zip(&level.key).map(show).collect();
         let names = deparse::partition::key_parts(&table, Style::of(true));
         Err(error.detail(format!(

@@ -88,7 +88,8 @@ impl<'p> LookupJoin<'p> {
         let filter =
             self.right.filter.as_ref().map(|filter| pushdown::fold(filter, &cx.eval())).transpose()?;
         let primary = catalog::layout::is_primary_index(&self.right.table, self.right.index);
-        let source = if primary && self.keys.len() == layout.primary.key.len() {
+        let is_by_value = !layout.primary.key.iter().any(|column| column.is_nondeterministic());
+        let source = if primary && is_by_value && self.keys.len() == layout.primary.key.len() {
             // Rows are matched by their primary keys, so these are needed even if they are not in the output.
             let needed: Vec<usize> = self.right.output.iter().chain(&layout.key_ordinals).copied().collect();
             Source::Points { fetcher: Fetcher::new(&layout, &needed, filter.as_ref(), None), filter }

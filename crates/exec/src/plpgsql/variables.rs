@@ -92,10 +92,10 @@ impl Variables for Lookup<'_> {
                 let fields = row.types.iter().enumerate().map(|(at, ty)| param(Some(at), *ty)).collect();
                 Some(Expr::Row(fields, Some((0..row.types.len()).map(|at| row.name(at)).collect())))
             }
-            ([], _) => Some(param(None, value.ty)),
+            ([], _) => Some(collated(param(None, value.ty), variable.ty)),
             ([field], _) => {
                 let (at, ty) = find_field(&variable.name, value, field)?;
-                Some(param(Some(at), ty.ty))
+                Some(collated(param(Some(at), ty.ty), ty))
             }
             _ => None,
         })
@@ -139,6 +139,14 @@ fn no_parameter(name: &[&str]) -> Option<Error> {
 /// Whether a variable of this type takes the type of each value that it gets.
 pub(super) fn takes_any_type(ty: ColumnType) -> bool {
     matches!(ty.ty, Type::Record | Type::Unknown)
+}
+
+/// The value of a variable or a field, with the collation of its declaration.
+fn collated(value: Expr, declared: ColumnType) -> Expr {
+    match declared.collation {
+        Some(collation) => datum::collation::calls::collated(value, collation, false),
+        None => value,
+    }
 }
 
 /// The position and type of a field of a record variable.

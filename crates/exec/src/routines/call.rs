@@ -180,7 +180,7 @@ pub(crate) fn invocation(
         Datum::Record(row) => {
             let column = |(at, ty): (usize, &Type)| {
                 let typmod = if let Some(Datum::Int4(typmod)) = row.fields.get(at) { *typmod } else { -1 };
-                (row.name(at).to_string(), ColumnType { ty: *ty, typmod })
+                (row.name(at).to_string(), ColumnType::with_typmod(*ty, typmod))
             };
             Some(row.types.iter().enumerate().map(column).collect())
         }

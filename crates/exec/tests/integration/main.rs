@@ -8,6 +8,7 @@ mod audit;
 mod buckets;
 mod catalog;
 mod catalog_moves;
+mod collations;
 mod cursors;
 mod fuzz;
 mod index_check;

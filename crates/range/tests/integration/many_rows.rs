@@ -34,7 +34,7 @@ fn layout(is_old: bool) -> Arc<RowLayout> {
     Arc::new(RowLayout {
         prefix: bytes::Bytes::from_static(b"t/"),
         buckets: None,
-        key: vec![KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false }],
+        key: vec![KeyColumn::plain(0, Type::Int8)],
         unique_prefix: None,
         value: (1..).zip(ids).map(column).collect(),
         width: 5,

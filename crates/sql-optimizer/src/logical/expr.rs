@@ -69,7 +69,8 @@ pub fn volatile(expr: &Expr) -> bool {
 pub fn is_leakproof(expr: &Expr) -> bool {
     !expr.any(&|part| match strip(part) {
         Expr::Call { function, .. } | Expr::AnyAll { function, .. } => {
-            function.comparison.is_none() && !matches!(function.name, "current_user" | "session_user" | "now")
+            function.comparison.is_none()
+                && !matches!(function.name, "current_user" | "session_user" | "now" | "collation_key")
         }
         Expr::Cast { expr, to, .. } => {
             use datum::Type::{Int2, Int4, Int8, Name, Numeric, Text};

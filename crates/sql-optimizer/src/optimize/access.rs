@@ -98,12 +98,18 @@ impl ScanRequest<'_> {
     }
 
     pub(super) fn is_nullable(&self, column: usize) -> bool {
+        let column =
+            self.special.collated().iter().find(|own| own.key == column).map_or(column, |own| own.value);
         self.table.columns.get(column).is_none_or(|column| column.nullable)
     }
 
     /// The indexes that have all wanted rows, each with the conditions that its WHERE enforces.
     fn indexes(&self) -> impl Iterator<Item = (&IndexDescriptor, Vec<usize>)> {
-        let public = self.table.indexes.iter().filter(|index| index.state == IndexState::Public);
+        let public = self
+            .table
+            .indexes
+            .iter()
+            .filter(|index| index.state == IndexState::Public && !index.is_outdated());
         public.filter_map(|index| Some((index, self.special.serves(index, self.conds)?)))
     }
 }
@@ -149,14 +155,16 @@ fn cheapest(wanted: &ScanRequest<'_>, paths: impl Iterator<Item = Path>) -> Opti
 /// The keys by which the entries of an index are sorted. Together they identify a row.
 fn keys(wanted: &ScanRequest<'_>, index: &IndexDescriptor) -> Option<Vec<Key>> {
     let mut exprs = wanted.special.keys(index.id).iter();
-    let key = |key: catalog::IndexKey| {
+    let key = |(at, key): (usize, catalog::IndexKey)| {
         let column = match key.what {
             IndexKeyKind::Column(id) => wanted.table.column_ordinal(id)?,
             IndexKeyKind::Expression(..) => wanted.table.columns.len() + exprs.next()?,
         };
+        let column =
+            if index.order(at).is_some() { wanted.special.collation_key(index.id, at)? } else { column };
         Some(Key { column, desc: key.desc, nulls_first: key.nulls_first })
     };
-    layout::sort_keys(wanted.table, index).into_iter().map(key).collect()
+    layout::sort_keys(wanted.table, index).into_iter().enumerate().map(key).collect()
 }
 
 fn path(

@@ -1,13 +1,14 @@
 //! Aggregates: over all rows, over the ends of indexes for `min` and `max`, or group by group over sorted rows.
 
 use datum::aggregate::AggregateCall;
+use datum::collation::calls::as_key;
 use datum::{Datum, Error, Expr, Result, Type};
 
 use super::filtered;
 use super::lower::{ColumnSet, Lowering, Subplan, positions};
 use super::lower_order::{Request, keys_below, one};
 use super::tree_scan::scan_and_filter;
-use crate::logical::{ColId, Rel, expr_cols, volatile};
+use crate::logical::{ColId, Rel, expr_cols, strip, volatile};
 use crate::plan::{PlanKind, SortKey};
 
 /// A little more than the cost of the first entry of an index and its row.
@@ -140,11 +141,13 @@ impl Lowering<'_, '_> {
         }
         let (mut ends, one) = (Vec::new(), one());
         for (_, call) in &parts.aggs {
-            let (name @ ("min" | "max"), [value @ Expr::Column(..)], None) =
-                (call.function.name, &call.args[..], &call.filter)
+            let (name @ ("min" | "max"), [value], None) = (call.function.name, &call.args[..], &call.filter)
             else {
                 return Ok(None);
             };
+            if !matches!(strip(as_key(value).unwrap_or(value)), Expr::Column(..)) {
+                return Ok(None);
+            }
             let known = Expr::Not(Box::new(Expr::is_null_value(value.clone())));
             let known = filtered(scan.clone(), conds.iter().cloned().chain([known]).collect());
             // There are no NULLs, so their place in the order can be the one that the index has.

@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use catalog::{CatalogView, IndexKeyKind, PartitionValues, RangeEnd, TableDescriptor};
+use datum::collation::calls::{self, KeyOrder};
 use datum::function::{self, ArgType, Comparison, Function, ReturnType, Volatility};
 use datum::{Datum, EvalContext, Expr, Type};
 use sql_parser::stack::with_stack;
@@ -47,6 +48,8 @@ static HAS_REMAINDER: Function = Function {
 pub(super) struct Pruner<'a> {
     /// The key over the scan's columns, with the type of each part.
     key: Vec<(Expr, Type)>,
+    /// The order of each part that is a collation key.
+    orders: Vec<Option<KeyOrder>>,
     cols: &'a [ColId],
     pub(super) partitions: Vec<Arc<TableDescriptor>>,
 }
@@ -59,22 +62,32 @@ impl<'a> Pruner<'a> {
         catalog: &dyn CatalogView,
         bind_stored: BindStored,
     ) -> Pruner<'a> {
-        let part = |part: &IndexKeyKind| {
+        let declared = partitioned.inheritance.key.as_ref();
+        let part = |(at, part): (usize, &IndexKeyKind)| {
             let value = match part {
                 IndexKeyKind::Column(id) => scanned.column_expr(scanned.same_column(partitioned, *id)?)?,
                 IndexKeyKind::Expression(text, _) => (bind_stored.expr)(text, scanned, catalog).ok()?,
             };
+            let value = declared.filter(|key| !key.is_outdated())?.compared(at, value);
             let here = value.remap_columns(&|at| cols.get(at as usize).copied().unwrap_or(at));
             Some((plain(&here.fold(&EvalContext::none())), value.ty()))
         };
-        let key: Option<Vec<_>> =
-            partitioned.inheritance.key.iter().flat_map(|key| &key.parts).map(part).collect();
+        let key: Option<Vec<_>> = declared.iter().flat_map(|key| &key.parts).enumerate().map(part).collect();
+        let order = |at: usize| declared?.order(at).map(KeyOrder::of);
+        let orders = (0..key.as_ref().map_or(0, Vec::len)).map(order).collect();
         let partitions = partitioned.inheritance.children.iter().filter_map(|id| catalog.table_by_id(*id));
-        Pruner { key: key.unwrap_or_default(), cols, partitions: partitions.collect() }
+        Pruner { key: key.unwrap_or_default(), orders, cols, partitions: partitions.collect() }
     }
 
     /// A condition that is true if a partition may have a row that satisfies all of `conds`.
     pub(super) fn may_match(&self, bound: &PartitionValues, conds: &[Expr]) -> Expr {
+        let keyed: Vec<Expr>;
+        let conds = if self.orders.iter().any(Option::is_some) {
+            keyed = conds.iter().map(|cond| self.with_keys(cond)).collect();
+            &keyed
+        } else {
+            conds
+        };
         let mut parts: Vec<Expr> = conds.iter().map(|cond| self.condition(bound, cond)).collect();
         if self.key.len() > 1 {
             let value = |at: usize| {
@@ -86,6 +99,26 @@ impl<'a> Pruner<'a> {
             parts.extend(values.map(|values| self.has_key(bound, values)));
         }
         all(parts)
+    }
+
+    /// A condition that follows from this one. Where it has equal bytes, the collation keys are equal too.
+    fn with_keys(&self, cond: &Expr) -> Expr {
+        let is_equality = |function: &Function| function.comparison == Some(Comparison::Eq);
+        let operands: Vec<&Expr> = match cond {
+            Expr::And(_) | Expr::Or(_) => {
+                return with_stack(|| cond.map_children(&mut |part| self.with_keys(part)));
+            }
+            Expr::Call { function, args, .. } if is_equality(function) => args.iter().collect(),
+            Expr::AnyAll { left, function, all: false, .. } if is_equality(function) => vec![left],
+            Expr::In { left, .. } => vec![left],
+            _ => Vec::new(),
+        };
+        let keyed = self.key.iter().zip(&self.orders).find_map(|((key, _), order)| {
+            let value = calls::as_key(key)?;
+            operands.iter().find(|operand| same_expr(value, &plain(operand)))?;
+            order.as_ref()?.test(cond)
+        });
+        keyed.map_or_else(|| cond.clone(), |keyed| keyed.fold(&EvalContext::none()))
     }
 
     fn condition(&self, bound: &PartitionValues, cond: &Expr) -> Expr {

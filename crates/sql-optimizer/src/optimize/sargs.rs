@@ -24,6 +24,7 @@ pub(super) struct Sarg {
 }
 
 /// What is known about the column. The values may have another type than the column ([`key_bound`]).
+#[derive(Clone)]
 pub(super) enum Test {
     Equal(Expr),
     In(Vec<Expr>),
@@ -62,6 +63,18 @@ pub(super) fn of<'e>(
         if let Some((column, tests, is_exact)) = tests(wanted, expr) {
             let can_fail = !is_leakproof(expr);
             all.extend(tests.into_iter().map(|test| Sarg { cond, column, test, is_exact, can_fail }));
+        }
+    }
+    // Equal bytes have equal collation keys, and the index makes the key of a value itself. Ranges do not carry over.
+    let own = all.len();
+    for collated in wanted.special.collated() {
+        for at in 0..own {
+            let Sarg { cond, column, test, is_exact, .. } = &all[at];
+            let is_known = all[own..].iter().any(|known| (known.cond, known.column) == (*cond, collated.key));
+            if *column == collated.value && !is_known && !matches!(test, Test::Lower(_) | Test::Upper(_)) {
+                let is_exact = *is_exact && collated.is_deterministic;
+                all.push(Sarg { column: collated.key, test: test.clone(), is_exact, ..all[at] });
+            }
         }
     }
     all.sort_by_key(|sarg| !sarg.is_exact);

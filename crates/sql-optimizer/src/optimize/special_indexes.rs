@@ -3,7 +3,8 @@
 //! `lower(email) = $1` can use an index on `lower(email)`. A query with `WHERE NOT done` can use a partial index with
 //! the same or a wider condition. Differences in notation do not matter: casts that change nothing, or `x = true` for `x`.
 
-use catalog::{IndexDescriptor, IndexId, TableDescriptor};
+use catalog::{IndexDescriptor, IndexId, IndexKeyKind, TableDescriptor};
+use datum::collation::calls::KeyOrder;
 use datum::expr::NoSession;
 use datum::{EvalContext, Expr, Type};
 
@@ -16,6 +17,19 @@ pub(super) struct SpecialIndexes {
     /// Keys that are expressions, each once. They count as further columns of the table.
     keys: Vec<(Expr, Type)>,
     indexes: Vec<SpecialIndexParts>,
+    collated: Vec<CollatedKey>,
+}
+
+/// A key of an index that is sorted by a collation. It counts as the expression that makes its collation key, so only
+/// conditions and orders in the same collation match it.
+pub(super) struct CollatedKey {
+    index: IndexId,
+    /// Its place in the index.
+    at: usize,
+    /// The position of its column or expression, and that of the collation key. Expressions follow the columns.
+    pub(super) value: usize,
+    pub(super) key: usize,
+    pub(super) is_deterministic: bool,
 }
 
 struct SpecialIndexParts {
@@ -44,7 +58,39 @@ impl SpecialIndexes {
             exprs.predicate.iter().for_each(|all| split_and(&here(all), &mut predicate));
             out.indexes.push(SpecialIndexParts { id: *index, keys, predicate });
         }
+        for index in table.indexes.iter().filter(|index| !index.method.collations.keys.is_empty()) {
+            out.add_collated(table, cols, index);
+        }
         out
+    }
+
+    fn add_collated(&mut self, table: &TableDescriptor, cols: &[ColId], index: &IndexDescriptor) {
+        let (width, mut exprs) = (table.columns.len(), self.keys(index.id).to_vec().into_iter());
+        for (at, key) in index.keys.iter().enumerate() {
+            let found = match key.what {
+                IndexKeyKind::Column(id) => table
+                    .column_ordinal(id)
+                    .and_then(|own| Some((own, Expr::Column(*cols.get(own)?, table.columns[own].ty.ty)))),
+                IndexKeyKind::Expression(..) => {
+                    exprs.next().map(|own| (width + own, self.keys[own].0.clone()))
+                }
+            };
+            let Some(((value, expr), collation)) = found.zip(index.order(at)) else { continue };
+            let expr = KeyOrder::of(collation).key(expr);
+            let ty = expr.ty();
+            let (key, is_deterministic) = (width + self.add(expr, ty), collation.is_deterministic());
+            self.collated.push(CollatedKey { index: index.id, at, value, key, is_deterministic });
+        }
+    }
+
+    /// The keys of all indexes that are sorted by a collation.
+    pub(super) fn collated(&self) -> &[CollatedKey] {
+        &self.collated
+    }
+
+    /// The position of the collation key by which an index is sorted at this place.
+    pub(super) fn collation_key(&self, index: IndexId, at: usize) -> Option<usize> {
+        self.collated.iter().find(|own| (own.index, own.at) == (index, at)).map(|own| own.key)
     }
 
     fn add(&mut self, key: Expr, ty: Type) -> usize {

@@ -88,8 +88,6 @@ pub enum ColumnConstraintKind {
     Check(Expr),
     /// REFERENCES
     References(References),
-    /// COLLATE
-    Collate(QName),
 }
 
 /// Attributes of a constraint.
@@ -352,6 +350,8 @@ pub enum AlterType {
 /// Kinds of objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectKind {
+    /// COLLATION
+    Collation,
     /// DOMAIN
     Domain,
     /// TABLE

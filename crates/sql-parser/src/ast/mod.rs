@@ -73,6 +73,8 @@ pub struct TypeName {
     pub array: bool,
     /// SETOF.
     pub setof: bool,
+    /// COLLATE, in the definition of a column, a field or a domain.
+    pub collation: Option<QName>,
     /// Position in the source text.
     pub pos: Pos,
 }
@@ -250,6 +252,16 @@ pub enum Statement {
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<Trigger>),
     Extension(crate::clause::ExtensionChange),
+    CreateCollation {
+        name: QName,
+        if_not_exists: bool,
+        options: Vec<CollationOption>,
+    },
+    /// Without a change of the name it is REFRESH VERSION.
+    AlterCollation {
+        name: QName,
+        change: Option<AlterAction>,
+    },
     /// REASSIGN OWNED BY … TO; without a new owner, DROP OWNED BY
     Owned {
         roles: Vec<Name>,

@@ -1,11 +1,11 @@
 //! Composite types, domains and range types.
 
-use super::{AlterAction, ColumnDef, Expr, Name, QName, TypeName};
+use super::{AlterAction, ColumnDef, Expr, Name, Pos, QName, TypeName};
 
 /// The definition in CREATE TYPE … AS (…), CREATE TYPE … AS RANGE or CREATE DOMAIN.
 #[derive(Clone, Debug)]
 pub enum TypeDefinition {
-    /// The attributes of a composite type. Their only constraint is COLLATE.
+    /// The attributes of a composite type. They have no constraints.
     Composite(Vec<ColumnDef>),
     /// The base type and the constraints of a domain, written like those of a column.
     Domain(ColumnDef),
@@ -56,4 +56,13 @@ pub enum AlterDomain {
     Validate(Name),
     /// RENAME TO, SET SCHEMA, OWNER TO
     Name(AlterAction),
+}
+
+/// An option of CREATE COLLATION.
+#[derive(Clone, Debug)]
+pub enum CollationOption {
+    /// FROM, and its position.
+    From(QName, Pos),
+    /// Any other, with its value.
+    Value(Name, String),
 }

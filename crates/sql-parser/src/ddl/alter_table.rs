@@ -226,10 +226,7 @@ impl Parser<'_> {
     }
 
     fn alter_type(&mut self, name: Name) -> Result<AlterAction> {
-        let ty = self.type_name()?;
-        if self.eat(K::COLLATE) {
-            self.qname()?;
-        }
+        let ty = self.collated_type_name()?;
         let using = if self.eat(K::USING) { Some(self.expr()?) } else { None };
         Ok(AlterAction::SetType(name, ty, using))
     }

@@ -20,7 +20,7 @@ impl Parser<'_> {
     }
 
     /// The rest of a column's definition.
-    pub(super) fn column_constraints(&mut self, name: Name, ty: TypeName) -> Result<ColumnDef> {
+    pub(super) fn column_constraints(&mut self, name: Name, mut ty: TypeName) -> Result<ColumnDef> {
         let mut constraints: Vec<ColumnConstraint> = Vec::new();
         loop {
             if self.eat(K::STORAGE) || (self.is(K::COMPRESSION) && self.eat(K::COMPRESSION)) {
@@ -64,7 +64,8 @@ impl Parser<'_> {
                 K::REFERENCES => ColumnConstraintKind::References(self.references()?),
                 K::COLLATE => {
                     self.next();
-                    ColumnConstraintKind::Collate(self.qname()?)
+                    ty.collation = Some(self.qname()?);
+                    continue;
                 }
                 K::GENERATED => {
                     self.next();

@@ -21,6 +21,7 @@ impl Parser<'_> {
             K::SEQUENCE => CommentOn::Object(ObjectKind::Sequence, self.qname()?),
             K::TYPE => CommentOn::Object(ObjectKind::Type, self.qname()?),
             K::DOMAIN => CommentOn::Object(ObjectKind::Domain, self.qname()?),
+            K::COLLATION => CommentOn::Object(ObjectKind::Collation, self.qname()?),
             K::SCHEMA => CommentOn::Object(ObjectKind::Schema, vec![self.col_id()?]),
             K::DATABASE => CommentOn::Object(ObjectKind::Database, vec![self.col_id()?]),
             K::ROLE => CommentOn::Object(ObjectKind::Role, vec![self.col_id()?]),

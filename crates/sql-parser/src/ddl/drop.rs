@@ -25,6 +25,7 @@ impl Parser<'_> {
             K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => return self.drop_routines(),
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => ObjectKind::Domain,
+            K::COLLATION => ObjectKind::Collation,
             K::TRIGGER => {
                 self.next();
                 return self.drop_trigger();
@@ -40,7 +41,6 @@ impl Parser<'_> {
             K::OWNED => return self.owned(false),
             K::RULE
             | K::CAST
-            | K::COLLATION
             | K::OPERATOR
             | K::PUBLICATION
             | K::SUBSCRIPTION

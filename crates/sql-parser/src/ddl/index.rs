@@ -48,7 +48,7 @@ impl Parser<'_> {
     /// A column, a call or an expression in parentheses, with collation, operator class and order.
     pub(crate) fn index_element(&mut self) -> Result<IndexElement> {
         let pos = self.pos();
-        let key = if self.eat_punct(b'(') {
+        let mut key = if self.eat_punct(b'(') {
             let inner = self.expr()?;
             self.expect_punct(b')')?;
             inner
@@ -62,7 +62,7 @@ impl Parser<'_> {
             }
         };
         if self.eat(K::COLLATE) {
-            self.qname()?;
+            key = expr(ExprKind::Collate(Box::new(key), self.qname()?), pos);
         }
         let mut opclass = None;
         if matches!(self.peek().tok, Tok::Word | Tok::Quoted)

@@ -24,8 +24,15 @@ impl Parser<'_> {
         let name = self.col_id()?;
         self.eat_all(&[K::WITH, K::OPTIONS]);
         let (modifiers, pos) = (Vec::new(), name.pos);
-        let ty =
-            TypeName { name: Vec::new(), modifiers, interval_fields: -1, array: false, setof: false, pos };
+        let ty = TypeName {
+            name: Vec::new(),
+            modifiers,
+            interval_fields: -1,
+            array: false,
+            setof: false,
+            collation: None,
+            pos,
+        };
         Ok(TableElement::Column(self.column_constraints(name, ty)?))
     }
 

@@ -3,6 +3,7 @@
 
 mod aggregate;
 mod alter_table;
+mod collation;
 mod column;
 mod comment;
 mod constraint;
@@ -92,7 +93,7 @@ impl Parser<'_> {
                 self.create_extension()
             }
             K::CAST => self.refuse("CREATE CAST"),
-            K::COLLATION => self.refuse("CREATE COLLATION"),
+            K::COLLATION => self.create_collation(),
             K::OPERATOR => self.refuse("CREATE OPERATOR"),
             K::POLICY => {
                 self.next();
@@ -190,6 +191,12 @@ impl Parser<'_> {
                         let (setting, value) = self.setting_assignment()?;
                         AlterDatabase::Set(Some(setting), value)
                     }
+                    K::REFRESH => {
+                        [K::REFRESH, K::COLLATION, K::VERSION]
+                            .into_iter()
+                            .try_for_each(|word| self.expect(word).map(drop))?;
+                        AlterDatabase::Options(Vec::new())
+                    }
                     K::RESET => {
                         self.next();
                         let setting = if self.eat(K::ALL) { None } else { Some(self.setting_name()?) };
@@ -211,8 +218,8 @@ impl Parser<'_> {
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
             K::FUNCTION | K::PROCEDURE | K::ROUTINE | K::AGGREGATE => self.alter_routine(t.kw),
+            K::COLLATION => self.alter_collation(),
             K::OPERATOR
-            | K::COLLATION
             | K::CONVERSION
             | K::LANGUAGE
             | K::LARGE

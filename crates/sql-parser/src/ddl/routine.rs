@@ -153,8 +153,15 @@ impl Parser<'_> {
             && self.eat_op("%")
         {
             self.expect(K::TYPE)?;
-            let name =
-                TypeName { name, modifiers: Vec::new(), interval_fields: -1, array: false, setof, pos };
+            let name = TypeName {
+                name,
+                modifiers: Vec::new(),
+                interval_fields: -1,
+                array: false,
+                setof,
+                collation: None,
+                pos,
+            };
             return Ok(DeclaredType { name, of_column: true });
         }
         self.i = start;

@@ -104,18 +104,7 @@ impl Parser<'_> {
     }
 
     fn attribute(&mut self) -> Result<ColumnDef> {
-        let (name, ty, pos) = (self.col_id()?, self.type_name()?, self.pos());
-        let mut constraints = Vec::new();
-        if self.eat(K::COLLATE) {
-            let kind = ColumnConstraintKind::Collate(self.qname()?);
-            constraints.push(ColumnConstraint {
-                name: None,
-                kind,
-                attributes: ConstraintAttributes::default(),
-                pos,
-            });
-        }
-        Ok(ColumnDef { name, ty, constraints })
+        Ok(ColumnDef { name: self.col_id()?, ty: self.collated_type_name()?, constraints: Vec::new() })
     }
 
     fn alter_attribute(&mut self) -> Result<AlterAttribute> {
@@ -128,7 +117,7 @@ impl Parser<'_> {
             let name = self.col_id()?;
             self.eat_all(&[K::SET, K::DATA]);
             self.expect(K::TYPE)?;
-            AlterAttribute::SetType(name, self.type_name()?)
+            AlterAttribute::SetType(name, self.collated_type_name()?)
         } else if self.eat_all(&[K::RENAME, K::ATTRIBUTE]) {
             let name = self.col_id()?;
             self.expect(K::TO)?;

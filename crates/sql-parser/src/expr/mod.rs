@@ -65,6 +65,7 @@ pub(crate) fn pg_type(name: &str, pos: Pos) -> TypeName {
         interval_fields: -1,
         array: false,
         setof: false,
+        collation: None,
         pos,
     }
 }

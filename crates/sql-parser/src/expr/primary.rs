@@ -442,6 +442,7 @@ impl Parser<'_> {
                 interval_fields: -1,
                 array: false,
                 setof: false,
+                collation: None,
                 pos,
             };
             let value_pos = self.pos();

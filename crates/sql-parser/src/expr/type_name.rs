@@ -148,7 +148,15 @@ impl Parser<'_> {
                     return Err(Error::unsupported("%TYPE").at(pos as usize));
                 }
                 let modifiers = self.type_modifiers()?;
-                Ok(TypeName { name, modifiers, interval_fields: -1, array: false, setof: false, pos })
+                Ok(TypeName {
+                    name,
+                    modifiers,
+                    interval_fields: -1,
+                    array: false,
+                    setof: false,
+                    collation: None,
+                    pos,
+                })
             }
         }
     }

@@ -390,6 +390,9 @@ impl Binder<'_> {
                 let field = row.ty().composite().and_then(|found| found.fields().get(*at as usize));
                 field.map_or(-1, |field| field.ty.typmod)
             }
+            other if let Some(collated) = datum::collation::calls::as_collated(other) => {
+                self.typmod(collated.value)
+            }
             other => datum::domains::as_check_call(other).map_or(-1, |call| call.to.typmod),
         }
     }
@@ -402,7 +405,7 @@ impl Binder<'_> {
     }
 
     pub(crate) fn column_type(&self, expr: &Expr) -> ColumnType {
-        ColumnType { ty: expr.ty(), typmod: self.typmod(expr) }
+        ColumnType::with_typmod(expr.ty(), self.typmod(expr))
     }
 
     /// Converts an expression to the target type. `None` if there is no such coercion.

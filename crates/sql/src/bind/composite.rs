@@ -162,7 +162,7 @@ impl Binder<'_> {
     pub(super) fn with_declared_domain(&mut self, index: u32, ty: Type) -> Expr {
         let param = Expr::Param(index, ty);
         let Some(&(_, typmod)) = self.param_domains.iter().find(|(at, _)| *at == index) else { return param };
-        let to = ColumnType { ty, typmod };
+        let to = ColumnType::with_typmod(ty, typmod);
         self.depend_on_type_of(to);
         check_call(param, to, false, &self.catalog.type_name(to))
     }

@@ -6,6 +6,7 @@ use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::{Error, Expr, Result};
 
+use super::collation::column_types;
 use super::errors::{duplicate_column, missing_column};
 use super::scope::Clause;
 use super::{Binder, Bound};
@@ -141,12 +142,19 @@ impl Binder<'_> {
             }
         }
         let ids: Vec<u32> = (0..table.columns.len() as u32).collect();
-        let checks = self.checks(&table, &ids)?;
+        let mut checks = self.checks(&table, &ids)?;
+        for value in &mut row {
+            *value = self.evaluated(value.clone(), columns.iter().map(|at| table.columns[*at].ty))?;
+        }
+        for (_, condition) in &mut checks {
+            *condition = self.evaluated(condition.clone(), column_types(&table))?;
+        }
         let filter = match &copy.filter {
             Some(e) => {
                 let known: Vec<_> = table.columns.iter().map(|c| ((&*c.name).into(), c.ty)).collect();
                 let bound = self.over_row(&table.name, &known, e, Clause::CopyWhere)?;
-                Some(self.coerce_bool(bound, e.pos, "WHERE")?)
+                let bound = self.coerce_bool(bound, e.pos, "WHERE")?;
+                Some(self.evaluated(bound, column_types(&table))?)
             }
             None => None,
         };

@@ -13,6 +13,7 @@ mod bound;
 mod by_row;
 mod call;
 mod coerce;
+pub(crate) mod collation;
 mod composite;
 mod conditional_subqueries;
 mod copy;
@@ -145,6 +146,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) views: ViewState,
     pub(crate) policies: PolicyState,
     pub(crate) routine: RoutineState<'a>,
+    /// An expression has a collation that no column shows: see [`Binder::uses_collations`].
+    pub(crate) names_collation: bool,
 }
 
 /// The views that the statement reads or writes.
@@ -214,6 +217,7 @@ impl<'a> Binder<'a> {
             views: ViewState::default(),
             policies: PolicyState::default(),
             routine: RoutineState::default(),
+            names_collation: false,
         }
     }
 
@@ -390,7 +394,8 @@ impl<'a> Binder<'a> {
 
     /// A type as written.
     pub(crate) fn type_of(&mut self, ty: &ast::TypeName) -> Result<ColumnType> {
-        self.resolve_type(ty)
+        let resolved = self.resolve_type(ty)?;
+        ty.collation.as_ref().map_or(Ok(resolved), |name| self.with_collation(resolved, name))
     }
 }
 
@@ -470,7 +475,7 @@ pub(crate) fn execute_arguments(
             let bound = binder.expr(arg)?;
             let from = bound.ty();
             match binder.try_coerce(bound, arg.pos, ColumnType::plain(*ty), Coercion::Assignment)? {
-                Some(found) => Ok(found),
+                Some(found) => binder.evaluated(found, []),
                 None => Err(Error::new(
                     sqlstate::DATATYPE_MISMATCH,
                     format!(

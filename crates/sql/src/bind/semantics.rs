@@ -18,6 +18,7 @@ pub fn renew_index(
     table: &TableDescriptor,
     catalog: &dyn CatalogView,
 ) -> Result<()> {
+    index.method.collations.renew();
     for text in index.texts_mut() {
         if needs_mark(&bind_table_expr(text, table, catalog)?.without_legacy(), text) {
             *text = Semantics::Current.mark(text);

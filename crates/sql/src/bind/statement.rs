@@ -185,6 +185,10 @@ impl Binder<'_> {
                 value: value.clone(),
             }),
             Ast::Grant(grant) => self.grant(grant),
+            Ast::CreateCollation { name, if_not_exists, options } => {
+                self.create_collation(name, *if_not_exists, options)
+            }
+            Ast::AlterCollation { name, change } => self.alter_collation(name, change.as_ref()),
             Ast::Extension(change) => Ok(Statement::Extension(change.clone())),
             Ast::Policy(policy) => self.policy(policy),
             Ast::Trigger(trigger) => self.trigger(trigger),
@@ -276,6 +280,7 @@ impl Binder<'_> {
             }
         }
         self.note_functions(&rel);
+        self.apply_collations(&mut rel)?;
         let reads = self.columns_read();
         let special_indexes = self.special_indexes();
         Ok(BoundQuery {

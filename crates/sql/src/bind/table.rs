@@ -14,6 +14,7 @@ use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
 use super::Binder;
+use super::collation::column_types;
 use super::from::without_position;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
 use super::semantics::needs_mark;
@@ -36,7 +37,10 @@ pub(super) fn alone<T>(catalog: &dyn CatalogView, f: impl FnOnce(&mut Binder<'_>
 ///
 /// # Errors Those of binding. None are expected: the text was bound when it was stored.
 pub fn bind_table_expr(text: &str, table: &TableDescriptor, catalog: &dyn CatalogView) -> Result<Expr> {
-    alone(catalog, |b| b.stored(text, table))
+    alone(catalog, |b| {
+        let bound = b.stored(text, table)?;
+        b.evaluated(bound, column_types(table))
+    })
 }
 
 /// Binds a DEFAULT as a value of the column's type.
@@ -48,7 +52,8 @@ pub fn bind_default(text: &str, ty: ColumnType, catalog: &dyn CatalogView) -> Re
         let parsed = parse_expr(text)?;
         b.level().opaque = true;
         let bound = b.in_clause(Clause::Default, |b| b.expr(&parsed))?;
-        b.coerce_assignment(bound, 0, ty, "")
+        let bound = b.coerce_assignment(bound, 0, ty, "")?;
+        b.evaluated(bound, [])
     })
 }
 
@@ -60,7 +65,10 @@ pub const DOMAIN_VALUE: &str = "value";
 /// # Errors
 /// Those of binding.
 pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView) -> Result<Expr> {
-    alone(catalog, |b| b.text_over_row("", &[(DOMAIN_VALUE.into(), base)], text))
+    alone(catalog, |b| {
+        let bound = b.text_over_row("", &[(DOMAIN_VALUE.into(), base)], text)?;
+        b.evaluated(bound, [base])
+    })
 }
 
 /// Binds the value of a column that a statement does not set.
@@ -68,7 +76,10 @@ pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView)
 /// # Errors
 /// Those of binding.
 pub fn bind_column_default(column: &ColumnDescriptor, catalog: &dyn CatalogView) -> Result<Expr> {
-    alone(catalog, |b| b.default_of(column))
+    alone(catalog, |b| {
+        let bound = b.default_of(column)?;
+        b.evaluated(bound, [])
+    })
 }
 
 /// Binds the expressions of an index.
@@ -248,7 +259,9 @@ impl Binder<'_> {
         };
         let bound = self.stored(expr, table)?;
         let bound = self.coerce_assignment(bound, ast::NO_POS, column.ty, &column.name)?;
-        Ok(bound.replace_columns(&|i| row.get(i as usize).cloned()))
+        let value =
+            |at: u32| Some(self.as_column(row.get(at as usize)?.clone(), table.columns.get(at as usize)?.ty));
+        Ok(bound.replace_columns(&value))
     }
 
     /// A condition of CHECK, bound and shown.
@@ -262,6 +275,7 @@ impl Binder<'_> {
     ) -> Result<BoundText> {
         let bound = self.over_row(table, columns, e, clause)?;
         let bound = self.coerce_bool(bound, e.pos, what)?;
+        let bound = self.evaluated(bound, columns.iter().map(|column| column.1))?;
         Ok(self.bound_text(bound, columns))
     }
 
@@ -333,7 +347,7 @@ impl Binder<'_> {
             &shown,
             crate::deparse::Names { column: &|_| String::new(), object: &|_, _| None },
         );
-        Ok(BoundText { text, expr })
+        Ok(BoundText { text, expr: self.evaluated(expr, [])? })
     }
 
     /// Fails if an expression is not immutable, as generated columns and index expressions must be.

@@ -7,6 +7,7 @@ use catalog::{CatalogView, Generated, TableDescriptor};
 use datum::{ColumnType, Expr, Result, Type};
 
 use super::Binder;
+use super::collation::column_types;
 use super::scope::{Clause, Level};
 use super::table::alone;
 use crate::deparse::{self, Names, quote_identifier};
@@ -25,7 +26,11 @@ pub const BUILT_IN_TRIGGERS: &[(u32, &str)] = &[
 /// # Errors
 /// Those of binding. None are expected: the text was bound when it was stored.
 pub fn bind_when(text: &str, table: &TableDescriptor, catalog: &dyn CatalogView) -> Result<Expr> {
-    alone(catalog, |binder| binder.trigger_condition(table, &parse_expr(text)?))
+    alone(catalog, |binder| {
+        let bound = binder.trigger_condition(table, &parse_expr(text)?)?;
+        let row = catalog.row_type(table).into();
+        binder.evaluated(bound, column_types(table).chain(column_types(table)).chain([row, row]))
+    })
 }
 
 /// The text of a bound WHEN condition.
@@ -49,7 +54,12 @@ pub fn when_text(condition: &Expr, table: &TableDescriptor) -> String {
 /// Those of binding.
 pub fn bind_generated(table: &TableDescriptor, catalog: &dyn CatalogView) -> Result<Vec<(usize, Expr)>> {
     let is_stored = |at: &usize| matches!(table.columns[*at].generated, Generated::Stored { .. });
-    let value = |at| Ok((at, alone(catalog, |binder| binder.generated_value(table, at, &[]))?));
+    let value = |at| {
+        alone(catalog, |binder| {
+            let bound = binder.generated_value(table, at, &[])?;
+            Ok((at, binder.evaluated(bound, column_types(table))?))
+        })
+    };
     (0..table.columns.len()).filter(is_stored).map(value).collect()
 }
 

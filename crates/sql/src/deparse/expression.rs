@@ -1,5 +1,6 @@
 //! Bound expressions as text that binds to the same again: every cast is written, every operator in parentheses.
 
+use datum::collation::calls;
 use datum::deparse::constant;
 use datum::operand::OperandCase;
 use datum::{Datum, Expr, Type};
@@ -130,6 +131,18 @@ impl Show<'_> {
     fn show_here(&mut self, expr: &Expr, implicit: bool) {
         if let Some(cast) = datum::semantics::legacy::written_cast(expr) {
             return self.show(&cast, implicit);
+        }
+        if let Some(written) = calls::as_written(expr) {
+            return self.show(written, implicit);
+        }
+        if let Some(collated) = calls::as_collated(expr) {
+            if !collated.is_explicit {
+                return self.show(collated.value, implicit);
+            }
+            self.push("(");
+            self.show(collated.value, true);
+            return self
+                .push(&format!(" COLLATE {})", crate::stored_collation_name(collated.collation.oid())));
         }
         if let Some(check) = datum::domains::as_check_call(expr) {
             if check.to.named_domain().is_none() || !(check.explicit || implicit) {

@@ -3,7 +3,7 @@
 use catalog::{IndexKey, IndexKeyKind, PartitionBound, PartitionValues, RangeEnd, TableDescriptor};
 use datum::{ColumnType, Datum, Expr, FormatSettings, Type};
 
-use super::{Names, Style, expression, index_key, quote_string};
+use super::{Names, Style, collate_clause, expression, index_key, quote_string};
 
 /// The parts of the key of a partitioned table.
 pub fn key_parts(table: &TableDescriptor, style: Style<'_>) -> Vec<String> {
@@ -15,8 +15,10 @@ pub fn key_parts(table: &TableDescriptor, style: Style<'_>) -> Vec<String> {
 
 /// `RANGE (a, lower(b))`; `None` if the table is not partitioned.
 pub fn key(table: &TableDescriptor, style: Style<'_>) -> Option<String> {
-    let strategy = table.inheritance.key.as_ref()?.strategy.name().to_uppercase();
-    Some(format!("{strategy} ({})", key_parts(table, style).join(", ")))
+    let key = table.inheritance.key.as_ref()?;
+    let part = |(at, part): (usize, String)| part + &collate_clause(&key.collations, at, style);
+    let parts: Vec<String> = key_parts(table, style).into_iter().enumerate().map(part).collect();
+    Some(format!("{} ({})", key.strategy.name().to_uppercase(), parts.join(", ")))
 }
 
 /// `FOR VALUES IN (1, 2)` or `DEFAULT`. `types` are the present types of the key.
@@ -24,8 +26,10 @@ pub fn bound(bound: &PartitionBound, types: &[ColumnType], settings: &FormatSett
     match &bound.values {
         PartitionValues::Default => "DEFAULT".to_owned(),
         PartitionValues::List(values) => {
-            let values =
-                values.iter().zip(types.iter().cycle()).map(|(value, ty)| literal(value, ty.ty, settings));
+            let values = values
+                .iter()
+                .zip(types.iter().cycle())
+                .map(|(value, ty)| literal(&catalog::written_bound(value, *ty), ty.ty, settings));
             format!("FOR VALUES IN ({})", values.collect::<Vec<_>>().join(", "))
         }
         PartitionValues::Range(from, to) => {
@@ -46,7 +50,7 @@ pub(crate) fn range_end(end: &[RangeEnd], types: &[ColumnType], settings: &Forma
     let values = end.iter().zip(types).map(|(end, ty)| match end {
         RangeEnd::Min => "MINVALUE".to_owned(),
         RangeEnd::Max => "MAXVALUE".to_owned(),
-        RangeEnd::Value(value) => literal(value, ty.ty, settings),
+        RangeEnd::Value(value) => literal(&catalog::written_bound(value, *ty), ty.ty, settings),
     });
     format!("({})", values.collect::<Vec<_>>().join(", "))
 }
@@ -122,7 +126,8 @@ struct Key {
 
 impl Key {
     fn constant(&self, at: usize, value: &Datum) -> String {
-        let constant = Expr::Const(value.clone(), self.types.get(at).map_or(Type::Text, |ty| ty.ty));
+        let ty = self.types.get(at).copied().unwrap_or(Type::Text.into());
+        let constant = Expr::Const(catalog::written_bound(value, ty), ty.ty);
         expression(&constant, Names { column: &|_| String::new(), object: &|_, _| None })
     }
 

@@ -440,7 +440,11 @@ impl<'a> Printer<'a> {
                 self.open();
                 self.part(inner, Parent::Other);
                 self.push(" COLLATE ");
-                self.qname(name);
+                let stored = crate::bind::collation::stored_collation_id(name);
+                match stored.and_then(|id| self.style.names?.collation(id)) {
+                    Some(shown) => self.push(&shown),
+                    None => self.qname(name),
+                }
                 self.close();
             }
             SqlValue(value, precision) => {
@@ -546,7 +550,7 @@ impl<'a> Printer<'a> {
             }
             Some(known) => {
                 self.push(
-                    &datum::ColumnType { ty: known, typmod: (ty.interval_fields << 16) | 0xffff }.to_string(),
+                    &datum::ColumnType::with_typmod(known, (ty.interval_fields << 16) | 0xffff).to_string(),
                 );
             }
             None => match self.style.names.and_then(|names| names.user_type(&ty.name)) {

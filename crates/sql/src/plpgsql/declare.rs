@@ -8,7 +8,7 @@ use super::conditions;
 use super::names::Meaning;
 use super::program::*;
 use crate::bind::missing_relation;
-use crate::parse::ast::{self, ExprKind, Name};
+use crate::parse::ast::Name;
 
 impl Compiler<'_> {
     /// `[DECLARE …] BEGIN … [EXCEPTION …] END [label]`
@@ -80,15 +80,8 @@ impl Compiler<'_> {
     fn type_and_default(&mut self, variable: &mut Variable) -> Result<()> {
         variable.is_constant = self.eat("constant");
         variable.ty = self.variable_type(&variable.name)?;
-        let pos = self.p.pos();
         if self.eat("collate") {
-            if variable.ty.ty.facts().collation == 0 {
-                let message = format!("collations are not supported by type {}", variable.ty.ty);
-                return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message).at(pos as usize));
-            }
-            // All collations have the same order. Binding checks the name.
-            let null = Box::new(ast::Expr { kind: ExprKind::Null, pos });
-            self.binder.expr(&ast::Expr { kind: ExprKind::Collate(null, self.p.qname()?), pos })?;
+            variable.ty = self.binder.with_collation(variable.ty, &self.p.qname()?)?;
         }
         let pos = self.p.pos();
         if self.eat("not") {

@@ -15,7 +15,7 @@ pub struct NewInheritance {
     /// The bound, if it is a partition. It overlaps no other partition.
     pub bound: Option<PartitionBound>,
     /// PARTITION BY.
-    pub key: Option<(PartitionStrategy, Vec<IndexKeySpecKind>)>,
+    pub key: Option<(PartitionStrategy, Vec<IndexKeySpecKind>, catalog::KeyCollations)>,
     /// The columns that it has only because a parent has them.
     pub inherited_columns: Vec<String>,
     /// Notices about merged columns.

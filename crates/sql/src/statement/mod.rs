@@ -307,6 +307,15 @@ pub enum Statement {
     Trigger(Box<TriggerChange>),
     /// CREATE, ALTER, DROP or COMMENT ON EXTENSION.
     Extension(ExtensionChange),
+    /// CREATE COLLATION.
+    CreateCollation(Box<CreateCollation>),
+    /// ALTER COLLATION.
+    AlterCollation {
+        /// Which.
+        collation: Arc<catalog::CollationDescriptor>,
+        /// `None`: REFRESH VERSION.
+        change: Option<NameChange>,
+    },
     /// REASSIGN OWNED, DROP OWNED.
     Owned {
         /// The owners.

@@ -53,6 +53,19 @@ pub struct CreateView {
     pub depends_on: Vec<DescriptorId>,
 }
 
+/// CREATE COLLATION.
+#[derive(Clone, Debug)]
+pub struct CreateCollation {
+    /// Name.
+    pub name: NewName,
+    /// IF NOT EXISTS.
+    pub if_not_exists: bool,
+    /// Its provider and locale.
+    pub definition: datum::collation::Definition,
+    /// VERSION, if it is given.
+    pub version: Option<String>,
+}
+
 /// DROP.
 #[derive(Clone, Debug)]
 pub struct Drop {
@@ -69,6 +82,8 @@ pub struct Drop {
 /// What DROP removes.
 #[derive(Clone, Debug)]
 pub enum DropObject {
+    /// A collation.
+    Collation(Arc<catalog::CollationDescriptor>),
     /// A function or procedure.
     Routine(Arc<catalog::RoutineDescriptor>),
     /// A table.
@@ -97,6 +112,8 @@ pub enum DropObject {
 /// The object of a comment.
 #[derive(Clone, Debug)]
 pub enum CommentObject {
+    /// A collation.
+    Collation(DescriptorId),
     /// An attribute of a composite type, by its id.
     Attribute(Arc<TypeDescriptor>, ColumnId),
     /// A constraint of a domain, by its OID.

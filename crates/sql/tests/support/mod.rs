@@ -294,8 +294,14 @@ impl CatalogView for TestCatalog {
     }
 
     fn database(&self, name: &str) -> Option<Arc<DatabaseDescriptor>> {
-        (name == "test")
-            .then(|| Arc::new(DatabaseDescriptor { id: DATABASE, name: "test".into(), owner: "root".into() }))
+        (name == "test").then(|| {
+            Arc::new(DatabaseDescriptor {
+                id: DATABASE,
+                name: "test".into(),
+                owner: "root".into(),
+                collation: None,
+            })
+        })
     }
 
     fn schema(&self, name: &str) -> Option<Arc<SchemaDescriptor>> {

@@ -81,6 +81,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
             snapshot.object(id).filter(|object| object.noun == "extension").and_then(|_| other())
         }
         Some("pg_namespace") => snapshot.schema_by_id(id).and_then(|_| other()),
+        Some("pg_collation") => snapshot.collation_by_id(id).and_then(|_| other()),
         Some("pg_type") => snapshot.type_by_id(id).and_then(|_| other()),
         Some("pg_constraint") if snapshot.index_by_oid(id).is_some() => {
             snapshot.comment(constraint_of(id)).map(|(_, text)| text)
@@ -120,6 +121,9 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
         crate::extensions::EXTENSION_CLASS => crate::extensions::installed(catalog)
             .find(|e| e.id == id)
             .map(|e| format!("extension {}", e.extension.name)),
+        crate::collations::COLLATION_CLASS => {
+            catalog.collation_name(id).map(|name| format!("collation {name}"))
+        }
         NAMESPACE_CLASS => snapshot.schema_by_id(id).map(|s| format!("schema {}", s.name)),
         DATABASE_CLASS => snapshot.database_by_id(id).map(|d| format!("database {}", d.name)),
         ROLE_CLASS => snapshot.role_by_id(id).map(|r| format!("role {}", r.name)),

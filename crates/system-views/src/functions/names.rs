@@ -57,6 +57,8 @@ pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("pg_operator_is_visible", visibility),
     function("pg_opclass_is_visible", visibility),
     function("pg_opfamily_is_visible", visibility),
+    function("pg_collation_actual_version", pg_collation_actual_version),
+    function("pg_database_collation_actual_version", |call| Ok(database_version(call, call.id()))),
     function("pg_collation_is_visible", visibility),
     function("pg_conversion_is_visible", visibility),
     function("pg_statistics_obj_is_visible", visibility),
@@ -122,12 +124,32 @@ pub(super) fn relation(call: &CatalogCall<'_>, name: &str) -> Result<Option<Desc
 
 fn regcollationin(call: &CatalogCall<'_>) -> Result<Datum> {
     let [text] = call.args()?;
-    match plain_name(text).as_str() {
-        "default" => Ok(Datum::Oid(100)),
-        "C" => Ok(Datum::Oid(950)),
-        "POSIX" => Ok(Datum::Oid(951)),
-        _ => Err(missing(sqlstate::UNDEFINED_OBJECT, "collation", text)),
+    let (catalog, parts) = (call.catalog, catalog::names::name_parts(text.as_str().unwrap_or_default()));
+    let found = match parts.as_slice() {
+        [name] => catalog.path.iter().find_map(|schema| catalog.collation(schema.id, name)),
+        [schema, name] => catalog.schema(schema).and_then(|schema| catalog.collation(schema.id, name)),
+        _ => None,
+    };
+    found.map(|found| Datum::Oid(found.id.0)).ok_or_else(|| {
+        let message = format!("collation \"{}\" for encoding \"UTF8\" does not exist", parts.join("."));
+        Error::new(sqlstate::UNDEFINED_OBJECT, message)
+    })
+}
+
+/// The version of the sort keys that this program makes for a collation.
+fn pg_collation_actual_version(call: &CatalogCall<'_>) -> Result<Datum> {
+    let id = call.id();
+    if id.0 == datum::collation::DEFAULT_OID {
+        return Ok(database_version(call, call.catalog.database));
     }
+    let found = call.catalog.collation_by_id(id).ok_or_else(|| {
+        Error::new(sqlstate::UNDEFINED_OBJECT, format!("collation with OID {} does not exist", id.0))
+    })?;
+    Ok(optional(found.definition.version()))
+}
+
+fn database_version(call: &CatalogCall<'_>, id: DescriptorId) -> Datum {
+    optional(call.snapshot().database_by_id(id).and_then(|own| own.collation?.rules().definition().version()))
 }
 
 fn text_search_object(call: &CatalogCall<'_>, ty: Type) -> Result<Datum> {
@@ -261,6 +283,10 @@ fn is_visible(catalog: &SessionCatalog, object: &str, id: DescriptorId) -> Datum
             };
             Datum::Bool(catalog.path.iter().find(|s| holds(s.id)).is_some_and(|s| s.id == schema))
         }
+        "pg_collation" => catalog.collation_by_id(id).map_or(Datum::Null, |own| {
+            let first = catalog.path.iter().find_map(|schema| catalog.collation(schema.id, &own.name));
+            Datum::Bool(first.is_some_and(|first| first.id == id))
+        }),
         "pg_type" => {
             if let Some(visible) = crate::user_types::is_visible(catalog, id) {
                 Datum::Bool(visible)
@@ -460,12 +486,7 @@ pub(super) fn object_name(catalog: &SessionCatalog, ty: Type, id: DescriptorId) 
             })
         }
         Type::RegConfig | Type::RegDictionary => datum::search::config::object_name(ty, id.0),
-        Type::RegCollation => match id.0 {
-            100 => Some("\"default\"".to_owned()),
-            950 => Some("\"C\"".to_owned()),
-            951 => Some("\"POSIX\"".to_owned()),
-            _ => None,
-        },
+        Type::RegCollation => catalog.collation_name(id),
         _ => None,
     };
     found.unwrap_or_else(|| id.0.to_string())

@@ -17,7 +17,7 @@ use txn::{Coordinator, Error, ScanOptions, Settings, TxnOptions, UpdateOptions};
 use crate::support;
 
 fn layout() -> Arc<RowLayout> {
-    let key = KeyColumn { ordinal: 0, ty: Type::Int8, desc: false, nulls_first: false };
+    let key = KeyColumn::plain(0, Type::Int8);
     let value = ValueColumn { ordinal: 1, id: 2, ty: Type::Int8, missing: Datum::Null };
     let prefix = Bytes::from_static(b"t/");
     Arc::new(RowLayout {

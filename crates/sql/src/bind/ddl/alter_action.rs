@@ -205,6 +205,7 @@ impl Binder<'_> {
                 })?
             }
         };
+        let using = self.evaluated(using, known.iter().map(|column| column.1))?;
         known[i].1 = to;
         Ok(AlterAction::SetType { name: name.text.to_string(), ty: to, using })
     }

@@ -8,11 +8,11 @@ use datum::{ColumnType, Error, Result, Type};
 
 use super::Columns;
 use super::constraint::{multiple_primary_keys, read_columns};
-use super::names::at;
+
 use crate::bind::Binder;
 use crate::bind::coerce::Coercion;
 use crate::bind::scope::Clause;
-use crate::parse::ast::{self, ColumnConstraintKind, ExprKind, Name};
+use crate::parse::ast::{self, ColumnConstraintKind, ExprKind};
 use crate::statement::{BoundText, ColumnSpec, ConstraintKind, ConstraintSpec, GeneratedSpec};
 
 /// Most columns of a table, as in PostgreSQL.
@@ -143,7 +143,6 @@ impl Binder<'_> {
                     )?;
                     push(kind);
                 }
-                ColumnConstraintKind::Collate(collation) => self.check_collation(collation, ty)?,
             }
         }
         // A key overrides NULL, which generators write for each column without NOT NULL.
@@ -170,23 +169,6 @@ impl Binder<'_> {
             }
         }
         Ok((spec, constraints))
-    }
-
-    pub(super) fn check_collation(&mut self, collation: &[Name], ty: ColumnType) -> Result<()> {
-        if ty.ty.facts().collation == 0 {
-            return Err(Error::new(
-                sqlstate::DATATYPE_MISMATCH,
-                format!("collations are not supported by type {}", ty.ty),
-            )
-            .at(at(collation)));
-        }
-        // All collations that the binder knows sort by bytes, so the name only has to exist.
-        let text = ast::Expr { kind: ExprKind::String("".into()), pos: ast::NO_POS };
-        let probe = ast::Expr {
-            kind: ExprKind::Collate(Box::new(text), collation.to_vec()),
-            pos: collation.first().map_or(ast::NO_POS, |n| n.pos),
-        };
-        self.expr(&probe).map(|_| ())
     }
 
     pub(super) fn generated_text(
@@ -218,7 +200,7 @@ impl Binder<'_> {
             .hint("You will need to rewrite or cast the expression.")
         })?;
         let shown = if ty.ty.is_row() { self.bound_text(expr.clone(), known) } else { shown };
-        Ok(BoundText { text: shown.text, expr })
+        Ok(BoundText { text: shown.text, expr: self.evaluated(expr, known.iter().map(|column| column.1))? })
     }
 
     /// A column's type; serial types are the integer ones with a sequence.

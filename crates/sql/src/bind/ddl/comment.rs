@@ -23,6 +23,9 @@ impl Binder<'_> {
             CommentOn::Object(ObjectKind::Sequence, name) => CommentObject::Sequence(self.sequence(name)?),
             CommentOn::Object(ObjectKind::Type, name) => CommentObject::Type(self.named_type(name)?),
             CommentOn::Object(ObjectKind::Domain, name) => CommentObject::Type(self.named_domain(name)?.0),
+            CommentOn::Object(ObjectKind::Collation, name) => {
+                CommentObject::Collation(self.named_collation(name)?.id)
+            }
             CommentOn::DomainConstraint(name, domain) => self.domain_constraint(name, domain)?,
             CommentOn::Object(ObjectKind::Schema, name) => CommentObject::Schema(full(name)),
             CommentOn::Object(ObjectKind::Database, name) => CommentObject::Database(full(name)),

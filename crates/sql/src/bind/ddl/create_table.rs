@@ -295,6 +295,12 @@ impl Binder<'_> {
         let name = self.new_name(&create.name, create.temporary)?;
         let mut rel = self.query(&create.query)?;
         self.settle_unknown(&mut rel)?;
+        self.settle_collations(&rel, |column| {
+            format!(
+                "no collation was derived for column \"{}\" with collatable type {}",
+                column.name, column.ty.ty
+            )
+        })?;
         let cols = rel.cols();
         if create.columns.len() > cols.len() {
             return Err(Error::new(sqlstate::SYNTAX_ERROR, "too many column names were specified"));

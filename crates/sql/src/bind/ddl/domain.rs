@@ -34,7 +34,7 @@ impl Binder<'_> {
                 Kind::Default(_) if default.is_some() => return syntax("multiple default expressions"),
                 Kind::Default(e) => default = Some(self.domain_default(e, base, &def.name.text)?),
                 Kind::Check(e) => checks.push(self.domain_check(constraint.name.as_ref(), e, base)?),
-                Kind::Collate(collation) => self.check_collation(collation, base)?,
+
                 Kind::Unique(..) => return syntax("unique constraints not possible for domains"),
                 Kind::PrimaryKey(..) => return syntax("primary key constraints not possible for domains"),
                 Kind::References(..) => return syntax("foreign key constraints not possible for domains"),
@@ -79,8 +79,8 @@ impl Binder<'_> {
     /// A domain that must exist, and its base type.
     pub(super) fn named_domain(&self, name: &[Name]) -> Result<(Arc<TypeDescriptor>, ColumnType)> {
         let ty = self.named_type(name)?;
-        match ty.domain().map(|domain| domain.base.typmod) {
-            Some(typmod) => Ok((ty.clone(), ColumnType { ty: self.catalog.type_of(&ty), typmod })),
+        match ty.domain().map(|domain| domain.base) {
+            Some(base) => Ok((ty.clone(), ColumnType { ty: self.catalog.type_of(&ty), ..base })),
             None => Err(Error::new(sqlstate::WRONG_OBJECT_TYPE, format!("{} is not a domain", full(name)))),
         }
     }

@@ -6,6 +6,7 @@ use datum::{Error, Result};
 
 use super::names::full;
 use crate::bind::Binder;
+use crate::bind::collation::missing_collation;
 use crate::bind::errors::{missing_schema, system_catalog};
 use crate::parse::ast::{self, Name, ObjectKind};
 use crate::statement::{Drop, DropObject, Statement};
@@ -43,6 +44,9 @@ impl Binder<'_> {
                     if let Some(schema) = self.missing_schema(name) {
                         return Err(missing_schema(&schema));
                     }
+                    if kind == ObjectKind::Collation {
+                        return Err(missing_collation(name));
+                    }
                     return Err(Error::new(code, format!("{word} \"{}\" does not exist", full(name))));
                 }
             }
@@ -63,6 +67,7 @@ impl Binder<'_> {
                 .hint(format!("Use DROP {use_instead}.")))
         };
         Ok(match kind {
+            ObjectKind::Collation => self.find_collation(name)?.map(DropObject::Collation),
             ObjectKind::Schema => Some(DropObject::Schema(full(name))),
             ObjectKind::Database => Some(DropObject::Database { name: full(name), force }),
             ObjectKind::Role => Some(DropObject::Role(full(name))),
@@ -121,6 +126,7 @@ fn object_word(kind: ObjectKind) -> &'static str {
         ObjectKind::Sequence => "sequence",
         ObjectKind::Type | ObjectKind::Domain => "type",
         ObjectKind::Schema => "schema",
+        ObjectKind::Collation => "collation",
         ObjectKind::Database => "database",
         ObjectKind::Role => "role",
     }

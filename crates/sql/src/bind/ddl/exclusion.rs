@@ -7,6 +7,7 @@ use datum::function::{self, Comparison, Function};
 use datum::{ColumnType, Error, Result, Type};
 
 use super::Columns;
+use super::collation::without_collate;
 use super::index::{INDEX_KEYS_MAX, expression_name, too_many_keys};
 use super::names::{no_column, strings};
 use crate::bind::Binder;
@@ -30,13 +31,14 @@ impl Binder<'_> {
         };
         let (mut keys, mut types) = (Vec::new(), Vec::new());
         for element in &index.keys {
-            let what = match &element.expr.kind {
+            let (key, _) = without_collate(&element.expr);
+            let what = match &key.kind {
                 ExprKind::Column(name) if name.len() == 1 => {
                     types.push(type_of(&name[0])?);
                     IndexKeySpecKind::Column(name[0].text.to_string())
                 }
                 _ => {
-                    let bound = self.over_row(table, known, &element.expr, Clause::IndexExpr)?;
+                    let bound = self.over_row(table, known, key, Clause::IndexExpr)?;
                     let message = "functions in index expression must be marked IMMUTABLE";
                     self.require_immutable(&bound, message, ast::NO_POS)?;
                     let ty = bound.ty();
@@ -62,6 +64,7 @@ impl Binder<'_> {
         }
         let mut method = self.index_method(index, &types)?;
         method.entries = IndexEntries::Exclusion;
+        method.collations = self.key_collations(table, known, &index.keys)?;
         for (operator, ty) in operators.iter().zip(types) {
             self.choose_operator(operator, &[ty, ty])?;
             let symbol = if operator.symbol == "!=" { "<>" } else { operator.symbol.as_str() };

@@ -5,6 +5,7 @@ use datum::{Buckets, ColumnType, Error, Result, Type};
 use smol_str::SmolStr;
 
 use super::Columns;
+use super::collation::without_collate;
 use super::names::strings;
 use crate::bind::Binder;
 use crate::bind::scope::Clause;
@@ -27,7 +28,8 @@ impl Binder<'_> {
         let mut keys = Vec::with_capacity(create.keys.len());
         let mut types: Vec<Type> = Vec::with_capacity(create.keys.len());
         for element in &create.keys {
-            let what = match &element.expr.kind {
+            let (key, _) = without_collate(&element.expr);
+            let what = match &key.kind {
                 ExprKind::Column(name) if name.len() == 1 => {
                     let Some(column) =
                         table.columns.iter().find(|c| c.name == name[0].text.as_str() && !c.hidden)
@@ -41,7 +43,7 @@ impl Binder<'_> {
                     IndexKeySpecKind::Column(column.name.clone())
                 }
                 _ => {
-                    let bound = self.over_row(&table.name, &known, &element.expr, Clause::IndexExpr)?;
+                    let bound = self.over_row(&table.name, &known, key, Clause::IndexExpr)?;
                     self.require_immutable(
                         &bound,
                         "functions in index expression must be marked IMMUTABLE",
@@ -83,6 +85,8 @@ impl Binder<'_> {
             }
             None => None,
         };
+        let mut method = self.index_method(create, &types)?;
+        method.collations = self.key_collations(&table.name, &known, &create.keys)?;
         Ok(Statement::CreateIndex(Box::new(CreateIndex {
             table,
             index: IndexSpec {
@@ -93,7 +97,7 @@ impl Binder<'_> {
                     ..Default::default()
                 },
                 keys,
-                method: self.index_method(create, &types)?,
+                method,
                 buckets: create.buckets.or(hashed),
                 include: strings(&create.include),
                 predicate,

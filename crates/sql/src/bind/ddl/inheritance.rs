@@ -9,6 +9,7 @@ use datum::{ColumnType, Error, Result};
 use super::Columns;
 use super::column::{COLUMNS_MAX, too_many_columns};
 use super::names::full;
+use crate::bind::collation::fits_parent;
 use crate::bind::from::without_position;
 use crate::bind::{Binder, missing_relation};
 use crate::parse::ast::{self, Name};
@@ -250,7 +251,10 @@ impl ParentDefinitions {
                     .detail("User-specified column moved to the position of the inherited column."),
             });
         }
-        same_type("column", &name, known.ty, own.ty)?;
+        // A partition names no type, and has the collation of its parent.
+        if !is_partition {
+            same_type("column", &name, known.ty, own.ty)?;
+        }
         known.not_null |= own.not_null;
         known.comment = own.comment;
         if own.default.is_none() && matches!(own.generated, GeneratedSpec::No) {
@@ -311,8 +315,14 @@ fn generation(column: &ColumnSpec) -> Option<&str> {
 }
 
 fn same_type(what: &str, name: &str, first: ColumnType, second: ColumnType) -> Result<()> {
-    if first == second {
-        return Ok(());
+    if first.collated(None) == second.collated(None) {
+        if fits_parent(first, second) {
+            return Ok(());
+        }
+        return Err(Error::new(
+            sqlstate::COLLATION_MISMATCH,
+            format!("{what} \"{name}\" has a collation conflict"),
+        ));
     }
     Err(Error::new(sqlstate::DATATYPE_MISMATCH, format!("{what} \"{name}\" has a type conflict"))
         .detail(format!("{first} versus {second}")))

@@ -5,6 +5,7 @@
 
 mod alter_action;
 mod alter_table;
+mod collation;
 mod column;
 mod comment;
 mod constraint;

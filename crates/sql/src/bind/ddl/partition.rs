@@ -7,6 +7,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, EvalContext, Expr, Result};
 
 use super::Columns;
+use super::collation::without_collate;
 use super::column::system_column;
 use super::index::INDEX_KEYS_MAX;
 use crate::bind::Binder;
@@ -40,7 +41,7 @@ impl Binder<'_> {
         parts: &[ast::IndexElement],
         known: &Columns,
         columns: &[ColumnSpec],
-    ) -> Result<(PartitionStrategy, Vec<IndexKeySpecKind>)> {
+    ) -> Result<(PartitionStrategy, Vec<IndexKeySpecKind>, catalog::KeyCollations)> {
         use PartitionStrategy::{Hash, List, Range};
         let Some(strategy) =
             [Range, List, Hash].into_iter().find(|found| strategy.text.eq_ignore_ascii_case(found.name()))
@@ -61,7 +62,7 @@ impl Binder<'_> {
             if part.opclass.is_some() || part.desc || part.nulls_first.is_some() {
                 return Err(Error::unsupported("an operator class or an order in a partition key").at(pos));
             }
-            let bound = self.partition_expression(table, known, &part.expr)?;
+            let bound = self.partition_expression(table, known, without_collate(&part.expr).0)?;
             let read: Vec<&ColumnSpec> =
                 bound.columns().iter().filter_map(|at| columns.get(*at as usize)).collect();
             if let Some(column) =
@@ -93,7 +94,7 @@ impl Binder<'_> {
                 _ => IndexKeySpecKind::Expression(self.bound_text(bound, known), ty.into(), String::new()),
             });
         }
-        Ok((strategy, out))
+        Ok((strategy, out, self.key_collations(table, known, parts)?))
     }
 
     fn partition_expression(&mut self, table: &str, known: &Columns, e: &ast::Expr) -> Result<Expr> {
@@ -304,7 +305,7 @@ impl Binder<'_> {
             let message = format!("specified value cannot be cast to type {} for column \"{name}\"", ty.ty);
             return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message).at(pos));
         };
-        value.eval(&[], &EvalContext::of(self.ctx.session))
+        catalog::compared_bound(self.evaluated(value, [])?.eval(&[], &EvalContext::of(self.ctx.session))?, ty)
     }
 }
 

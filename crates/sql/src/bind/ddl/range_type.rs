@@ -33,7 +33,7 @@ impl Binder<'_> {
                 .hint("Use a built-in type as the subtype."));
         }
         if let Some(collation) = &options.collation {
-            self.check_collation(collation, declared)?;
+            self.with_collation(declared, collation)?;
         }
         // The function only helps to build GiST indexes. So it must exist, but it is not stored.
         if let Some(diff) = &options.subtype_diff

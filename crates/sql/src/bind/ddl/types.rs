@@ -11,7 +11,7 @@ use super::column::too_many_columns;
 use super::names::full;
 use crate::bind::Binder;
 use crate::bind::errors::duplicate_column;
-use crate::parse::ast::{self, AlterAttribute, ColumnConstraintKind, Name, ObjectKind, TypeDefinition};
+use crate::parse::ast::{self, AlterAttribute, Name, ObjectKind, TypeDefinition};
 use crate::statement::{AlterType, Statement};
 
 /// Most attributes of a composite type, dropped ones included.
@@ -45,11 +45,7 @@ impl Binder<'_> {
 
     fn add_attribute(&mut self, to: &mut CompositeDescriptor, def: &ast::ColumnDef) -> Result<()> {
         let ty = self.attribute_type(&def.name, &def.ty)?;
-        for constraint in &def.constraints {
-            if let ColumnConstraintKind::Collate(collation) = &constraint.kind {
-                self.check_collation(collation, ty)?;
-            }
-        }
+
         if to.next_field_id > ATTRIBUTES_MAX {
             return Err(too_many_columns());
         }

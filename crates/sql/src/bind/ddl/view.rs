@@ -26,6 +26,9 @@ impl Binder<'_> {
         let mentions = self.mentions.take().unwrap_or_default();
         let mut rel = bound?;
         self.settle_unknown(&mut rel)?;
+        self.settle_collations(&rel, |column| {
+            format!("could not determine which collation to use for view column \"{}\"", column.name)
+        })?;
         // A view that reads a temporary table is temporary itself.
         let is_temporary = |id: DescriptorId| {
             let schema = self.catalog.table_by_id(id).and_then(|t| self.catalog.schema_by_id(t.schema));

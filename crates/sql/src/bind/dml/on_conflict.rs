@@ -2,6 +2,7 @@
 
 use catalog::access::Privileges;
 use catalog::{Generated, IndexId, IndexKeyKind, TableDescriptor};
+use datum::collation::calls::{self, Collated};
 use datum::error::sqlstate;
 use datum::function::{self, Comparison};
 use datum::{ColumnType, Error, Expr, Result, Type};
@@ -102,8 +103,11 @@ impl Binder<'_> {
         let found = self.columns(&found);
         let over = |expr: &Expr, row: &[Expr]| expr.replace_columns(&|at| row.get(at as usize).cloned());
         let mut conds = Vec::new();
-        for key in &index.keys {
-            let key = self.index_key(table, &key.what)?;
+        for (at, key) in index.keys.iter().enumerate() {
+            let mut key = self.index_key(table, &key.what)?;
+            if let Some(collation) = index.method.collations.get(at) {
+                (key, self.names_collation) = (calls::collated(key, collation, true), true);
+            }
             let function = function::comparison(Comparison::Eq, key.ty())
                 .ok_or_else(|| Error::internal("a key without ="))?;
             conds.push(Expr::Call {
@@ -220,8 +224,22 @@ impl Binder<'_> {
                     for key in &index.keys {
                         index_keys.push(self.index_key(table, &key.what)?);
                     }
-                    let covers = |a: &[Expr], b: &[Expr]| a.iter().all(|x| b.iter().any(|y| same(x, y)));
-                    if covers(&wanted, &index_keys) && covers(&index_keys, &wanted) {
+                    // A key without COLLATE matches any collation.
+                    let fits = |wanted: &Expr, at: usize| match calls::as_collated(wanted) {
+                        Some(Collated { value, collation, .. }) => {
+                            let own = index
+                                .method
+                                .collations
+                                .get(at)
+                                .map_or(value.ty().facts().collation, |own| own.oid());
+                            own == collation.oid() && same(value, &index_keys[at])
+                        }
+                        None => same(wanted, &index_keys[at]),
+                    };
+                    let places = 0..index_keys.len();
+                    if wanted.iter().all(|key| places.clone().any(|at| fits(key, at)))
+                        && places.clone().all(|at| wanted.iter().any(|key| fits(key, at)))
+                    {
                         return Ok(Some(index.id));
                     }
                 }

@@ -21,7 +21,9 @@ use crate::stack::with_stack;
 impl Binder<'_> {
     /// Binds an expression. Literals and parameters of unknown type stay unknown: callers coerce.
     pub(crate) fn expr(&mut self, e: &ast::Expr) -> Result<Expr> {
-        with_stack(|| self.expr_inner(e))
+        let bound = with_stack(|| self.expr_inner(e))?;
+        self.note_collation(&bound);
+        Ok(bound)
     }
 
     fn expr_inner(&mut self, e: &ast::Expr) -> Result<Expr> {
@@ -189,39 +191,6 @@ impl Binder<'_> {
         self.field(whole, name, inner.pos)
     }
 
-    fn collate(&mut self, inner: &ast::Expr, name: &[Name], pos: Pos) -> Result<Expr> {
-        let bound = self.expr(inner)?;
-        let Some(collation) = name.last() else { return Ok(bound) };
-        if !matches!(
-            &*collation.text,
-            "default"
-                | "C"
-                | "POSIX"
-                | "ucs_basic"
-                | "en_US"
-                | "en_US.utf8"
-                | "C.utf8"
-                | "C.UTF-8"
-                | "unicode"
-                | "und-x-icu"
-        ) {
-            return Err(Error::new(
-                sqlstate::UNDEFINED_OBJECT,
-                format!("collation \"{}\" for encoding \"UTF8\" does not exist", collation.text),
-            )
-            .at(pos as usize));
-        }
-        let bound = self.resolve_unknown(bound)?;
-        if bound.ty().facts().collation == 0 {
-            return Err(Error::new(
-                sqlstate::DATATYPE_MISMATCH,
-                format!("collations are not supported by type {}", bound.ty()),
-            )
-            .at(pos as usize));
-        }
-        Ok(bound)
-    }
-
     fn bools(&mut self, items: &[ast::Expr], what: &str) -> Result<Vec<Expr>> {
         let mut out = Vec::with_capacity(items.len());
         for item in items {
@@ -287,7 +256,7 @@ impl Binder<'_> {
         Ok(match cast {
             Some(ty) => {
                 let typmod = if ty == Type::Date { -1 } else { precision };
-                Expr::Cast { expr: Box::new(call), to: ColumnType { ty, typmod }, explicit: true }
+                Expr::Cast { expr: Box::new(call), to: ColumnType::with_typmod(ty, typmod), explicit: true }
             }
             None => call,
         })

@@ -151,7 +151,7 @@ impl Binder<'_> {
             )
             .at(pos as usize));
         };
-        let out = self.new_col("array", ColumnType { ty: array, typmod: ty.typmod });
+        let out = self.new_col("array", ColumnType { ty: array, ..ty });
         self.level().pending.push(PendingSubquery { inner, kind: ApplyUse::Array(out, element) });
         Ok(self.column(out))
     }

@@ -143,6 +143,6 @@ impl Binder<'_> {
         } else {
             base
         };
-        Ok(ColumnType { ty: full, typmod })
+        Ok(ColumnType::with_typmod(full, typmod))
     }
 }

@@ -268,8 +268,9 @@ impl Binder<'_> {
         let mut keys: Vec<(ColId, Expr)> = Vec::with_capacity(group.len());
         for (expr, _) in group {
             let id = match &expr {
-                // A plain column keeps its id, so subqueries that read it need no change.
-                Expr::Column(id, _) if single => *id,
+                // A plain column keeps its id, so subqueries that read it need no change. With a collation, the
+                // group may get another spelling than a row has.
+                Expr::Column(id, _) if single && !self.has_own_collations() => *id,
                 _ => {
                     let (name, ty) = match &expr {
                         Expr::Column(id, _) => {

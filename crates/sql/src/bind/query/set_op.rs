@@ -61,7 +61,7 @@ impl Binder<'_> {
                 require_equality(ty, pos)?;
             }
             let name = self.cols[*a as usize].name.clone();
-            cols.push(self.new_col(name, ColumnType { ty, typmod }));
+            cols.push(self.new_col(name, ColumnType::with_typmod(ty, typmod)));
         }
         Ok(match op {
             SetOperator::Union => {

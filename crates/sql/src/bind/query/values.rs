@@ -71,7 +71,7 @@ impl Binder<'_> {
                 }
                 ty
             };
-            cols.push(self.new_col(format!("column{}", i + 1), ColumnType { ty, typmod }));
+            cols.push(self.new_col(format!("column{}", i + 1), ColumnType::with_typmod(ty, typmod)));
         }
         let pending = std::mem::take(&mut self.level().pending);
         if pending.is_empty() {

@@ -1,0 +1,121 @@
+//! Collations: the locales of databases, plans, the versions of indexes, and upgrades. The golden sessions have the rest.
+
+use std::sync::Arc;
+
+use base::version::{ClusterVersion, Version};
+use catalog::{CatalogView, Descriptor};
+use exec::{Node, NodeParts};
+use txn::TxnOptions;
+
+use crate::support::World;
+
+const WORDS: &str = "INSERT INTO t VALUES ('Zebra'), ('öl'), ('apa'), ('Ost')";
+const SORTED: &str = "SELECT string_agg(w, ' ') FROM (SELECT w FROM t WHERE w > 'A' ORDER BY w) s";
+
+#[tokio::test]
+async fn the_locale_of_a_database_is_the_default_of_its_columns_and_keys() {
+    let world = World::new().await;
+    for (name, options, sorted, shown) in [
+        ("plain", "", "Ost Zebra apa öl", "c C"),
+        ("english", "LOCALE 'en_US.UTF-8'", "apa öl Ost Zebra", "c en_US.UTF-8"),
+        ("swedish", "LC_COLLATE 'sv_SE'", "apa Ost Zebra öl", "c sv_SE"),
+        ("german", "LOCALE_PROVIDER icu ICU_LOCALE 'de'", "apa öl Ost Zebra", "i C de"),
+        ("copied", "TEMPLATE empty", "apa Ost Zebra öl", "c sv_SE.utf8"),
+    ] {
+        let mut client = world.client().await;
+        if name == "copied" {
+            client.rows("CREATE DATABASE empty LOCALE 'sv_SE.utf8'").await;
+        }
+        client.rows(&format!("CREATE DATABASE {name} {options}")).await;
+        let mut client = world.client_in(name).await;
+        client.rows(&format!("CREATE TABLE t (w text PRIMARY KEY); {WORDS}")).await;
+        assert_eq!(client.one(SORTED).await, sorted, "{name}");
+        assert_eq!(client.one("SELECT min(w COLLATE \"C\") FROM t").await, "Ost", "{name}");
+        let locale = "SELECT concat_ws(' ', datlocprovider, datcollate, daticulocale) FROM pg_database
+            WHERE datname = current_database() AND datcollate = current_setting('lc_collate')";
+        assert_eq!(client.one(locale).await, shown);
+    }
+    let said = world.client().await.run("CREATE DATABASE unknown LOCALE 'xx_YY'").await;
+    assert!(said.contains("WARNING") && said.contains("instead of \"xx_YY\""), "{said}");
+}
+
+#[tokio::test]
+async fn an_index_gives_bounds_and_order_only_in_its_collation() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (w text COLLATE \"sv_SE\"); CREATE INDEX by_word ON t (w)").await;
+    client.rows(WORDS).await;
+    for (query, is_served) in [
+        ("SELECT w FROM t WHERE w > 'x' AND w < 'y' ORDER BY w", true),
+        ("SELECT w FROM t ORDER BY w LIMIT 1", true),
+        ("SELECT w FROM t WHERE w = 'öl'", true),
+        ("SELECT w FROM t WHERE w > 'x' ORDER BY w COLLATE \"en_US\"", false),
+        ("SELECT w FROM t ORDER BY w COLLATE \"C\" LIMIT 1", false),
+    ] {
+        let plan = client.run(&format!("EXPLAIN {query}")).await;
+        assert_eq!(plan.contains("by_word") && !plan.contains("Sort"), is_served, "{plan}");
+    }
+}
+
+#[tokio::test]
+async fn an_index_with_another_version_of_its_collation_is_not_used_until_it_is_rebuilt() {
+    let world = World::new().await;
+    let mut client = world.client().await;
+    client.rows("CREATE TABLE t (w text COLLATE \"sv-x-icu\"); CREATE UNIQUE INDEX by_word ON t (w)").await;
+    client.rows(WORDS).await;
+
+    let catalog = exec::testing::catalog(&world.node, "root");
+    let found = catalog.search_path().iter().find_map(|schema| catalog.table(schema.id, "t"));
+    let mut table = (*found.unwrap()).clone();
+    assert_eq!(table.indexes[1].method.collations.version, datum::collation::VERSION);
+    table.indexes[1].method.collations.version = "1.0".into();
+    let key = catalog::keys::descriptor(table.id);
+    let bytes = catalog::encoding::encode(&Descriptor::Table(Arc::new(table))).unwrap();
+    let written = world.node.coordinator.run(TxnOptions::default(), |txn| {
+        let (key, bytes) = (key.clone(), bytes.clone());
+        Box::pin(async move { txn.put(key, bytes.into()) })
+    });
+    written.await.unwrap();
+
+    // A new node reads all descriptors.
+    let mut client = world.client_of(&world.gateway(2, 2).await).await;
+    let lookup = "EXPLAIN SELECT * FROM t WHERE w = 'öl'";
+    assert!(!client.run(lookup).await.contains("by_word"));
+    assert_eq!(client.one(SORTED).await, "apa Ost Zebra öl");
+    assert_eq!(client.code("INSERT INTO t VALUES ('öl')").await, "55000");
+    client.rows("REINDEX TABLE t").await;
+    assert!(client.run(lookup).await.contains("by_word"));
+    assert_eq!(client.code("INSERT INTO t VALUES ('öl')").await, "23505");
+}
+
+#[tokio::test]
+async fn during_an_upgrade_collations_are_accepted_and_not_stored() {
+    let world = World::new().await;
+    let node = &world.node;
+    let old = Node::new(NodeParts {
+        coordinator: node.coordinator.clone(),
+        ranges: node.ranges.clone(),
+        env: node.env.clone(),
+        memory: node.memory.clone(),
+        metrics: base::metrics::Registry::default(),
+        config: node.config.clone(),
+        version: ClusterVersion::new(Version::PLACEMENT),
+    });
+    let mut client = world.client_of(&old).await;
+    assert_eq!(client.code("CREATE COLLATION c FROM \"C\"").await, "55000");
+    for accepted in [
+        "CREATE DATABASE d LOCALE 'en_US.UTF-8'",
+        "CREATE TABLE t (w text COLLATE \"en_US\" CHECK (w COLLATE \"en_US\" < 'a' OR w > 'a'))",
+        "CREATE INDEX ON t (w COLLATE \"und-x-icu\")",
+        "CREATE INDEX ON t (w COLLATE nowhere)",
+    ] {
+        let said = client.run(accepted).await;
+        assert!(said.contains("WARNING") && !said.contains("ERROR"), "{said}");
+    }
+    client.rows(WORDS).await;
+    // What was made before keeps the order of the bytes.
+    let mut client = world.client().await;
+    assert_eq!(client.one(SORTED).await, "Ost Zebra apa öl");
+    assert_eq!(client.one("SELECT datcollate FROM pg_database WHERE datname = 'd'").await, "C");
+    assert_eq!(client.one("SELECT min(w COLLATE \"en_US\") FROM t").await, "apa");
+}

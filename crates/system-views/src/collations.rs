@@ -1,0 +1,97 @@
+//! Collations: pg_collation, their views in information_schema, and the columns of other tables that name one.
+
+use std::sync::Arc;
+
+use catalog::system_tables::information_schema::{IS_COLLATION_CHARACTER_SET_APPLICABILITY, IS_COLLATIONS};
+use catalog::system_tables::pg_catalog::PG_COLLATION;
+use catalog::{CollationDescriptor, DescriptorId, KeyCollations};
+use datum::collation::{Collation, DEFAULT_OID, Definition};
+use datum::{Batch, ColumnType, Datum, Result, Type};
+
+use super::information_schema::names;
+use super::rows::{Rows, oid, optional, text};
+use super::{VirtualContext, VirtualTable, virtual_table};
+
+/// The tables of this file.
+pub static TABLES: &[VirtualTable] = &[
+    virtual_table(&PG_COLLATION, pg_collation),
+    virtual_table(&IS_COLLATIONS, collations),
+    virtual_table(&IS_COLLATION_CHARACTER_SET_APPLICABILITY, applicability),
+];
+
+/// The OID of pg_collation.
+pub const COLLATION_CLASS: u32 = 3456;
+
+const NAMES: [&str; 3] = ["collation_catalog", "collation_schema", "collation_name"];
+
+/// The predefined collations, and those of the session's database.
+pub fn all<'a>(ctx: &'a VirtualContext<'_>) -> impl Iterator<Item = &'a Arc<CollationDescriptor>> {
+    CollationDescriptor::predefined().iter().chain(ctx.catalog.snapshot.collations(ctx.catalog.database))
+}
+
+/// The letter of a provider in pg_collation and pg_database.
+pub fn provider(definition: &Definition) -> Datum {
+    text(if definition.icu_locale.is_some() { "i" } else { "c" })
+}
+
+/// The OID of the collation of a key with this type.
+pub fn of_key(keys: &KeyCollations, at: usize, ty: Type) -> Datum {
+    Datum::Oid(keys.get(at).map_or(ty.facts().collation, Collation::oid))
+}
+
+/// The columns of information_schema that name the collation of a type. They are NULL for `default`.
+pub fn of_type(
+    ctx: &VirtualContext<'_>,
+    ty: ColumnType,
+) -> impl Iterator<Item = (&'static str, Datum)> + use<> {
+    let own = ctx.catalog.snapshot.collation_by_id(DescriptorId(ty.collation_oid()));
+    own.filter(|own| own.id.0 != DEFAULT_OID)
+        .map(|own| names(ctx, NAMES, own.schema, &own.name))
+        .into_iter()
+        .flatten()
+}
+
+fn pg_collation(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&PG_COLLATION);
+    for own in all(ctx).filter(|own| ctx.first_column.is_none_or(|only| only == own.id)) {
+        let (definition, is_default) = (&own.definition, own.id.0 == DEFAULT_OID);
+        let is_libc = definition.icu_locale.is_none() && !is_default;
+        rows.push([
+            ("oid", oid(own.id)),
+            ("collname", text(&own.name)),
+            ("collnamespace", oid(own.schema)),
+            ("collowner", ctx.role(&own.owner)),
+            ("collprovider", if is_default { text("d") } else { provider(definition) }),
+            ("collisdeterministic", Datum::Bool(definition.is_deterministic)),
+            ("collencoding", Datum::Int4(-1)),
+            ("collcollate", optional(is_libc.then_some(&definition.collate))),
+            ("collctype", optional(is_libc.then_some(&definition.ctype))),
+            ("colliculocale", optional(definition.icu_locale.as_ref())),
+            ("collversion", optional(own.version.as_ref())),
+        ]);
+    }
+    Ok(rows.done())
+}
+
+fn collations(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&IS_COLLATIONS);
+    for own in all(ctx) {
+        rows.push(
+            names(ctx, NAMES, own.schema, &own.name).into_iter().chain([("pad_attribute", text("NO PAD"))]),
+        );
+    }
+    Ok(rows.done())
+}
+
+fn applicability(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Rows::new(&IS_COLLATION_CHARACTER_SET_APPLICABILITY);
+    for own in all(ctx) {
+        let character_set = [
+            ("character_set_catalog", Datum::Null),
+            ("character_set_schema", Datum::Null),
+            ("character_set_name", text("UTF8")),
+        ];
+        rows.push(names(ctx, NAMES, own.schema, &own.name).into_iter().chain(character_set));
+    }
+    Ok(rows.done())
+}
