@@ -103,6 +103,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &range::user::PART,
     &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,
+    &crate::functions::record_image::PART,
     &crate::search::registry::PART,
     &crate::extensions::registry::PART,
 ];

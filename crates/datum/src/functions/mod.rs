@@ -28,6 +28,7 @@ pub mod math;
 pub mod misc;
 pub mod pattern;
 pub mod populate;
+pub(crate) mod record_image;
 pub mod regexp;
 pub(crate) mod regexp_engine;
 mod regexp_legacy;
