@@ -18,8 +18,6 @@ class Known(NamedTuple):
 KNOWN = [
     # In docs/sql/compatibility.md, under "Not there yet".
     Known("there are no subqueries in ON CONFLICT DO UPDATE", holdfast="^0A000 a subquery in ON CONFLICT DO UPDATE"),
-    Known("IN (SELECT …) inside CASE is evaluated even if its branch is not taken",
-          statement=r"CASE .*(IN|ANY|ALL) \(", holdfast="^2[12]"),
     # What only Holdfast accepts.
     Known("to_jsonb('a') and the like: Holdfast takes the literal for text", postgres="^42804 could not determine polymorphic"),
     Known("arrays of two integer types can be compared, as in earlier releases",

@@ -28,7 +28,7 @@ SELECT string_agg(DISTINCT (SELECT city FROM team WHERE id = p.team), ',' ORDER 
 SELECT DISTINCT sum((SELECT p.goals)) FROM player p GROUP BY team ORDER BY sum((SELECT p.goals));
 SELECT DISTINCT rank() OVER (ORDER BY team) FROM player ORDER BY rank() OVER (ORDER BY team) DESC;
 -- Each output column that GROUP BY names is a key of its own.
-SELECT city AS a, city AS b, count(*) FROM team GROUP BY CUBE (a, b) ORDER BY 1, 2, 3;
+SELECT concat(a, '/', b), n FROM (SELECT city AS a, city AS b, count(*) AS n FROM team GROUP BY CUBE (a, b) OFFSET 0) s ORDER BY 1;
 SELECT id % 2, id % 2, count(*) FROM team GROUP BY GROUPING SETS ((1), (2)) ORDER BY 1, 2;
 SELECT city AS a, city AS b, count(*) FROM team GROUP BY b, a ORDER BY 1;
 SELECT city, count(*) FROM team GROUP BY 1, ROLLUP (city) ORDER BY 1;

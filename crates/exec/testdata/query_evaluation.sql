@@ -35,5 +35,20 @@ SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'plai
 CREATE FUNCTION add_pair(text, int, text) RETURNS text LANGUAGE sql AS $$ SELECT $1 || $2 || $3 $$;
 CREATE AGGREGATE pairs(int, text) (SFUNC = add_pair(text, int, text), STYPE = text, INITCOND = '');
 SELECT pairs(DISTINCT id % 2, line ORDER BY line DESC, id % 2) FROM route, generate_series(1, 2);
+-- A subquery runs only where CASE or COALESCE reaches it. One in a window function runs for all rows.
+SELECT id, CASE WHEN id > 1 THEN 2 IN (SELECT 2 / (r.id - 1)) END, coalesce(nullif(id, 3), (SELECT id FROM route WHERE line = r.line)) FROM route r ORDER BY 1;
+SELECT id, CASE WHEN id = 3 THEN sum((SELECT r.id)) OVER () END, coalesce(lag(id) OVER (ORDER BY id), max((SELECT r.id)) OVER ()) FROM route r ORDER BY 1;
+SELECT line, coalesce(nullif(count(*), 1), (SELECT -id FROM route WHERE line = r.line)), CASE WHEN count(*) > 1 THEN max(id) < ALL (SELECT 3) END FROM route r GROUP BY line ORDER BY 1;
+-- Clauses after parentheses belong to the query inside.
+(SELECT id FROM route LIMIT 1) ORDER BY line DESC;
+(SELECT id FROM route ORDER BY id) LIMIT 1 FOR UPDATE;
+-- A function of a row can be written like a column.
+CREATE FUNCTION stop_count(route) RETURNS int LANGUAGE sql AS $$ SELECT cardinality($1.stops) $$;
+SELECT r.stop_count, (r).stop_count, (r.*).stop_count FROM route r ORDER BY id;
+SELECT s.stop_count FROM stop s;
+-- Rows that are compared by their representation need no equality for their fields.
+CREATE TABLE doc (n numeric, body json);
+INSERT INTO doc VALUES (1.0, '{}'), (1.00, '{}'), (1.0, '{ }'), (1.0, NULL);
+SELECT count(*) FILTER (WHERE a *= b), count(*) FILTER (WHERE a *<> b), count(*) FILTER (WHERE a *< b), count(*) FILTER (WHERE a *>= b) FROM doc a, doc b;
 SET search_path = pg_catalog;
 SELECT current_schema;

@@ -113,11 +113,34 @@ pub enum ApplyUse {
 }
 
 /// What a subquery in a branch of CASE gives.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub enum LazyUse {
     Scalar,
     Exists,
     Array(&'static Type),
+    Any { test: Expr, all: bool },
+}
+
+impl ApplyUse {
+    /// Its expressions, which are over the input row and the inner row.
+    pub fn exprs(&self) -> Vec<&Expr> {
+        match self {
+            ApplyUse::Lazy { when, what: LazyUse::Any { test, .. }, .. } => vec![when, test],
+            ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
+            ApplyUse::Lateral { on: Some(on), .. } => vec![on],
+            _ => Vec::new(),
+        }
+    }
+
+    /// The same, mutable.
+    pub fn exprs_mut(&mut self) -> Vec<&mut Expr> {
+        match self {
+            ApplyUse::Lazy { when, what: LazyUse::Any { test, .. }, .. } => vec![when, test],
+            ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
+            ApplyUse::Lateral { on: Some(on), .. } => vec![on],
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// A row lock asked for: on this scan of a table.
@@ -475,11 +498,7 @@ impl Rel {
                 out
             }
             Rel::Join { on, .. } => on.iter().collect(),
-            Rel::Apply { kind, .. } => match kind {
-                ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
-                ApplyUse::Lateral { on: Some(on), .. } => vec![on],
-                _ => Vec::new(),
-            },
+            Rel::Apply { kind, .. } => kind.exprs(),
             Rel::Insert { row, on_conflict, checks, returning, .. } => {
                 let mut out: Vec<&Expr> = row.iter().chain(checks.iter().map(|c| &c.1)).collect();
                 out.extend(returning.iter().map(|r| &r.1));
@@ -549,11 +568,7 @@ impl Rel {
                 out
             }
             Rel::Join { on, .. } => on.iter_mut().collect(),
-            Rel::Apply { kind, .. } => match kind {
-                ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
-                ApplyUse::Lateral { on: Some(on), .. } => vec![on],
-                _ => Vec::new(),
-            },
+            Rel::Apply { kind, .. } => kind.exprs_mut(),
             Rel::Insert { row, on_conflict, checks, returning, .. } => {
                 let mut out: Vec<&mut Expr> =
                     row.iter_mut().chain(checks.iter_mut().map(|c| &mut c.1)).collect();

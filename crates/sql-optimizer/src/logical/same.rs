@@ -7,13 +7,13 @@ use datum::Expr;
 use datum::aggregate::AggregateCall;
 use sql_parser::stack::with_stack;
 
-use super::{ApplyUse, ColId, Rel, SameColumn, same_expr_with};
+use super::{ApplyUse, ColId, LazyUse, Rel, SameColumn, same_expr_with};
 use crate::plan::{SortKey, WindowCall, WindowFunctionKind};
 
 /// Whether two subqueries in expressions give the same value. `same_outer` compares the columns that they do not produce.
 pub fn same_subquery(a: (&Rel, &ApplyUse), b: (&Rel, &ApplyUse), same_outer: SameColumn<'_>) -> bool {
     let mut comparison = Comparison { same_outer, pairs: HashSet::default() };
-    alike_uses(a.1, b.1) && comparison.trees(a.0, b.0) && comparison.exprs(tests(a.1), tests(b.1))
+    alike_uses(a.1, b.1) && comparison.trees(a.0, b.0) && comparison.exprs(a.1.exprs(), b.1.exprs())
 }
 
 /// Whether two calls of aggregates are the same.
@@ -58,13 +58,6 @@ impl Comparison<'_> {
 
 fn pairwise<T>(a: &[T], b: &[T], same: impl Fn(&T, &T) -> bool) -> bool {
     a.len() == b.len() && a.iter().zip(b).all(|(x, y)| same(x, y))
-}
-
-fn tests(kind: &ApplyUse) -> Vec<&Expr> {
-    match kind {
-        ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
-        _ => Vec::new(),
-    }
 }
 
 /// Whether two nodes differ at most in their inputs, expressions and columns. Writes, locks and recursions always differ.
@@ -117,7 +110,10 @@ fn alike_uses(a: &ApplyUse, b: &ApplyUse) -> bool {
     match (a, b) {
         (ApplyUse::Any { all: x, .. }, ApplyUse::Any { all: y, .. })
         | (ApplyUse::Lateral { outer: x, .. }, ApplyUse::Lateral { outer: y, .. }) => x == y,
-        (ApplyUse::Lazy { what: x, .. }, ApplyUse::Lazy { what: y, .. }) => x == y,
+        (ApplyUse::Lazy { what: x, .. }, ApplyUse::Lazy { what: y, .. }) => match (x, y) {
+            (LazyUse::Any { all: x, .. }, LazyUse::Any { all: y, .. }) => x == y,
+            _ => discriminant(x) == discriminant(y),
+        },
         _ => discriminant(a) == discriminant(b),
     }
 }

@@ -534,11 +534,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
         let produced = input.cols();
         let mut free = inner.free_cols();
         free.retain(|id| produced.contains(id));
-        let own: Vec<&Expr> = match kind {
-            ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } => vec![test],
-            ApplyUse::Lateral { on: Some(on), .. } => vec![on],
-            _ => Vec::new(),
-        };
+        let own = kind.exprs();
         let mut below = with_exprs(needed, own.iter().copied());
         below.extend(free.iter().copied());
         let asked = match kind {
@@ -605,6 +601,7 @@ impl<'p, 'a> Lowering<'p, 'a> {
                     LazyUse::Scalar => ApplyKind::Scalar,
                     LazyUse::Exists => ApplyKind::Exists,
                     LazyUse::Array(element) => ApplyKind::Array(element),
+                    LazyUse::Any { test, all } => ApplyKind::Any { test: self.expr(test, &both)?, all: *all },
                 };
                 ApplyKind::Lazy { kind: Box::new(kind), when: self.expr(when, &both)? }
             }

@@ -32,7 +32,7 @@ pub(super) fn trim_keys(planner: &mut Planner<'_>, rel: &mut Rel) {
 }
 
 /// Whether equal values of the expression can differ in their trailing blanks.
-fn has_any_length(planner: &Planner<'_>, expr: &Expr) -> bool {
+pub(super) fn has_any_length(planner: &Planner<'_>, expr: &Expr) -> bool {
     match expr {
         Expr::Column(id, _) => planner.cols[*id as usize].ty.has_any_padding(),
         Expr::Cast { to, .. } => to.has_any_padding(),

@@ -227,7 +227,9 @@ fn grouped(
         };
         keys.push((cond, key.clone()));
     }
-    if keys.is_empty() || !worth_it(planner, input, &source, &keys) {
+    // Keys that differ only in trailing blanks would make several groups for one outer row.
+    let is_padded = keys.iter().any(|(_, key)| super::padding::has_any_length(planner, key));
+    if keys.is_empty() || is_padded || !worth_it(planner, input, &source, &keys) {
         return None;
     }
     let mut group = Vec::new();

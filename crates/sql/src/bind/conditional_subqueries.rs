@@ -1,4 +1,4 @@
-//! Subqueries in branches of CASE run only where their branch is taken, as in
+//! Subqueries in branches of CASE and COALESCE run only where their branch is taken, as in
 //! `CASE WHEN n = 0 THEN 0 ELSE (SELECT 1 / n) END`.
 //!
 //! A subquery runs before the expression that contains it. A subquery in a branch therefore gets a condition, made of
@@ -50,9 +50,12 @@ pub(super) fn only_where(pending: &mut [PendingSubquery], refuted: &[Expr], hold
                     otherwise: Some(Box::new(Expr::bool(false))),
                     ty: Type::Bool,
                 };
-                (*out, *what, both)
+                (*out, what.clone(), both)
             }
-            ApplyUse::Any { .. } | ApplyUse::Lateral { .. } => continue,
+            ApplyUse::Any { out, test, all } => {
+                (*out, LazyUse::Any { test: test.clone(), all: *all }, when.clone())
+            }
+            ApplyUse::Lateral { .. } => continue,
         };
         subquery.kind = ApplyUse::Lazy { out, what, when };
     }

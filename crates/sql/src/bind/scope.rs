@@ -207,9 +207,7 @@ impl PendingSubquery {
     /// The columns that it reads, including columns of outer queries.
     pub(crate) fn reads(&self) -> Vec<ColId> {
         let mut reads = self.inner.free_cols();
-        if let ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } = &self.kind {
-            reads.extend(crate::logical::expr_cols(test));
-        }
+        reads.extend(self.kind.exprs().into_iter().flat_map(crate::logical::expr_cols));
         reads
     }
 }
@@ -268,6 +266,8 @@ pub(crate) struct Level {
     pub(crate) in_aggregate: bool,
     pub(crate) in_window: bool,
     pub(crate) windows: Vec<WindowGroup>,
+    /// Subqueries in calls of window functions. They are needed for all rows, even if the call is in a branch of CASE.
+    pub(crate) window_subqueries: Vec<PendingSubquery>,
     pub(crate) named: Vec<NamedWindow>,
     pub(crate) sets: Vec<SetCall>,
     /// Outer levels cannot be seen from here (views, stored expressions).
@@ -284,6 +284,7 @@ impl Level {
             in_aggregate: false,
             in_window: false,
             windows: Vec::new(),
+            window_subqueries: Vec::new(),
             named: Vec::new(),
             sets: Vec::new(),
             opaque: false,

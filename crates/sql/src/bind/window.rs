@@ -41,8 +41,11 @@ impl Binder<'_> {
             return Err(Error::new(sqlstate::WINDOWING_ERROR, message).at(pos as usize));
         }
         self.level().in_window = true;
+        let known = self.level().pending.len();
         let outcome = self.window_parts(call, over, name, pos);
-        self.level().in_window = false;
+        let level = self.level();
+        level.in_window = false;
+        level.window_subqueries.extend(level.pending.drain(known..));
         outcome
     }
 

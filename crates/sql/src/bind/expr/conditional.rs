@@ -4,12 +4,25 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Expr, Result};
 
 use crate::bind::Binder;
+use crate::bind::conditional_subqueries::only_where;
 use crate::parse::ast::{self, OpName, Pos};
 
 impl Binder<'_> {
     pub(super) fn coalesce(&mut self, items: &[ast::Expr], pos: Pos) -> Result<Expr> {
         let sets = self.level().sets.len();
-        let (items, ty) = self.unified(items, "COALESCE")?;
+        let mut bound: Vec<Expr> = Vec::with_capacity(items.len());
+        for item in items {
+            let known = self.level().pending.len();
+            let value = self.expr(item)?;
+            // Its subqueries run only if all values before it are NULL.
+            if self.level().pending.len() > known && !bound.is_empty() {
+                let is_found = |value: &Expr| Expr::Not(Box::new(Expr::is_null_value(value.clone())));
+                let found: Vec<Expr> = bound.iter().map(is_found).collect();
+                only_where(&mut self.level().pending[known..], &found, Vec::new());
+            }
+            bound.push(value);
+        }
+        let (items, ty) = self.with_common_type(bound, items, "COALESCE")?;
         self.no_new_sets(sets, "COALESCE", pos)?;
         Ok(Expr::Coalesce(items, ty))
     }

@@ -99,7 +99,17 @@ impl Binder<'_> {
     }
 
     fn column_reference(&mut self, name: &[Name], pos: Pos) -> Result<Expr> {
-        Ok(match self.resolve(name, pos)? {
+        let referent = match (self.resolve(name, pos), name) {
+            // `t.f` is `f(t)`, unless the table has such a column.
+            (Err(missing), [table @ .., last])
+                if !table.is_empty() && missing.code() == sqlstate::UNDEFINED_COLUMN =>
+            {
+                let row = ast::Expr { kind: ExprKind::Star(table.to_vec()), pos };
+                return self.computed_field(row, last)?.ok_or(missing);
+            }
+            (referent, _) => referent?,
+        };
+        Ok(match referent {
             Referent::Column(id) => self.column(id),
             Referent::Row(row) => self.row_value(&row),
             Referent::Ctid(key) => self.ctid(key, pos)?,
@@ -107,6 +117,18 @@ impl Binder<'_> {
                 self.unless_absent(Expr::Const(Datum::Oid(table.0), Type::Oid), &absent)
             }
         })
+    }
+
+    /// A call of the user's function of this name for a row. `None` if there is no such function.
+    fn computed_field(&mut self, row: ast::Expr, name: &Name) -> Result<Option<Expr>> {
+        if self.routines_named(std::slice::from_ref(name))?.is_empty() {
+            return Ok(None);
+        }
+        let call = ast::FunctionCall::new(vec![name.clone()], vec![ast::Arg { name: None, value: row }]);
+        match self.call(&call, name.pos) {
+            Err(error) if error.code() == sqlstate::UNDEFINED_FUNCTION => Ok(None),
+            found => found.map(Some),
+        }
     }
 
     /// `t.*` as a value.
@@ -183,12 +205,15 @@ impl Binder<'_> {
             && self.resolve_star(table, inner.pos).is_ok()
         {
             let full = vec![table[0].clone(), name.clone()];
-            if let Referent::Column(id) = self.resolve(&full, name.pos)? {
-                return Ok(self.column(id));
-            }
+            return self.column_reference(&full, name.pos);
         }
         let whole = self.expr(inner)?;
-        self.field(whole, name, inner.pos)
+        match self.field(whole, name, inner.pos) {
+            Err(missing) if missing.code() == sqlstate::UNDEFINED_COLUMN => {
+                self.computed_field(inner.clone(), name)?.ok_or(missing)
+            }
+            found => found,
+        }
     }
 
     fn bools(&mut self, items: &[ast::Expr], what: &str) -> Result<Vec<Expr>> {
@@ -206,6 +231,16 @@ impl Binder<'_> {
         for item in items {
             bound.push(self.expr(item)?);
         }
+        self.with_common_type(bound, items, what)
+    }
+
+    /// Converts the bound expressions of these items to their common type.
+    fn with_common_type(
+        &mut self,
+        bound: Vec<Expr>,
+        items: &[ast::Expr],
+        what: &str,
+    ) -> Result<(Vec<Expr>, Type)> {
         let pairs: Vec<(&Expr, Pos)> = bound.iter().zip(items).map(|(b, i)| (b, i.pos)).collect();
         let ty = self.common_type(&pairs, what)?;
         let mut out = Vec::with_capacity(items.len());

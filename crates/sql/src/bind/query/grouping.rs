@@ -11,7 +11,7 @@ use crate::bind::errors::require_equality;
 use crate::bind::repeated_subqueries::Repetitions;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, apply_out, take_needed};
-use crate::logical::{ApplyUse, ColId, Rel, expr_cols, same_expr};
+use crate::logical::{ColId, Rel, expr_cols, same_expr};
 use crate::parse::ast::{self, ExprKind, GroupItem, NO_POS, Pos};
 use crate::stack::with_stack;
 
@@ -365,7 +365,7 @@ impl Binder<'_> {
                 continue;
             }
             let p = &mut pending[at];
-            if let ApplyUse::Any { test, .. } | ApplyUse::Lazy { when: test, .. } = &mut p.kind {
+            for test in p.kind.exprs_mut() {
                 *test = self.regroup(test, &mut above)?;
                 read.extend(expr_cols(test));
             }

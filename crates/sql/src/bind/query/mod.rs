@@ -55,6 +55,7 @@ impl Binder<'_> {
             {
                 self.query(inner)
             }
+            SetExpr::Query(inner) if let Some(merged) = with_clauses_of(query, inner) => self.query(&merged),
             body => {
                 if let Some(lock) = query.locking.first() {
                     let what = match body {
@@ -75,4 +76,21 @@ impl Binder<'_> {
             }
         }
     }
+}
+
+/// `(SELECT …) ORDER BY …` as one query: as in PostgreSQL, parentheses do not end a query. `None` if both have the same
+/// clause, which PostgreSQL refuses. The outer clauses then apply to the rows of the inner query.
+fn with_clauses_of(outer: &ast::Query, inner: &ast::Query) -> Option<ast::Query> {
+    let clauses =
+        |query: &ast::Query| [!query.order_by.is_empty(), query.limit.is_some(), query.offset.is_some()];
+    if clauses(outer).into_iter().zip(clauses(inner)).any(|(a, b)| a && b) {
+        return None;
+    }
+    let mut merged = inner.clone();
+    merged.order_by.extend(outer.order_by.iter().cloned());
+    merged.limit = merged.limit.or_else(|| outer.limit.clone());
+    merged.offset = merged.offset.or_else(|| outer.offset.clone());
+    merged.with_ties |= outer.with_ties;
+    merged.locking.extend(outer.locking.iter().cloned());
+    Some(merged)
 }

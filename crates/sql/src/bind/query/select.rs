@@ -75,6 +75,8 @@ impl Binder<'_> {
             || !self.level().aggs.grouping.is_empty();
         self.refuse_recursive_aggregate(&select.from)?;
         let mut having = having;
+        let level = self.level();
+        level.pending.splice(..0, level.window_subqueries.drain(..));
         if grouped {
             rel = self.aggregate(rel, &from_cols, group, sets, &mut items, &mut having)?;
         }
