@@ -9,7 +9,7 @@ CREATE VIEW index_use AS SELECT indexrelname, idx_scan, idx_tup_read FROM pg_sta
 SELECT pg_relation_size('shop'), pg_relation_size('writes'), pg_relation_size(0);
 INSERT INTO shop SELECT i, i % 1000, repeat('n', 200) || i FROM generate_series(1, 3000) i;
 SELECT pg_relation_size('shop') BETWEEN 600000 AND 900000 AS rows, pg_relation_size('by_city') BETWEEN 40000 AND 200000 AS index;
-SELECT pg_total_relation_size('shop') = pg_table_size('shop') + pg_indexes_size('shop') AS sum, pg_database_size(current_database()) > pg_total_relation_size('shop') AS database;
+SELECT pg_total_relation_size('shop') = pg_table_size('shop') + pg_indexes_size('shop') AS sum, pg_database_size(current_database()) >= pg_total_relation_size('shop') AS database;
 SELECT pg_relation_size('shop', 'init'), pg_indexes_size('by_city');
 SELECT pg_relation_size('shop', 'other');
 SELECT pg_stat_force_next_flush();

@@ -10,7 +10,6 @@ SELECT view_name, table_name, column_name FROM information_schema.view_column_us
 SELECT table_name, specific_name LIKE 'is\_even\_%' AS named FROM information_schema.view_routine_usage WHERE table_schema = 'public';
 SELECT constraint_name, specific_name LIKE 'is\_even\_%' AS named FROM information_schema.check_constraint_routine_usage;
 SELECT routine_name, table_name FROM information_schema.routine_table_usage WHERE routine_schema = 'public';
-SELECT routine_name, sequence_name FROM information_schema.routine_sequence_usage;
 SELECT specific_name LIKE 'next\_box\_%' AS caller, routine_name LIKE 'is\_even\_%' AS called FROM information_schema.routine_routine_usage WHERE specific_schema = 'public';
 SELECT setval('ticket', 41);
 SELECT sequencename, last_value FROM pg_sequences ORDER BY 1;

@@ -24,6 +24,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&IS_FOREIGN_TABLE_OPTIONS, none),
     virtual_table(&IS_ROLE_UDT_GRANTS, none),
     virtual_table(&IS_ROUTINE_COLUMN_USAGE, none),
+    virtual_table(&IS_ROUTINE_SEQUENCE_USAGE, none),
     virtual_table(&IS_SQL_FEATURES, none),
     virtual_table(&IS_SQL_PARTS, none),
     virtual_table(&IS_SQL_SIZING, none),

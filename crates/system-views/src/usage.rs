@@ -1,4 +1,4 @@
-//! The views of information_schema that say which columns, tables, sequences and routines an object uses. Each shows a
+//! The views of information_schema that say which columns, tables and routines an object uses. Each shows a
 //! part of pg_depend, for the used objects that the current user owns.
 
 use catalog::system_tables::information_schema::*;
@@ -21,7 +21,6 @@ pub static TABLES: &[VirtualTable] = &[
         let caller: Describe = |ctx, user| routine(ctx, user, SPECIFIC);
         usage(ctx, &IS_ROUTINE_ROUTINE_USAGE, caller, |ctx, used| routine(ctx, used, ROUTINE))
     }),
-    virtual_table(&IS_ROUTINE_SEQUENCE_USAGE, |ctx| usage(ctx, &IS_ROUTINE_SEQUENCE_USAGE, caller, sequence)),
     virtual_table(&IS_ROUTINE_TABLE_USAGE, |ctx| usage(ctx, &IS_ROUTINE_TABLE_USAGE, caller, table)),
     virtual_table(&IS_VIEW_COLUMN_USAGE, |ctx| {
         let user: Describe = |ctx, rule| view(ctx, rule, ["view_catalog", "view_schema", "view_name"]);
@@ -71,14 +70,6 @@ fn column(ctx: &VirtualContext<'_>, object: Object) -> Option<Values> {
     let mut values = table(ctx, object)?;
     values.push(("column_name", text(&column.name)));
     Some(values)
-}
-
-fn sequence(ctx: &VirtualContext<'_>, Object(class, id, _): Object) -> Option<Values> {
-    let found = ctx.catalog.snapshot.sequence_by_id(id).filter(|_| class == CLASS)?;
-    Some(
-        names(ctx, ["sequence_catalog", "sequence_schema", "sequence_name"], found.schema, &found.name)
-            .to_vec(),
-    )
 }
 
 /// A routine by its specific name.

@@ -191,8 +191,9 @@ impl KvSender for OverWire {
             if let Some(there) = request.begun_mut() {
                 *there = begun;
             }
-            let answer = self.0.send(request).await;
-            decode(&encode(&answer)).expect("an answer can be decoded")
+            let sent = encode(&self.0.send(request).await.map(Response::with_statistics));
+            let answer: Result<Response, KvError> = decode(&sent).expect("an answer can be decoded");
+            answer.map(Response::received)
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The size of a span before compression, in memory and in files.
 
 use base::{Key, Span, Timestamp};
-use storage::keys::version_key;
+use storage::keys::{intent_key, version_key};
 use storage::{Engine, Space, WriteBatch, size};
 use storage_rocks::{Options, open};
 use tempfile::TempDir;
@@ -34,4 +34,25 @@ fn a_flush_does_not_change_the_size_of_a_span() {
     // The first rows, which are the sample, are in memory again.
     large += write(&engine, 2, 0..1000);
     assert!(size(2).abs_diff(large) < large / 5, "{} for {large}", size(2));
+}
+
+#[test]
+fn resolved_intents_that_are_still_in_files_do_not_count() {
+    let dir = TempDir::new().unwrap();
+    let engine = open(dir.path(), &Options::default()).unwrap().data;
+    let intents = || (1000..8000_u32).map(|row| intent_key(&[&[1][..], &row.to_be_bytes()].concat()));
+    let (mut prepare, mut resolve) = (WriteBatch::new(), WriteBatch::new());
+    for key in intents() {
+        prepare.put(Space::Mvcc, &key, &[b'x'; 1000]);
+        resolve.delete(Space::Mvcc, &key);
+    }
+    let mut bytes = write(&engine, 1, 0..1000);
+    engine.write_synced(&prepare).unwrap();
+    engine.write(&resolve).unwrap();
+    bytes += write(&engine, 1, 1000..8000);
+    for _ in 0..2 {
+        let size = size::uncompressed(&engine, &Span::prefix(Key::from(vec![1]))).unwrap();
+        assert!(size.abs_diff(bytes) < bytes / 4, "{size} for {bytes}");
+        engine.sync().unwrap();
+    }
 }
