@@ -41,3 +41,7 @@ SELECT to_char(1234.5678::real, '9999.9999'), to_char(1234.5678::float8, '9999.9
 -- After a width from a numbered argument, the next argument is the value.
 SELECT format('<%*1$s>', 5, 'a'), format('<%2$s> <%*1$s>', -3, 'b'), format('<%*s>', 4, 'c');
 SELECT '\102'::"char", '\000'::"char" = '', '\18'::"char";
+-- A field of an interval that overflows is another error than a sum that does.
+SELECT '2147483647 years 1 decade'::interval;
+SELECT '178956971 years'::interval;
+SELECT '[]'::jsonb #- '{name}';

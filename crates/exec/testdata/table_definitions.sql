@@ -8,6 +8,10 @@ CREATE TABLE animal (legs int CHECK (legs = 4) NO INHERIT);
 CREATE TABLE bird () INHERITS (animal);
 INSERT INTO bird VALUES (2);
 INSERT INTO animal VALUES (2);
+-- An empty comment removes the comment.
+COMMENT ON TABLE animal IS 'has legs';
+COMMENT ON TABLE animal IS '';
+SELECT obj_description('animal'::regclass) IS NULL;
 -- An identity is an integer.
 CREATE TABLE ticket (id int GENERATED ALWAYS AS IDENTITY);
 ALTER TABLE ticket ALTER id TYPE numeric;

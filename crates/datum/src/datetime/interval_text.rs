@@ -52,9 +52,17 @@ pub(super) fn unit(word: &str) -> Option<Unit> {
 /// The fields of an interval that have been read so far.
 #[derive(Default)]
 pub(super) struct Sum {
-    months: i64,
-    days: i64,
+    years: i32,
+    months: i32,
+    days: i32,
     micros: i64,
+}
+
+/// Adds `value` times `unit` to a field.
+fn increase(field: &mut i32, value: i64, unit: i32) -> Parsed<()> {
+    let step = i32::try_from(value).ok().and_then(|value| value.checked_mul(unit));
+    *field = step.and_then(|step| field.checked_add(step)).ok_or(ParseError::Overflow)?;
+    Ok(())
 }
 
 impl Sum {
@@ -81,7 +89,7 @@ impl Sum {
 
     fn fraction_days(&mut self, fraction: f64, days: f64) -> Parsed<()> {
         let exact = fraction * days;
-        self.days = self.days.checked_add(exact as i64).ok_or(ParseError::Overflow)?;
+        increase(&mut self.days, exact as i64, 1)?;
         self.fraction_micros(exact - (exact as i64) as f64, MICROS_PER_DAY)
     }
 
@@ -90,14 +98,9 @@ impl Sum {
             self.micros(value.checked_mul(micros).ok_or(ParseError::Overflow)?)?;
             self.fraction_micros(fraction, micros)
         };
-        let years = |sum: &mut Sum, years: i64| {
-            let whole = value
-                .checked_mul(years)
-                .filter(|years| i32::try_from(*years).is_ok())
-                .ok_or(ParseError::Overflow)?;
-            sum.months += whole * 12;
-            sum.months += (fraction * years as f64 * 12.0).round_ties_even() as i64;
-            Ok(())
+        let years = |sum: &mut Sum, years: i32| {
+            increase(&mut sum.years, value, years)?;
+            increase(&mut sum.months, (fraction * f64::from(years) * 12.0).round_ties_even() as i64, 1)
         };
         match unit {
             Unit::Microsecond => {
@@ -109,19 +112,15 @@ impl Sum {
             Unit::Minute => time(60_000_000),
             Unit::Hour => time(3_600_000_000),
             Unit::Day => {
-                self.days = self.days.checked_add(value).ok_or(ParseError::Overflow)?;
+                increase(&mut self.days, value, 1)?;
                 self.fraction_micros(fraction, MICROS_PER_DAY)
             }
             Unit::Week => {
-                self.days = value
-                    .checked_mul(7)
-                    .and_then(|days| self.days.checked_add(days))
-                    .ok_or(ParseError::Overflow)?;
+                increase(&mut self.days, value, 7)?;
                 self.fraction_days(fraction, 7.0)
             }
             Unit::Month => {
-                i32::try_from(value).map_err(|_| ParseError::Overflow)?;
-                self.months += value;
+                increase(&mut self.months, value, 1)?;
                 self.fraction_days(fraction, 30.0)
             }
             Unit::Quarter => Err(ParseError::Format),
@@ -134,13 +133,12 @@ impl Sum {
 
     pub(super) fn finish(self, negate: bool) -> Parsed<Interval> {
         let sign = if negate { -1 } else { 1 };
-        let narrow = |value: i64| {
-            value.checked_mul(sign).and_then(|v| i32::try_from(v).ok()).ok_or(ParseError::Overflow)
-        };
+        let signed = |value: i32| value.checked_mul(sign).ok_or(ParseError::Overflow);
+        let months = i64::from(signed(self.years)?) * 12 + i64::from(signed(self.months)?);
         Ok(Interval {
-            months: narrow(self.months).map_err(|_| ParseError::Range)?,
-            days: narrow(self.days)?,
-            micros: self.micros.checked_mul(sign).ok_or(ParseError::Overflow)?,
+            days: signed(self.days)?,
+            micros: self.micros.checked_mul(sign.into()).ok_or(ParseError::Overflow)?,
+            months: i32::try_from(months).map_err(|_| ParseError::Range)?,
         })
     }
 }

@@ -315,7 +315,8 @@ fn delete_path(j: &Jsonb, path: &Array) -> Result<Datum> {
                 }
                 Ok(Jsonb::Object(fields))
             }
-            Jsonb::Array(items) => {
+            // An empty document has nothing to delete, whatever the path is.
+            Jsonb::Array(items) if depth > 1 || !items.is_empty() => {
                 let mut items = items.clone();
                 let index = step_index(step, depth)?;
                 let at = if index < 0 { index + items.len() as i64 } else { index };

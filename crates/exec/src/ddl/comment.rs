@@ -11,6 +11,8 @@ use super::roles::undefined_role;
 impl Ddl<'_> {
     /// COMMENT ON.
     pub(super) async fn comment(&mut self, object: &CommentObject, text: Option<&str>) -> Result<()> {
+        // An empty comment is none.
+        let text = text.filter(|text| !text.is_empty());
         let on = match object {
             CommentObject::Table(table, column) => {
                 let mut next = (*self.table(table.id)?).clone();
