@@ -36,7 +36,7 @@ def held(request, start, tmp_path):
 
 def run(node, sql):
     """The rows or the error, on one line."""
-    return " ".join(psql(node.url(), "-c", sql, check=False).splitlines())
+    return " ".join(psql(node.url(), "-c", "SET client_min_messages = error", "-c", sql, check=False).splitlines())
 
 
 def finish_upgrade(node):

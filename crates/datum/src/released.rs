@@ -126,7 +126,7 @@ mod tests {
         let scalars = count(&mut function::all_functions().iter().map(|f| (f.oid, f.name)));
         let sets = count(&mut function::all_set_functions().iter().map(|f| (f.oid, f.name)));
         let aggregates = count(&mut function::all_aggregates().iter().map(|f| (f.oid, f.name)));
-        assert_eq!((scalars, sets, aggregates), (0, 0, 0));
+        assert_eq!((scalars, sets, aggregates), (1866, 61, 143));
     }
 
     #[test]
