@@ -70,7 +70,10 @@ fn lost_nodes(peers: &Peers, members: &BTreeSet<NodeId>, overview: &Overview) ->
         summary.left.contains(&node)
             || summary.node(node).is_some_and(|known| known.leaving && known.replicas == 0)
     };
-    let is_silent = |node: NodeId| peers.network().silent_for(node).is_some_and(|time| time >= LOST_AFTER);
+    // A node that has just joined has no link yet, which counts as silent for ever.
+    let too_long = LOST_AFTER..Duration::MAX;
+    let is_silent =
+        |node: NodeId| peers.network().silent_for(node).is_some_and(|time| too_long.contains(&time));
     members.iter().copied().filter(|node| is_silent(*node) && !has_left(*node)).collect()
 }
 
