@@ -1,7 +1,7 @@
 //! Functions on the sizes of relations and databases: the bytes of one replica before compression, with old versions.
 
 use catalog::access::Privileges;
-use catalog::{DescriptorId, system};
+use catalog::{DescriptorId, encoding, system};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use system_views::TABLESPACES;
@@ -60,9 +60,18 @@ fn size(call: &Call<'_>, parts: Parts) -> Result<Datum> {
     })
 }
 
+/// The relations, and the definitions of the database, its schemas and its tables. So no database has the size 0, by
+/// which tools divide.
 fn database_bytes(call: &Call<'_>, id: DescriptorId) -> Result<u64> {
     let measurement = Measurement::DatabaseSize(id);
-    call.session.measured(measurement, |known| known.database_sizes.get(&id).copied().unwrap_or(0))
+    let rows =
+        call.session.measured(measurement, |known| known.database_sizes.get(&id).copied().unwrap_or(0))?;
+    let catalog = &call.session.catalog.snapshot;
+    let schemas = catalog.schemas(id).map(|schema| schema.id);
+    let definitions = schemas.chain(catalog.tables(id).map(|table| table.id)).chain([id]);
+    definitions
+        .filter_map(|id| catalog.get(id))
+        .try_fold(rows, |sum, descriptor| Ok(sum + encoding::encode(descriptor)?.len() as u64))
 }
 
 fn pg_database_size(call: &Call<'_>) -> Result<Datum> {
