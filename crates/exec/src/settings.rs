@@ -101,6 +101,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("cursor_tuple_fraction", "0.1", Kind::Real, "Accepted and ignored."),
     r("DateStyle", "ISO, MDY", Kind::Special, "Sets the display format for date and time values."),
     s("deadlock_timeout", "1s", Kind::Millis(1), "Sets the time to wait on a lock before checking for deadlock."),
+    s("default_statistics_target", "100", Kind::Int(1, 10_000), "Accepted and ignored."),
     s("default_table_access_method", "heap", Kind::Text, "Accepted and ignored."),
     s("default_tablespace", "", Kind::Text, "Accepted and ignored."),
     s("default_text_search_config", "pg_catalog.english", Kind::Text, "Sets default text search configuration."),
