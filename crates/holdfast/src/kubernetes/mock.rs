@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use security::issue::{self, Authority, Validity};
 use security::net::Port;
-use security::{Security, files};
+use security::{Pending, Security, files};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::task::JoinHandle;
 
@@ -34,7 +34,7 @@ impl Mock {
 
         let plain = env.net().listen("127.0.0.1:0").await.unwrap();
         let security = Security::load(account.path(), None).unwrap();
-        let mut listener = security::net::listener(plain, Port::Http, security);
+        let mut listener = security::net::listener(plain, Port::Http, security, Pending::default());
         let addr = listener.addr().unwrap();
         let (wanted, body) = (format!("GET {path} HTTP/1.1\r\n"), body.to_owned());
         let server = tokio::spawn(async move {
