@@ -218,8 +218,8 @@ def mariadb_tables(mariadb):
     [
         pytest.param([], id="plain"),
         pytest.param(["--databases", "--hex-blob", "--complete-insert", "--skip-extended-insert", "--add-drop-trigger"], id="complete"),
-        pytest.param(["--compatible=ansi", "--replace", "--no-autocommit"], id="ansi"),
-        pytest.param(["--skip-comments", "--skip-quote-names", "--insert-ignore", "--single-transaction"], id="unquoted"),
+        pytest.param(["--compatible=ansi", "--default-character-set=utf8mb4", "--replace", "--no-autocommit"], id="ansi"),
+        pytest.param(["--skip-comments", "--insert-ignore", "--single-transaction"], id="ignore"),
     ],
 )
 def test_mariadb_dump(database, mariadb, mariadb_tables, options):

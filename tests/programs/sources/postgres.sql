@@ -50,6 +50,10 @@ CREATE TABLE event_other PARTITION OF event DEFAULT;
 INSERT INTO event VALUES ('2025-05-05', 'a'), ('2027-01-01', 'b');
 CREATE INDEX ON event (lower(what)) WHERE what <> ';';
 
+CREATE COLLATION ignoring_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE TABLE person (name text COLLATE "de-x-icu", login text COLLATE ignoring_case UNIQUE);
+INSERT INTO person VALUES ('Zander', 'Z'), ('Ärger', 'a');
+
 -- What Holdfast may lack must not cost the rows.
 CREATE TABLE unusual (
     id int PRIMARY KEY, place point NOT NULL, page xml CHECK (page IS DOCUMENT), lsn pg_lsn DEFAULT pg_current_wal_lsn(),
