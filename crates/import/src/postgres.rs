@@ -19,7 +19,7 @@ use self::split::{Token, text_of, tokens};
 use crate::copy_row::CopyRow;
 use crate::input::Input;
 use crate::progress::Progress;
-use crate::report::{Note, Plan, beginning};
+use crate::report::{Note, Plan};
 use crate::source::{self, CopyTarget, Kind, Output, Row, Statement};
 
 /// Settings that decide what the statements and values after them mean.
@@ -115,7 +115,7 @@ fn run(input: &Input, progress: &Progress, out: &mut dyn Output, notes: &mut BTr
         }
         match class {
             StatementClass::Nothing => {}
-            StatementClass::Listed(why) => _ = note(line, format!("{}: {why}", beginning(sql))),
+            StatementClass::Listed(why) => _ = note(line, format!("{sql}: {why}")),
             StatementClass::ForPsql(what) => bail!("line {line}: {what}. Run the script with psql"),
             StatementClass::Connect(name) => {
                 // pg_dump --create begins with it. A second one would mix two databases.

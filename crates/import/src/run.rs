@@ -1,5 +1,6 @@
 //! [`run`]: imports the files of a command, one after the other.
 
+use std::io::Write as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
@@ -32,7 +33,7 @@ pub fn run(options: &Options) -> Result<()> {
                 has_imported = true;
             } else if has_imported || at + 1 < options.files.len() {
                 // The command may have been interrupted in a later file.
-                println!("{}: {IMPORTED}", path.display());
+                say(format_args!("{}: {IMPORTED}", path.display()));
             } else {
                 bail!("{}: {IMPORTED}", context());
             }
@@ -133,28 +134,37 @@ pub fn open_dump(input: Input, format: Format, start: Start) -> Result<Box<dyn S
     })
 }
 
+/// Prints a line. The import goes on if nobody reads it any more, as after `| head`.
+fn say(line: std::fmt::Arguments<'_>) {
+    if let Err(error) = writeln!(std::io::stdout(), "{line}")
+        && error.kind() != std::io::ErrorKind::BrokenPipe
+    {
+        eprintln!("cannot print \"{line}\": {error}");
+    }
+}
+
 fn print_plan(name: &str, plan: &Plan) {
-    println!("-- {name}");
+    say(format_args!("-- {name}"));
     for statement in plan.schema.before().iter().chain(&plan.schema.after()) {
-        println!("{};", statement.sql);
+        say(format_args!("{};", statement.sql));
     }
     for (table, rows) in &plan.tables {
-        println!("-- {table}: {rows} rows");
+        say(format_args!("-- {table}: {rows} rows"));
     }
     for remark in &plan.remarks {
-        println!("-- {remark}");
+        say(format_args!("-- {remark}"));
     }
     for note in &plan.notes {
-        println!("-- not imported, or changed: {note}");
+        say(format_args!("-- not imported, or changed: {note}"));
     }
 }
 
 fn print_result(name: &str, plan: &Plan, journal: &Journal, skipped: Option<&Path>) {
     let (tables, rows) = (plan.tables.len(), journal.position.rows);
     let into = if tables == 0 { String::new() } else { format!(" into {}", count(tables as u64, "table")) };
-    println!("{name}: imported {}{into}", count(rows, "row"));
+    say(format_args!("{name}: imported {}{into}", count(rows, "row")));
     if let (bad @ 1.., Some(file)) = (journal.position.bad_rows, skipped) {
-        println!("skipped {}, now in {}", count(bad, "row"), file.display());
+        say(format_args!("skipped {}, now in {}", count(bad, "row"), file.display()));
     }
 }
 
@@ -162,8 +172,8 @@ fn print_notes(plan: &Plan, journal: &Journal) {
     let notes = plan.notes.iter().map(ToString::to_string).chain(journal.notes.iter().cloned());
     let notes: Vec<String> = notes.collect();
     if !notes.is_empty() {
-        println!("not imported, or changed:");
-        notes.iter().for_each(|note| println!("  {note}"));
+        say(format_args!("not imported, or changed:"));
+        notes.iter().for_each(|note| say(format_args!("  {note}")));
     }
 }
 

@@ -203,14 +203,14 @@ impl<R: Read> Scanner<R> {
                 if self.syntax.delimiter_command && word(ahead).eq_ignore_ascii_case(b"DELIMITER") {
                     let mut command = Vec::new();
                     self.line(&mut command)?;
-                    let mut words = command.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
-                    self.separator = match words.nth(1) {
-                        Some([b'"', inner @ .., b'"'] | [b'\'', inner @ .., b'\'']) if !inner.is_empty() => {
-                            inner.to_vec()
+                    let argument = command[b"DELIMITER".len()..].trim_ascii();
+                    match argument.split(u8::is_ascii_whitespace).next().unwrap_or_default() {
+                        [] => {}
+                        [b'"', inner @ .., b'"'] | [b'\'', inner @ .., b'\''] if !inner.is_empty() => {
+                            self.separator = inner.to_vec();
                         }
-                        Some(separator) => separator.to_vec(),
-                        None => bail!("line {}: DELIMITER has no separator", self.line - 1),
-                    };
+                        separator => self.separator = separator.to_vec(),
+                    }
                     continue;
                 }
             }

@@ -90,14 +90,16 @@ impl Notes {
     }
 }
 
-/// Whether a record describes the columns, with their units for example: it has different texts, and all of them are where
-/// the rows have numbers or dates.
+/// Whether a record describes the columns, with their units for example: all of its texts are where the rows have numbers or
+/// dates. A row with only `unknown` in each column is none.
 pub fn is_caption(record: &Record<'_>, columns: &[Column], reader: &Reader) -> bool {
     let values = record.values().map(|value| value.text.trim()).enumerate();
     let filled: Vec<(usize, &str)> = values.filter(|(_, text)| !text.is_empty()).collect();
-    filled.iter().any(|(_, text)| *text != filled[0].1)
+    let is_sign = |text: &str| matches!(text, "$" | "€" | "£" | "¥" | "%");
+    filled.iter().any(|(_, text)| *text != filled[0].1 || is_sign(text))
         && filled.iter().all(|(at, text)| {
-            !is_missing(text) && columns.get(*at).is_some_and(|column| column.is_foreign(reader, text))
+            let word = if is_sign(text) { "unit" } else { text };
+            !is_missing(text) && columns.get(*at).is_some_and(|column| column.is_foreign(reader, word))
         })
 }
 

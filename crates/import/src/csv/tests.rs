@@ -402,6 +402,7 @@ fn captions_and_legends_are_no_rows() {
     let (plan, _) = import(file.as_bytes(), &[], None).unwrap();
     assert_eq!(plan.notes.iter().map(|note| note.line).collect::<Vec<_>>(), [2, 6, 7]);
     assert!(load(rows, &["--header-line", "1"]).contains("euro|frank"));
+    assert_eq!(load("id,net\n,$\n1,2\n2,3\n", &[]), "id integer, net integer\n1|2\n2|3");
     // Rows can follow an empty line, too.
     assert_eq!(load("id,n\n1,2\n2,3\n\nx,y\n3,4\n", &[]), "id text, n text\n1|2\n2|3\nx|y\n3|4");
 }

@@ -446,7 +446,8 @@ impl Rows {
         }
         let place = |name: &String| {
             let place = self.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
-            place.with_context(|| format!("there is no column {name} in table {}", self.name))
+            let advice = if name == "rowid" { ". Dump again without --preserve-rowids" } else { "" };
+            place.with_context(|| format!("there is no column {name} in table {}{advice}", self.name))
         };
         names.iter().map(place).collect()
     }
