@@ -14,6 +14,7 @@ SELECT regexp_instr('abc', 'b', 1, 1, 0, '', 1), regexp_substr('abc', 'b', 1, 1,
 -- Back references and look-around.
 SELECT regexp_match('abcabcab', '(.+)\1'), regexp_match('aaaaa', '^(a+?)\1*$'), regexp_match('b', '(a)?\1*b'), regexp_match('xx yy', '(?:(\w)\1 ?)+');
 SELECT regexp_replace('a1b22', '(?<=[a-z]|2)\d|\d\d', '#', 'g'), regexp_replace('aaa', '(?<=a)a', 'b', 2, 0), regexp_instr('aa', '^a', 2);
+SELECT regexp_count('x', '(y?)$|\1'), regexp_count('xx', '(y?)$|\1'), regexp_count('x', '(y)?$|\1?'), regexp_count('xy', '(y)?$|z\1');
 -- SIMILAR TO.
 SELECT substring('aabb' SIMILAR 'a*#"%#"b*' ESCAPE '#'), substring('abc' SIMILAR '#"(a|ab)#"%' ESCAPE '#');
 SELECT '_' SIMILAR TO '[[:digit:]_]', '.' SIMILAR TO '[[:digit:]_]', '%' SIMILAR TO '[]%]', similar_to_escape('[^]%]_[[:alpha:]%]%');

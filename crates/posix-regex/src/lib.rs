@@ -153,6 +153,9 @@ impl Search<'_> {
             }
         };
         for start in (from..=len).filter(|at| starts.contains(*at)) {
+            if start == len && root.has_back_reference && !tries_end(&mut self.scanner, root, from)? {
+                break;
+            }
             let groups = vec![None; self.regex.groups + 1];
             self.scanner.spend(groups.len())?;
             let mut dissection = Dissection { scanner: &mut self.scanner, groups };
@@ -165,5 +168,23 @@ impl Search<'_> {
             }
         }
         Ok(None)
+    }
+}
+
+/// Whether PostgreSQL tries a pattern with a back reference at the very end of the text. It tries all starts up to the
+/// first place where a match can end, goes on after the next character, and stops if nothing is left of the text.
+fn tries_end(scanner: &mut Scanner<'_>, root: &Part, mut from: usize) -> Result<bool> {
+    let text = scanner.text;
+    loop {
+        let mut first_end = text.len();
+        scanner.scan(root.fragment, Direction::Forward, from..text.len(), false, &mut |at| {
+            first_end = at;
+            false
+        })?;
+        let Some(next) = text[first_end..].chars().next() else { return Ok(true) };
+        from = first_end + next.len_utf8();
+        if from == text.len() {
+            return Ok(false);
+        }
     }
 }
