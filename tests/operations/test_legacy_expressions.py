@@ -108,6 +108,20 @@ def test_objects_keep_their_meaning_until_they_are_rebuilt(held):
     assert "/*" not in run(node, "SELECT indexprs, indpred, pg_get_indexdef(indexrelid) FROM pg_index")
 
 
+def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(start):
+    node = start(flags=HELD)
+    schema = """
+        CREATE FUNCTION half(n int) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT (nullif(n, 0.0) / 2)::text';
+        CREATE TABLE t (n int, h text GENERATED ALWAYS AS (half(n)) STORED);
+        CREATE INDEX by_half ON t (half(n));
+    """
+    assert run(node, schema) == ""
+    finish_upgrade(node)
+    assert run(node, "INSERT INTO t VALUES (3) RETURNING h") == "1"
+    assert run(node, "SELECT n FROM t WHERE half(n) = '1.5000000000000000'") == "3"
+    assert "index public.by_half" in legacy_objects(node)
+
+
 def test_a_new_function_is_not_stored_below_version_6(start):
     node = start(flags=HELD)
     assert run(node, "CREATE TABLE t (a text); INSERT INTO t VALUES ('root')") == ""

@@ -77,7 +77,7 @@ fn may_differ(body: &str) -> bool {
             Tok::Word | Tok::Quoted => {
                 let word = text.trim_matches('"').to_ascii_lowercase();
                 let is_called = tokens.get(at + 1).is_some_and(|next| next.tok == Tok::Punct(b'('));
-                matches!(word.as_str(), "collate" | "execute" | "similar" | "zone")
+                matches!(word.as_str(), "collate" | "execute" | "nullif" | "similar" | "zone")
                     || Type::from_name(&word).is_some_and(corrections::has_corrected_input)
                     || is_called
                         && (corrections::is_corrected(&word) || token.kw == K::IDENT && !is_built_in(&word))

@@ -1,6 +1,7 @@
 //! COALESCE, NULLIF, GREATEST and LEAST.
 
 use datum::error::sqlstate;
+use datum::semantics::Semantics;
 use datum::{Datum, Error, Expr, Result};
 
 use crate::bind::Binder;
@@ -49,6 +50,11 @@ impl Binder<'_> {
         let taken = match &test {
             Expr::Call { args, .. } => args[0].clone(),
             _ => compared.clone(),
+        };
+        // Up to version 0.2.0 it had the type of the first argument.
+        let taken = match taken {
+            Expr::Cast { expr, explicit: false, .. } if self.semantics == Semantics::Legacy => *expr,
+            other => other,
         };
         let (result, value) = (taken.ty(), if crate::logical::volatile(&left) { compared } else { taken });
         let ty = value.ty();
