@@ -133,6 +133,9 @@ def test_a_new_function_is_not_stored_below_version_6(start):
         "ALTER TABLE t ADD CHECK (to_regrole(a) IS NOT NULL)",
         "CREATE POLICY p ON t USING (to_regrole(a) IS NULL)",
         "CREATE FUNCTION f() RETURNS oid LANGUAGE sql AS $$ SELECT to_regrole('root')::oid $$",
+        "ALTER ROLE root SET default_statistics_target = 200",
+        "ALTER DATABASE holdfast SET timezone = 'CET-1CEST,M3.5.0,M10.5.0/3'",
+        "CREATE FUNCTION g() RETURNS int LANGUAGE sql SET default_statistics_target = 200 AS 'SELECT 1'",
         "CREATE DOMAIN d AS xid8",
         "CREATE TABLE u AS SELECT '1'::xid8 AS id",
     ]

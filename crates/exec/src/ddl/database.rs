@@ -112,10 +112,20 @@ impl Ddl<'_> {
                 if let Some(value) = text {
                     // Checks the value as SET does.
                     crate::settings::Settings::default().set_default(setting, &value)?;
+                    self.check_stored_setting(setting, &value)?;
                     next.values.push((setting.to_owned(), value));
                 }
             }
         }
         self.put(next.id, Descriptor::Settings(Arc::new(next)))
+    }
+
+    /// A node of version 0.2.0 refuses a login or a call that has a setting or a value which it does not know.
+    pub(super) fn check_stored_setting(&self, name: &str, value: &str) -> Result<()> {
+        let has_zone_rules = name.eq_ignore_ascii_case("timezone") && value.contains(',');
+        if has_zone_rules || name.eq_ignore_ascii_case("default_statistics_target") {
+            self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;
+        }
+        Ok(())
     }
 }

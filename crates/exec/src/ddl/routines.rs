@@ -107,6 +107,7 @@ impl Ddl<'_> {
             check_setting(&rights, self.node.config.secure, name, Some(value))?;
             if !matches!(name.as_str(), "role" | "session_authorization") {
                 *name = self.shared.settings().set(name, Some(value))?;
+                self.check_stored_setting(name, value)?;
             }
         }
         let routine = Arc::new(routine);
