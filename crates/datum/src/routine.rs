@@ -6,7 +6,7 @@
 //! | | value | type |
 //! |---|---|---|
 //! | 0 | the id of the routine | oid |
-//! | 1 | its name, for EXPLAIN | text, or name if the routine runs in the legacy meaning |
+//! | 1 | its name, for EXPLAIN; or a row of that and the OID of the arguments' collation | text, or name if the routine runs in the legacy meaning |
 //! | 2 | NULL, or a row with the columns that the caller expects; its values are their modifiers | that of the result |
 //!
 //! A call needs a transaction, so it is never immutable for [`Expr::volatility`]: it is not folded, and not sent to a
@@ -76,6 +76,19 @@ pub fn semantics(types: &[Type]) -> Semantics {
     if types.get(1) == Some(&Type::Name) { Semantics::Legacy } else { Semantics::Current }
 }
 
+/// Sets the collation of the routine's parameters, by its OID. `args` come from [`arguments`].
+pub fn set_collation(args: &mut [Expr], oid: u32) {
+    if let Some(Expr::Const(name @ Datum::Text(_), _)) = args.get_mut(1) {
+        *name = Datum::record(vec![name.clone(), Datum::Oid(oid)], vec![Type::Text, Type::Oid]);
+    }
+}
+
+/// What [`set_collation`] has set, from the values of the arguments with the header.
+pub fn collation(args: &[Datum]) -> Option<u32> {
+    let Datum::Record(row) = args.get(1)? else { return None };
+    if let Datum::Oid(oid) = row.fields.get(1)? { Some(*oid) } else { None }
+}
+
 /// A call that returns one value. `args` come from [`arguments`].
 pub fn call(declared: Volatility, args: Vec<Expr>) -> Expr {
     let function = match declared {
@@ -92,6 +105,9 @@ pub fn parts(args: &[Expr]) -> Option<(u32, &str, &[Expr])> {
     match args {
         [Expr::Const(Datum::Oid(id), _), Expr::Const(Datum::Text(name), _), _, rest @ ..] => {
             Some((*id, name.as_str(), rest))
+        }
+        [Expr::Const(Datum::Oid(id), _), Expr::Const(Datum::Record(row), _), _, rest @ ..] => {
+            Some((*id, row.fields.first()?.as_str()?, rest))
         }
         _ => None,
     }

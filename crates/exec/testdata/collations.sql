@@ -75,6 +75,15 @@ SELECT table_name, column_name, collation_name FROM information_schema.columns W
 SELECT pg_get_indexdef(indexrelid), indcollation[0]::regcollation FROM pg_index WHERE indrelid = 'copied'::regclass ORDER BY indexrelid::regclass::text;
 SELECT typcollation::regcollation FROM pg_type WHERE typname = 'swedish';
 DO $$ DECLARE a text COLLATE "sv-x-icu" := 'å'; b text := 'å'; BEGIN RAISE NOTICE '% %', a < 'Ä', b < 'Ä'; END $$;
+-- A COLLATE after a default belongs to the column, as pg_dump writes it.
+CREATE TABLE dumped (a text DEFAULT 'a'::text COLLATE pg_catalog."sv-x-icu" NOT NULL, b text DEFAULT 'b' || 'c' COLLATE "C", c text DEFAULT ('c' COLLATE "C"));
+INSERT INTO dumped DEFAULT VALUES RETURNING collation for (a), collation for (b), collation for (c), b;
+-- Parameters have the collation of the arguments.
+CREATE FUNCTION is_before(a text, b text) RETURNS bool LANGUAGE sql AS 'SELECT a < $2';
+CREATE FUNCTION is_early(a text) RETURNS bool LANGUAGE plpgsql AS $$ DECLARE b text := a; BEGIN RETURN b < 'p'; END $$;
+CREATE FUNCTION in_order(words text[]) RETURNS SETOF text LANGUAGE sql AS 'SELECT w FROM unnest(words) w ORDER BY w';
+SELECT is_before(plain, 'p'), is_before(de, 'p'), is_before(sv, 'p'), is_early(plain), is_early(de), is_early(sv) FROM person WHERE id IN (1, 3) ORDER BY id;
+SELECT * FROM in_order('{Z,ä,b}'::text[] COLLATE "de-x-icu");
 -- Partitions
 CREATE TABLE lexicon (w text COLLATE "de-x-icu", plain text) PARTITION BY RANGE (w);
 CREATE TABLE lexicon_a PARTITION OF lexicon FOR VALUES FROM ('a') TO ('N');

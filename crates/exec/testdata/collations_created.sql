@@ -50,7 +50,7 @@ INSERT INTO post VALUES (3, 'änn@x', NULL);
 SELECT id, email FROM post JOIN account ON email = author ORDER BY id;
 DELETE FROM account WHERE email = 'Bob@x';
 UPDATE account SET email = 'Bob@X' WHERE email = 'BOB@x';
-UPDATE account SET email = 'anna@x' WHERE email = 'ANN@X';
+DELETE FROM account WHERE email = 'ANN@X';
 SELECT * FROM post ORDER BY id;
 SELECT * FROM account ORDER BY email;
 CREATE TABLE by_list (v text COLLATE caseless) PARTITION BY LIST (v);

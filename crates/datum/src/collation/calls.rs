@@ -209,7 +209,7 @@ pub fn as_written(expr: &Expr) -> Option<&Expr> {
 }
 
 /// What EXPLAIN shows of one of these calls: the text before its operand, the operand, and the text after it.
-pub(crate) fn shown(expr: &Expr) -> Option<(String, &Expr, String)> {
+pub fn shown(expr: &Expr) -> Option<(String, &Expr, String)> {
     let Expr::Call { function, args, .. } = expr else { return None };
     sent(function.name).filter(|own| std::ptr::eq(*own, *function))?;
     let constant = |at: usize| match args.get(at) {

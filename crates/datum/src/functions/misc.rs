@@ -147,6 +147,9 @@ pub(crate) fn pg_collation_for(args: &[Datum], types: &[Type], _: &EvalContext<'
         ([value], _) => natural_type(value),
         _ => return Err(super::arity("pg_collation_for")),
     };
+    if ty == Type::Unknown {
+        return Ok(Datum::Null);
+    }
     if ty.is_textual() {
         return Ok(Datum::text("\"default\""));
     }

@@ -110,6 +110,7 @@ impl Interpreter<'_, '_> {
 
     async fn bind(&mut self, sql: &Sql) -> Result<Arc<Plan>> {
         let lookup = Lookup {
+            collation: self.call.collation,
             program: self.program,
             scope: sql.scope,
             variables: &self.variables,

@@ -3,6 +3,7 @@
 //! A `record` variable can have other fields each time that a statement runs. So a plan remembers the [`Shape`] of such
 //! variables, and the statement is bound again when one differs.
 
+use datum::collation::{Collation, calls};
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type};
@@ -67,6 +68,8 @@ pub(super) struct Lookup<'a> {
     pub program: &'a Program,
     pub scope: Scope,
     pub variables: &'a [Value],
+    /// That of the call's arguments.
+    pub collation: Option<Collation>,
     pub inputs: Mutex<Inputs>,
 }
 
@@ -92,10 +95,10 @@ impl Variables for Lookup<'_> {
                 let fields = row.types.iter().enumerate().map(|(at, ty)| param(Some(at), *ty)).collect();
                 Some(Expr::Row(fields, Some((0..row.types.len()).map(|at| row.name(at)).collect())))
             }
-            ([], _) => Some(collated(param(None, value.ty), variable.ty)),
+            ([], _) => Some(collated(param(None, value.ty), variable.ty.collation.or(self.collation))),
             ([field], _) => {
                 let (at, ty) = find_field(&variable.name, value, field)?;
-                Some(collated(param(Some(at), ty.ty), ty))
+                Some(collated(param(Some(at), ty.ty), ty.collation))
             }
             _ => None,
         })
@@ -141,10 +144,10 @@ pub(super) fn takes_any_type(ty: ColumnType) -> bool {
     matches!(ty.ty, Type::Record | Type::Unknown)
 }
 
-/// The value of a variable or a field, with the collation of its declaration.
-fn collated(value: Expr, declared: ColumnType) -> Expr {
-    match declared.collation {
-        Some(collation) => datum::collation::calls::collated(value, collation, false),
+/// The value of a variable or a field, with its collation.
+fn collated(value: Expr, collation: Option<Collation>) -> Expr {
+    match collation.filter(|_| value.ty().is_collatable()) {
+        Some(collation) => calls::collated(value, collation, false),
         None => value,
     }
 }

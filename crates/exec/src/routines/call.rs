@@ -48,6 +48,7 @@ pub(super) async fn call_trigger(
         columns: None,
         trigger: Some(data),
         semantics: datum::semantics::Semantics::Current,
+        collation: None,
     };
     let rows = invoke(NestedSession::enter(cx)?.session(), &call).await?;
     Ok(rows.into_iter().next().unwrap_or(Datum::Null))
@@ -150,6 +151,9 @@ pub(crate) fn invocation(
     types: &[Type],
 ) -> Result<Invocation<'static>> {
     let semantics = datum::routine::semantics(types);
+    let collation = datum::routine::collation(args)
+        .and_then(|oid| session.catalog.snapshot.collation_by_id(DescriptorId(oid)));
+    let collation = collation.map(|own| own.collation()).transpose()?;
     let ([Datum::Oid(id), _, expected, values @ ..], Some([result, types @ ..])) =
         (args, types.get(HEADER - 1..))
     else {
@@ -186,5 +190,5 @@ pub(crate) fn invocation(
         }
         _ => None,
     };
-    Ok(Invocation { routine, args, types, result: *result, columns, trigger: None, semantics })
+    Ok(Invocation { routine, args, types, result: *result, columns, trigger: None, semantics, collation })
 }

@@ -57,7 +57,7 @@ async fn plan(frame: &mut Frame<'_>, call: &Invocation<'_>, parsed: &Parsed, is_
         let message = format!("{} is not allowed in an SQL function", parsed.kind().command_tag());
         return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message));
     }
-    let parameters = RoutineParameters::new(&call.routine, &call.types);
+    let parameters = RoutineParameters::new(&call.routine, &call.types).collated(call.collation);
     let planned = frame.prepare(parsed, &parameters.types(), Some(&parameters)).await?;
     frame.check_allowed(&planned)?;
     let columns = planned.columns().map(|fields| fields.iter().map(|f| (f.name.clone(), f.ty.ty)).collect());

@@ -40,6 +40,7 @@ impl Session {
             columns: None,
             trigger: None,
             semantics: datum::semantics::Semantics::Current,
+            collation: None,
         };
         self.run_routine(&invocation).await.map(drop)
     }

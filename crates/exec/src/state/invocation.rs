@@ -19,6 +19,8 @@ pub(crate) struct Invocation<'a> {
     pub trigger: Option<&'a TriggerData>,
     /// The meaning of the routine's statements.
     pub semantics: datum::semantics::Semantics,
+    /// The collation of the arguments, unless it is that of the database. Parameters and variables get it.
+    pub collation: Option<datum::collation::Collation>,
 }
 
 /// The event for which a trigger function is called.

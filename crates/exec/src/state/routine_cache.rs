@@ -27,6 +27,7 @@ struct Variant {
     /// The table, its version, and the name of the trigger.
     trigger: Option<(DescriptorId, u64, String)>,
     semantics: datum::semantics::Semantics,
+    collation: Option<datum::collation::Collation>,
     value: Arc<dyn Any + Send + Sync>,
 }
 
@@ -34,7 +35,7 @@ impl Variant {
     fn serves(&self, call: &Invocation<'_>) -> bool {
         let trigger = call.trigger.map(|data| (data.table.id, data.table.version, &data.name));
         Arc::ptr_eq(&self.routine, &call.routine)
-            && self.semantics == call.semantics
+            && (self.semantics, self.collation) == (call.semantics, call.collation)
             && (&self.types, self.result, &self.columns) == (&call.types, call.result, &call.columns)
             && self.trigger.as_ref().map(|(table, version, name)| (*table, *version, name)) == trigger
     }
@@ -73,6 +74,7 @@ impl RoutineCache {
             columns: call.columns.clone(),
             trigger: call.trigger.map(|data| (data.table.id, data.table.version, data.name.clone())),
             semantics: call.semantics,
+            collation: call.collation,
             value: value.clone(),
         });
         Ok(value)

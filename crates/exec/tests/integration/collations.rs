@@ -103,16 +103,14 @@ async fn during_an_upgrade_collations_are_accepted_and_not_stored() {
     });
     let mut client = world.client_of(&old).await;
     assert_eq!(client.code("CREATE COLLATION c FROM \"C\"").await, "55000");
-    for accepted in [
-        "CREATE DATABASE d LOCALE 'en_US.UTF-8'",
-        "CREATE TABLE t (w text COLLATE \"en_US\" CHECK (w COLLATE \"en_US\" < 'a' OR w > 'a'))",
-        "CREATE INDEX ON t (w COLLATE \"und-x-icu\")",
-        "CREATE INDEX ON t (w COLLATE nowhere)",
-    ] {
+    let accepted = format!(
+        "CREATE TABLE t (w text COLLATE \"en_US\" CHECK (w COLLATE \"en_US\" < 'a' OR w > 'a'));
+        CREATE INDEX ON t (w COLLATE \"und-x-icu\"); CREATE INDEX ON t (w COLLATE nowhere); {WORDS}"
+    );
+    for accepted in [accepted.as_str(), "CREATE DATABASE d LOCALE 'en_US.UTF-8'"] {
         let said = client.run(accepted).await;
         assert!(said.contains("WARNING") && !said.contains("ERROR"), "{said}");
     }
-    client.rows(WORDS).await;
     // What was made before keeps the order of the bytes.
     let mut client = world.client().await;
     assert_eq!(client.one(SORTED).await, "Ost Zebra apa öl");

@@ -4,6 +4,7 @@ use datum::Result;
 
 use crate::ast::*;
 use crate::keywords::K;
+use crate::lexer::{Tok, Token};
 use crate::parser::Parser;
 
 impl Parser<'_> {
@@ -34,6 +35,23 @@ impl Parser<'_> {
             self.expect(K::VERSION)?;
         }
         Ok(Statement::AlterCollation { name, change })
+    }
+
+    /// The expression after DEFAULT. A COLLATE at its end belongs to the column, and is left to the caller.
+    pub(super) fn column_default(&mut self) -> Result<Expr> {
+        let start = self.i;
+        let value = self.b_expr()?;
+        let is_collate = |token: &Token| token.kw == K::COLLATE;
+        let at = match self.toks.get(start..self.i).unwrap_or_default() {
+            [.., word, _] if is_collate(word) => self.i - 2,
+            [.., word, _, dot, _] if is_collate(word) && matches!(dot.tok, Tok::Punct(b'.')) => self.i - 4,
+            _ => return Ok(value),
+        };
+        // An expression ends before a plain word.
+        (self.i, self.toks[at].kw) = (start, K::IDENT);
+        let value = self.b_expr();
+        self.toks[at].kw = K::COLLATE;
+        value
     }
 
     /// `type [COLLATE name]`

@@ -41,7 +41,7 @@ impl Parser<'_> {
                 }
                 K::DEFAULT => {
                     self.next();
-                    ColumnConstraintKind::Default(self.b_expr()?)
+                    ColumnConstraintKind::Default(self.column_default()?)
                 }
                 K::PRIMARY => {
                     self.next();

@@ -149,6 +149,12 @@ impl Parser<'_> {
                 };
                 return Ok(expr(kind, pos));
             }
+            K::COLLATION if self.kw_at(1) == K::FOR && self.is_punct_at(2, b'(') => {
+                self.i += 3;
+                let value = self.expr()?;
+                self.expect_punct(b')')?;
+                return Ok(call("pg_collation_for", vec![value], pos));
+            }
             K::NULLIF if paren => {
                 self.i += 2;
                 let a = self.expr()?;

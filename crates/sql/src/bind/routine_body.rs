@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use catalog::{CatalogView, RoutineDescriptor, RoutineKind};
+use datum::collation::{Collation, calls};
 use datum::error::sqlstate;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 
@@ -73,6 +74,7 @@ pub fn columns_in_body(
 pub struct RoutineParameters<'a> {
     routine: &'a str,
     inputs: Vec<(&'a str, Type)>,
+    collation: Option<Collation>,
 }
 
 impl<'a> RoutineParameters<'a> {
@@ -82,7 +84,13 @@ impl<'a> RoutineParameters<'a> {
         RoutineParameters {
             routine: &routine.name,
             inputs: inputs.map(|(param, ty)| (&*param.name, *ty)).collect(),
+            collation: None,
         }
+    }
+
+    /// Gives them the collation of a call's arguments.
+    pub fn collated(self, collation: Option<Collation>) -> RoutineParameters<'a> {
+        RoutineParameters { collation, ..self }
     }
 
     /// The types of the statements' parameters.
@@ -91,7 +99,12 @@ impl<'a> RoutineParameters<'a> {
     }
 
     fn at(&self, index: usize) -> Option<Expr> {
-        self.inputs.get(index).map(|(_, ty)| Expr::Param(index as u32, *ty))
+        let ty = self.inputs.get(index)?.1;
+        let param = Expr::Param(index as u32, ty);
+        Some(match self.collation.filter(|_| ty.is_collatable()) {
+            Some(collation) => calls::collated(param, collation, false),
+            None => param,
+        })
     }
 
     fn field(&self, name: &str, field: &str) -> Option<Expr> {

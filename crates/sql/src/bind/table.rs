@@ -65,6 +65,8 @@ pub const DOMAIN_VALUE: &str = "value";
 /// # Errors
 /// Those of binding.
 pub fn bind_domain_expr(text: &str, base: ColumnType, catalog: &dyn CatalogView) -> Result<Expr> {
+    // As in PostgreSQL, VALUE does not have the collation of the domain.
+    let base = base.collated(None);
     alone(catalog, |b| {
         let bound = b.text_over_row("", &[(DOMAIN_VALUE.into(), base)], text)?;
         b.evaluated(bound, [base])

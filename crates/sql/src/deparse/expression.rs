@@ -144,6 +144,11 @@ impl Show<'_> {
             return self
                 .push(&format!(" COLLATE {})", crate::stored_collation_name(collated.collation.oid())));
         }
+        if let Some((before, operand, after)) = calls::shown(expr) {
+            self.push(&before);
+            self.show(operand, implicit);
+            return self.push(&after);
+        }
         if let Some(check) = datum::domains::as_check_call(expr) {
             if check.to.named_domain().is_none() || !(check.explicit || implicit) {
                 return self.show(check.value, implicit);
@@ -173,6 +178,11 @@ impl Show<'_> {
                 self.push(")");
             }
             Expr::Call { function, args, .. } => match (function.operator, function.name, args.as_slice()) {
+                (Some(symbol), _, [left, right])
+                    if calls::as_key(left).or(calls::as_key(right)).is_some() =>
+                {
+                    self.infix(left, &format!(" {symbol} "), right)
+                }
                 (Some(symbol), _, [left, right]) => {
                     self.infix(left, &format!(" {} ", operator(symbol, function.oid)), right)
                 }

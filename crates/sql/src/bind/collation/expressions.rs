@@ -6,7 +6,7 @@ use datum::collation::calls::{self, KeyOrder};
 use datum::collation::{Collation, key};
 use datum::error::sqlstate;
 use datum::function::{self, Comparison, Function};
-use datum::{Datum, Error, Expr, Result, Type};
+use datum::{Datum, Error, Expr, Result, Type, routine};
 
 use super::derivation::{Derivation, Purpose};
 use super::{Lowering, domain_collation, indeterminate};
@@ -25,7 +25,7 @@ impl Lowering<'_> {
             return Ok((with_stack(|| self.expr(collated.value))?.0, derived(collated.collation)));
         }
         let (mut inputs, mut failed) = (Vec::new(), None);
-        let rebuilt = e.map_children(&mut |child| match with_stack(|| self.expr(child)) {
+        let mut rebuilt = e.map_children(&mut |child| match with_stack(|| self.expr(child)) {
             Ok((lowered, derivation)) => {
                 inputs.push(derivation);
                 lowered
@@ -36,8 +36,32 @@ impl Lowering<'_> {
             }
         });
         failed.map_or(Ok(()), Err)?;
+        if let Expr::Call { function, args, .. } = &mut rebuilt {
+            self.pass_collation(function.name, args, &mut inputs)?;
+        }
         let derivation = self.derived(e, &inputs)?;
         Ok((self.applied(&rebuilt, &inputs)?.unwrap_or(rebuilt), derivation))
+    }
+
+    /// If this is the call of a routine, gives it the collation of its arguments. `inputs` then lose the call's header.
+    pub(super) fn pass_collation(
+        &self,
+        name: &str,
+        args: &mut [Expr],
+        inputs: &mut Vec<Derivation>,
+    ) -> Result<()> {
+        if name != routine::NAME {
+            return Ok(());
+        }
+        inputs.drain(..routine::HEADER.min(inputs.len()));
+        let is_plain = |own: &Collation| {
+            own.is_default()
+                || (self.default.is_none() && own.is_bytewise() && own.rules().case().is_simple())
+        };
+        if let Some(collation) = self.merged(false, inputs)?.collation().filter(|own| !is_plain(own)) {
+            routine::set_collation(args, collation.oid());
+        }
+        Ok(())
     }
 
     /// Applies the collations within an expression whose own one does not matter.
@@ -87,7 +111,7 @@ impl Lowering<'_> {
             }
             (Expr::Call { function, .. }, []) if function.name == "case_value" => self.operand.clone(),
             // The fields of a routine's result are not those of its arguments.
-            (Expr::Call { function, ty: Type::Record, .. }, _) if function.name == datum::routine::NAME => {
+            (Expr::Call { function, ty: Type::Record, .. }, _) if function.name == routine::NAME => {
                 self.of_type(Type::Record.into())
             }
             _ => self.of_result(e.ty(), inputs)?,

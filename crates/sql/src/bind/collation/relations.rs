@@ -77,8 +77,9 @@ impl Lowering<'_> {
             }
             Rel::Functions { calls, cols, .. } => {
                 let mut cols = cols.iter();
-                for (_, args, types) in calls {
-                    let inputs = self.lower_all(args)?;
+                for (name, args, types) in calls {
+                    let mut inputs = self.lower_all(args)?;
+                    self.pass_collation(name, args, &mut inputs)?;
                     for id in cols.by_ref().take(types.len()) {
                         if types.len() == 1 && self.cols[*id as usize].ty.collation.is_none() {
                             self.project(*id, self.of_result(self.ty(*id), &inputs)?);
@@ -87,8 +88,9 @@ impl Lowering<'_> {
                 }
             }
             Rel::ProjectSet { calls, .. } => {
-                for (id, _, args, ty) in calls {
-                    let inputs = self.lower_all(args)?;
+                for (id, name, args, ty) in calls {
+                    let mut inputs = self.lower_all(args)?;
+                    self.pass_collation(name, args, &mut inputs)?;
                     self.computed.insert(*id, self.of_result(*ty, &inputs)?);
                 }
             }

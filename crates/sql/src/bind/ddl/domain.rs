@@ -111,7 +111,8 @@ impl Binder<'_> {
         e: &ast::Expr,
         base: ColumnType,
     ) -> Result<CheckDescriptor> {
-        let bound = self.check_text("", &[(DOMAIN_VALUE.into(), base)], e, Clause::Check, "CHECK");
+        let bound =
+            self.check_text("", &[(DOMAIN_VALUE.into(), base.collated(None))], e, Clause::Check, "CHECK");
         let expr = bound.map_err(crate::bind::from::without_position)?.text;
         let name = name.map_or_else(String::new, |name| name.text.to_string());
         Ok(CheckDescriptor { oid: DescriptorId(0), name, expr, not_valid: false })
