@@ -31,7 +31,8 @@ impl Binder<'_> {
     }
 }
 
-/// The types of the columns of a function in FROM, with the modifiers of its row type or its column definition list.
+/// The types of the columns of a function in FROM, with the modifiers of its row type or its column definition list,
+/// and the collations of its row type.
 pub(super) fn of_function(name: &str, args: &[Expr], types: &[Type]) -> Vec<ColumnType> {
     let numbers = |all: &[Datum]| -> Vec<i32> {
         all.iter().map(|typmod| if let Datum::Int4(typmod) = typmod { *typmod } else { -1 }).collect()
@@ -56,5 +57,12 @@ pub(super) fn of_function(name: &str, args: &[Expr], types: &[Type]) -> Vec<Colu
         _ => Vec::new(),
     };
     let typmod = |at: usize| typmods.get(at).map_or(-1, |typmod| (*typmod).max(-1));
-    types.iter().enumerate().map(|(at, ty)| ColumnType::with_typmod(*ty, typmod(at))).collect()
+    let row = match (name, args) {
+        (routine::NAME, _) => args.get(routine::HEADER - 1).and_then(|result| result.ty().composite()),
+        ("" | "unnest", [rows]) => rows.ty().innermost().composite(),
+        _ => None,
+    };
+    let collation = |at: usize| row?.fields().get(at)?.ty.collation;
+    let column = |(at, ty): (usize, &Type)| ColumnType::with_typmod(*ty, typmod(at)).collated(collation(at));
+    types.iter().enumerate().map(column).collect()
 }
