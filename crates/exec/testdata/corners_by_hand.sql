@@ -5,3 +5,5 @@ WITH RECURSIVE t(n) AS (SELECT 1 UNION ALL SELECT 2 FROM t a, t b) SELECT * FROM
 WITH RECURSIVE t(n) AS (SELECT 1 UNION ALL (SELECT 2 EXCEPT SELECT n FROM t)) SELECT * FROM t;
 SELECT CASE WHEN true THEN generate_series(1, 3) END;
 CREATE EXTENSION IF NOT EXISTS plpgsql;
+-- PostgreSQL refuses an order that does not fit the DISTINCT ON inside of the parentheses. Here it sorts the result.
+(SELECT DISTINCT ON (a) a, b FROM (VALUES (1, 20), (2, 10)) AS v (a, b)) ORDER BY b;

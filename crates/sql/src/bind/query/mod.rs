@@ -55,8 +55,19 @@ impl Binder<'_> {
             {
                 self.query(inner)
             }
-            SetExpr::Query(inner) if let Some(merged) = with_clauses_of(query, inner) => self.query(&merged),
             body => {
+                if let SetExpr::Query(inner) = body
+                    && let Some(merged) = with_clauses_of(query, inner)
+                {
+                    let levels = self.levels.len();
+                    match self.query(&merged) {
+                        // The order does not fit the inner DISTINCT. Releases have sorted the distinct rows then.
+                        Err(error) if error.code() == sqlstate::INVALID_COLUMN_REFERENCE => {
+                            self.levels.truncate(levels);
+                        }
+                        bound => return bound,
+                    }
+                }
                 if let Some(lock) = query.locking.first() {
                     let what = match body {
                         SetExpr::Values(_) => "VALUES",
