@@ -78,7 +78,7 @@ pub struct Config {
     pub hibernate_after: Duration,
     /// How long a drain goes on accepting sessions after the node has reported that it is not ready.
     pub drain_wait: Duration,
-    /// How long a drain waits for open transactions. The whole stop takes up to eight seconds more.
+    /// How long a drain waits for open transactions. The whole stop takes up to ten seconds more.
     pub drain_timeout: Duration,
 }
 

@@ -28,6 +28,8 @@ const LOG_EVERY: Duration = Duration::from_secs(10);
 pub struct Shares {
     /// Open data files of the data engine.
     pub data_files: usize,
+    /// Files of sorts, cursors and large transactions.
+    pub(crate) temporary_files: usize,
     /// SQL sessions.
     pub sessions: usize,
     /// For each port: connections that are neither sessions nor from nodes. At the SQL port they may also use what the
@@ -42,11 +44,11 @@ impl Shares {
     pub fn of(limit: usize) -> Shares {
         let limit = limit.min(1 << 24);
         let data_files = (limit / 8).clamp(32, 1000);
-        let temporary_files = (limit / 16).clamp(16, 4096);
+        let temporary_files = (limit / 16).max(16);
         let (pending, peers) = ((limit / 32).clamp(8, PENDING_MAX), (limit / 32).clamp(16, 1024));
         let reserve = FIXED + data_files + temporary_files + 3 * pending + 2 * peers;
         // An operator must be able to log in, however low the limit is.
-        Shares { data_files, sessions: limit.saturating_sub(reserve).max(8), pending, peers }
+        Shares { data_files, temporary_files, sessions: limit.saturating_sub(reserve).max(8), pending, peers }
     }
 }
 

@@ -31,6 +31,7 @@ mod registry;
 mod scan;
 mod settings;
 mod skip_locked;
+mod temp_room;
 mod transaction;
 mod update;
 
@@ -44,7 +45,8 @@ pub use read::GetOptions;
 pub use read_set::ReadSet;
 pub use registry::Registry;
 pub use scan::{Page, ScanOptions, ScanStream};
-pub use settings::{Settings, TempRoom};
+pub use settings::Settings;
+pub use temp_room::{TempFile, TempRoom};
 pub use transaction::{Committed, FirstAttempt, Transaction, TxnOptions};
 pub use update::UpdateOptions;
 

@@ -1,38 +1,9 @@
 //! [`Settings`]: the limits of transactions, each with its reason.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
-/// Tells whether temporary files may use more disk space. They are on the same disk as the data, whose reserve they
-/// must not use.
-#[derive(Clone)]
-pub struct TempRoom(Arc<dyn Fn() -> bool + Send + Sync>);
-
-impl TempRoom {
-    /// `is_there` is called before each new file.
-    pub fn new(is_there: impl Fn() -> bool + Send + Sync + 'static) -> TempRoom {
-        TempRoom(Arc::new(is_there))
-    }
-
-    /// Whether there is space for one more file.
-    pub fn is_there(&self) -> bool {
-        (self.0)()
-    }
-}
-
-impl Default for TempRoom {
-    /// Without a limit: the file system decides.
-    fn default() -> TempRoom {
-        TempRoom::new(|| true)
-    }
-}
-
-impl std::fmt::Debug for TempRoom {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("TempRoom").field(&self.is_there()).finish()
-    }
-}
+use crate::TempRoom;
 
 /// Limits of transactions.
 #[derive(Clone, Debug)]

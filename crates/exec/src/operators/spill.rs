@@ -3,7 +3,6 @@
 //! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
 //! process dies. Each value is written with its kind, so that a reader needs no types.
 
-use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
@@ -17,11 +16,14 @@ use crate::node::Node;
 /// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
 const WITH_TYPES: u8 = 21;
 
+const INSUFFICIENT_RESOURCES: &str = "53000";
+
 fn io(error: std::io::Error) -> Error {
     let code = match error.kind() {
         std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded => {
             datum::error::sqlstate::DISK_FULL
         }
+        std::io::ErrorKind::ResourceBusy => INSUFFICIENT_RESOURCES,
         _ => datum::error::sqlstate::IO_ERROR,
     };
     Error::new(code, format!("temporary file: {error}"))
@@ -41,7 +43,7 @@ pub(crate) fn block_bytes(work_mem: u64) -> usize {
 pub(crate) struct SpillFile {
     /// The start of its name.
     kind: &'static str,
-    file: Option<Arc<File>>,
+    file: Option<Arc<txn::TempFile>>,
     len: u64,
 }
 
@@ -94,16 +96,11 @@ impl SpillFile {
 }
 
 /// Creates a temporary file, and unlinks it.
-async fn create(kind: &str, node: &Node) -> Result<File> {
+async fn create(kind: &str, node: &Node) -> Result<txn::TempFile> {
     let dir = node.config.temp_dir.clone();
     let name = format!("{kind}-{:032x}", node.env.rng().next_u128());
-    let create = move || -> std::io::Result<File> {
-        std::fs::create_dir_all(&dir)?;
-        let path = dir.join(name);
-        let file = File::options().read(true).write(true).create_new(true).open(&path)?;
-        std::fs::remove_file(&path)?;
-        Ok(file)
-    };
+    let room = node.coordinator.settings().temp_room.clone();
+    let create = move || std::fs::create_dir_all(&dir).and_then(|()| room.create(&dir.join(name)));
     node.env.run_blocking(create).await.map_err(io)
 }
 

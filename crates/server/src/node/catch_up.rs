@@ -22,6 +22,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_millis(200);
 /// R2: how long ranges that could elect a leader are waited for.
 const ELECTION_MAX: Duration = Duration::from_secs(30);
+/// R2: the links to the voters of a range may come up this much later than the first one.
+const CONNECT_MAX: Duration = Duration::from_secs(3);
 /// R2: a node that has reached no other one for this long must catch up again.
 const AWAY_MIN: Duration = Duration::from_secs(5);
 
@@ -58,12 +60,15 @@ impl CatchUp {
         let me = self.store.node();
         // R2: each range has to catch up once. Under load, all of them might never do so at the same time.
         let mut done: BTreeSet<RangeId> = BTreeSet::new();
-        let mut leaderless_since = None;
+        let (start, mut leaderless_since) = (Instant::now(), None);
         loop {
             let Leaders { mut led, mut leaderless } =
                 Leaders::ask(&self.store, &self.peers, Duration::ZERO).await;
             led.retain(|range| {
-                !done.contains(&range.descriptor.id) && range.voters.iter().any(|set| set.contains(&me))
+                // An old leader's range is degraded for as long as any follower is away, which need not be this one.
+                let is_guess_over = range.applied == 0 && start.elapsed() >= ELECTION_MAX;
+                let votes = range.voters.iter().any(|set| set.contains(&me));
+                votes && !is_guess_over && !done.contains(&range.descriptor.id)
             });
             let deadline = Instant::now() + LAG_MAX;
             while led.iter().any(|range| self.is_behind(range)) && Instant::now() < deadline {
@@ -72,7 +77,10 @@ impl CatchUp {
             let (behind, fine): (Vec<_>, Vec<_>) = led.iter().partition(|range| self.is_behind(range));
             done.extend(fine.iter().map(|range| range.descriptor.id));
 
-            leaderless.retain(|range| !done.contains(&range.id) && self.can_elect(range));
+            let is_connecting =
+                |range: &RangeDescriptor| range.has_voter(me) && start.elapsed() < CONNECT_MAX;
+            leaderless
+                .retain(|range| !done.contains(&range.id) && (self.can_elect(range) || is_connecting(range)));
             leaderless_since = leaderless.first().map(|_| leaderless_since.unwrap_or_else(Instant::now));
             let is_electing = leaderless_since.is_some_and(|since: Instant| since.elapsed() < ELECTION_MAX);
             let lag = match (behind.first(), leaderless.first()) {

@@ -468,7 +468,9 @@ impl Start {
             process: *process,
             settings: txn::Settings {
                 spill_dir: Some(config.temp_dir.join("txn")),
-                temp_room: txn::TempRoom::new(move || disk.health() == Health::Ok),
+                temp_room: txn::TempRoom::new(config.descriptors.temporary_files, move || {
+                    disk.health() == Health::Ok
+                }),
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
                 commit_deadline_open: config.commit_deadline_max,
                 unavailable_max: UNAVAILABLE_MAX,

@@ -8,7 +8,7 @@
 //! A file is unlinked as soon as it is open, so it disappears when its run is dropped, even after `kill -9`. If a
 //! crash happens between the two calls, the file is removed when the directory is opened the next time.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -20,8 +20,9 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::{Sequence, Version};
+use crate::TempFile;
+use crate::TempRoom;
 use crate::error::Error;
-use crate::settings::TempRoom;
 
 const BLOCK_BYTES: usize = 16 << 10;
 const SUFFIX: &str = ".spill";
@@ -60,15 +61,9 @@ impl SpillDir {
         Ok(Arc::new(SpillDir { path: path.to_path_buf(), room, next: AtomicU64::new(0) }))
     }
 
-    fn create(&self) -> io::Result<File> {
-        if !self.room.is_there() {
-            return Err(io::ErrorKind::StorageFull.into());
-        }
+    fn create(&self) -> io::Result<TempFile> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let path = self.path.join(format!("{number}{SUFFIX}"));
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path)?;
-        fs::remove_file(&path)?;
-        Ok(file)
+        self.room.create(&self.path.join(format!("{number}{SUFFIX}")))
     }
 }
 
@@ -91,7 +86,7 @@ struct Block {
 
 /// A sorted run in a temporary file.
 pub(crate) struct Run {
-    file: File,
+    file: TempFile,
     blocks: Vec<Block>,
     last: Key,
     bloom: Bloom,
@@ -180,7 +175,7 @@ impl RunCursor<'_> {
 
 /// Writes a run, in key order.
 pub(crate) struct RunWriter {
-    file: File,
+    file: TempFile,
     out: Vec<u8>,
     block: Vec<u8>,
     block_first: Option<Key>,

@@ -4,7 +4,7 @@ use base::memory::Account;
 use proptest::prelude::*;
 
 use super::*;
-use crate::settings::TempRoom;
+use crate::TempRoom;
 
 fn key(n: u8) -> Key {
     Key::from(vec![b'k', n])
@@ -60,7 +60,7 @@ fn a_resumed_statement_sees_what_it_saw_before() {
 #[test]
 fn temporary_files_do_not_use_the_reserve_of_a_full_disk() {
     let dir = tempfile::tempdir().unwrap();
-    let spill = SpillDir::open(dir.path(), TempRoom::new(|| false)).unwrap();
+    let spill = SpillDir::open(dir.path(), TempRoom::new(1, || false)).unwrap();
     let mut buffer = WriteBuffer::new(&Account::root("test", 1 << 20), 1000, Some(spill));
     buffer.begin_statement();
     let refused = (0..100).find_map(|n| buffer.put(key(n), Some(vec![0; 10_000].into())).err());
