@@ -13,6 +13,8 @@ pub struct TableLayout {
     pub table: Arc<TableDescriptor>,
     /// The primary index: a decoded row has the table's columns in order.
     pub primary: Arc<RowLayout>,
+    /// The same with xmin as one more column.
+    pub primary_with_xmin: Arc<RowLayout>,
     /// Positions of the primary key's columns in `table.columns`.
     pub key_ordinals: Vec<usize>,
     /// The other ordered indexes, in the table's order.
@@ -99,6 +101,7 @@ impl TableLayout {
         }
         Ok(TableLayout {
             table: table.clone(),
+            primary_with_xmin: Arc::new(crate::layout_with_xmin(&primary)),
             primary: Arc::new(primary),
             key_ordinals: layout::primary_key_ordinals(table),
             secondary,

@@ -277,10 +277,10 @@ fn path_terms(document: &Datum) -> Result<Vec<Vec<u8>>> {
     Ok(out)
 }
 
-const FNV_START: u64 = 0xcbf2_9ce4_8422_2325;
+pub(crate) const FNV_START: u64 = 0xcbf2_9ce4_8422_2325;
 
 /// Continues an FNV-1a hash with a tag and some bytes.
-fn fnv(hash: u64, tag: u8, bytes: &[u8]) -> u64 {
+pub(crate) fn fnv(hash: u64, tag: u8, bytes: &[u8]) -> u64 {
     let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
     bytes.iter().fold(step(hash, &tag), step)
 }

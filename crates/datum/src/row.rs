@@ -266,6 +266,12 @@ impl RowLayout {
         Ok(())
     }
 
+    /// Appends one more column to an encoded value. Its id must be greater than those of the layout.
+    pub fn append_to_value(&self, id: u32, datum: &Datum, out: &mut Vec<u8>) {
+        let last = self.value.iter().map(|column| column.id).max().unwrap_or(0);
+        codec::put_entry(out, u64::from(id - last), datum);
+    }
+
     /// A decoder for the columns that are needed (`None`: all), built once per scan. Other columns are decoded as
     /// NULL.
     pub fn decoder(&self, needed: Option<&[bool]>) -> Decoder {

@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 
 const LAYOUTS_MAX: usize = 4096;
 
-/// Cached layouts, by table and version.
+/// Cached layouts, by table, version and [`TableDescriptor::has_xmin`].
 #[derive(Default)]
-pub(crate) struct LayoutCache(Mutex<HashMap<(DescriptorId, u64), Arc<TableLayout>>>);
+pub(crate) struct LayoutCache(Mutex<HashMap<(DescriptorId, u64, bool), Arc<TableLayout>>>);
 
 impl LayoutCache {
     /// The layout of this version of a table.
@@ -22,7 +22,7 @@ impl LayoutCache {
                 table.name
             )));
         }
-        let key = (table.id, table.version);
+        let key = (table.id, table.version, table.has_xmin());
         if let Some(layout) = self.0.lock().get(&key) {
             return Ok(layout.clone());
         }

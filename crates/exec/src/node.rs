@@ -148,6 +148,8 @@ pub struct Node {
     /// See [`Node::set_sole_gateway`].
     sole: AtomicBool,
     rowids: AtomicU64,
+    /// The time in the next id of a transaction, unless the clock is ahead.
+    pub(crate) transaction_ticks: AtomicU64,
     sessions: Mutex<HashMap<i32, Arc<SessionShared>>>,
 }
 
@@ -239,6 +241,7 @@ impl Node {
             changes: Default::default(),
             catalog_due: Mutex::default(),
             rowids: AtomicU64::new(0),
+            transaction_ticks: AtomicU64::new(0),
             sessions: Mutex::default(),
         })
     }

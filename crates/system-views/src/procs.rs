@@ -93,7 +93,7 @@ static IO_FUNCTIONS: &[(&str, u32)] = &[
     ("poly_recv", 2486), ("poly_send", 2487), ("range_in", 3834), ("range_out", 3835), ("range_recv", 3836),
     ("range_send", 3837), ("varbit_in", 1579), ("varbit_out", 1580), ("varbit_recv", 2458), ("varbit_send", 2459),
     ("varbittypmodin", 2902), ("varbittypmodout", 2921), ("xml_in", 2893), ("xml_out", 2894), ("xml_recv", 2898),
-    ("xml_send", 2899),
+    ("xml_send", 2899), ("xid8in", 5070), ("xid8out", 5081), ("xid8recv", 5082), ("xid8send", 5083),
 ];
 
 static IO_BY_NAME: LazyLock<HashMap<&'static str, u32>> =

@@ -12,6 +12,7 @@ mod routine;
 mod table;
 mod triggers;
 mod types;
+mod xmin;
 
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ pub use routine::*;
 pub use table::*;
 pub use triggers::*;
 pub use types::*;
+pub use xmin::*;
 
 use crate::access::{Access, DefaultPrivileges};
 use crate::zone::ZoneConfig;

@@ -1,6 +1,6 @@
 //! The tables of pg_catalog and information_schema: names, OIDs and columns as in PostgreSQL 15.
 //!
-//! Types that Holdfast does not have are text: aclitem, pg_lsn, xid8, inet, anyarray.
+//! Columns of these types are text: aclitem, pg_lsn, xid8, inet, anyarray.
 
 #[macro_use]
 mod table;

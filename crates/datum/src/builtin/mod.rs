@@ -21,6 +21,7 @@ pub mod money;
 pub mod range;
 pub mod registry;
 pub mod tid;
+pub mod xid8;
 pub mod xml;
 
 use std::cmp::Ordering;
@@ -94,12 +95,14 @@ builtins! {
     TsQuery => crate::search::types::TSQUERY,
     Citext => crate::extensions::citext::CITEXT,
     Hstore => crate::extensions::hstore::HSTORE,
+    Xid8 => xid8::XID8,
 }
 
 /// The tables that [`crate::function`] merges into the registry.
 pub(crate) static PARTS: &[&Part] = &[
     &registry::PART,
     &tid::PART,
+    &xid8::PART,
     &range::user::PART,
     &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,

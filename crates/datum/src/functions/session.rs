@@ -167,6 +167,9 @@ session! {
     txid_current;
     txid_current_if_assigned;
     txid_status;
+    pg_current_xact_id;
+    pg_current_xact_id_if_assigned;
+    holdfast_written_xmin;
     pg_advisory_lock;
     pg_advisory_lock_shared;
     pg_advisory_unlock;

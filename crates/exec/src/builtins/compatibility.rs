@@ -32,7 +32,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_get_statisticsobjdef_expressions", null),
     function("pg_relation_filepath", null),
     function("pg_xact_commit_timestamp", null),
-    function("txid_current_if_assigned", null),
     function("txid_status", null),
 ];
 

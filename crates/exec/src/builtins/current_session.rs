@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use catalog::names::split_identifiers;
 use catalog::system;
+use datum::builtin::xid8;
 use datum::{Datum, Result, Type};
 
 use super::{Call, SessionFunction, function, unsupported};
@@ -21,10 +22,14 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("inet_client_addr", inet_client_addr),
     function("inet_client_port", inet_client_port),
     function("pg_backend_pid", |call| Ok(Datum::Int4(call.session.pid))),
+    function("pg_current_xact_id", |call| Ok(xid8::value(call.session.transaction_id()))),
+    function("pg_current_xact_id_if_assigned", |call| if_assigned(call, xid8::value)),
     function("pg_export_snapshot", |call| call.session.export_snapshot()),
     function("pg_trigger_depth", pg_trigger_depth),
     function("session_user", |call| Ok(Datum::text(call.session.shared.session_user()))),
-    function("txid_current", |call| Ok(Datum::Int8(call.session.transaction_ts))),
+    function("txid_current", |call| Ok(txid(call.session.transaction_id()))),
+    function("txid_current_if_assigned", |call| if_assigned(call, txid)),
+    function(xid8::WRITTEN_XMIN, |call| Ok(Datum::Oid(call.session.written_xmin()))),
     function(datum::domains::SESSION_FUNCTION, domain_value),
     function(sql::CURRENT_OF, |call| call.session.current_of(call.text(0), call.oid(1), call.oid(2).0)),
 ];
@@ -57,6 +62,14 @@ fn inet_client_addr(call: &Call<'_>) -> Result<Datum> {
 fn inet_client_port(call: &Call<'_>) -> Result<Datum> {
     let port = call.session.shared.peer.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
     Ok(port.map_or(Datum::Null, Datum::Int4))
+}
+
+fn txid(id: u64) -> Datum {
+    Datum::Int8(id.cast_signed())
+}
+
+fn if_assigned(call: &Call<'_>, value: fn(u64) -> Datum) -> Result<Datum> {
+    Ok(call.session.assigned_transaction_id().map_or(Datum::Null, value))
 }
 
 fn pg_trigger_depth(call: &Call<'_>) -> Result<Datum> {

@@ -163,6 +163,16 @@ impl RowWriter {
         Ok(Some(Entry { key, value, unique }))
     }
 
+    /// The value of a row in the primary index. `buffer` is only for reuse.
+    fn value(&self, row: &[Datum], xmin: Option<u32>, buffer: &mut Vec<u8>) -> Result<Bytes> {
+        buffer.clear();
+        self.layout.primary.encode_value_into(row, buffer)?;
+        if let Some(xmin) = xmin {
+            self.layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
+        }
+        Ok(Bytes::copy_from_slice(buffer))
+    }
+
     /// Inserts rows. Unique keys are checked for all of them at once. The caller has called [`RowWriter::complete`]
     /// and [`RowWriter::check`] for each row.
     pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
@@ -174,15 +184,12 @@ impl RowWriter {
         let mut puts: Vec<(Key, Bytes)> = Vec::with_capacity(rows.len());
         // The unique keys: the position of the index (`None`: the primary one), of the row, and in `puts`.
         let mut uniques: Vec<(Option<usize>, usize, usize)> = Vec::with_capacity(rows.len());
-        let mut value = Vec::new();
+        let (xmin, mut buffer) = (rows.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         for (i, row) in rows.iter().enumerate() {
             if self.hidden_key.is_none() {
                 uniques.push((None, i, puts.len()));
             }
-            let key = self.layout.row_key(row)?;
-            value.clear();
-            self.layout.primary.encode_value_into(row, &mut value)?;
-            puts.push((key, Bytes::copy_from_slice(&value)));
+            puts.push((self.layout.row_key(row)?, self.value(row, xmin, &mut buffer)?));
             for (at, index) in self.layout.secondary.iter().enumerate() {
                 if index.state == IndexState::DeleteOnly {
                     continue;
@@ -308,6 +315,7 @@ impl RowWriter {
         let mut puts: Vec<(Key, Bytes)> = Vec::new();
         let mut checks: Vec<(Key, usize, Option<usize>)> = Vec::new();
         let mut in_place = 0;
+        let (xmin, mut buffer) = (pairs.first().and_then(|_| cx.session().stored_xmin()), Vec::new());
         {
             for (i, (old, new)) in pairs.iter().enumerate() {
                 let written = puts.len() + deletes.len();
@@ -316,7 +324,7 @@ impl RowWriter {
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }
-                puts.push((new_key, self.layout.primary.encode_value(new)?.into()));
+                puts.push((new_key, self.value(new, xmin, &mut buffer)?));
                 for (at, index) in self.layout.secondary.iter().enumerate() {
                     let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
                     let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;

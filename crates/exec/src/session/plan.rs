@@ -157,6 +157,9 @@ impl Session {
         if stores_text {
             session.check_storable()?;
         }
+        if uses.names_xmin {
+            self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
+        }
         self.node.counters.plans.inc();
         let denied = privileges::check(&statement, &uses, &session.rights).err();
         let objects = self.audit_objects(&statement, &uses, &session);

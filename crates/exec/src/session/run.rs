@@ -554,6 +554,7 @@ impl Session {
         );
         session.semantics = self.nesting.semantics;
         session.is_as_of = past.is_some();
+        session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
         session.may_export = self.shared.is_read_only()
             && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());
         session.snapshot = self.tx.as_ref().map(|tx| tx.txn.snapshot.clone());

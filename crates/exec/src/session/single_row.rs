@@ -8,7 +8,7 @@ use base::{Key, Span};
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
 use datum::program::{OnRow, RowCheck};
-use datum::{Batch, Datum, Error, Expr, Result, RowUpdate};
+use datum::{Batch, Datum, Error, Expr, Result, RowLayout, RowUpdate, Type};
 use sql::StatementKind;
 use sql::plan::{OnConflict, Plan, PlanKind, Query};
 use txn::UpdateOptions;
@@ -112,13 +112,16 @@ impl Session {
             }
             _ => None,
         };
-        let Some((key, update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
+        let Some((key, mut update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
         let reads =
             query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table)).collect();
         if let PlanKind::Insert { table, .. }
         | PlanKind::Update { table, .. }
         | PlanKind::Delete { table, .. } = &query.root.kind
         {
+            if let Some(xmin) = cx.session().stored_xmin() {
+                add_xmin(&mut update, cx.layout(table)?.primary_with_xmin.clone(), xmin);
+            }
             self.node.changes.add(table.id, 1);
         }
         Ok(Some(SingleRow { bound, key, update: Arc::new(update), reads }))
@@ -191,6 +194,23 @@ impl Session {
         }
         portal.progress = Progress::Done;
         Ok(Completion::Done(format!("{} {affected}", kind.command_tag())))
+    }
+}
+
+/// Makes a change read and write xmin, which is the last column of `layout`.
+fn add_xmin(update: &mut RowUpdate, layout: Arc<RowLayout>, xmin: u32) {
+    let width = std::mem::replace(&mut update.layout, layout).width;
+    if let OnRow::Update { filter, set } = &mut update.on_row {
+        if update.insert.is_some() {
+            // The proposed row follows the existing one, which is wider now.
+            for expr in set.iter_mut().map(|(_, value)| value).chain(filter) {
+                *expr = expr.remap_columns(&|at| at + u32::from(at >= width));
+            }
+        }
+        set.push((width, Expr::Const(Datum::Oid(xmin), Type::Xid)));
+    }
+    if let Some(row) = &mut update.insert {
+        row.push(Datum::Oid(xmin));
     }
 }
 

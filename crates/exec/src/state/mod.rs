@@ -24,6 +24,7 @@ mod signals;
 pub(crate) mod snapshot;
 mod statement;
 pub(crate) mod transaction;
+mod transaction_ids;
 
 pub use current_of::CursorPosition;
 pub(crate) use fixed_role::FixedRole;

@@ -91,6 +91,7 @@ pub struct SessionShared {
     temporary: OnceLock<DescriptorId>,
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
+    pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
     /// The number of triggers that are running.
@@ -142,6 +143,7 @@ impl SessionShared {
             txn: Mutex::default(),
             temporary: OnceLock::new(),
             read_only: AtomicBool::new(false),
+            transaction_ids: Mutex::default(),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),
             fixed_roles: Default::default(),
@@ -264,6 +266,7 @@ impl SessionShared {
 
     /// Restores the settings from the start of the transaction.
     pub(crate) fn rewind_frame(&self) {
+        self.transaction_ids.lock().rewind();
         if let Some(frame) = &mut *self.frame.lock() {
             (frame.at_commit, frame.channels) = (frame.at_start.clone(), None);
             let mut settings = self.settings.lock();
@@ -278,6 +281,7 @@ impl SessionShared {
     pub(crate) fn end_frame(&self, committed: bool) {
         self.cancel.transaction_ends();
         self.advisory.end_transaction();
+        self.transaction_ids.lock().clear();
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();
             let generation = settings.generation;

@@ -86,6 +86,8 @@ pub(crate) struct StatementSession {
     pub new_feature: Mutex<Option<String>>,
     /// The transaction reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
+    /// An earlier statement of the transaction has written.
+    pub has_written: bool,
     /// The read timestamp of the transaction, if there is one.
     pub snapshot: Option<Arc<crate::kv::SharedSnapshot>>,
     /// The transaction is read-only, and has neither written nor locked anything.
@@ -134,6 +136,7 @@ impl StatementSession {
             semantics: Semantics::Current,
             new_feature: Mutex::default(),
             is_as_of: false,
+            has_written: false,
             snapshot: None,
             may_export: false,
             notifications: Mutex::default(),

@@ -429,6 +429,7 @@ impl Tx {
     /// SAVEPOINT.
     pub fn set_savepoint(&mut self, name: &str, shared: &SessionShared) {
         let savepoint = self.txn.savepoint();
+        shared.transaction_ids.lock().enter(self.savepoints.len());
         self.savepoints.push(SavepointFrame {
             name: name.to_owned(),
             savepoint,
@@ -458,6 +459,7 @@ impl Tx {
     pub fn rollback_to(&mut self, name: &str, shared: &SessionShared) -> Result<usize> {
         let at = self.find(name)?;
         self.savepoints.truncate(at + 1);
+        shared.transaction_ids.lock().enter(at);
         let Some(frame) = self.savepoints.last() else { return Ok(at) };
         self.txn.rollback_to(frame.savepoint);
         // The snapshot may have moved since then: the next statement loads the catalog again.
@@ -483,6 +485,7 @@ impl Tx {
     /// RELEASE SAVEPOINT. Returns the savepoint's position, counted from the first.
     pub fn release(&mut self, name: &str, shared: &SessionShared) -> Result<usize> {
         let at = self.find(name)?;
+        shared.transaction_ids.lock().leave(at);
         for frame in self.savepoints.drain(at..).rev() {
             self.txn.release(frame.savepoint);
             shared.set_read_only(frame.read_only);

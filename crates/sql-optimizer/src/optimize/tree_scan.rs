@@ -64,13 +64,15 @@ impl Planner<'_> {
         cols: &[ColId],
         conds: &[Expr],
     ) -> Vec<(Arc<TableDescriptor>, Expr)> {
+        let scanned = |table: Arc<TableDescriptor>| if tree.has_xmin() { table.with_xmin() } else { table };
         if !tree.is_partitioned() {
-            return self.stored_members(tree).into_iter().map(|table| (table, Expr::bool(true))).collect();
+            let members = self.stored_members(tree).into_iter();
+            return members.map(|table| (scanned(table), Expr::bool(true))).collect();
         }
         let (mut out, mut pending) = (Vec::new(), vec![(tree.clone(), Expr::bool(true))]);
         while let Some((table, guard)) = pending.pop() {
             if !table.is_partitioned() {
-                out.push((table, guard));
+                out.push((scanned(table), guard));
                 continue;
             }
             let pruner = Pruner::new(&table, (tree, cols), self.catalog, self.bind_stored);
@@ -162,12 +164,16 @@ pub(super) fn scan_and_filter(rel: &Rel) -> (&Rel, &[Expr]) {
 fn member_value(tree: &TableDescriptor, at: usize, table: &TableDescriptor, cols: &[ColId]) -> Expr {
     let column = |at: usize| Some(Expr::Column(*cols.get(at)?, table.columns.get(at)?.ty.ty));
     let Some(wanted) = tree.columns.get(at) else { return Expr::Const(Datum::Null, Type::Unknown) };
-    match (at + TREE_COLUMNS).checked_sub(tree.columns.len()) {
+    // If the tree has xmin, it is the last column, also in each table.
+    let xmin = usize::from(tree.has_xmin());
+    let width = cols.len() - xmin;
+    match (at + TREE_COLUMNS + xmin).checked_sub(tree.columns.len()) {
         Some(0) => Expr::Const(Datum::Oid(table.id.0), Type::Oid),
         Some(1) => {
             Expr::Row(layout::primary_key_ordinals(table).into_iter().filter_map(column).collect(), None)
         }
-        Some(_) => Expr::Row((0..cols.len()).filter_map(column).collect(), None),
+        Some(2) => Expr::Row((0..width).filter_map(column).collect(), None),
+        Some(_) => column(width).unwrap_or(Expr::Const(Datum::Null, wanted.ty.ty)),
         // Outer joins need a key that is not NULL, but the row id of the parent means nothing.
         None if wanted.hidden => Expr::Const(Datum::Int8(0), Type::Int8),
         // A column is missing only while ALTER TABLE checks views between the steps of its recursion.

@@ -223,7 +223,8 @@ impl Binder<'_> {
         if let Some(first) = cols.first() {
             self.scans.push((*first, table.clone()));
         }
-        (Rel::Scan { table: table.clone(), cols: cols.clone(), skips_locked: false }, cols)
+        let (table, scanned) = self.scanned_with_xmin(table, &cols);
+        (Rel::Scan { table, cols: scanned, skips_locked: false }, cols)
     }
 
     /// Replaces a view by its query. Names of the outer query are not visible in it.
@@ -240,6 +241,7 @@ impl Binder<'_> {
             ));
         }
         self.views.count += 1;
+        self.search_for_xmin(text);
         let (query, levels) = crate::parse::parse_view(text).map_err(without_position)?;
         if self.views.count > VIEWS_MAX || self.views.levels + levels > DEPTH_MAX {
             return Err(too_deep());

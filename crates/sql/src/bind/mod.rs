@@ -58,6 +58,7 @@ pub(crate) mod variables;
 mod view_text;
 mod window;
 pub(crate) mod writable;
+mod xmin;
 
 pub(crate) use bound::Bound;
 pub use ddl::comparable as keys_comparable;
@@ -148,6 +149,7 @@ pub(crate) struct Binder<'a> {
     pub(crate) routine: RoutineState<'a>,
     /// An expression has a collation that no column shows: see [`Binder::uses_collations`].
     pub(crate) names_collation: bool,
+    xmin: xmin::XminState,
 }
 
 /// The views that the statement reads or writes.
@@ -218,6 +220,7 @@ impl<'a> Binder<'a> {
             policies: PolicyState::default(),
             routine: RoutineState::default(),
             names_collation: false,
+            xmin: xmin::XminState::default(),
         }
     }
 
@@ -445,6 +448,7 @@ pub(crate) fn statement(
 ) -> Result<(Bound, uses::Uses)> {
     let mut binder = Binder::new(catalog, ctx, parsed.source.clone());
     binder.routine.variables = variables;
+    binder.xmin = xmin::XminState::of(parsed.text());
     binder.param_domains.clone_from(&parsed.param_domains);
     let bound =
         binder.bind_statement(&parsed.statement, parsed).map_err(|e| to_characters(e, &parsed.source))?;

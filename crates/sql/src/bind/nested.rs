@@ -37,6 +37,7 @@ pub fn bind_in_routine(
 ) -> Result<(Statement, Uses)> {
     let mut binder = Binder::new(catalog, context, parsed.source.clone());
     binder.param_domains.clone_from(&parsed.param_domains);
+    binder.xmin = super::xmin::XminState::of(parsed.text());
     if let Some(variables) = names.variables {
         binder.routine.variables = Some(variables);
     }

@@ -109,7 +109,9 @@ impl Binder<'_> {
         command: Privileges,
     ) -> Result<()> {
         let ids = match rel {
-            Rel::Scan { cols, .. } if cols.first() == Some(&first) => cols.clone(),
+            Rel::Scan { table, cols, .. } if cols.first() == Some(&first) => {
+                cols[..cols.len() - usize::from(table.has_xmin())].to_vec()
+            }
             _ => {
                 let mut inputs = rel.inputs_mut().into_iter();
                 return with_stack(|| {
@@ -232,6 +234,7 @@ impl Binder<'_> {
                 format!("a read of the past of table \"{}\", whose policy has a subquery,", table.name);
             return Err(Error::unsupported(what));
         }
+        self.search_for_xmin(text);
         let (parsed, outer) = (parse_expr(text)?, (self.path.take(), self.policies.view_owner));
         (self.path, self.policies.view_owner) = (Some(self.policy_path()), policies.role);
         self.policies.tables.push(table.id);

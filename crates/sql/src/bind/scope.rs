@@ -564,7 +564,7 @@ impl Binder<'_> {
 
     /// A row of an item. If an outer join has no row, all columns are NULL. For a table it is enough to test the
     /// columns of its primary index: they are never NULL in a row.
-    fn whole_row(&self, item: &ScopeItem) -> WholeRow {
+    pub(super) fn whole_row(&self, item: &ScopeItem) -> WholeRow {
         let cols: Vec<ScopeCol> = item.cols.iter().filter(|c| !c.hidden).cloned().collect();
         if !item.optional {
             return WholeRow { cols, absent: Vec::new(), table: item.table };
@@ -656,7 +656,7 @@ impl Binder<'_> {
     }
 }
 
-fn ambiguous(column: &str, pos: Pos) -> Error {
+pub(super) fn ambiguous(column: &str, pos: Pos) -> Error {
     Error::new(sqlstate::AMBIGUOUS_COLUMN, format!("column reference \"{column}\" is ambiguous"))
         .at(pos as usize)
 }

@@ -37,6 +37,8 @@ pub struct Uses {
     pub tables: Vec<TableUse>,
     /// The OIDs and names of functions. Collected only for a user whose privileges are limited.
     pub functions: Vec<(u32, &'static str)>,
+    /// Whether it reads the system column xmin.
+    pub names_xmin: bool,
 }
 
 /// One use of a table, view or sequence.

@@ -183,6 +183,7 @@ impl Binder<'_> {
         (verb, event): (&str, TriggerEvent),
     ) -> Result<WriteTarget> {
         let refuse = |why: &str| not_updatable(view, event, why);
+        self.search_for_xmin(text);
         let query = crate::parse::parse_query(text).map_err(super::from::without_position)?;
         let (select, from, alias) = simple(&query).map_err(refuse)?;
         let before = self.path.replace(path.clone());

@@ -123,6 +123,11 @@ impl Binder<'_> {
         }
         let cols = self.table_cols(&table);
         let existing = self.table_cols(&table);
+        self.note_written_row(&table, &cols);
+        if insert.on_conflict.is_none() {
+            // Nothing reads this row, but the columns of a view are computed for it.
+            self.note_written_row(&table, &existing);
+        }
         self.may_read(&target, &cols)?;
         self.may_read(&target, &existing)?;
         let checks = self.checks(&table, &cols)?;

@@ -42,6 +42,7 @@ impl Binder<'_> {
             input = Rel::Project { input: Box::new(input), exprs };
         }
         let cols = self.table_cols(&table);
+        self.note_written_row(&table, &cols);
         self.may_read(&target, &cols)?;
         let mut checks = self.checks(&table, &cols)?;
         let item = self.target_item(&target, update.alias.as_ref(), &cols);

@@ -1,11 +1,12 @@
 //! The system column xmax in RETURNING of INSERT … ON CONFLICT. Programs test `xmax = 0` to learn whether the row was
-//! inserted or updated. Rows have no transaction ids here, so it is 0 for an inserted row and 1 for an updated row.
+//! inserted or updated. It is 0 for an inserted row, and the same as xmin for an updated row.
 
 use catalog::{IndexKeyKind, TableDescriptor};
 use datum::{ColumnType, Datum, Expr, Type};
 
 use crate::bind::Binder;
 use crate::bind::scope::ScopeCol;
+use crate::bind::xmin::written_xmin;
 use crate::logical::ColId;
 
 /// The column xmax, and its value.
@@ -22,10 +23,9 @@ impl Binder<'_> {
         }
         let IndexKeyKind::Column(key) = table.indexes.first()?.keys.first()?.what else { return None };
         let is_inserted = Expr::is_null_value(self.column(*existing.get(table.column_ordinal(key)?)?));
-        let xid = |number| Expr::Const(Datum::Oid(number), Type::Xid);
         let value = Expr::Case {
-            whens: vec![(is_inserted, xid(0))],
-            otherwise: Some(Box::new(xid(1))),
+            whens: vec![(is_inserted, Expr::Const(Datum::Oid(0), Type::Xid))],
+            otherwise: Some(Box::new(written_xmin().ok()?)),
             ty: Type::Xid,
         };
         let id = self.new_col("xmax", ColumnType::plain(Type::Xid));

@@ -107,7 +107,8 @@ impl Binder<'_> {
                 let row = ast::Expr { kind: ExprKind::Star(table.to_vec()), pos };
                 return self.computed_field(row, last)?.ok_or(missing);
             }
-            (referent, _) => referent?,
+            (Err(error), _) => return self.xmin_or(name, pos, error),
+            (Ok(referent), _) => referent,
         };
         Ok(match referent {
             Referent::Column(id) => self.column(id),

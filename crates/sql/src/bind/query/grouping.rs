@@ -471,6 +471,7 @@ impl Binder<'_> {
 
     /// Whether the primary key of the column's table is grouped by.
     fn depends_on_key(&self, id: ColId, keys: &[(ColId, Expr)]) -> bool {
+        let id = self.xmin.row_of(id).unwrap_or(id);
         self.scans.iter().any(|(first, table)| {
             let range = *first..*first + table.columns.len() as u32;
             // The first index of a tree is not one of the table.
