@@ -17,6 +17,7 @@
 //!   02 c t <id>                    the statistics of a table
 //!   02 c g <number>                a span of dropped rows, to be cleared
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
+//!   03 <database> <part> <oid> …   large objects. No table has the id of a database as its storage
 //! ```
 //! The keys under `02 a` change outside of the transactions that use them (ids, sequences). They lie below all keys
 //! that transactions read, because a large read set joins neighbouring spans, which must not cover them. Ids have four

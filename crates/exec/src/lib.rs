@@ -59,6 +59,7 @@ mod hot_rows;
 pub mod index_check;
 pub mod jobs;
 mod kv;
+mod large_objects;
 mod layout_cache;
 pub mod locks;
 mod login;

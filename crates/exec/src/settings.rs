@@ -161,7 +161,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("lc_numeric", "C", Kind::Text, "Accepted and ignored."),
     s("lc_time", "C", Kind::Text, "Accepted and ignored."),
     s("listen_addresses", "localhost", Kind::Fixed, "Sets the host name or IP address(es) to listen to."),
-    s("lo_compat_privileges", "off", Kind::Bool, "Accepted and ignored."),
+    s("lo_compat_privileges", "off", Kind::Bool, "Turns off the checks of privileges on large objects."),
     s("lock_timeout", "0", Kind::Millis(0), "Sets the maximum allowed duration of any wait for a lock."),
     s("log_min_duration_statement", "-1", Kind::Millis(-1), "Sets the minimum execution time above which all statements will be logged."),
     s("log_min_messages", "warning", Kind::Enum(MESSAGE_LEVELS), "Accepted and ignored."),

@@ -336,6 +336,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
             PolicyAction::Alter | PolicyAction::Rename(_) => "ALTER POLICY",
             PolicyAction::Drop { .. } => "DROP POLICY",
         }),
+        S::AlterLargeObject { .. } => StatementKind::Ddl("ALTER LARGE OBJECT"),
         S::Owned { new_owner: Some(_), .. } => StatementKind::Ddl("REASSIGN OWNED"),
         S::Owned { .. } => StatementKind::Ddl("DROP OWNED"),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => {

@@ -12,6 +12,10 @@ fn none(_: &VirtualContext<'_>) -> Result<Batch> {
     Ok(Batch::default())
 }
 
+/// Tables that are not empty: their rows are stored, and `exec` reads them.
+pub static STORED: &[VirtualTable] =
+    &[virtual_table(&PG_LARGEOBJECT, none), virtual_table(&PG_LARGEOBJECT_METADATA, none)];
+
 /// The tables of this file.
 #[rustfmt::skip]
 pub static TABLES: &[VirtualTable] = &[
@@ -42,8 +46,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_FOREIGN_TABLE, none),
     virtual_table(&PG_HBA_FILE_RULES, none),
     virtual_table(&PG_IDENT_FILE_MAPPINGS, none),
-    virtual_table(&PG_LARGEOBJECT, none),
-    virtual_table(&PG_LARGEOBJECT_METADATA, none),
     virtual_table(&PG_PARAMETER_ACL, none),
     virtual_table(&PG_PREPARED_XACTS, none),
     virtual_table(&PG_PUBLICATION, none),

@@ -55,6 +55,7 @@ use catalog::system_tables::SystemTable;
 use catalog::{DescriptorId, SessionCatalog};
 use datum::{Batch, Result};
 
+pub use acl::shown as shown_acl;
 pub use cluster::TABLESPACES;
 pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
@@ -134,6 +135,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     cursors::TABLES,
     default_acls::TABLES,
     depend::TABLES,
+    empty::STORED,
     empty::TABLES,
     enums::TABLES,
     extensions::TABLES,

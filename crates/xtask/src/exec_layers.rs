@@ -31,7 +31,7 @@ type Table = [(Layer, &'static [&'static str])];
 const MODULES: &Table = &[
     (Layer::Top, &["copy", "plpgsql", "routines", "session", "testing"]),
     (Layer::Ddl, &["ddl"]),
-    (Layer::Operators, &["dml", "explain", "index_check", "operators", "triggers"]),
+    (Layer::Operators, &["dml", "explain", "index_check", "large_objects", "operators", "triggers"]),
     (
         Layer::State,
         &[

@@ -9,8 +9,14 @@ use super::{Acl, AclItem, PUBLIC, Privileges};
 use crate::{Descriptor, DescriptorId, RelationKind, Snapshot, system};
 
 /// System tables that PUBLIC may not read.
-const SECRET_TABLES: [&str; 5] =
-    ["pg_authid", "pg_shadow", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_file_settings"];
+const SECRET_TABLES: [&str; 6] = [
+    "pg_authid",
+    "pg_largeobject",
+    "pg_shadow",
+    "pg_hba_file_rules",
+    "pg_ident_file_mappings",
+    "pg_file_settings",
+];
 /// System tables from this OID on are views in PostgreSQL.
 const FIRST_SYSTEM_VIEW: u32 = 12_000;
 /// Functions that PUBLIC may not call.

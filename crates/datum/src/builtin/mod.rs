@@ -107,6 +107,7 @@ pub(crate) static PARTS: &[&Part] = &[
     &crate::aggregate::HYPOTHETICAL,
     &crate::functions::internal::PART,
     &crate::functions::record_image::PART,
+    &crate::functions::large_objects::PART,
     &crate::search::registry::PART,
     &crate::extensions::registry::PART,
 ];

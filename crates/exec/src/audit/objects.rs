@@ -118,6 +118,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         | S::RenameRole { name, .. }
         | S::AlterRoleSet { name: Some(name), .. } => plain(name),
         S::Owned { roles, .. } => (Vec::new(), roles.iter().map(|role| quote(role)).collect()),
+        S::AlterLargeObject { oid, .. } => (Vec::new(), vec![oid.to_string()]),
         S::Grant(grant) => match &grant.objects {
             GrantObjects::Named(_, ids)
             | GrantObjects::All(_, _, ids)
@@ -126,12 +127,14 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
                 (Vec::new(), grant.change.privileges.iter().map(|(role, _)| quote(role)).collect())
             }
             GrantObjects::Functions(all) => (Vec::new(), all.iter().map(|(name, _)| quote(name)).collect()),
+            GrantObjects::LargeObjects(oids) => (Vec::new(), oids.iter().map(u32::to_string).collect()),
             GrantObjects::Others(_) => Default::default(),
         },
         S::Comment { object, .. } => match object {
             CommentObject::Table(table, _)
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => one(table.id),
+            CommentObject::LargeObject(oid) => (Vec::new(), vec![oid.to_string()]),
             CommentObject::Routine(routine) => one(routine.id),
             CommentObject::Sequence(sequence) => one(sequence.id),
             CommentObject::Collation(id) => one(*id),

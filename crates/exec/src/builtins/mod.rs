@@ -7,6 +7,7 @@
 mod compatibility;
 mod counters;
 mod current_session;
+mod large_objects;
 mod sequences;
 mod server;
 mod session_state;
@@ -29,6 +30,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     compatibility::FUNCTIONS,
     counters::FUNCTIONS,
     current_session::FUNCTIONS,
+    large_objects::FUNCTIONS,
     sequences::FUNCTIONS,
     server::FUNCTIONS,
     sizes::FUNCTIONS,
@@ -53,6 +55,7 @@ fn entries() -> impl Iterator<Item = (&'static str, Builtin)> {
 fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum> {
     static BY_NAME: LazyLock<HashMap<&str, Builtin>> = LazyLock::new(|| entries().collect());
     match BY_NAME.get(name) {
+        Some(_) if large_objects::is_description(name, args) => session.large_object(name, args),
         Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
         Some(Builtin::Catalog(function)) => {
             let StatementSession { catalog, rights, user, .. } = session;

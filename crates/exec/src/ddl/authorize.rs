@@ -171,8 +171,8 @@ impl Rules<'_> {
             }
             S::Cluster(table) => table.iter().try_for_each(|table| rights.require_owner(table.id)),
             S::Reindex(_) => Ok(()),
-            // It checks the owner of each extension when it finds it.
-            S::Extension(_) => Ok(()),
+            // They check the owner of each object when they find it.
+            S::Extension(_) | S::AlterLargeObject { .. } => Ok(()),
             // These check each object when they find it.
             S::Truncate { .. } | S::Analyze(_) | S::Vacuum { .. } | S::Grant(_) | S::Owned { .. } => Ok(()),
             S::CreateRole { .. } | S::AlterRole { .. } | S::RenameRole { .. } | S::AlterRoleSet { .. } => {
@@ -348,6 +348,7 @@ impl Rules<'_> {
             CommentObject::Table(table, _)
             | CommentObject::Index(table, _)
             | CommentObject::Constraint(table, _) => Some(table.id),
+            CommentObject::LargeObject(_) => None,
             CommentObject::Routine(routine) => Some(routine.id),
             CommentObject::Sequence(sequence) => Some(sequence.id),
             CommentObject::Collation(id) => Some(*id),

@@ -27,6 +27,7 @@ impl Ddl<'_> {
             CommentObject::Index(table, index) => {
                 table.index(*index).map(|i| i.oid).ok_or_else(|| crate::sequence::undefined(table.id))?
             }
+            CommentObject::LargeObject(oid) => return self.comment_large_object(*oid, text).await,
             CommentObject::Routine(routine) => routine.id,
             CommentObject::Sequence(sequence) => sequence.id,
             CommentObject::Type(ty) => ty.id,

@@ -34,7 +34,7 @@ impl Ddl<'_> {
                 _ => {}
             }
         }
-        self.check_template(template)?;
+        self.check_template(template).await?;
         let id = self.next_id().await?;
         let collation = self.database_collation(options, template);
         let database = DatabaseDescriptor { id, name: name.to_owned(), owner, collation };

@@ -100,7 +100,7 @@ impl Ddl<'_> {
                 }
                 DropObject::Role(name) => {
                     self.tx.read_all_databases();
-                    self.drop_role(name, drop.if_exists)?;
+                    self.drop_role(name, drop.if_exists).await?;
                 }
             }
         }
@@ -742,6 +742,7 @@ impl Ddl<'_> {
             .detail(format!("There {sessions} using the database.")));
         }
         self.tx.dropped_databases.push(database.id);
+        self.discard_large_objects(database.id).await?;
         let inside: Vec<(DescriptorId, Option<u32>)> = self
             .catalog()
             .descriptors()

@@ -18,7 +18,7 @@ fn invalid(message: impl Into<String>) -> Error {
 }
 
 /// Whether an error is about the privileges that a statement names. Nothing has been written then.
-fn is_mistake(error: &Error) -> bool {
+pub(super) fn is_mistake(error: &Error) -> bool {
     use sqlstate::*;
     [INVALID_GRANT_OPERATION, SYNTAX_ERROR, UNDEFINED_COLUMN, DEPENDENT_OBJECTS_STILL_EXIST]
         .contains(&error.code())
@@ -26,8 +26,8 @@ fn is_mistake(error: &Error) -> bool {
 
 /// Privileges that a statement names for one list.
 #[derive(Clone, Copy)]
-struct PrivilegeRequest {
-    privileges: Privileges,
+pub(super) struct PrivilegeRequest {
+    pub privileges: Privileges,
     /// ALL PRIVILEGES: it is no surprise if the grantor has only some.
     all: bool,
 }
@@ -50,7 +50,7 @@ fn wanted(name: &str, valid: Privileges, noun: &str) -> Result<PrivilegeRequest>
 }
 
 /// The privileges of a statement that have no columns.
-fn on_whole(change: &GrantChange, valid: Privileges, noun: &str) -> Result<PrivilegeRequest> {
+pub(super) fn on_whole(change: &GrantChange, valid: Privileges, noun: &str) -> Result<PrivilegeRequest> {
     let mut names = change.privileges.iter().filter(|(_, columns)| columns.is_empty());
     names.try_fold(PrivilegeRequest { privileges: Privileges::NONE, all: false }, |sum, (name, _)| {
         wanted(name, valid, noun)
@@ -93,7 +93,7 @@ impl Editor<'_> {
     }
 
     /// The role in whose name the current user grants, and which of `wanted` it can grant.
-    fn grantor(&self, acl: &Acl, wanted: Privileges) -> (DescriptorId, Privileges) {
+    pub fn grantor(&self, acl: &Acl, wanted: Privileges) -> (DescriptorId, Privileges) {
         let user = self.rights.checked(self.rights.user.role.id);
         let own = |role: DescriptorId| {
             let items = acl.0.iter().chain(&self.above.0).filter(|item| item.grantee == role);
@@ -110,7 +110,7 @@ impl Editor<'_> {
     }
 
     /// Grants or revokes in the name of `grantor`.
-    fn apply(
+    pub fn apply(
         &self,
         acl: &mut Acl,
         change: &GrantChange,
@@ -168,6 +168,9 @@ impl Ddl<'_> {
         }
         let (kind, found): (ObjectKind, Vec<Object<'_>>) = match objects {
             GrantObjects::Roles => return Ok(()),
+            GrantObjects::LargeObjects(oids) => {
+                return self.grant_large_objects(oids, change, &grantees).await;
+            }
             GrantObjects::Others(error) => return self.tolerate(error.clone()),
             GrantObjects::Defaults { kind, roles, schemas } => {
                 return self.grant_defaults(change, &grantees, *kind, roles, schemas).await;
@@ -321,7 +324,13 @@ impl Ddl<'_> {
     }
 
     /// Warns if the grantor lacks grant options.
-    fn warn_of_rest(&self, change: &GrantChange, wanted: PrivilegeRequest, done: Privileges, what: &str) {
+    pub(super) fn warn_of_rest(
+        &self,
+        change: &GrantChange,
+        wanted: PrivilegeRequest,
+        done: Privileges,
+        what: &str,
+    ) {
         let amount = match done {
             Privileges::NONE => "no",
             _ if !wanted.all && done != wanted.privileges => "not all",

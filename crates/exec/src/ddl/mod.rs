@@ -23,6 +23,7 @@ mod extensions;
 mod grants;
 mod index;
 mod inheritance;
+mod large_objects;
 mod materialized;
 mod mistyped;
 mod names;
@@ -133,11 +134,14 @@ impl Ddl<'_> {
                 )
                 .await?;
             }
+            Statement::AlterLargeObject { oid, owner } => self.alter_large_object(*oid, owner).await?,
             Statement::Grant(grant) => self.grant(grant).await?,
             Statement::Extension(change) => self.change_extension(change).await?,
             Statement::Policy(change) => self.policy(change).await?,
             Statement::Trigger(change) => self.trigger_with_partitions(change).await?,
-            Statement::Owned { roles, new_owner: Some(owner), .. } => self.reassign_owned(roles, owner)?,
+            Statement::Owned { roles, new_owner: Some(owner), .. } => {
+                self.reassign_owned(roles, owner).await?
+            }
             Statement::Owned { roles, new_owner: None, cascade } => self.drop_owned(roles, *cascade).await?,
             Statement::Analyze(tables) => self.analyze(tables).await?,
             Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze).await?,

@@ -89,11 +89,14 @@ impl Ddl<'_> {
     }
 
     /// REASSIGN OWNED.
-    pub(super) fn reassign_owned(&mut self, roles: &[String], new_owner: &str) -> Result<()> {
+    pub(super) async fn reassign_owned(&mut self, roles: &[String], new_owner: &str) -> Result<()> {
         let (roles, owner, rights) =
             (self.owners(roles, "reassign", "reassign ownership of")?, self.role(new_owner)?, self.rights());
         if !rights.user.has_role(owner.id) {
             return Err(denied("permission denied to reassign objects"));
+        }
+        for role in &roles {
+            self.reassign_large_objects(*role, owner.id).await?;
         }
         let mut owned: Vec<_> = roles.into_iter().flat_map(|role| self.owned_here(role)).collect();
         // The new owner needs CREATE on a schema before it can own what is in it.
@@ -113,6 +116,7 @@ impl Ddl<'_> {
         let mut owned = Vec::new();
         for role in self.owners(roles, "drop", "drop")? {
             self.revoke_everything(role, Some(self.database()))?;
+            self.drop_large_objects(role).await?;
             owned.extend(self.owned_here(role).into_iter().filter_map(|id| self.catalog().get(id).cloned()));
         }
         let mut objects: Vec<DropObject> = Vec::new();

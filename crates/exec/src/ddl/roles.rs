@@ -264,7 +264,7 @@ impl Ddl<'_> {
         self.set_defaults(database, role.map(|role| role.id), setting, value).await
     }
 
-    pub(super) fn drop_role(&mut self, name: &str, if_exists: bool) -> Result<()> {
+    pub(super) async fn drop_role(&mut self, name: &str, if_exists: bool) -> Result<()> {
         self.require_create_role("permission denied to drop role")?;
         if if_exists && self.catalog().role(name).is_none() {
             self.notice(sqlstate::SUCCESSFUL_COMPLETION, format!("role \"{name}\" does not exist, skipping"));
@@ -289,7 +289,8 @@ impl Ddl<'_> {
             self.revoke_everything(role.id, None)?;
         }
         self.give_up_templates(role.id)?;
-        let dependents = self.role_dependents(role.id);
+        let mut dependents = self.role_dependents(role.id);
+        dependents.extend(self.large_object_dependents(role.id).await?);
         if !dependents.is_empty() {
             let message = format!("role \"{name}\" cannot be dropped because some objects depend on it");
             return Err(needed(message).detail(dependents.join("\n")));

@@ -12,18 +12,18 @@ const COPY_HINT: &str =
 
 impl Ddl<'_> {
     /// Refuses a named template that has objects. If no template is named, objects in template1 cause a warning.
-    pub(super) fn check_template(&self, name: Option<&str>) -> Result<()> {
+    pub(super) async fn check_template(&mut self, name: Option<&str>) -> Result<()> {
         let Some(name) = name else {
-            if self.has_objects(system::TEMPLATE1) {
+            if self.has_objects(system::TEMPLATE1) || self.has_large_objects(system::TEMPLATE1).await? {
                 let warning = Error::new(sqlstate::WARNING, "the objects in template1 are not copied");
                 self.shared.notice(Severity::Warning, warning.hint(COPY_HINT));
             }
             return Ok(());
         };
-        let template = self.catalog().database(name).ok_or_else(|| {
+        let template = self.catalog().database(name).map(|template| template.id).ok_or_else(|| {
             Error::new(sqlstate::INVALID_CATALOG_NAME, format!("template database \"{name}\" does not exist"))
         })?;
-        if self.has_objects(template.id) {
+        if self.has_objects(template) || self.has_large_objects(template).await? {
             return Err(Error::unsupported("copying a database")
                 .detail(format!("Template database \"{name}\" is not empty."))
                 .hint(COPY_HINT));

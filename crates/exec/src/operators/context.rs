@@ -147,6 +147,7 @@ impl Cx<'_> {
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
         match self.state.session.take_operation().ok_or(error)? {
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
+            AsyncOperation::LargeObject => crate::large_objects::call(self).await?,
             operation => {
                 self.session().perform(operation).await?;
                 if matches!(operation, AsyncOperation::Advisory(call) if call.takes()) {

@@ -51,6 +51,8 @@ pub(crate) use one_by_one::OneByOne;
 pub(crate) use routines::{Calls, RoutineRunner, TxHandle};
 pub(crate) use running::Running;
 pub(crate) use stack::Deep;
+pub(crate) use virtual_scan::first_column;
+use virtual_scan::virtual_rows;
 
 /// The number of rows that an operator tries to return at once.
 pub(crate) const BATCH_ROWS: usize = 1024;
@@ -75,15 +77,14 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
-        PlanKind::VirtualScan(table, used) => Box::new(virtual_scan::VirtualScan::new(table, used, None)),
+        PlanKind::VirtualScan(table, used) => virtual_rows(table, used, None),
         PlanKind::FunctionScan { calls, ordinality } => {
             Box::new(function_scan::FunctionScan::new(calls, *ordinality))
         }
         PlanKind::Filter { input, condition } => {
             let rows: BoxOperator<'p> = match &input.kind {
                 PlanKind::VirtualScan(table, used) => {
-                    let scan = virtual_scan::VirtualScan::new(table, used, Some(condition));
-                    Box::new(context::Monitor::new(input, Box::new(scan)))
+                    Box::new(context::Monitor::new(input, virtual_rows(table, used, Some(condition))))
                 }
                 _ if condition.calls_volatile_routine() => Box::new(OneByOne::new(build(input))),
                 _ => build(input),

@@ -17,7 +17,20 @@ const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
 /// Tables that show something of other databases.
 const OF_ALL_DATABASES: [&str; 4] = ["pg_database", "pg_db_role_setting", "pg_shdepend", "pg_shdescription"];
 
-pub(super) struct VirtualScan<'p> {
+/// The scan of a virtual table. `condition`: the filter above it.
+pub(super) fn virtual_rows<'p>(
+    table: &'p Arc<TableDescriptor>,
+    used: &'p [usize],
+    condition: Option<&'p Expr>,
+) -> super::BoxOperator<'p> {
+    crate::large_objects::with_stored_rows(
+        table,
+        condition,
+        Box::new(VirtualScan::new(table, used, condition)),
+    )
+}
+
+struct VirtualScan<'p> {
     table: &'p Arc<TableDescriptor>,
     /// The positions of the columns that the query uses.
     used: &'p [usize],
@@ -39,7 +52,7 @@ impl<'p> VirtualScan<'p> {
 }
 
 /// The value that a condition requires for the first column: `attrelid = $0`.
-fn first_column(condition: &Expr, registers: &[Datum]) -> Option<DescriptorId> {
+pub(crate) fn first_column(condition: &Expr, registers: &[Datum]) -> Option<DescriptorId> {
     match condition {
         Expr::And(parts) => parts.iter().find_map(|part| first_column(part, registers)),
         Expr::Call { function, args, .. } if function.comparison == Some(Comparison::Eq) => {

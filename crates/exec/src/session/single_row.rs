@@ -7,6 +7,7 @@ use std::sync::Arc;
 use base::{Key, Span};
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
+use datum::functions::large_objects;
 use datum::program::{OnRow, RowCheck};
 use datum::{Batch, Datum, Error, Expr, Result, RowLayout, RowUpdate, Type};
 use sql::StatementKind;
@@ -356,6 +357,15 @@ async fn insert(
         PlanKind::Values(rows) if rows.len() == 1 => rows,
         _ => return Ok(None),
     };
+    // The leaseholder would commit the row without its large objects.
+    if values[0]
+        .iter()
+        .chain(row)
+        .chain(checks.iter().map(|(_, check)| check))
+        .any(large_objects::is_called_by)
+    {
+        return Ok(None);
+    }
     // Row security may look at the row that an upsert has replaced. The leaseholder has only the new one.
     let reads_old = |expr: &Expr| expr.columns().iter().any(|at| *at as usize >= table.columns.len());
     if on_conflict.is_some() && returning.iter().any(reads_old) {

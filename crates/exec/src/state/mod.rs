@@ -15,6 +15,7 @@ pub(crate) mod identity;
 mod invocation;
 mod listed_statement;
 mod measurements;
+pub(crate) mod open_objects;
 pub(crate) mod read_only;
 mod recorded_values;
 mod routine_cache;

@@ -65,6 +65,8 @@ pub(crate) enum AsyncOperation {
     ResetCounters(Option<DescriptorId>),
     /// A call of a user's function. The recorded values have its arguments.
     Routine,
+    /// A call of a function on large objects. The recorded values have its name and its arguments.
+    LargeObject,
 }
 
 /// The session as the expressions of one statement see it.
@@ -196,6 +198,13 @@ impl StatementSession {
     /// Calls a user's function. The row is evaluated again when it has returned.
     pub fn routine(&self, args: &[Datum], types: &[Type]) -> Result<Arc<[Datum]>> {
         self.recorded.called(args, types).ok_or_else(|| self.wait_for(AsyncOperation::Routine))
+    }
+
+    /// Calls a function on large objects. The row is evaluated again when it has returned.
+    pub fn large_object(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        let call: Vec<Datum> = [Datum::text(name)].into_iter().chain(args.iter().cloned()).collect();
+        let result = self.recorded.called(&call, &[]).and_then(|result| result.first().cloned());
+        result.ok_or_else(|| self.wait_for(AsyncOperation::LargeObject))
     }
 
     /// pg_sleep: the row is evaluated again when the time has passed.

@@ -18,6 +18,7 @@ use sql::plan::Query;
 use txn::{FirstAttempt, TxnOptions};
 
 use super::deferred::Deferred;
+use super::open_objects::OpenObjects;
 use super::{SessionShared, SettingsFrame};
 use crate::error::{from_txn, is_retryable};
 use crate::kv::Txn;
@@ -70,6 +71,7 @@ pub(crate) struct Tx {
     pub statements: u64,
     /// The number of cursor names that routines have generated. A replay generates the same names.
     pub unnamed_cursors: u64,
+    pub open_objects: OpenObjects,
 }
 
 /// A named savepoint, and the state that it restores.
@@ -169,6 +171,7 @@ impl Tx {
             notifications: Vec::new(),
             statements: 0,
             unnamed_cursors: 0,
+            open_objects: OpenObjects::default(),
         }
     }
 
@@ -460,6 +463,7 @@ impl Tx {
         let at = self.find(name)?;
         self.savepoints.truncate(at + 1);
         shared.transaction_ids.lock().enter(at);
+        self.open_objects.close_where(|object| object.depth > at);
         let Some(frame) = self.savepoints.last() else { return Ok(at) };
         self.txn.rollback_to(frame.savepoint);
         // The snapshot may have moved since then: the next statement loads the catalog again.
@@ -486,6 +490,7 @@ impl Tx {
     pub fn release(&mut self, name: &str, shared: &SessionShared) -> Result<usize> {
         let at = self.find(name)?;
         shared.transaction_ids.lock().leave(at);
+        self.open_objects.release(at);
         for frame in self.savepoints.drain(at..).rev() {
             self.txn.release(frame.savepoint);
             shared.set_read_only(frame.read_only);

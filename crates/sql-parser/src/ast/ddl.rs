@@ -377,6 +377,8 @@ pub enum ObjectKind {
 /// Object of COMMENT ON.
 #[derive(Clone, Debug)]
 pub enum CommentOn {
+    /// LARGE OBJECT
+    LargeObject(u32),
     /// CONSTRAINT name ON DOMAIN
     DomainConstraint(Name, QName),
     /// A table, view, index, sequence, schema, database or role.
@@ -411,6 +413,8 @@ pub enum GrantOn {
     All(catalog::access::ObjectKind, Option<catalog::RoutineKind>, Vec<Name>),
     /// ALTER DEFAULT PRIVILEGES: the kind, FOR ROLE, IN SCHEMA.
     Defaults(catalog::access::ObjectKind, Vec<Name>, Vec<Name>),
+    /// ON LARGE OBJECT
+    LargeObjects(Vec<u32>),
     /// Languages, tablespaces, or objects with a syntax error: why they cannot have privileges.
     Others(datum::Error),
 }

@@ -262,6 +262,11 @@ pub enum Statement {
         name: QName,
         change: Option<AlterAction>,
     },
+    /// ALTER LARGE OBJECT … OWNER TO
+    AlterLargeObject {
+        oid: u32,
+        owner: Name,
+    },
     /// REASSIGN OWNED BY … TO; without a new owner, DROP OWNED BY
     Owned {
         roles: Vec<Name>,

@@ -26,6 +26,7 @@ impl Parser<'_> {
             K::DATABASE => CommentOn::Object(ObjectKind::Database, vec![self.col_id()?]),
             K::ROLE => CommentOn::Object(ObjectKind::Role, vec![self.col_id()?]),
             K::COLUMN => CommentOn::Column(self.qname()?),
+            K::LARGE if self.eat(K::OBJECT) => CommentOn::LargeObject(self.large_object_id()?),
             K::TRIGGER => return self.comment_on_trigger(),
             K::CONSTRAINT => {
                 let name = self.col_id()?;

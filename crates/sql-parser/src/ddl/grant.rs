@@ -106,7 +106,13 @@ impl Parser<'_> {
             K::FUNCTION | K::PROCEDURE | K::ROUTINE => {
                 return Ok(self.objects_or_skip(|p| Ok(GrantOn::Functions(p.list(Self::signature)?))));
             }
-            other @ (K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::LARGE | K::PARAMETER) => {
+            K::LARGE => {
+                return Ok(self.objects_or_skip(|p| {
+                    p.expect(K::OBJECT)?;
+                    Ok(GrantOn::LargeObjects(p.list(Self::large_object_id)?))
+                }));
+            }
+            other @ (K::LANGUAGE | K::TABLESPACE | K::FOREIGN | K::PARAMETER) => {
                 let what = format!("a privilege ON {}", other.text().to_uppercase());
                 return Ok(self.skip_objects(Error::unsupported(what)));
             }

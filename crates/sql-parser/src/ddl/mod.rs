@@ -15,6 +15,7 @@ mod extension;
 mod grant;
 mod index;
 mod inheritance;
+mod large_object;
 mod materialized;
 mod policy;
 mod role;
@@ -214,6 +215,7 @@ impl Parser<'_> {
             K::POLICY => self.alter_policy(),
             K::TRIGGER => self.alter_trigger(),
             K::EXTENSION => self.alter_extension(),
+            K::LARGE => self.alter_large_object(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
@@ -222,7 +224,6 @@ impl Parser<'_> {
             K::OPERATOR
             | K::CONVERSION
             | K::LANGUAGE
-            | K::LARGE
             | K::PUBLICATION
             | K::RULE
             | K::SERVER

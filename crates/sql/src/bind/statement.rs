@@ -184,6 +184,9 @@ impl Binder<'_> {
                 setting: setting.clone(),
                 value: value.clone(),
             }),
+            Ast::AlterLargeObject { oid, owner } => {
+                Ok(Statement::AlterLargeObject { oid: *oid, owner: self.role_name(owner) })
+            }
             Ast::Grant(grant) => self.grant(grant),
             Ast::CreateCollation { name, if_not_exists, options } => {
                 self.create_collation(name, *if_not_exists, options)

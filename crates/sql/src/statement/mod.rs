@@ -316,6 +316,13 @@ pub enum Statement {
         /// `None`: REFRESH VERSION.
         change: Option<NameChange>,
     },
+    /// ALTER LARGE OBJECT … OWNER TO.
+    AlterLargeObject {
+        /// The object.
+        oid: u32,
+        /// Its new owner.
+        owner: String,
+    },
     /// REASSIGN OWNED, DROP OWNED.
     Owned {
         /// The owners.

@@ -114,6 +114,8 @@ pub enum DropObject {
 pub enum CommentObject {
     /// A collation.
     Collation(DescriptorId),
+    /// A large object.
+    LargeObject(u32),
     /// An attribute of a composite type, by its id.
     Attribute(Arc<TypeDescriptor>, ColumnId),
     /// A constraint of a domain, by its OID.

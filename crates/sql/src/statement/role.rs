@@ -34,6 +34,8 @@ pub enum GrantObjects {
         /// Their schemas; empty for all.
         schemas: Vec<DescriptorId>,
     },
+    /// Large objects.
+    LargeObjects(Vec<u32>),
     /// Objects that have no privileges here: what they are, or why they cannot be found.
     Others(datum::Error),
 }

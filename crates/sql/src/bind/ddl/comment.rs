@@ -69,6 +69,7 @@ impl Binder<'_> {
                 }
                 CommentObject::Constraint(table, name.text.to_string())
             }
+            CommentOn::LargeObject(oid) => CommentObject::LargeObject(*oid),
             CommentOn::Unsupported(what) => return Err(Error::unsupported(*what)),
         })
     }

@@ -41,6 +41,7 @@ impl Binder<'_> {
                 roles: roles.iter().map(|role| self.role_name(role)).collect(),
                 schemas: self.granted_schemas(schemas)?,
             },
+            GrantOn::LargeObjects(oids) => GrantObjects::LargeObjects(oids.clone()),
             GrantOn::Others(error) => GrantObjects::Others(error.clone()),
         };
         Ok(self.grant_of(grant, objects))

@@ -1,0 +1,56 @@
+-- Large objects are read and written through descriptors, which end with their transaction or savepoint.
+SELECT lo_create(4001), lo_from_bytea(4002, 'second');
+SELECT lo_create(4001);
+BEGIN;
+SELECT lo_open(4001, 393216), lo_open(4002, 262144);
+SELECT lowrite(0, 'hello world'), lo_lseek(0, -5, 2), loread(0, 99), lo_tell(0), lo_tell64(1);
+SAVEPOINT a;
+SELECT lo_open(4002, 131072);
+SELECT lowrite(2, 'SEC');
+SELECT lowrite(1, 'x');
+ROLLBACK TO a;
+SELECT loread(1, 3);
+SELECT lo_close(2);
+ROLLBACK TO a;
+SELECT lo_lseek(0, -1, 0);
+ROLLBACK TO a;
+SELECT lo_lseek64(0, 5000000000, 0);
+SELECT lo_tell(0);
+ROLLBACK TO a;
+SELECT lo_truncate(0, 5), lo_close(0);
+COMMIT;
+SELECT loread(1, 1);
+SELECT lo_open(4001, 1);
+SELECT lo_get(4001), lo_get(4002, 2, 3), lo_get(4002, 99, 3);
+-- Writes across pages, holes, and cuts.
+SELECT lo_put(4001, 2040, repeat('abcdefgh', 600)::bytea), lo_put(4001, 4090, '0123456789'), lo_put(4001, 20000, 'end');
+SELECT length(lo_get(4001)), md5(lo_get(4001)), lo_get(4001, 4088, 14), lo_get(4001, 19998, 9);
+SELECT pageno, length(data) FROM pg_largeobject WHERE loid = 4001 ORDER BY pageno;
+SELECT lo_truncate(lo_open(4001, 131072), 2050), lo_truncate(0, 2054), lo_get(4001, 2046, 99);
+-- They are transactional.
+CREATE TABLE attachment (id int PRIMARY KEY, body oid);
+INSERT INTO attachment VALUES (1, lo_from_bytea(0, 'one'));
+INSERT INTO attachment VALUES (1, lo_creat(-1));
+INSERT INTO attachment SELECT n, lo_from_bytea(0, n::text::bytea) FROM generate_series(2, 3) AS n;
+BEGIN;
+SELECT lo_unlink(oid) FROM pg_largeobject_metadata;
+ROLLBACK;
+SELECT id, lo_get(body) FROM attachment ORDER BY id;
+DELETE FROM attachment RETURNING lo_unlink(body);
+SELECT oid FROM pg_largeobject_metadata ORDER BY oid;
+SELECT lo_get(4003);
+-- Owners, privileges and comments.
+CREATE ROLE blob_owner;
+CREATE ROLE blob_reader;
+ALTER LARGE OBJECT 4001 OWNER TO blob_owner;
+GRANT SELECT ON LARGE OBJECT 4001 TO blob_reader;
+COMMENT ON LARGE OBJECT 4001 IS 'a picture';
+SELECT lomowner::regrole, lomacl, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata WHERE oid = 4001;
+SELECT objoid, description FROM pg_description WHERE classoid = 'pg_largeobject'::regclass;
+DROP ROLE blob_owner;
+REASSIGN OWNED BY blob_owner TO blob_reader;
+DROP ROLE blob_owner;
+DROP OWNED BY blob_reader;
+DROP ROLE blob_reader;
+SELECT DISTINCT loid FROM pg_largeobject;
+SELECT obj_description(4001, 'pg_largeobject');
