@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use datum::Error;
 use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
@@ -24,6 +24,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use crate::Gateway;
 use crate::error::{ErrorSeverity, with_hint};
 use crate::frame::{Frame, Framer, is_extended};
+use crate::function_call;
 use crate::handshake::Authenticated;
 use crate::registry::Entry;
 use crate::sink::ClientSink;
@@ -205,6 +206,8 @@ where
             Frame::Message(message) => message,
             // After a failed COPY the client may still send data. It is ignored.
             Frame::CopyData(_) => return Ok(()),
+            Frame::FunctionCall(_) if self.skip_to_sync => return Ok(()),
+            Frame::FunctionCall(body) => return Box::pin(self.function_call(body)).await,
             Frame::Invalid { kind, .. } | Frame::TooLong { kind, .. }
                 if self.skip_to_sync && kind != b'S' =>
             {
@@ -345,6 +348,17 @@ where
         }
     }
 
+    async fn function_call(&mut self, body: Bytes) -> Result<(), Closing> {
+        if let Err(error) =
+            watched!(self, Box::pin(function_call::run(&mut self.session, body, &mut self.sink)))
+        {
+            let error = self.sink.failed.take().unwrap_or(error);
+            self.session.fail();
+            self.error(&error)?;
+        }
+        self.sync().await
+    }
+
     async fn sync(&mut self) -> Result<(), Closing> {
         self.skip_to_sync = false;
         if let Err(error) = watched!(self, self.session.sync(&mut self.sink)) {
@@ -378,6 +392,10 @@ where
                         "unexpected message type during COPY from stdin",
                     ),
                 },
+                Frame::FunctionCall(_) => Error::new(
+                    sqlstate::PROTOCOL_VIOLATION,
+                    "unexpected function call during COPY from stdin",
+                ),
                 Frame::Invalid { error, .. } => error,
                 Frame::TooLong { bytes, .. } => Error::new(
                     sqlstate::PROGRAM_LIMIT_EXCEEDED,
@@ -442,7 +460,8 @@ async fn idle_too_long(limit: Option<(Duration, Error)>) -> Error {
     }
 }
 
-fn formats(codes: &[i16]) -> Result<Vec<Format>, Error> {
+/// The formats that the codes of a message name.
+pub fn formats(codes: &[i16]) -> Result<Vec<Format>, Error> {
     let format = |code: &i16| match code {
         0 => Ok(Format::Text),
         1 => Ok(Format::Binary),

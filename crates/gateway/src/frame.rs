@@ -22,6 +22,8 @@ pub enum Frame {
     Message(Box<PgWireFrontendMessage>),
     /// Data of a COPY.
     CopyData(Bytes),
+    /// The body of a FunctionCall, which has not been checked.
+    FunctionCall(Bytes),
     /// A message whose body does not fit its type.
     Invalid {
         /// Its type.
@@ -109,6 +111,9 @@ impl Framer {
         if kind == b'd' {
             return Ok(Some(Frame::CopyData(frame.split_off(HEADER).freeze())));
         }
+        if kind == b'F' {
+            return Ok(Some(Frame::FunctionCall(frame.split_off(HEADER).freeze())));
+        }
         if let Some(encoding) = self.encoding {
             frame = match text::from_client(frame, encoding) {
                 Ok(frame) => frame,
@@ -117,10 +122,6 @@ impl Framer {
         }
         if let Err(malformed) = check(kind, &frame[HEADER..]) {
             let error = malformed.error(&frame[HEADER..]);
-            return Ok(Some(Frame::Invalid { kind, error }));
-        }
-        if kind == b'F' {
-            let error = Error::unsupported("fastpath function call");
             return Ok(Some(Frame::Invalid { kind, error }));
         }
         match PgWireFrontendMessage::decode(&mut frame, &self.context) {

@@ -7,6 +7,7 @@ mod authentication;
 mod conn;
 mod error;
 mod frame;
+mod function_call;
 mod handshake;
 mod out;
 mod password_login;

@@ -27,6 +27,8 @@ pub struct ClientSink<W> {
     writer: W,
     /// Whether to send RowDescription before rows, as the simple protocol does.
     pub describe_rows: bool,
+    /// The next row is the result of a FunctionCall.
+    pub is_function_call: bool,
     /// Set if a row could not be encoded. The statement then stops with `ClientGone`, and this is the error to report.
     pub failed: Option<Error>,
     /// Changed settings, to be sent before the next ReadyForQuery.
@@ -36,7 +38,14 @@ pub struct ClientSink<W> {
 impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
     /// A sink that writes to this writer.
     pub fn new(writer: W) -> ClientSink<W> {
-        ClientSink { out: Out::default(), writer, describe_rows: false, failed: None, changed: Vec::new() }
+        ClientSink {
+            out: Out::default(),
+            writer,
+            describe_rows: false,
+            is_function_call: false,
+            failed: None,
+            changed: Vec::new(),
+        }
     }
 
     /// Writes all messages to the client.
@@ -95,7 +104,11 @@ impl<W: AsyncWrite + Unpin + Send> Sink for ClientSink<W> {
 
     fn rows(&mut self, rows: &mut Rows<'_>) -> Result<(), ClientGone> {
         let Rows { types, formats, settings, .. } = *rows;
+        let start = self.out.buf.len();
         let written = self.out.rows(rows, WRITE_BYTES, types, formats, settings);
+        if self.is_function_call {
+            crate::function_call::row_to_response(&mut self.out.buf, start);
+        }
         self.stop_unless(written)
     }
 

@@ -20,6 +20,7 @@ mod cursor;
 mod custom_plan;
 mod exported_snapshot;
 mod frame;
+mod function_call;
 mod limits;
 mod listen;
 mod nested;
