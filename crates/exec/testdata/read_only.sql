@@ -60,3 +60,9 @@ SELECT * FROM scratch ORDER BY id FOR UPDATE;
 CREATE TEMP TABLE more (id int);
 SET default_transaction_read_only = off;
 SELECT * FROM kept;
+-- DEFERRABLE is shown, and a chain keeps it.
+BEGIN READ ONLY, DEFERRABLE;
+COMMIT AND CHAIN;
+SHOW transaction_deferrable;
+COMMIT;
+SHOW transaction_deferrable;

@@ -40,10 +40,27 @@ impl Ddl<'_> {
             }
         }
         self.trigger(change).await?;
+        let replaces = matches!(&change.action, TriggerAction::Create { or_replace: true, .. })
+            && self.table(table.id)?.triggers.named(name).is_some_and(|trigger| trigger.for_each_row);
         for partition in self.descendants(table.id) {
+            if replaces && partition.is_partition() {
+                self.remove_own_trigger(partition.id, name)?;
+            }
             self.copy_triggers(partition.id).await?;
         }
         Ok(())
+    }
+
+    /// Makes room for a copy. A constraint trigger cannot be replaced.
+    fn remove_own_trigger(&mut self, partition: DescriptorId, name: &str) -> Result<()> {
+        let mut table = (*self.table(partition)?).clone();
+        let is_own = |own: &&TriggerDescriptor| {
+            own.constraint.is_none() && table.inheritance.parent_of(own.oid).is_none()
+        };
+        let Some(oid) = table.triggers.named(name).filter(is_own).map(|own| own.oid) else { return Ok(()) };
+        table.triggers.list.retain(|trigger| trigger.oid != oid);
+        self.put_table(table)?;
+        self.remove_attachments(oid)
     }
 
     /// Makes the copies of triggers in a partition equal to the row triggers of its parent. A copy keeps its own ENABLE

@@ -21,6 +21,8 @@ use crate::hot_rows::ReadKeys;
 use crate::operators::Cx;
 use crate::state::{Tx, read_only};
 
+const DEFERRABLE: &str = "transaction_deferrable";
+
 fn done(tag: &str) -> Result<Completion> {
     Ok(Completion::Done(tag.to_owned()))
 }
@@ -128,6 +130,9 @@ impl Session {
             ));
         }
         self.isolation = modes.isolation.or(self.isolation);
+        if let Some(deferrable) = modes.deferrable {
+            self.set_deferrable(deferrable)?;
+        }
         if let Some(read_only) = modes.read_only {
             if !read_only && self.shared.is_read_only() {
                 if self.tx.as_ref().is_some_and(|tx| !tx.savepoints.is_empty()) {
@@ -148,6 +153,18 @@ impl Session {
         if let Some(at) = read_at {
             self.read_block_at(at)?;
             self.shared.set_read_only(true);
+        }
+        Ok(())
+    }
+
+    fn is_deferrable(&self) -> bool {
+        self.shared.change_settings(|settings| settings.get(DEFERRABLE)).as_deref() == Some("on")
+    }
+
+    /// The mode is only shown: a transaction that only reads does not have to wait for a safe snapshot.
+    fn set_deferrable(&self, deferrable: bool) -> Result<()> {
+        if deferrable != self.is_deferrable() {
+            self.shared.set(DEFERRABLE, Some(if deferrable { "on" } else { "off" }), true)?;
         }
         Ok(())
     }
@@ -178,6 +195,7 @@ impl Session {
             );
         }
         let committed = commit && block != Block::Failed;
+        let deferrable = chain && self.is_deferrable();
         if committed {
             self.commit_log().await?;
         } else {
@@ -187,6 +205,7 @@ impl Session {
             self.enter_block();
             self.block = Block::Explicit;
             self.isolation = isolation;
+            self.set_deferrable(deferrable)?;
             self.shared.set_read_only(read_only);
             // Under default_transaction_use_follower_reads the next transaction gets a new timestamp.
             if read_at.is_none() || self.read_at.is_none() {
