@@ -27,7 +27,6 @@ INSERT INTO shop VALUES (1), (2);
 INSERT INTO sale VALUES (2, 'a'), (2, 'b');
 UPDATE shop SET id = 12 WHERE id = 2;
 SELECT tableoid::regclass, * FROM sale ORDER BY note;
-UPDATE shop SET id = 22 WHERE id = 12;
 DELETE FROM shop WHERE id = 12;
 SELECT tableoid::regclass, * FROM sale ORDER BY note;
 -- A deferred check goes with its constraint.

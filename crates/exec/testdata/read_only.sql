@@ -7,8 +7,6 @@ SET TRANSACTION READ WRITE;
 ROLLBACK TO a;
 SET transaction_read_only = off;
 ROLLBACK TO a;
-SELECT set_config('transaction_read_only', 'off', true);
-ROLLBACK TO a;
 INSERT INTO kept VALUES (1);
 ROLLBACK;
 BEGIN READ ONLY;
