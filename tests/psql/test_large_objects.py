@@ -14,7 +14,9 @@ CONTENT = random.Random(1).randbytes(100_001)
 def imported(url, directory):
     """Imports CONTENT with a comment; its OID."""
     (directory / "in").write_bytes(CONTENT)
-    return int(psql(url, stdin=f"\\lo_import '{directory}/in' 'a picture'\n\\echo :LASTOID"))
+    return int(
+        psql(url, stdin=f"\\lo_import '{directory}/in' 'a picture'\n\\echo :LASTOID")
+    )
 
 
 def exported(url, oid, directory):
@@ -27,7 +29,9 @@ def test_a_file_goes_in_at_one_node_and_comes_out_at_another(urls, tmp_path):
     assert exported(urls[2], oid, tmp_path) == CONTENT
     assert psql(urls[0], "-c", r"\lo_list") == f"{oid}|root|a picture\n"
     psql(urls[2], "-c", rf"\lo_unlink {oid}")
-    assert "does not exist" in psql(urls[1], "-c", rf"\lo_export {oid} '{tmp_path}/out'", check=False)
+    assert "does not exist" in psql(
+        urls[1], "-c", rf"\lo_export {oid} '{tmp_path}/out'", check=False
+    )
 
 
 @pytest.mark.parametrize("form", ["plain", "custom"])
@@ -35,20 +39,30 @@ def test_a_dump_has_the_objects_of_its_database(node, database, tmp_path, form):
     oid, name = imported(database, tmp_path), f"large_objects_{form}"
     psql(database, "-c", f"GRANT SELECT ON LARGE OBJECT {oid} TO PUBLIC")
     dump, copy = str(tmp_path / "dump"), node.url(name)
-    subprocess.run(["pg_dump", f"--format={form}", f"--file={dump}", database], check=True, timeout=120)
+    subprocess.run(
+        ["pg_dump", f"--format={form}", f"--file={dump}", database],
+        check=True,
+        timeout=120,
+    )
     psql(node.url(), "-c", f"CREATE DATABASE {name}")
     assert psql(copy, "-c", r"\lo_list") == ""
     if form == "plain":
         psql(copy, "-f", dump)
     else:
-        subprocess.run(["pg_restore", "--exit-on-error", f"--dbname={copy}", dump], check=True, timeout=120)
+        subprocess.run(
+            ["pg_restore", "--exit-on-error", f"--dbname={copy}", dump],
+            check=True,
+            timeout=120,
+        )
     assert exported(copy, oid, tmp_path) == CONTENT
     assert psql(copy, "-c", r"\lo_list+") == psql(database, "-c", r"\lo_list+")
     psql(node.url(), "-c", f"DROP DATABASE {name}")
 
 
 def test_privileges_decide_who_reads_writes_and_deletes(urls):
-    psql(urls[0], "-c", "CREATE ROLE reader; SELECT lo_from_bytea(7, 'x'), lo_create(8)")
+    psql(
+        urls[0], "-c", "CREATE ROLE reader; SELECT lo_from_bytea(7, 'x'), lo_create(8)"
+    )
     psql(urls[0], "-c", "GRANT SELECT ON LARGE OBJECT 7 TO reader")
     with psycopg.connect(urls[1], autocommit=True) as c:
         c.execute("SET ROLE reader")

@@ -107,8 +107,8 @@ fn catalog_xmin(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
     let mut bytes = Vec::new();
     codec::put_entry(&mut bytes, 0, args.first().ok_or_else(|| arity(CATALOG_XMIN))?);
     let hash = fnv(FNV_START, 0, &bytes);
-    // The ids below 3 have special meanings.
-    Ok(Datum::Oid(((hash ^ (hash >> 32)) as u32).max(3)))
+    // Like any xmin it fits an integer. The ids below 3 have special meanings.
+    Ok(Datum::Oid((((hash ^ (hash >> 32)) % (1 << 31)) as u32).max(3)))
 }
 
 fn input(text: &str, _: &FormatSettings) -> Result<Vec<u8>> {

@@ -3,9 +3,10 @@
 //! A node makes them without asking another one:
 //!
 //! ```text
-//!   52 bits: microseconds since 2000, increasing at each node · 12 bits: the node, plus the seconds
+//!   32 bits: the period · a zero · 19 bits: the tick in the period · 12 bits: the node, plus the period
 //! ```
-//! The seconds are added so that the low 32 bits, which are xmin, do not repeat every second.
+//! A tick is 4 µs, counted from 2000, and increases at each node. The low 32 bits are xmin. The period is added to the
+//! node so that xmin does not repeat in each one. The zero keeps it an `integer`, as applications are used to.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -15,6 +16,8 @@ use super::StatementSession;
 use crate::node::Node;
 
 const NODE_BITS: u32 = 12;
+const TICK_BITS: u32 = 19;
+const TICK_MICROS: u64 = 4;
 
 /// The ids of a session's transaction and of its savepoints. Each is assigned when it is first needed.
 #[derive(Default)]
@@ -74,10 +77,11 @@ impl TransactionIds {
 
 /// An id that no node has made before. `ticks`: the last time that this node has used.
 fn new_id(ticks: &AtomicU64, now: i64, node: u64) -> u64 {
-    ticks.fetch_max(now.max(0).cast_unsigned(), Ordering::Relaxed);
+    ticks.fetch_max(now.max(0).cast_unsigned() / TICK_MICROS, Ordering::Relaxed);
     loop {
         let tick = ticks.fetch_add(1, Ordering::Relaxed);
-        let id = (tick << NODE_BITS) | (node.wrapping_add(tick >> (32 - NODE_BITS)) % (1 << NODE_BITS));
+        let (period, tick) = (tick >> TICK_BITS, tick % (1 << TICK_BITS));
+        let id = (period << 32) | (tick << NODE_BITS) | (node.wrapping_add(period) % (1 << NODE_BITS));
         if id as u32 > catalog::FROZEN_XMIN {
             return id;
         }
@@ -121,10 +125,12 @@ mod tests {
     }
 
     #[test]
-    fn xmin_is_never_special_and_does_not_repeat_with_the_low_bits_of_the_time() {
-        let ticks = AtomicU64::new(0);
-        assert!(new_id(&ticks, 1 << 49, 1) as u32 > catalog::FROZEN_XMIN);
-        let mut xmins = (1..4).map(|second| new_id(&ticks, (1 << 49) + (second << 20) + 7, 1) as u32);
-        assert_ne!(xmins.next(), xmins.next());
+    fn xmin_is_an_ordinary_integer_and_does_not_repeat_in_each_period() {
+        let xmin = |now: i64| new_id(&AtomicU64::new(0), now, 1) as u32;
+        let (start, period) = (1 << 49, 1 << 21);
+        for now in (start..start + 2 * period).step_by(1 << 16) {
+            assert!((3..1 << 31).contains(&xmin(now)));
+            assert_ne!(xmin(now), xmin(now + period));
+        }
     }
 }
