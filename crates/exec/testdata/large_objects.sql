@@ -26,7 +26,8 @@ SELECT lo_get(4001), lo_get(4002, 2, 3), lo_get(4002, 99, 3);
 SELECT lo_put(4001, 2040, repeat('abcdefgh', 600)::bytea), lo_put(4001, 4090, '0123456789'), lo_put(4001, 20000, 'end');
 SELECT length(lo_get(4001)), md5(lo_get(4001)), lo_get(4001, 4088, 14), lo_get(4001, 19998, 9);
 SELECT pageno, length(data) FROM pg_largeobject WHERE loid = 4001 ORDER BY pageno;
-SELECT lo_truncate(lo_open(4001, 131072), 2050), lo_truncate(0, 2054), lo_get(4001, 2046, 99);
+SELECT lo_truncate(lo_open(4001, 131072), 2050), lo_truncate(0, 2054);
+SELECT lo_get(4001, 2046, 99);
 -- They are transactional.
 CREATE TABLE attachment (id int PRIMARY KEY, body oid);
 INSERT INTO attachment VALUES (1, lo_from_bytea(0, 'one'));

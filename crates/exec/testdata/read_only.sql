@@ -42,7 +42,6 @@ SELECT sneak();
 SELECT write();
 DO $$ BEGIN DELETE FROM kept; END $$;
 EXPLAIN ANALYZE INSERT INTO kept VALUES (6);
-COPY (INSERT INTO kept VALUES (7) RETURNING id) TO STDOUT;
 SELECT nextval('counter');
 SELECT setval('counter', 9);
 SELECT * FROM kept FOR UPDATE;
@@ -64,3 +63,6 @@ COMMIT AND CHAIN;
 SHOW transaction_deferrable;
 COMMIT;
 SHOW transaction_deferrable;
+-- COPY of a query is no detour either.
+BEGIN READ ONLY;
+COPY (INSERT INTO kept VALUES (7) RETURNING id) TO STDOUT;
