@@ -99,6 +99,21 @@ impl WriteTarget {
             || (events != [TriggerEvent::Delete] && checks_new_rows)
     }
 
+    /// Whether a view gives a default to this column of the table.
+    pub(super) fn has_view_default(&self, at: usize) -> bool {
+        self.defaults.columns[at].default != self.table.columns[at].default
+    }
+
+    /// For INSERT: the generated columns that a view gives a default. 0A000 if a computed column has one.
+    pub(super) fn refusable_defaults(&self) -> Result<Vec<usize>> {
+        let stored = self.table.columns.len();
+        for at in (stored..self.shown.columns.len()).filter(|at| self.shown.columns[*at].default.is_some()) {
+            self.require_stored(&[at], "insert into")?;
+        }
+        let is_generated = |at: usize| self.defaults.columns[at].generated != catalog::Generated::No;
+        Ok((0..stored).filter(|at| is_generated(*at) && self.has_view_default(*at)).collect())
+    }
+
     /// Returns 0A000 if one of these columns is computed by a view.
     pub(super) fn require_stored(&self, ordinals: &[usize], verb: &str) -> Result<()> {
         let computed =
@@ -237,6 +252,7 @@ impl Binder<'_> {
             }
         }
         for (at, seen) in order.iter().zip(&view.columns).filter(|(_, seen)| seen.default.is_some()) {
+            shown.columns[*at].default.clone_from(&seen.default);
             let Some(column) = Arc::make_mut(&mut target.defaults).columns.get_mut(*at) else { continue };
             column.default.clone_from(&seen.default);
             if matches!(column.generated, catalog::Generated::Identity { always: false, .. }) {

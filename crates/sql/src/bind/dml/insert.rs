@@ -46,7 +46,7 @@ impl Binder<'_> {
     fn insert_inner(&mut self, insert: &ast::Insert) -> Result<Rel> {
         let target = self.target_table(&insert.table, "insert into", false)?;
         let table = target.table.clone();
-        let targets = self.insert_targets(&target, &insert.columns)?;
+        let mut targets = self.insert_targets(&target, &insert.columns)?;
         let explicit = !insert.columns.is_empty();
         let mut places = targets.clone();
         let with_parts = self.table_with_parts(&target.defaults, insert, &mut places)?;
@@ -98,6 +98,21 @@ impl Binder<'_> {
         let mut values: Vec<Expr> = given.iter().map(|id| self.column(*id)).collect();
         self.join_parts(&table, &insert.columns, &targets, &mut values)?;
         let input = self.attach(input);
+        // The default of a view counts as a given value, which a generated column may refuse.
+        for at in target.refusable_defaults()? {
+            let column =
+                catalog::ColumnDescriptor { generated: Generated::No, ..target.defaults.columns[at].clone() };
+            let (value, end) = (self.default_of(&column)?, values.len());
+            match targets.iter().take(end).position(|own| *own == at) {
+                Some(i) if defaulted[i] => (values[i], defaulted[i]) = (value, false),
+                Some(_) => {}
+                None => {
+                    targets.insert(end, at);
+                    defaulted.insert(end, false);
+                    values.push(value);
+                }
+            }
+        }
         let mut row =
             self.complete_row(&target.defaults, &targets, &values, &defaulted, insert.overriding)?;
         let is_stored = |ordinal: usize| matches!(table.columns[ordinal].generated, Generated::Stored { .. });
@@ -335,6 +350,7 @@ impl Binder<'_> {
         let pending = std::mem::take(&mut self.level().pending);
         let sets = std::mem::take(&mut self.level().sets);
         if !sets.is_empty() {
+            self.ctx.session.note_new_feature("set-returning functions in INSERT ... VALUES");
             let input = Box::new(crate::bind::query::project_sets(Rel::unit(), sets, pending));
             let exprs = given.iter().copied().zip(out.into_iter().flatten()).collect();
             return Ok((Rel::Project { input, exprs }, given));

@@ -222,6 +222,9 @@ impl Binder<'_> {
         let (table, ordinal) = (&written.table, self.target_column(&written.shown, target)?);
         crate::bind::assign::refuse_default(target, e)?;
         if target.path.is_empty() || matches!(table.columns[ordinal].generated, Generated::Stored { .. }) {
+            if written.has_view_default(ordinal) {
+                refuse_generated(&written.defaults.columns[ordinal])?;
+            }
             let value = self.assigned(&written.defaults, ordinal, e)?;
             return self.push_assignment(table, out, ordinal, value);
         }
