@@ -2,6 +2,7 @@
 //! format.
 
 use datum::cast::{self, CastContext};
+use datum::collation::Collation;
 use datum::error::sqlstate;
 use datum::value::FieldNames;
 use datum::{ColumnType, Datum, Error, Expr, Result, Type};
@@ -15,6 +16,7 @@ use crate::api::Field;
 pub(super) struct Columns {
     pub names: FieldNames,
     pub types: Vec<Type>,
+    pub collations: Vec<Option<Collation>>,
 }
 
 impl Columns {
@@ -22,6 +24,7 @@ impl Columns {
         Columns {
             names: Some(fields.iter().map(|field| field.name.as_str().into()).collect()),
             types: fields.iter().map(|field| field.ty.ty).collect(),
+            collations: fields.iter().map(|field| field.ty.collation).collect(),
         }
     }
 }
@@ -65,7 +68,9 @@ impl Interpreter<'_, '_> {
         } else {
             Value { datum: self.convert(value, ty).await?, ty: ty.ty }
         };
-        self.store(id, value)
+        self.store(id, value)?;
+        self.field_collations.set(id, &[]);
+        Ok(())
     }
 
     fn store(&mut self, id: VariableId, value: Value) -> Result<()> {
@@ -114,7 +119,11 @@ impl Interpreter<'_, '_> {
                         Datum::named_record(row, columns.types.clone(), columns.names.clone()).bounded()?
                     }
                 };
-                self.assign_variable(*id, Value { datum, ty: ty.ty }).await
+                self.assign_variable(*id, Value { datum, ty: ty.ty }).await?;
+                if ty.ty == Type::Record {
+                    self.field_collations.set(*id, &columns.collations);
+                }
+                Ok(())
             }
         }
     }

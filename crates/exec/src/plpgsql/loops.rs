@@ -233,7 +233,7 @@ impl Interpreter<'_, '_> {
             ([target], _) => self.assign(target, value).await,
             (_, Datum::Null) => self.assign_row(targets, &Columns::of(&[]), None).await,
             (_, Datum::Record(row)) => {
-                let columns = Columns { names: None, types: row.types.clone() };
+                let columns = Columns { names: None, types: row.types.clone(), collations: Vec::new() };
                 self.assign_row(targets, &columns, Some(row.fields.clone())).await
             }
             _ => Err(Error::new(

@@ -29,6 +29,7 @@ use sql::plpgsql::{Header, Parameter, Program};
 
 use self::checks::Check;
 use self::queries::Plan;
+use self::variables::FieldCollations;
 use crate::api::Severity;
 use crate::session::Frame;
 use crate::state::call_stack::{CallStack, Place, StackEntry};
@@ -54,6 +55,7 @@ pub(crate) async fn call(frame: &mut Frame<'_>, call: &Invocation<'_>) -> Result
         program: &code.program,
         plans: &code.plans,
         variables,
+        field_collations: FieldCollations::default(),
         place: Place::Outside,
         loop_cursors: Vec::new(),
         row_count: 0,
@@ -101,6 +103,7 @@ struct Interpreter<'a, 'f> {
     plans: &'a [Mutex<Option<Arc<Plan>>>],
     /// The values of [`Program::variables`].
     variables: Vec<Value>,
+    field_collations: FieldCollations,
     /// What runs now. After an error: what has failed.
     place: Place,
     stack: StackEntry,

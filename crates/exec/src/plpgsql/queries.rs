@@ -101,7 +101,10 @@ impl Interpreter<'_, '_> {
     async fn plan(&mut self, sql: &Sql) -> Result<Arc<Plan>> {
         let kept = self.plans[sql.id].lock().clone();
         match kept {
-            Some(plan) if plan.inputs.fit(&self.variables) && self.frame.is_current(&plan.planned) => {
+            Some(plan)
+                if plan.inputs.fit(&self.variables, &self.field_collations)
+                    && self.frame.is_current(&plan.planned) =>
+            {
                 Ok(plan)
             }
             _ => Box::pin(self.bind(sql)).await,
@@ -114,6 +117,7 @@ impl Interpreter<'_, '_> {
             program: self.program,
             scope: sql.scope,
             variables: &self.variables,
+            field_collations: &self.field_collations,
             inputs: Default::default(),
         };
         let planned = self.frame.prepare(&sql.parsed, &[], Some(&lookup)).await;

@@ -13,6 +13,23 @@ use sql::{VariableConflict, Variables};
 
 use super::Value;
 
+/// The collations of the fields of `record` variables. Only those in which a field has one are listed.
+#[derive(Default)]
+pub(super) struct FieldCollations(Vec<(VariableId, Vec<Option<Collation>>)>);
+
+impl FieldCollations {
+    fn of(&self, id: VariableId) -> &[Option<Collation>] {
+        self.0.iter().find(|(own, _)| *own == id).map_or(&[], |(_, fields)| fields.as_slice())
+    }
+
+    pub fn set(&mut self, id: VariableId, fields: &[Option<Collation>]) {
+        self.0.retain(|(own, _)| *own != id);
+        if fields.iter().any(Option::is_some) {
+            self.0.push((id, fields.to_vec()));
+        }
+    }
+}
+
 /// What a bound statement needs from the variables.
 #[derive(Default)]
 pub(super) struct Inputs {
@@ -25,15 +42,16 @@ pub(super) struct Inputs {
 struct Shape {
     ty: Type,
     fields: Option<(FieldNames, Vec<Type>)>,
+    collations: Vec<Option<Collation>>,
 }
 
 impl Shape {
-    fn of(value: &Value) -> Shape {
+    fn of(value: &Value, collations: &[Option<Collation>]) -> Shape {
         let fields = match &value.datum {
             Datum::Record(row) if value.ty == Type::Record => Some((row.names.clone(), row.types.clone())),
             _ => None,
         };
-        Shape { ty: value.ty, fields }
+        Shape { ty: value.ty, fields, collations: collations.to_vec() }
     }
 
     fn fits(&self, value: &Value) -> bool {
@@ -48,8 +66,10 @@ impl Shape {
 
 impl Inputs {
     /// Whether the variables have the types that the statement was bound with.
-    pub fn fit(&self, variables: &[Value]) -> bool {
-        self.shapes.iter().all(|(id, shape)| shape.fits(&variables[*id]))
+    pub fn fit(&self, variables: &[Value], collations: &FieldCollations) -> bool {
+        self.shapes
+            .iter()
+            .all(|(id, shape)| shape.fits(&variables[*id]) && shape.collations == collations.of(*id))
     }
 
     /// The values of the parameters.
@@ -68,6 +88,7 @@ pub(super) struct Lookup<'a> {
     pub program: &'a Program,
     pub scope: Scope,
     pub variables: &'a [Value],
+    pub field_collations: &'a FieldCollations,
     /// That of the call's arguments.
     pub collation: Option<Collation>,
     pub inputs: Mutex<Inputs>,
@@ -79,9 +100,10 @@ impl Variables for Lookup<'_> {
             return no_parameter(name).map_or(Ok(None), Err);
         };
         let (variable, value) = (&self.program.variables[id], &self.variables[id]);
+        let collations = self.field_collations.of(id);
         let mut inputs = self.inputs.lock();
         if takes_any_type(variable.ty) && !inputs.shapes.iter().any(|(known, _)| *known == id) {
-            inputs.shapes.push((id, Shape::of(value)));
+            inputs.shapes.push((id, Shape::of(value, collations)));
         }
         let mut param = |field: Option<usize>, ty: Type| {
             let at = inputs.params.iter().position(|known| *known == (id, field)).unwrap_or_else(|| {
@@ -98,7 +120,7 @@ impl Variables for Lookup<'_> {
             ([], _) => Some(collated(param(None, value.ty), variable.ty.collation.or(self.collation))),
             ([field], _) => {
                 let (at, ty) = find_field(&variable.name, value, field)?;
-                Some(collated(param(Some(at), ty.ty), ty.collation))
+                Some(collated(param(Some(at), ty.ty), ty.collation.or(collations.get(at).copied().flatten())))
             }
             _ => None,
         })
