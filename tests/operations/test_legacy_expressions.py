@@ -122,10 +122,41 @@ def test_nullif_keeps_its_type_in_a_function_that_stored_data_depend_on(start):
     assert "index public.by_half" in legacy_objects(node)
 
 
+def test_children_get_the_collation_of_an_old_parent(start):
+    node = start(flags=HELD)
+    column = '(a text COLLATE "en_US")'
+    assert run(node, f"CREATE TABLE parted {column} PARTITION BY RANGE (a); CREATE TABLE parent {column}") == ""
+    finish_upgrade(node)
+    for name in ["part", "adopted"]:
+        filled = f"CREATE TABLE {name} {column}; CREATE INDEX ON {name} (a); INSERT INTO {name} VALUES ('a'), ('B')"
+        assert run(node, filled) == ""
+    assert run(node, "ALTER TABLE parted ATTACH PARTITION part FOR VALUES FROM ('A') TO ('z')") == ""
+    assert run(node, "ALTER TABLE adopted INHERIT parent") == ""
+    assert run(node, f"CREATE TABLE child {column} INHERITS (parent); INSERT INTO child VALUES ('a'), ('B')") == ""
+    for name in ["parted", "part", "adopted", "child"]:
+        assert run(node, f"SELECT a FROM {name} WHERE a > 'A' ORDER BY a") == "B a", name
+
+
+def test_old_views_with_conflicting_collations_still_answer(start):
+    node = start(flags=HELD)
+    schema = """
+        CREATE TABLE t (a text, b text); INSERT INTO t VALUES ('B', 'a');
+        CREATE VIEW explicit AS WITH w AS (SELECT a COLLATE "C" < b COLLATE "POSIX" AS less FROM t) TABLE w;
+        CREATE VIEW two AS SELECT a COLLATE "C" AS x, b COLLATE "en_US" AS y FROM t;
+        CREATE VIEW implicit AS SELECT x < y AS less FROM two;
+    """
+    assert run(node, schema) == ""
+    finish_upgrade(node)
+    assert run(node, "SELECT * FROM explicit, implicit") == "t|t"
+    assert run(node, "SELECT y < 'B' FROM two") == "t"
+
+
 def test_a_new_function_is_not_stored_below_version_6(start):
     node = start(flags=HELD)
     assert run(node, "CREATE TABLE t (a text); INSERT INTO t VALUES ('root')") == ""
     assert run(node, "SELECT to_regrole(a) FROM t") == "root"
+    assert run(node, "CREATE TABLE added (a int); CREATE TABLE renamed (a int)") == ""
+    assert run(node, "CREATE FUNCTION is_set(t) RETURNS bool LANGUAGE sql AS 'SELECT true'") == ""
     statements = [
         "CREATE VIEW v AS SELECT to_regrole(a) FROM t",
         "CREATE MATERIALIZED VIEW m AS SELECT to_regrole(a)::text FROM t",
@@ -136,6 +167,12 @@ def test_a_new_function_is_not_stored_below_version_6(start):
         "ALTER ROLE root SET default_statistics_target = 200",
         "ALTER DATABASE holdfast SET timezone = 'CET-1CEST,M3.5.0,M10.5.0/3'",
         "CREATE FUNCTION g() RETURNS int LANGUAGE sql SET default_statistics_target = 200 AS 'SELECT 1'",
+        "CREATE VIEW notation AS SELECT t.is_set FROM t",
+        "CREATE VIEW grouped AS SELECT (SELECT a) FROM t GROUP BY (SELECT a)",
+        'CREATE VIEW swedish AS SELECT a COLLATE "sv-x-icu" FROM t',
+        "CREATE PROCEDURE fill() LANGUAGE sql AS $$ INSERT INTO t VALUES (unnest(ARRAY['root'])) $$",
+        "ALTER TABLE added ADD rowid int",
+        "ALTER TABLE renamed RENAME a TO rowid",
         "CREATE DOMAIN d AS xid8",
         "CREATE TABLE u AS SELECT '1'::xid8 AS id",
     ]

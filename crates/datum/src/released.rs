@@ -61,6 +61,23 @@ pub fn has_relation(oid: u32) -> bool {
     is_listed("relations", oid)
 }
 
+/// Whether it accepts this name after COLLATE in an expression.
+pub fn has_collation(name: &str) -> bool {
+    matches!(
+        name,
+        "default"
+            | "C"
+            | "POSIX"
+            | "ucs_basic"
+            | "en_US"
+            | "en_US.utf8"
+            | "C.utf8"
+            | "C.UTF-8"
+            | "unicode"
+            | "und-x-icu"
+    )
+}
+
 /// Whether a leaseholder of version 0.2.0 can decode an expression, and gets the same result.
 pub fn has_expression(expr: &Expr) -> bool {
     !expr.any(&|part| !has_node(part) || !has_type(part.ty()) || legacy::has_changed(part))

@@ -37,7 +37,7 @@ pub use sql_parser as parse;
 pub use sql_parser::{Parsed, comments, is_sensitive, parse, redact, without_constants};
 use sql_parser::{stack, to_characters};
 
-pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name};
+pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};
 pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};

@@ -7,8 +7,8 @@ use base::version::Version;
 use catalog::*;
 use datum::collation::{Collation, DEFAULT_OID, Definition};
 use datum::error::sqlstate;
-use datum::{ColumnType, Error, Result, Type};
-use sql::statement::{CreateCollation, NameChange};
+use datum::{ColumnType, Error, Expr, Result, Type};
+use sql::statement::{CreateCollation, CreateView, NameChange};
 
 use super::Ddl;
 use super::routine_dependencies::{Caller, parts_with};
@@ -253,6 +253,32 @@ impl Ddl<'_> {
         }
     }
 
+    /// Gives a future child the collations of its parent, where [`sql::yields_to_parent`] says so. That copies it.
+    pub(super) async fn take_collations(
+        &mut self,
+        mut child: Arc<TableDescriptor>,
+        parent: &TableDescriptor,
+    ) -> Result<Arc<TableDescriptor>> {
+        let links = &child.inheritance;
+        if child.is_partitioned() || !links.parents.is_empty() || !links.children.is_empty() {
+            return Ok(child);
+        }
+        for column in parent.columns.iter().filter(|column| !column.hidden) {
+            let (name, ty) = (&column.name, column.ty);
+            let Some(at) = child.column_named(name) else { continue };
+            let Some(warning) = sql::yields_to_parent(name, ty, child.columns[at].ty) else { continue };
+            self.shared.notice(Severity::Warning, warning);
+            Box::pin(self.set_column_type(&child, &child, name, ty, &Expr::Column(at as u32, ty.ty))).await?;
+            self.refresh();
+            child = self.table(child.id)?;
+            for check in child.checks.iter().filter(|check| !check.not_valid) {
+                let expr = crate::expressions::over_table(&check.expr, &child, &self.state.session.catalog)?;
+                self.check_rows(&child, &check.name, &expr).await?;
+            }
+        }
+        Ok(child)
+    }
+
     /// Before a descriptor is written: a key that names no collation has that of its column. A column gets another
     /// collation only while its table is rewritten.
     pub(super) fn settle_collations(&self, table: &mut TableDescriptor) -> Result<()> {
@@ -307,6 +333,26 @@ pub(super) fn check_view_collation(
     let message =
         format!("cannot change collation of view column \"{}\" from \"{was}\" to \"{is}\"", old.name);
     Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message))
+}
+
+/// The type that a column of a replaced view keeps, if `new` differs only because NULLIF has another type than in
+/// version 0.2.0.
+pub(super) fn type_before_correction(
+    view: &TableDescriptor,
+    create: &CreateView,
+    old: ColumnType,
+    new: ColumnType,
+) -> Option<ColumnType> {
+    let (query, path) = view.query()?;
+    if old.ty == new.ty || !query.to_ascii_lowercase().contains("nullif") {
+        return None;
+    }
+    if *query == create.query && *path == create.search_path {
+        return Some(old.collated(new.collation));
+    }
+    // Another query may give other values, which must not be cut or rounded.
+    (old.ty == Type::Varchar && new.ty == Type::Text)
+        .then(|| ColumnType::plain(old.ty).collated(new.collation))
 }
 
 /// Gives a key of this type the collation of its column or expression, unless it names another one.

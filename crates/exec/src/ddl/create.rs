@@ -9,7 +9,7 @@ use datum::{Datum, Error, Result, Type};
 use sql::statement::*;
 
 use super::Ddl;
-use super::collations::check_view_collation;
+use super::collations::{check_view_collation, type_before_correction};
 use super::names::{choose, joined};
 use crate::audit::Classes;
 
@@ -482,6 +482,7 @@ impl Ddl<'_> {
         if create.becomes_temporary {
             self.notice(sqlstate::SUCCESSFUL_COMPLETION, format!("view \"{name}\" will be a temporary view"));
         }
+        let mut columns = create.columns.clone();
         let mut table = match self.catalog().relation(schema, name) {
             Some(Relation::Table(id)) if create.or_replace => {
                 let old = self.table(id)?;
@@ -506,6 +507,10 @@ impl Ddl<'_> {
                         .hint(
                             "Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.",
                         ));
+                    }
+                    if let Some(kept) = type_before_correction(&old, create, column.ty, *ty) {
+                        columns[i].1 = kept;
+                        continue;
                     }
                     check_view_collation(self.catalog(), column, *ty)?;
                     // Earlier versions gave some expressions no modifier, and others one too many.
@@ -547,7 +552,7 @@ impl Ddl<'_> {
         let is_widened = self.catalog().get(table.id).is_some() && !added.is_empty();
         let meanings = is_widened.then(|| self.pin_names(&table, &added)).transpose()?;
         let mut defaults = std::mem::take(&mut table.columns).into_iter().map(|column| column.default);
-        for (id, (name, ty)) in (1..).zip(&create.columns) {
+        for (id, (name, ty)) in (1..).zip(&columns) {
             table.columns.push(ColumnDescriptor {
                 id,
                 name: name.clone(),

@@ -11,6 +11,7 @@ use sql::statement::{IndexKeySpecKind, InheritanceChange, NewInheritance};
 
 use super::Ddl;
 use super::names::has_constraint;
+use crate::api::Severity;
 
 /// The most levels of tables above each other.
 const LEVELS_MAX: usize = 100;
@@ -48,7 +49,9 @@ impl Ddl<'_> {
     /// Makes a new table the child of its parents.
     pub(super) async fn join_parents(&mut self, id: DescriptorId, new: &NewInheritance) -> Result<()> {
         for notice in &new.notices {
-            self.shared.notice(crate::api::Severity::Notice, notice.clone());
+            let severity =
+                if notice.code() == sqlstate::WARNING { Severity::Warning } else { Severity::Notice };
+            self.shared.notice(severity, notice.clone());
         }
         let own: Vec<String> = self.table(id)?.checks.iter().map(|check| check.name.clone()).collect();
         for parent in &new.parents {
@@ -106,6 +109,7 @@ impl Ddl<'_> {
                         format!("relation \"{}\" would be inherited from more than once", parent.name);
                     return Err(Error::new(sqlstate::DUPLICATE_TABLE, message));
                 }
+                let table = self.take_collations(table, &parent).await?;
                 check_fits(&table, &parent)?;
                 self.link(id, parent.id, None)
             }

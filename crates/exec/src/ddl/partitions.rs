@@ -50,6 +50,7 @@ impl Ddl<'_> {
                 mismatch(message).detail("The new partition may contain only the columns present in parent.")
             );
         }
+        let table = self.take_collations(table, parent).await?;
         check_fits(&table, parent)?;
         // The binder has compared the bound with the partitions that existed before the statement.
         if self

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base::version::{ClusterVersion, Version};
-use catalog::{CatalogView, Descriptor};
+use catalog::{CatalogView, Descriptor, TableDescriptor};
 use exec::{Node, NodeParts};
 use txn::TxnOptions;
 
@@ -11,6 +11,23 @@ use crate::support::World;
 
 const WORDS: &str = "INSERT INTO t VALUES ('Zebra'), ('öl'), ('apa'), ('Ost')";
 const SORTED: &str = "SELECT string_agg(w, ' ') FROM (SELECT w FROM t WHERE w > 'A' ORDER BY w) s";
+
+fn descriptor(world: &World, name: &str) -> TableDescriptor {
+    let catalog = exec::testing::catalog(&world.node, "root");
+    let found = catalog.search_path().iter().find_map(|schema| catalog.table(schema.id, name));
+    (*found.unwrap()).clone()
+}
+
+/// Overwrites a descriptor. Only a new node reads it.
+async fn store(world: &World, table: TableDescriptor) {
+    let key = catalog::keys::descriptor(table.id);
+    let bytes = catalog::encoding::encode(&Descriptor::Table(Arc::new(table))).unwrap();
+    let written = world.node.coordinator.run(TxnOptions::default(), |txn| {
+        let (key, bytes) = (key.clone(), bytes.clone());
+        Box::pin(async move { txn.put(key, bytes.into()) })
+    });
+    written.await.unwrap();
+}
 
 #[tokio::test]
 async fn the_locale_of_a_database_is_the_default_of_its_columns_and_keys() {
@@ -64,18 +81,10 @@ async fn an_index_with_another_version_of_its_collation_is_not_used_until_it_is_
     client.rows("CREATE TABLE t (w text COLLATE \"sv-x-icu\"); CREATE UNIQUE INDEX by_word ON t (w)").await;
     client.rows(WORDS).await;
 
-    let catalog = exec::testing::catalog(&world.node, "root");
-    let found = catalog.search_path().iter().find_map(|schema| catalog.table(schema.id, "t"));
-    let mut table = (*found.unwrap()).clone();
+    let mut table = descriptor(&world, "t");
     assert_eq!(table.indexes[1].method.collations.version, datum::collation::VERSION);
     table.indexes[1].method.collations.version = "1.0".into();
-    let key = catalog::keys::descriptor(table.id);
-    let bytes = catalog::encoding::encode(&Descriptor::Table(Arc::new(table))).unwrap();
-    let written = world.node.coordinator.run(TxnOptions::default(), |txn| {
-        let (key, bytes) = (key.clone(), bytes.clone());
-        Box::pin(async move { txn.put(key, bytes.into()) })
-    });
-    written.await.unwrap();
+    store(&world, table).await;
 
     // A new node reads all descriptors.
     let mut client = world.client_of(&world.gateway(2, 2).await).await;
@@ -116,4 +125,21 @@ async fn during_an_upgrade_collations_are_accepted_and_not_stored() {
     assert_eq!(client.one(SORTED).await, "Ost Zebra apa öl");
     assert_eq!(client.one("SELECT datcollate FROM pg_database WHERE datname = 'd'").await, "C");
     assert_eq!(client.one("SELECT min(w COLLATE \"en_US\") FROM t").await, "apa");
+}
+
+#[tokio::test]
+async fn a_replaced_view_keeps_the_types_that_nullif_had() {
+    let world = World::new().await;
+    let view = "CREATE OR REPLACE VIEW v AS SELECT nullif(w, '') AS w";
+    world.client().await.rows(&format!("CREATE TABLE t (w varchar); {WORDS}; {view} FROM t")).await;
+    let mut stored = descriptor(&world, "v");
+    stored.columns[0].ty = datum::Type::Varchar.into();
+    store(&world, stored).await;
+
+    let mut client = world.client_of(&world.gateway(2, 2).await).await;
+    for rest in [" FROM t", ", 1 AS n FROM t", ", 1 AS n FROM t"] {
+        client.rows(&format!("{view}{rest}")).await;
+        assert_eq!(client.one("SELECT pg_typeof(w)::text FROM v WHERE w = 'apa'").await, "character varying");
+    }
+    assert_eq!(client.code("CREATE OR REPLACE VIEW v AS SELECT 1 AS w, 1 AS n").await, "42P16");
 }

@@ -258,10 +258,7 @@ impl Binder<'_> {
         let mut wall = Level::new();
         wall.opaque = true;
         self.levels.push(wall);
-        let bound = self.query(&query).and_then(|mut rel| {
-            self.settle_unknown(&mut rel)?;
-            Ok(rel)
-        });
+        let bound = self.query_of_view(&query);
         self.levels.pop();
         self.views.depth -= 1;
         self.views.levels -= levels;

@@ -163,6 +163,8 @@ pub(crate) struct ViewState {
     count: u32,
     /// Columns of written views that stand for expressions.
     computed: Vec<writable::ComputedColumn>,
+    /// See [`Binder::query_of_view`].
+    ignores_collate: bool,
 }
 
 /// Whose policies and privileges apply, and which policies are being bound.

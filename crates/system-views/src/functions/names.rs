@@ -127,7 +127,13 @@ fn regcollationin(call: &CatalogCall<'_>) -> Result<Datum> {
     let (catalog, parts) = (call.catalog, catalog::names::name_parts(text.as_str().unwrap_or_default()));
     let found = match parts.as_slice() {
         [name] => catalog.path.iter().find_map(|schema| catalog.collation(schema.id, name)),
-        [schema, name] => catalog.schema(schema).and_then(|schema| catalog.collation(schema.id, name)),
+        [schema, name] => {
+            let schema = catalog.schema(schema).map(|schema| schema.id);
+            if let Some(schema) = schema.filter(|id| Some(*id) != catalog.temporary) {
+                call.rights.require(schema, Privileges::USAGE)?;
+            }
+            schema.and_then(|schema| catalog.collation(schema, name))
+        }
         _ => None,
     };
     found.map(|found| Datum::Oid(found.id.0)).ok_or_else(|| {

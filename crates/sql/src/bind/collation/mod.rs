@@ -85,6 +85,7 @@ impl Binder<'_> {
         let found = self.named_collation(name)?;
         if !self.ctx.session.applies_collation(!found.definition.is_bytewise())
             || self.semantics == Semantics::Legacy
+            || self.views.ignores_collate
         {
             return Ok(None);
         }
@@ -122,6 +123,9 @@ impl Binder<'_> {
         let value = self.resolve_unknown(value)?;
         if !value.ty().is_collatable() {
             return Err(not_collatable(value.ty()).at(pos as usize));
+        }
+        if let Some(last) = name.last().filter(|last| !datum::released::has_collation(&last.text)) {
+            self.ctx.session.note_new_feature(&format!("collation {}", last.text));
         }
         Ok(match self.used_collation(name).map_err(|error| error.at(pos as usize))? {
             Some(collation) => calls::collated(value, collation, true),
@@ -161,9 +165,58 @@ impl Binder<'_> {
     /// Applies the collations of a complete statement.
     pub(super) fn apply_collations(&mut self, rel: &mut Rel) -> Result<()> {
         if self.uses_collations() {
-            Lowering::new(self.catalog, &mut self.cols, &mut self.ctes).statement(rel)?;
+            let mut lowering = Lowering::new(self.catalog, &mut self.cols, &mut self.ctes);
+            lowering.statement(rel)?;
+            // The fields of a record variable get the collations of the result.
+            for id in rel.cols() {
+                let own = lowering.of_column(id).collation().filter(|own| !own.is_default());
+                if own.is_some() && self.ctx.session.applies_collation(false) {
+                    let ty = &mut lowering.cols[id as usize].ty;
+                    *ty = ty.collated(own.filter(|own| own.oid() != ty.ty.facts().collation));
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Binds the query of a view. If its collations conflict, it is from a release that ignored COLLATE, because
+    /// [`Binder::settle_collations`] refuses such a view. Then COLLATE still has no effect in it.
+    pub(super) fn query_of_view(&mut self, query: &ast::Query) -> Result<Rel> {
+        let bind = |binder: &mut Self| -> Result<Rel> {
+            let mut rel = binder.query(query)?;
+            binder.settle_unknown(&mut rel)?;
+            Ok(rel)
+        };
+        let known = self.ctes.len();
+        let rel = bind(self)?;
+        if !self.names_collation || self.views.ignores_collate || !self.has_conflict(&rel) {
+            return Ok(rel);
+        }
+        self.ctes.truncate(known);
+        self.views.ignores_collate = true;
+        let rel = bind(self);
+        self.views.ignores_collate = false;
+        rel
+    }
+
+    fn has_conflict(&self, rel: &Rel) -> bool {
+        let (mut cols, mut ctes) = (self.cols.clone(), self.ctes.clone());
+        let mut lowering = Lowering::new(self.catalog, &mut cols, &mut ctes);
+        if let Err(error) = lowering.rel(&mut rel.clone()) {
+            return matches!(error.code(), sqlstate::COLLATION_MISMATCH | sqlstate::INDETERMINATE_COLLATION);
+        }
+        rel.cols().into_iter().any(|id| matches!(lowering.of_column(id), Derivation::Conflict(..)))
+    }
+
+    /// What an item of ORDER BY sorts by. `USING ~<~` and `~>~` compare bytes in each collation.
+    pub(super) fn sorted_value(&self, value: Expr, item: &ast::OrderItem) -> Expr {
+        let is_bytewise = item.using.as_ref().is_some_and(|op| op.symbol.starts_with('~'));
+        match Collation::of_type(Type::Name) {
+            Some(bytes) if is_bytewise && value.ty().is_collatable() && self.uses_collations() => {
+                calls::collated(value, bytes, false)
+            }
+            _ => value,
+        }
     }
 
     /// Gives the types of a query's columns their collations, for a table or a view with these columns. `unknown` is
@@ -241,6 +294,18 @@ pub fn key_collation(
 pub fn fits_parent(parent: ColumnType, child: ColumnType) -> bool {
     parent.collation_oid() == child.collation_oid()
         || (parent.collation.is_none() && child.collation.is_some_and(Collation::is_bytewise))
+}
+
+/// Whether a parent may have been declared with the collation of this child's column, by a release that did not keep
+/// it. The child then gets the parent's, and this is the warning.
+pub fn yields_to_parent(name: &str, parent: ColumnType, child: ColumnType) -> Option<Error> {
+    let own = CollationDescriptor::predefined_by_id(DescriptorId(child.collation?.oid()))?;
+    let differs_in_it = parent == child.collated(None) && !fits_parent(parent, child);
+    differs_in_it.then(|| {
+        let message =
+            format!("column \"{name}\" gets the collation of its parent instead of \"{}\"", own.name);
+        Error::new(sqlstate::WARNING, message)
+    })
 }
 
 /// The name of a collation in stored text. A user's collation has its OID there, because it can be renamed.

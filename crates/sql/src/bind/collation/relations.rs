@@ -44,7 +44,7 @@ impl Lowering<'_> {
     }
 
     /// Inputs come first, from left to right, because a node and a subquery read the columns before them.
-    fn rel(&mut self, rel: &mut Rel) -> Result<()> {
+    pub(super) fn rel(&mut self, rel: &mut Rel) -> Result<()> {
         with_stack(|| match rel {
             Rel::Recursive { .. } => self.recursive(rel),
             Rel::With { ctes, input } => {

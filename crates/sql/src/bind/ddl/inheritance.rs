@@ -9,7 +9,7 @@ use datum::{ColumnType, Error, Result};
 use super::Columns;
 use super::column::{COLUMNS_MAX, too_many_columns};
 use super::names::full;
-use crate::bind::collation::fits_parent;
+use crate::bind::collation::{fits_parent, yields_to_parent};
 use crate::bind::from::without_position;
 use crate::bind::{Binder, missing_relation};
 use crate::parse::ast::{self, Name};
@@ -253,7 +253,10 @@ impl ParentDefinitions {
         }
         // A partition names no type, and has the collation of its parent.
         if !is_partition {
-            same_type("column", &name, known.ty, own.ty)?;
+            match yields_to_parent(&name, known.ty, own.ty) {
+                Some(warning) => self.notices.push(warning),
+                None => same_type("column", &name, known.ty, own.ty)?,
+            }
         }
         known.not_null |= own.not_null;
         known.comment = own.comment;

@@ -105,7 +105,9 @@ impl Binder<'_> {
                 if !table.is_empty() && missing.code() == sqlstate::UNDEFINED_COLUMN =>
             {
                 let row = ast::Expr { kind: ExprKind::Star(table.to_vec()), pos };
-                return self.computed_field(row, last)?.ok_or(missing);
+                let call = self.computed_field(row, last)?.ok_or(missing)?;
+                self.ctx.session.note_new_feature("notation table.function");
+                return Ok(call);
             }
             (Err(error), _) => return self.xmin_or(name, pos, error),
             (Ok(referent), _) => referent,

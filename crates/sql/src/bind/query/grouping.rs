@@ -361,7 +361,14 @@ impl Binder<'_> {
         for at in (0..pending.len()).rev() {
             // A key has taken its place.
             if apply_out(&pending[at].kind).is_some_and(|id| repeated.contains(id) && !read.contains(&id)) {
-                pending.remove(at);
+                let is_ungrouped = |id: ColId| {
+                    from_cols.binary_search(&id).is_ok()
+                        && !keys.iter().any(|(_, key)| matches!(key, Expr::Column(own, _) if *own == id))
+                        && !self.depends_on_key(id, &common)
+                };
+                if pending.remove(at).reads().into_iter().any(is_ungrouped) {
+                    self.ctx.session.note_new_feature("repetition of a subquery of GROUP BY");
+                }
                 continue;
             }
             let p = &mut pending[at];
