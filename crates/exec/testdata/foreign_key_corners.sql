@@ -53,3 +53,13 @@ INSERT INTO public.link VALUES (9);
 INSERT INTO other.link VALUES (9);
 ROLLBACK;
 SET CONSTRAINTS ALL DEFERRED;
+-- A row that leaves a referenced table for another partition is not deleted, so its references must not be.
+CREATE TABLE stock (site int, id int) PARTITION BY LIST (site);
+CREATE TABLE stock_1 PARTITION OF stock (PRIMARY KEY (id)) FOR VALUES IN (1) PARTITION BY RANGE (id);
+CREATE TABLE stock_1_all PARTITION OF stock_1 DEFAULT;
+CREATE TABLE stock_2 PARTITION OF stock FOR VALUES IN (2);
+CREATE TABLE stock_note (id int REFERENCES stock_1 ON DELETE CASCADE);
+INSERT INTO stock VALUES (1, 7);
+INSERT INTO stock_note VALUES (7);
+UPDATE stock SET site = 2;
+SELECT * FROM stock_note;

@@ -223,6 +223,17 @@ pub(super) fn note_change(
         let stays = |(table, _): &(&TableDescriptor, &[Datum])| {
             snapshot.partitioned_ancestors(table).any(|above| above.id == ancestor.id)
         };
+        if new.is_some_and(|new| !stays(&new)) && acts_on_delete(ancestor, &snapshot) {
+            let message = "cannot move tuple across partitions when a non-root ancestor of the source partition is \
+                           directly referenced in a foreign key";
+            let root = snapshot.partitioned_ancestors(partition).last().unwrap_or(ancestor);
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
+                .detail(format!(
+                    "A foreign key points to ancestor \"{}\" but not the root ancestor \"{}\".",
+                    ancestor.name, root.name
+                ))
+                .hint(format!("Consider defining the foreign key on table \"{}\".", root.name)));
+        }
         let (old, new) = (of_ancestor((partition, old)), new.filter(stays).map(of_ancestor));
         let keys = super::foreign_keys::referenced_columns(ancestor, cx)?;
         let mut referenced = keys.iter().flatten().filter_map(|id| ancestor.column_ordinal(*id));
@@ -233,4 +244,12 @@ pub(super) fn note_change(
         }
     }
     Ok(())
+}
+
+/// Whether a row that leaves this table would delete or change the rows that reference it.
+fn acts_on_delete(table: &TableDescriptor, snapshot: &catalog::Snapshot) -> bool {
+    use catalog::ReferentialAction::{NoAction, Restrict};
+    let referencing = table.referenced_by.iter().filter_map(|id| snapshot.table_by_id(*id));
+    let mut keys = referencing.flat_map(|other| &other.foreign_keys);
+    keys.any(|key| key.target == table.id && !matches!(key.on_delete, NoAction | Restrict))
 }
