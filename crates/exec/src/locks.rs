@@ -55,7 +55,15 @@ impl Node {
     /// What each waiting session of the cluster waits for, by process id.
     pub(crate) async fn cluster_blockers(&self) -> Gathered<HashMap<i32, Blocked>> {
         self.cluster_waits().await.map(|NodeWaits { sessions, rows }| {
-            blocking::blockers(sessions.iter(), rows.iter().map(|(txn, holders)| (*txn, holders.as_slice())))
+            let rows = rows.iter().map(|(txn, holders)| (*txn, holders.as_slice()));
+            let mut all = blocking::blockers(sessions.iter(), rows);
+            // A session also waits for those before it in a queue. Only its own node knows their order.
+            for (pid, blocked) in &mut all {
+                blocked.by.extend(self.advisory.blockers(*pid).into_iter().flat_map(|(_, _, pids)| pids));
+                blocked.by.sort_unstable();
+                blocked.by.dedup();
+            }
+            all
         })
     }
 
