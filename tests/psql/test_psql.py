@@ -87,7 +87,7 @@ def test_errors_carry_code_detail_hint_and_position(database):
 
 def test_a_verbose_error_names_its_source_line(database):
     out = psql(database, "-v", "VERBOSITY=verbose", "-c", "SELECT 1 / 0", check=False)
-    assert re.search(r"^LOCATION:  \S+\.rs:\d+$", out, re.MULTILINE), out
+    assert re.search(r"^LOCATION:  \w+, \S+\.rs:\d+$", out, re.MULTILINE), out
 
 
 def test_a_template_with_objects_is_refused(node, database):

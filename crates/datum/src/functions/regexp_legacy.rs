@@ -164,7 +164,7 @@ fn build(pattern: &str, flags: &str) -> Result<LegacyRegex> {
         lines: options.lines,
         backtracks,
     };
-    LegacyRegex::of_translated(&translated, flags)?.ok_or_else(|| bad(&describe(pattern)))
+    LegacyRegex::of_translated(&translated, flags)?.ok_or_else(|| bad(describe(pattern)))
 }
 
 /// PostgreSQL's message for a pattern that does not compile.

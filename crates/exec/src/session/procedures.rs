@@ -52,7 +52,7 @@ impl Session {
         owner: Option<&str>,
         elements: &[String],
     ) -> Result<()> {
-        let mut block = RoutineDescriptor::new("CREATE SCHEMA", Language::Sql, &elements.join(";"));
+        let mut block = RoutineDescriptor::new("CREATE SCHEMA", Language::Sql, elements.join(";"));
         let path = self.shared.settings().get("search_path").filter(|path| !path.trim().is_empty());
         let path = [catalog::names::quote(schema)].into_iter().chain(path).collect::<Vec<_>>().join(", ");
         block.settings.push(("search_path".to_owned(), path));
