@@ -55,3 +55,7 @@ DROP OWNED BY blob_reader;
 DROP ROLE blob_reader;
 SELECT DISTINCT loid FROM pg_largeobject;
 SELECT obj_description(4001, 'pg_largeobject');
+-- The functions run also if nobody reads their results.
+CREATE TABLE unread AS SELECT lo_create(id::oid) AS body FROM generate_series(4101, 4102) AS id;
+SELECT count(*) FROM (SELECT lo_unlink(body) FROM unread) AS removed;
+SELECT count(*) FROM pg_largeobject_metadata WHERE oid IN (4101, 4102);

@@ -106,11 +106,17 @@ impl<'a> Call<'a, '_> {
         }
     }
 
-    fn check_writable(&self) -> Result<()> {
-        match self.cx.session().shared.is_read_only() {
-            true => Err(read_only::refused(&format!("{}()", self.name))),
-            false => Ok(()),
+    /// Also makes the transaction conflict with a drop of its database or of its roles, which would not see its objects.
+    fn check_writable(&mut self) -> Result<()> {
+        let session = self.cx.session();
+        if session.shared.is_read_only() {
+            return Err(read_only::refused(&format!("{}()", self.name)));
         }
+        let user = &session.rights.user;
+        let ids = user.roles.iter().copied().chain([user.role.id, session.shared.database]);
+        let reads: Vec<_> = ids.map(|id| (id, 0)).collect();
+        self.cx.txn.tx().add_table_reads(&reads);
+        Ok(())
     }
 
     fn checks_privileges(&self) -> bool {
