@@ -7,7 +7,13 @@ use datum::{Batch, Datum, Error, Expr, Program, RowUpdate, Type};
 use golden::messages::Recorded;
 
 /// Fields that were added later, with the values that released messages must give them.
-const LATER_FIELDS: [&str; 3] = [", composite: None", ", internal_query: None", ", is_raised: false"];
+const LATER_FIELDS: [&str; 5] = [
+    ", collation: None",
+    ", order: None",
+    ", composite: None",
+    ", internal_query: None",
+    ", is_raised: false",
+];
 
 fn check<T: Wire + Debug>(recorded: &mut Recorded, kind: &str) {
     for line in recorded.take(kind) {
