@@ -16,14 +16,12 @@ use crate::node::Node;
 /// The tag of a value that is written as it is sent to other nodes, with the definitions of its types.
 const WITH_TYPES: u8 = 21;
 
-const INSUFFICIENT_RESOURCES: &str = "53000";
-
 fn io(error: std::io::Error) -> Error {
     let code = match error.kind() {
         std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded => {
             datum::error::sqlstate::DISK_FULL
         }
-        std::io::ErrorKind::ResourceBusy => INSUFFICIENT_RESOURCES,
+        std::io::ErrorKind::ResourceBusy => datum::error::sqlstate::INSUFFICIENT_RESOURCES,
         _ => datum::error::sqlstate::IO_ERROR,
     };
     Error::new(code, format!("temporary file: {error}"))

@@ -17,9 +17,6 @@ use crate::logical::Rel;
 use crate::parse::ast::{Pos, TableSample};
 use crate::plan::JoinKind;
 
-const INVALID_TABLESAMPLE_ARGUMENT: &str = "2202H";
-const INVALID_TABLESAMPLE_REPEAT: &str = "2202G";
-
 impl Binder<'_> {
     /// A sample of `rel`, which has the rows of this item of FROM.
     pub(super) fn sample(
@@ -64,7 +61,7 @@ impl Binder<'_> {
         let [written] = &sample.args[..] else {
             let message =
                 format!("tablesample method {method} requires 1 argument, not {}", sample.args.len());
-            return Err(Error::new(INVALID_TABLESAMPLE_ARGUMENT, message).at(at as usize));
+            return Err(Error::new(sqlstate::INVALID_TABLESAMPLE_ARGUMENT, message).at(at as usize));
         };
         let percent = self.expr(written)?;
         let percent = self.coerce_to(percent, written.pos, Type::Float4, "TABLESAMPLE")?;
@@ -103,15 +100,20 @@ static IS_SAMPLED: Function = internal("is_sampled", Type::Bool, is_sampled);
 fn fraction(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
     match args.first().and_then(Datum::as_f64) {
         Some(percent) if (0.0..=100.0).contains(&percent) => Ok(Datum::Float8(percent / 100.0)),
-        Some(_) => {
-            Err(Error::new(INVALID_TABLESAMPLE_ARGUMENT, "sample percentage must be between 0 and 100"))
+        Some(_) => Err(Error::new(
+            sqlstate::INVALID_TABLESAMPLE_ARGUMENT,
+            "sample percentage must be between 0 and 100",
+        )),
+        None => {
+            Err(Error::new(sqlstate::INVALID_TABLESAMPLE_ARGUMENT, "TABLESAMPLE parameter cannot be null"))
         }
-        None => Err(Error::new(INVALID_TABLESAMPLE_ARGUMENT, "TABLESAMPLE parameter cannot be null")),
     }
 }
 
 fn seed(args: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
-    let null = || Error::new(INVALID_TABLESAMPLE_REPEAT, "TABLESAMPLE REPEATABLE parameter cannot be null");
+    let null = || {
+        Error::new(sqlstate::INVALID_TABLESAMPLE_REPEAT, "TABLESAMPLE REPEATABLE parameter cannot be null")
+    };
     args.first().filter(|seed| !seed.is_null()).cloned().ok_or_else(null)
 }
 

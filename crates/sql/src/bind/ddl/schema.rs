@@ -9,8 +9,6 @@ use crate::bind::Binder;
 use crate::parse::ast::{self, AlterAction, Name};
 use crate::statement::{NameChange, Statement};
 
-const INVALID_SCHEMA_DEFINITION: &str = "42P15";
-
 impl Binder<'_> {
     pub(crate) fn create_schema(
         &self,
@@ -76,7 +74,7 @@ fn element_rank(element: &ast::Statement, schema: &str, start: usize) -> Result<
             "CREATE specifies a schema ({}) different from the one being created ({schema})",
             other.text
         );
-        return Err(Error::new(INVALID_SCHEMA_DEFINITION, message));
+        return Err(Error::new(sqlstate::INVALID_SCHEMA_DEFINITION, message));
     }
     if is_temporary {
         let message = "cannot create temporary relation in non-temporary schema";
