@@ -137,9 +137,15 @@ impl Expr {
         self.any(&|part| called(part).is_some())
     }
 
-    /// Whether any part of it calls a user's function that may write.
-    pub fn calls_volatile_routine(&self) -> bool {
-        self.any(&|part| matches!(part, Expr::Call { function, .. } if std::ptr::eq(*function, &VOLATILE)))
+    /// Whether any part of it may write in its transaction, and must see what the statement has written: a user's
+    /// volatile function, or one of large objects.
+    pub fn may_write(&self) -> bool {
+        self.any(&|part| match part {
+            Expr::Call { function, .. } => {
+                std::ptr::eq(*function, &VOLATILE) || crate::functions::large_objects::contains(function)
+            }
+            _ => false,
+        })
     }
 
     /// [`Expr::volatility`], but a user's function that is declared IMMUTABLE counts as immutable.

@@ -2,10 +2,11 @@
 
 use super::declare::{INT, TEXT, f};
 use super::session;
+use crate::Type;
 use crate::builtin::Part;
 use crate::function::ArgType::{self, Exact};
+use crate::function::Function;
 use crate::function::Volatility::Volatile;
-use crate::{Expr, Type};
 
 const BIGINT: ArgType = Exact(Type::Int8);
 const BYTEA: ArgType = Exact(Type::Bytea);
@@ -39,9 +40,7 @@ pub(crate) static PART: Part = Part {
     aggregates: &[],
 };
 
-/// Whether an expression calls one of them. It reads or writes in its transaction then.
-pub fn is_called_by(expr: &Expr) -> bool {
-    expr.any(&|part| {
-        matches!(part, Expr::Call { function, .. } if PART.functions.iter().any(|own| own.oid == function.oid))
-    })
+/// Whether a function is one of them.
+pub(crate) fn contains(function: &Function) -> bool {
+    PART.functions.iter().any(|own| own.oid == function.oid)
 }

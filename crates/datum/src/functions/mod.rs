@@ -24,7 +24,7 @@ pub(crate) mod internal;
 pub mod json;
 pub mod json_build;
 pub mod json_text;
-pub mod large_objects;
+pub(crate) mod large_objects;
 pub mod math;
 pub mod misc;
 pub mod pattern;

@@ -280,7 +280,7 @@ async fn write(copy: &Copy, batch: Batch, texts: &Texts, last_line: u64, cx: &mu
     let first_line = last_line.saturating_sub(batch.len() as u64 - 1);
     // A volatile function sees the rows before its own.
     let mut exprs = row.iter().chain(checks.iter().map(|(_, check)| check)).chain(filter);
-    if triggered(copy, cx).is_some() || exprs.any(datum::Expr::calls_volatile_routine) {
+    if triggered(copy, cx).is_some() || exprs.any(datum::Expr::may_write) {
         let (target, mut count) = (Target::new(table, checks, &[], cx)?, 0);
         for (i, line) in batch.rows().enumerate() {
             let written = erased(write_line(&target, copy, line, cx)).await.map_err(|mut error| {

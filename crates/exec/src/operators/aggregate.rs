@@ -187,8 +187,7 @@ impl<'p> PushedAggregate<'p> {
         match &input.kind {
             PlanKind::Scan(scan) => Some((scan, None)),
             PlanKind::Project { input, exprs } => match &input.kind {
-                PlanKind::Scan(_) if exprs.iter().any(Expr::calls_volatile_routine) => None,
-                PlanKind::Scan(_) if exprs.iter().any(datum::functions::large_objects::is_called_by) => None,
+                PlanKind::Scan(_) if exprs.iter().any(Expr::may_write) => None,
                 PlanKind::Scan(scan) => Some((scan, Some(exprs))),
                 _ => None,
             },

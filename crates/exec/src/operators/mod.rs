@@ -86,7 +86,7 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
                 PlanKind::VirtualScan(table, used) => {
                     Box::new(context::Monitor::new(input, virtual_rows(table, used, Some(condition))))
                 }
-                _ if condition.calls_volatile_routine() => Box::new(OneByOne::new(build(input))),
+                _ if condition.may_write() => Box::new(OneByOne::new(build(input))),
                 _ => build(input),
             };
             Box::new(filter::Filter::new(rows, condition))

@@ -23,7 +23,7 @@ pub(crate) struct Project<'p> {
 impl<'p> Project<'p> {
     pub fn new(input: BoxOperator<'p>, exprs: &'p [Expr]) -> Project<'p> {
         let volatile = exprs.iter().any(|expr| expr.volatility() == Volatility::Volatile);
-        let may_write = volatile && exprs.iter().any(Expr::calls_volatile_routine);
+        let may_write = volatile && exprs.iter().any(Expr::may_write);
         Project { input, exprs, volatile, may_write, rest: None }
     }
 }

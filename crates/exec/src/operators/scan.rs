@@ -320,8 +320,7 @@ impl Open {
                 Some(row) => row,
                 None => {
                     let Some(batch) = self.fetch(cx).await? else { return Ok(None) };
-                    if cx.state.calls.is_one_by_one && self.residual.iter().any(Expr::calls_volatile_routine)
-                    {
+                    if cx.state.calls.is_one_by_one && self.residual.iter().any(Expr::may_write) {
                         self.unfiltered = PendingRows::new(batch);
                         continue;
                     }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use base::{Key, Span};
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
-use datum::functions::large_objects;
 use datum::program::{OnRow, RowCheck};
 use datum::{Batch, Datum, Error, Expr, Result, RowLayout, RowUpdate, Type};
 use sql::StatementKind;
@@ -358,12 +357,7 @@ async fn insert(
         _ => return Ok(None),
     };
     // The leaseholder would commit the row without its large objects.
-    if values[0]
-        .iter()
-        .chain(row)
-        .chain(checks.iter().map(|(_, check)| check))
-        .any(large_objects::is_called_by)
-    {
+    if values[0].iter().chain(row).chain(checks.iter().map(|(_, check)| check)).any(Expr::may_write) {
         return Ok(None);
     }
     // Row security may look at the row that an upsert has replaced. The leaseholder has only the new one.

@@ -25,12 +25,9 @@ use crate::plan::{
 /// For so many nodes in all, the planning of a statement tries a second plan.
 const TRIAL_NODES_MAX: u32 = 2000;
 
-/// Whether a column of a projection is computed. A user's volatile function, and one of large objects, runs even if
-/// its result is not needed.
+/// Whether a column of a projection is computed. A function that may write runs even if its result is not needed.
 fn is_kept((id, value): &(ColId, Expr), needed: &ColumnSet) -> bool {
-    needed.contains(id)
-        || value.calls_volatile_routine()
-        || datum::functions::large_objects::is_called_by(value)
+    needed.contains(id) || value.may_write()
 }
 
 /// The columns that are needed from a node.
