@@ -3,7 +3,7 @@
 import pathlib
 from collections.abc import Callable
 
-from applications import libraries, pipelines, servers
+from applications import busy, libraries, pipelines, servers
 from applications.install import Debian, Npm, PyPI, Source, install
 from applications.run import Run
 
@@ -28,6 +28,10 @@ APPLICATIONS: dict[str, tuple[Source, Callable[[Run], None]]] = {
     "synapse": (PyPI(["matrix-synapse==1.163.2", PSYCOPG2]), servers.synapse),
     "unleash": (Npm(["unleash-server@8.2.0"], node=22), servers.unleash),
     "wagtail": (PyPI(["wagtail==8.1.1", "psycopg[binary]==3.3.9"]), servers.wagtail),
+    "dbt": (PyPI(["dbt-core==1.11.17", "dbt-postgres==1.11.0"]), busy.dbt),
+    "pgloader": (Debian(["pgloader"]), busy.pgloader),
+    "mediawiki": (Debian(["mediawiki", "php-cli", "php-pgsql"]), busy.mediawiki),
+    "procrastinate": (PyPI(["procrastinate==3.10.0", "psycopg[binary]==3.3.9"]), busy.procrastinate),
 }
 
 

@@ -85,6 +85,10 @@ class Run:
             raise Failed(f"`{' '.join(arguments)}` ended with status {status}")
         return self.log.read_bytes()[start:].decode(errors="replace").partition("\n")[2]
 
+    def query(self, statement: str) -> str:
+        """The rows of a statement, as `psql -At` prints them."""
+        return self.command("psql", "-X", "-A", "-t", "-q", self.url, "-c", statement).strip()
+
     def script(self, name: str, *arguments: str) -> None:
         """Runs a file of `scripts`. It checks its results, and prints `checked` at its end."""
         self.copy(name)
