@@ -64,7 +64,8 @@ pub async fn read_closed(
             }
             thresholds.check_gc(|| request.span.clone(), request.read.read_ts)?;
             let at = read_at(&request.read);
-            Ok(Response::Scan(scan::answer(data, reader, &request, at, settings, range).await?.0))
+            let source = scan::Source { reader, leaseholder: None };
+            Ok(Response::Scan(scan::answer(data, source, &request, at, settings, range).await?.0))
         }
         _ => Err(KvError::NotLeader { range, hint: None }),
     }

@@ -249,6 +249,7 @@ impl Core {
                 if bytes > bytes_max {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }
+                self.cut_dead_spans(&effect, registered.command().footprint());
                 // Either way the latches outlive `enqueue`: the next command that gets them must see this effect.
                 let (hold, _latches) = if command.exclusive_until_applied() {
                     (Some(latches), None)

@@ -184,6 +184,14 @@ impl InFlight {
         found
     }
 
+    /// The keys of the span that commands may write. `None` if a command does not list them.
+    pub(crate) fn keys_in(&self, span: &Span) -> Option<Vec<Key>> {
+        let inner = self.inner.lock();
+        let keys = inner.keys.range::<Key, _>(&span.start..).map(|(key, _)| key);
+        let keys = keys.take_while(|key| **key < span.end).cloned();
+        inner.spans.iter().all(|(other, _)| !other.overlaps(span)).then(|| keys.collect())
+    }
+
     /// Commands that may change a record at this anchor.
     pub(crate) fn on_record(&self, anchor: &Key) -> Commands {
         if self.count.load(Ordering::SeqCst) == 0 {

@@ -16,7 +16,7 @@ use hybrid_clock::Clock;
 use parking_lot::{Mutex, RwLock};
 use proto::wire::replication::HeldLock;
 use proto::{BoxFuture, KvError, Merge, RangeDescriptor, Request, Response, RowLockStatus};
-use storage::mvcc::Decided;
+use storage::mvcc::{DeadSpans, Decided};
 use storage::{Engine, Reader, Snapshot, Space};
 
 use crate::chain::Chain;
@@ -82,6 +82,8 @@ pub(crate) struct Core {
     pub thresholds: Mutex<Thresholds>,
     /// Readers do not wait until the intents of these transactions are resolved.
     pub decided: Arc<Decided>,
+    /// Where scans need not look.
+    pub dead_spans: Arc<DeadSpans>,
     /// Which versions this node's clock shows to be newer than a transaction.
     pub observed_ts: ObservedTs,
 }
@@ -133,6 +135,7 @@ impl Leaseholder {
             chain,
             thresholds: Mutex::new(thresholds),
             decided,
+            dead_spans: Arc::new(DeadSpans::new(settings.scanned_keys.clone())),
             observed_ts,
             settings,
         })))
@@ -277,9 +280,9 @@ impl Core {
         KvError::Unavailable { range: self.id, why: why.to_string() }
     }
 
-    /// A reader that resolves intents of decided transactions as it reads.
+    /// A reader that resolves intents of decided transactions as it reads, and seeks over dead spans.
     pub(crate) fn reader(&self, snapshot: Arc<dyn Snapshot>) -> Reader {
-        Reader::new(snapshot).with_decided(self.decided.clone())
+        Reader::new(snapshot).with_decided(self.decided.clone()).with_dead_spans(self.dead_spans.clone())
     }
 
     pub(crate) fn now(&self) -> Result<Timestamp, KvError> {

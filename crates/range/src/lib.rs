@@ -36,6 +36,7 @@ mod served_span;
 pub mod serving_checker;
 mod settings;
 mod state;
+mod survey;
 mod ts_cache;
 mod wait_graph;
 

@@ -45,6 +45,8 @@ base::planted_bugs! {
     IgnoreDeadline,
     /// T10: answers do not wait for the effects that they depend on.
     AnswerFromUnapplied,
+    /// Q1: a survey for dead spans ignores the commands in flight.
+    DeadSpanMissesInFlight,
     /// Split: keys that are being split off are still read.
     ServeWhileSplitting,
     /// Split: commands on the right-hand side are evaluated before the split is applied.

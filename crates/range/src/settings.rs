@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::metrics::Counter;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
@@ -67,6 +68,8 @@ pub struct Settings {
     /// Rows that a scan reads before it asks for helpers. They take some milliseconds, so the cost of dividing the rest
     /// is small beside them.
     pub scan_rows_alone: u64,
+    /// Counts the keys that scans and validations of spans look at, also the deleted ones.
+    pub scanned_keys: Counter,
     /// The threads that help with long scans.
     pub scan_helpers: Option<ScanHelpers>,
     /// The largest effect of a command: it is one log entry.
@@ -98,6 +101,7 @@ impl Default for Settings {
             answer_bytes_max: 4 << 20,
             scan_rows_per_turn: 1_024,
             scan_rows_alone: 32_768,
+            scanned_keys: Counter::default(),
             scan_helpers: None,
             command_bytes_max: 16 << 20,
             locks_max: 200_000,

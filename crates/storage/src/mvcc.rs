@@ -19,6 +19,7 @@
 //! the read is returned as a [`ReadError`]. Intents with a known decision ([`Decided`]) do not block.
 
 pub mod bulk;
+mod dead_spans;
 mod decided;
 mod gc;
 mod intent_index;
@@ -31,6 +32,7 @@ pub mod write;
 use base::{Key, RangeId, Timestamp, TxnId};
 use proto::{Intent, KvError};
 
+pub use dead_spans::{DeadSpans, Survey, check_whole_dead_spans};
 pub use decided::Decided;
 pub use gc::{Collected, collect};
 pub use intent_index::LeftoverPage;

@@ -34,6 +34,7 @@ impl Write for ClearSpanRequest {
         let snapshot = eval.reader.snapshot().clone();
         let cleared = write::clear_span(&mut eval.batch, &snapshot, &self.span);
         cleared.map_err(|e| eval.error(e))?;
+        base::sometimes!("dropped data were cleared");
         eval.core.raise_gc_threshold(self.read_below)?;
         let (range, threshold) = (eval.range(), eval.core.thresholds.lock().gc);
         put_threshold(&mut eval.batch, range, RangeState::GcThreshold, threshold);

@@ -29,7 +29,8 @@ pub(crate) async fn execute(core: &Arc<Core>, request: ScanRequest) -> Result<Re
     };
     let reader = core.reader(core.read_view(&spec).await?);
     core.narrow(&mut at, &request.read);
-    let (mut answer, locked) = answer(&*core.engine, reader, &request, at, &core.settings, core.id).await?;
+    let source = Source { reader, leaseholder: Some(core.clone()) };
+    let (mut answer, locked) = answer(&*core.engine, source, &request, at, &core.settings, core.id).await?;
     if let (Some(lock), Some(keys)) = (request.read.lock, locked) {
         let kept = core.lock_rows(&request.read, lock, &keys).await?;
         if kept.iter().any(|kept| !kept) {
@@ -39,16 +40,30 @@ pub(crate) async fn execute(core: &Arc<Core>, request: ScanRequest) -> Result<Re
     Ok(Response::Scan(answer))
 }
 
+/// What a scan reads.
+pub(crate) struct Source {
+    pub reader: Reader,
+    /// Learns dead spans from the scan. A follower has none.
+    pub leaseholder: Option<Arc<Core>>,
+}
+
+impl Source {
+    /// The same for another thread.
+    fn fork(&self) -> Source {
+        Source { reader: self.reader.fork(), leaseholder: self.leaseholder.clone() }
+    }
+}
+
 /// The rows of a span. If they are to be locked, also the key of each returned row.
 pub(crate) async fn answer(
     engine: &dyn Engine,
-    reader: Reader,
+    source: Source,
     request: &ScanRequest,
     at: ReadAt,
     settings: &Settings,
     range: RangeId,
 ) -> Result<(ScanResponse, Option<Vec<Key>>), KvError> {
-    let mut pass = Pass::new(&reader, request, &request.span, at, settings, range)?;
+    let mut pass = Pass::new(&source, request, &request.span, at, settings, range)?;
     let mut alone = 0;
     let resume = loop {
         match pass.turn()? {
@@ -60,7 +75,7 @@ pub(crate) async fn answer(
             alone = 0;
             if parallel::pays(request, pass.bytes(), pass.byte_limit)
                 && let Some(rest) = pass.rest()?
-                && let Some(team) = Team::gather(engine, &reader, request, &rest, at, settings, range)?
+                && let Some(team) = Team::gather(engine, &source, request, &rest, at, settings, range)?
             {
                 return Ok((team.finish(pass).await?, None));
             }
@@ -75,6 +90,8 @@ pub(crate) async fn answer(
 struct Pass {
     scanner: Scanner,
     sink: Sink,
+    leaseholder: Option<Arc<Core>>,
+    /// What was left of the span when the current turn began.
     span: Span,
     reverse: bool,
     range: RangeId,
@@ -98,7 +115,7 @@ enum Progress {
 impl Pass {
     /// A pass over `span`, which is the span of the request or a part of it.
     fn new(
-        reader: &Reader,
+        source: &Source,
         request: &ScanRequest,
         span: &Span,
         at: ReadAt,
@@ -106,7 +123,7 @@ impl Pass {
         range: RangeId,
     ) -> Result<Pass, KvError> {
         let &ScanRequest { reverse, row_limit, byte_limit, ref program, ref read, .. } = request;
-        let scanner = reader.scan(span, reverse, at).map_err(|e| e.into_kv(range))?;
+        let scanner = source.reader.scan(span, reverse, at).map_err(|e| e.into_kv(range))?;
         let bytes_max = settings.answer_bytes_max;
         Ok(Pass {
             scanner: scanner.with_intents_max(settings.intents_max),
@@ -114,6 +131,7 @@ impl Pass {
                 Some(program) => Sink::Program(Runner::new(program.clone())?),
                 None => Sink::Raw(RawRows::default()),
             },
+            leaseholder: source.leaseholder.clone(),
             span: span.clone(),
             reverse,
             range,
@@ -148,12 +166,31 @@ impl Pass {
             }
             !is_full
         });
-        match (visited.map_err(|e| e.into_kv(self.range))?, failure) {
-            (_, Some(error)) => Err(error.into()),
-            (false, None) => Ok(Progress::Done(None)),
-            (true, None) if is_full => Ok(Progress::Done(self.rest()?)),
-            (true, None) => Ok(Progress::More),
-        }
+        let rest = match (visited.map_err(|e| e.into_kv(self.range))?, failure) {
+            (_, Some(error)) => return Err(error.into()),
+            (false, None) => None,
+            (true, None) => self.rest()?,
+        };
+        self.survey_up_to(rest.as_ref())?;
+        Ok(match rest {
+            Some(rest) if !is_full => {
+                self.span = rest;
+                Progress::More
+            }
+            rest => Progress::Done(rest),
+        })
+    }
+
+    /// Lets the leaseholder look for dead spans in what this turn has read, if that is likely to pay.
+    fn survey_up_to(&mut self, rest: Option<&Span>) -> Result<(), KvError> {
+        let Some(core) = &self.leaseholder else { return Ok(()) };
+        let read = || match rest {
+            None => self.span.clone(),
+            Some(rest) if self.reverse => Span::new(rest.end.clone(), self.span.end.clone()),
+            Some(rest) => Span::new(self.span.start.clone(), rest.start.clone()),
+        };
+        let wanted = core.dead_spans.wants_survey(self.scanner.take_dead_run(), read);
+        wanted.map_or(Ok(()), |span| core.survey(&span))
     }
 
     /// The approximate size of the answer so far.

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use proto::wire::Durable as _;
 use proto::{Intent, TxnRecord};
 
+use super::dead_spans::{DeadSpans, SparseCursor};
 use super::decided::{Decided, IntentView, view_intent};
 use super::scanner::Scanner;
 use super::version::{VersionMeta, decode_version};
-use super::walk::Walk;
+use super::walk::{Walk, span_cursor};
 use super::{ReadAt, ReadError};
 use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::{Error, Result};
@@ -21,6 +22,7 @@ pub struct Reader {
     snapshot: Arc<dyn Snapshot>,
     point: Option<Walk>,
     decided: Option<Arc<Decided>>,
+    dead_spans: Option<Arc<DeadSpans>>,
     /// The value of the last decided intent that was read.
     held: Option<Bytes>,
 }
@@ -69,7 +71,7 @@ pub enum ValidationConflict {
 impl Reader {
     /// Reads this snapshot.
     pub fn new(snapshot: Arc<dyn Snapshot>) -> Reader {
-        Reader { snapshot, point: None, decided: None, held: None }
+        Reader { snapshot, point: None, decided: None, dead_spans: None, held: None }
     }
 
     /// Reads through the intents of these transactions.
@@ -78,9 +80,16 @@ impl Reader {
         self
     }
 
+    /// Scans and validations seek over these. They must be those of the incarnation that has taken the snapshot.
+    pub fn with_dead_spans(mut self, dead_spans: Arc<DeadSpans>) -> Reader {
+        self.dead_spans = Some(dead_spans);
+        self
+    }
+
     /// Another reader of the same snapshot, for another thread.
     pub fn fork(&self) -> Reader {
-        Reader { decided: self.decided.clone(), ..Reader::new(self.snapshot.clone()) }
+        let (decided, dead_spans) = (self.decided.clone(), self.dead_spans.clone());
+        Reader { decided, dead_spans, ..Reader::new(self.snapshot.clone()) }
     }
 
     /// The snapshot.
@@ -90,6 +99,18 @@ impl Reader {
 
     fn point(&mut self) -> Result<&mut Walk> {
         walk(&mut self.point, &self.snapshot)
+    }
+
+    /// A walk over the span in one direction. It may leave out keys that were deleted at or below `read_ts`.
+    pub(super) fn walk_span(&self, span: &Span, read_ts: Timestamp, reverse: bool) -> Result<Walk> {
+        let cursor = match self.dead_spans.as_ref().filter(|dead_spans| dead_spans.is_used()) {
+            Some(dead_spans) => SparseCursor::open(&self.snapshot, dead_spans, span, read_ts, reverse)?,
+            None => span_cursor(&*self.snapshot, span)?,
+        };
+        Ok(match &self.dead_spans {
+            Some(dead_spans) => Walk::new(cursor).counted(dead_spans.stepped()),
+            None => Walk::new(cursor),
+        })
     }
 
     /// The value of a key at `at.read_ts`.
@@ -253,8 +274,7 @@ impl Reader {
                 return Ok((Some(met), None));
             }
         } else if !span.is_empty() {
-            let (lower, upper) = mvcc_span(span);
-            let mut walk = Walk::new(self.snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))?);
+            let mut walk = self.walk_span(span, after, false)?;
             let mut more = walk.cursor().seek_to_first()?;
             while more {
                 walk.enter()?;
@@ -277,7 +297,7 @@ impl Reader {
 
     /// A scan of the span, in reverse order if `reverse`.
     pub fn scan(&self, span: &Span, reverse: bool, at: ReadAt) -> Result<Scanner> {
-        Scanner::new(&*self.snapshot, span, reverse, at, self.decided.clone())
+        Ok(Scanner::new(self.walk_span(span, at.read_ts, reverse)?, span, reverse, at, self.decided.clone()))
     }
 
     /// The record of a transaction.

@@ -12,9 +12,8 @@ use super::decided::{Decided, IntentView, view_intent};
 use super::version::{VersionMeta, decode_version};
 use super::walk::Walk;
 use super::{ReadAt, ReadError};
-use crate::engine::{CursorOptions, Snapshot, Space};
 use crate::error::Result;
-use crate::keys::{INTENT_SUFFIX, Suffix, decode_mvcc_prefix, mvcc_span};
+use crate::keys::{INTENT_SUFFIX, Suffix, decode_mvcc_prefix};
 
 /// After the first intent the scan has failed. It continues only to collect more intents.
 const KEYS_AFTER_INTENT: usize = 256;
@@ -81,16 +80,14 @@ enum ScanStop {
 
 impl Scanner {
     pub(super) fn new(
-        snapshot: &dyn Snapshot,
+        walk: Walk,
         span: &Span,
         reverse: bool,
         at: ReadAt,
         decided: Option<Arc<Decided>>,
-    ) -> Result<Scanner> {
-        let (lower, upper) = mvcc_span(span);
-        let cursor = snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))?;
-        Ok(Scanner {
-            walk: Walk::new(cursor),
+    ) -> Scanner {
+        Scanner {
+            walk,
             at,
             reverse,
             place: if span.is_empty() { Place::End } else { Place::Start },
@@ -102,7 +99,7 @@ impl Scanner {
             intents: Vec::new(),
             intents_max: INTENTS_MAX,
             keys_after_intent: 0,
-        })
+        }
     }
 
     /// Collects at most this many intents before it stops (at least one).
@@ -189,6 +186,11 @@ impl Scanner {
         self.walk.key()
     }
 
+    /// The most deleted keys that it has met in a row, since the last call.
+    pub fn take_dead_run(&mut self) -> u64 {
+        std::mem::take(&mut self.walk.dead_run.longest)
+    }
+
     /// Moves to the next row. The keys on the way use up `budget`.
     fn advance(&mut self, budget: &mut usize) -> Result<ScanStop, ReadError> {
         loop {
@@ -205,7 +207,10 @@ impl Scanner {
             self.walk.enter()?;
             *budget = budget.saturating_sub(self.walk.weight());
             self.is_held = self.reverse;
+            self.meta.ts = Timestamp::ZERO;
             let seen = if self.reverse { self.see_backward()? } else { self.see_forward()? };
+            // A key that is only too young for the reader has set no timestamp.
+            self.walk.dead_run.note(seen == Visibility::Nothing && self.meta.ts != Timestamp::ZERO);
             self.place = if self.reverse { Place::NextKey } else { Place::InKey };
             if !self.intents.is_empty() {
                 self.keys_after_intent += 1;

@@ -1,13 +1,16 @@
 //! [`Walk`]: a cursor that moves by user keys.
 
-use base::{Key, Timestamp};
+use base::metrics::Counter;
+use base::{Key, Span, Timestamp};
 use proto::Intent;
 use proto::wire::{Durable as _, IntentDecoder};
 
 use super::version::decode_version;
-use crate::engine::Cursor;
+use crate::engine::{Cursor, CursorOptions, Snapshot, Space};
 use crate::error::Result;
-use crate::keys::{INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, split_mvcc, version_suffix};
+use crate::keys::{
+    INTENT_SUFFIX, SUFFIX_LEN, Suffix, decode_mvcc_prefix, mvcc_span, split_mvcc, version_suffix,
+};
 
 /// A seek costs about as much as this many steps.
 const STEPS_BEFORE_SEEK: usize = 6;
@@ -15,6 +18,31 @@ const STEPS_BEFORE_SEEK: usize = 6;
 /// How many keys a key with this stored value counts for, when work is limited: one more for each KiB.
 fn weight(stored: &[u8]) -> usize {
     1 + stored.len() / 1024
+}
+
+/// A cursor over all entries of the keys in the span.
+pub(super) fn span_cursor(snapshot: &dyn Snapshot, span: &Span) -> Result<Box<dyn Cursor>> {
+    let (lower, upper) = mvcc_span(span);
+    snapshot.cursor(Space::Mvcc, CursorOptions::within(lower, upper))
+}
+
+/// Counts the deleted keys that a scan meets in a row.
+#[derive(Default)]
+pub(super) struct DeadRun {
+    current: u64,
+    pub longest: u64,
+}
+
+impl DeadRun {
+    #[inline]
+    pub fn note(&mut self, is_deleted: bool) {
+        if is_deleted {
+            self.current += 1;
+            self.longest = self.longest.max(self.current);
+        } else {
+            self.current = 0;
+        }
+    }
 }
 
 /// A cursor in the Mvcc space, and its current user key.
@@ -25,12 +53,32 @@ pub(super) struct Walk {
     /// A buffer for seeks.
     target: Vec<u8>,
     intents: IntentDecoder,
+    pub dead_run: DeadRun,
+    /// The number of user keys that it has entered.
+    keys: u64,
+    /// Gets that number at the end.
+    counter: Option<Counter>,
+}
+
+impl Drop for Walk {
+    fn drop(&mut self) {
+        if let Some(counter) = &self.counter {
+            counter.add(self.keys);
+        }
+    }
 }
 
 impl Walk {
     pub fn new(cursor: Box<dyn Cursor>) -> Walk {
         let (prefix, target) = (Vec::with_capacity(64), Vec::with_capacity(80));
-        Walk { cursor, prefix, target, intents: IntentDecoder::default() }
+        let (intents, dead_run) = Default::default();
+        Walk { cursor, prefix, target, intents, dead_run, keys: 0, counter: None }
+    }
+
+    /// Adds the keys that it enters to the counter.
+    pub fn counted(mut self, counter: &Counter) -> Walk {
+        self.counter = Some(counter.clone());
+        self
     }
 
     pub fn cursor(&mut self) -> &mut dyn Cursor {
@@ -74,6 +122,7 @@ impl Walk {
         let (prefix, _) = split_mvcc(self.cursor.key())?;
         self.prefix.clear();
         self.prefix.extend_from_slice(prefix);
+        self.keys += 1;
         Ok(())
     }
 
@@ -163,7 +212,10 @@ impl Walk {
                 self.prefix.resize(prefix.len(), 0);
             }
             self.prefix.copy_from_slice(prefix);
-            if let (_, Some(value)) = decode_version(stored)?
+            let (_, value) = decode_version(stored)?;
+            self.keys += 1;
+            self.dead_run.note(value.is_none());
+            if let Some(value) = value
                 && !each(prefix, value)?
             {
                 return Ok(false);

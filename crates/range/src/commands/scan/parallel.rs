@@ -16,10 +16,10 @@ use base::{RangeId, Span};
 use datum::program::Output;
 use proto::{KvError, ScanRequest, ScanResponse, ScanRows};
 use storage::split_key::divide;
-use storage::{Engine, ReadAt, Reader};
+use storage::{Engine, ReadAt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{Pass, Progress};
+use super::{Pass, Progress, Source};
 use crate::settings::Settings;
 
 /// The most helpers of one scan.
@@ -56,7 +56,7 @@ pub(super) fn pays(request: &ScanRequest, bytes: u64, byte_limit: u64) -> bool {
 pub(super) struct Team {
     job: Arc<Job>,
     env: Env,
-    reader: Reader,
+    source: Source,
     helpers: Vec<OwnedSemaphorePermit>,
 }
 
@@ -91,7 +91,7 @@ impl Team {
     /// A team for the span `rest`. `None` if no helper is idle, or the span cannot be divided.
     pub(super) fn gather(
         engine: &dyn Engine,
-        reader: &Reader,
+        source: &Source,
         request: &ScanRequest,
         rest: &Span,
         at: ReadAt,
@@ -105,7 +105,7 @@ impl Team {
             return Ok(None);
         }
         let count = (helpers.len() + 1) * PARTS_PER_THREAD;
-        let parts = divide(engine, &**reader.snapshot(), rest, count).map_err(|e| e.into_kv(range))?;
+        let parts = divide(engine, &**source.reader.snapshot(), rest, count).map_err(|e| e.into_kv(range))?;
         if parts.len() < 2 {
             return Ok(None);
         }
@@ -120,17 +120,17 @@ impl Team {
             bytes: AtomicU64::new(0),
             parts,
         };
-        Ok(Some(Team { job: Arc::new(job), env: env.clone(), reader: reader.fork(), helpers }))
+        Ok(Some(Team { job: Arc::new(job), env: env.clone(), source: source.fork(), helpers }))
     }
 
     /// Reads the parts, and appends their outputs to that of `begun`.
     pub(super) async fn finish(self, begun: Pass) -> Result<ScanResponse, KvError> {
-        let Team { job, env, reader, helpers } = self;
+        let Team { job, env, source, helpers } = self;
         let _stop = Stop(job.clone());
         let rows = begun.sink.finish()?;
         drop(begun.scanner);
         let help = |permit: OwnedSemaphorePermit| {
-            let (mut worker, own_env) = (Worker::new(&job, reader.fork()), env.clone());
+            let (mut worker, own_env) = (Worker::new(&job, source.fork()), env.clone());
             let work = move || {
                 while worker.turn() {}
                 drop(permit);
@@ -139,7 +139,7 @@ impl Team {
             env.spawn("scan-helper", async move { own_env.run_blocking(work).await })
         };
         let helpers: Vec<_> = helpers.into_iter().map(help).collect();
-        let mut worker = Worker::new(&job, reader);
+        let mut worker = Worker::new(&job, source);
         while worker.turn() {
             tokio::task::yield_now().await;
         }
@@ -205,14 +205,14 @@ impl Job {
 /// One thread of a team.
 struct Worker {
     job: Arc<Job>,
-    reader: Reader,
+    source: Source,
     current: Option<(usize, Pass)>,
     answers: Answers,
 }
 
 impl Worker {
-    fn new(job: &Arc<Job>, reader: Reader) -> Worker {
-        Worker { job: job.clone(), reader, current: None, answers: Vec::new() }
+    fn new(job: &Arc<Job>, source: Source) -> Worker {
+        Worker { job: job.clone(), source, current: None, answers: Vec::new() }
     }
 
     /// Reads a few rows. Returns false if there is no more work.
@@ -224,7 +224,7 @@ impl Worker {
             None => {
                 let Some(part) = job.claim() else { return false };
                 let span = &job.parts[part];
-                (part, Pass::new(&self.reader, &job.request, span, job.at, &job.settings, job.range))
+                (part, Pass::new(&self.source, &job.request, span, job.at, &job.settings, job.range))
             }
         };
         let answer = match pass.and_then(|mut pass| Ok((pass.turn()?, pass))) {
