@@ -53,6 +53,8 @@ pub struct Settings {
     pub range_limits: Limits,
     /// The cluster is created at the oldest version. The first node keeps it there until it is restarted.
     pub upgrades: bool,
+    /// Deadlines are so short that versions, transaction records and dropped data are removed during the run.
+    pub collects: bool,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -391,6 +393,9 @@ impl Cluster {
 }
 
 fn config(temp_dir: &Path, settings: Settings) -> Config {
+    // Garbage is kept for longer than the longest deadline of a commit (T5a, T9), and dropped data for three of them.
+    let (gc_ttl, gc_interval, commit_deadline_max) =
+        if settings.collects { (2, 1, 4) } else { (3600, 60, 600) };
     Config {
         sql_addr: "0.0.0.0:5432".to_owned(),
         rpc_addr: "0.0.0.0:7433".to_owned(),
@@ -414,9 +419,9 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,
         temp_dir: temp_dir.to_owned(),
-        gc_ttl: Duration::from_secs(3600),
-        gc_interval: Duration::from_secs(60),
-        commit_deadline_max: Duration::from_secs(600),
+        gc_ttl: Duration::from_secs(gc_ttl),
+        gc_interval: Duration::from_secs(gc_interval),
+        commit_deadline_max: Duration::from_secs(commit_deadline_max),
         recover_after: Duration::from_secs(2),
         // Enough for a few hundred commits.
         log_bytes_max: 100 << 10,

@@ -54,6 +54,9 @@ struct Options {
     /// Use only these workloads, such as `bank,ddl`. By default, the seed chooses one or two.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
+    /// Choose workloads and settings as release 0.2.0 did, so that an older seed keeps its meaning.
+    #[arg(long)]
+    original: bool,
     /// Print all events, even if the run succeeds.
     #[arg(long)]
     events: bool,

@@ -11,6 +11,10 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("skip-first-look", "", || range(range::planted::Bug::SkipFirstLook)),
     ("split-forgets-reads", "", || range(range::planted::Bug::SplitForgetsReads)),
     ("write-under-read-lease", "--workloads ddl", || range(range::planted::Bug::WriteUnderReadLease)),
+    ("dead-span-misses-in-flight", "--faults slow-disk --workloads queue", || {
+        range(range::planted::Bug::DeadSpanMissesInFlight)
+    }),
+    ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
     ("vote-within-lease", "--faults usurper --workloads on-call,ddl", || {
         replica::plant(replica::Bug::VoteWithinLease)
     }),

@@ -6,6 +6,7 @@ mod counter;
 mod ddl;
 mod history;
 mod on_call;
+mod queue;
 mod register;
 mod sequence;
 mod set;
@@ -45,21 +46,31 @@ const KINDS: &[(&str, Make)] = &[
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("on-call", || Box::new(on_call::OnCall)),
+    ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),
     ("sequence", || Box::new(sequence::Sequence::default())),
     ("set", || Box::new(set::Set::default())),
 ];
 
-/// The workloads with these names; if there are none, one or two random ones.
+/// The workloads of release 0.2.0, in their order then.
+const ORIGINAL: &[&str] = &["append", "bank", "counter", "ddl", "on-call", "register", "sequence", "set"];
+
+/// The workloads with these names; if there are none, one or two random ones. With `original`, these are drawn from
+/// [`ORIGINAL`].
 ///
 /// # Errors
 /// If a name is unknown.
-pub fn choose(rng: &Rng, only: &[String]) -> Result<Vec<(&'static str, Box<dyn Workload>)>, String> {
+pub fn choose(
+    rng: &Rng,
+    only: &[String],
+    original: bool,
+) -> Result<Vec<(&'static str, Box<dyn Workload>)>, String> {
     if let Some(unknown) = only.iter().find(|name| KINDS.iter().all(|(kind, _)| kind != name)) {
         let known: Vec<&str> = KINDS.iter().map(|(name, _)| *name).collect();
         return Err(format!("unknown workload `{unknown}`; the workloads are {}", known.join(", ")));
     }
-    let drawn = [(); 2].map(|()| KINDS[rng.below(KINDS.len() as u64) as usize].0);
+    let names = if original { ORIGINAL.to_vec() } else { KINDS.iter().map(|(name, _)| *name).collect() };
+    let drawn = [(); 2].map(|()| names[rng.below(names.len() as u64) as usize]);
     let wanted = |name: &str| match only {
         [] => drawn.contains(&name),
         _ => only.iter().any(|wanted| wanted == name),

@@ -24,6 +24,7 @@ const LENGTH_MAX: Duration = Duration::from_secs(300);
 pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     #[cfg(debug_assertions)]
     range::serving_checker::watch();
+    storage::mvcc::check_whole_dead_spans();
     let rng = Rng::new(options.seed);
     let temp = tempfile::tempdir().map_err(|e| format!("cannot create a temporary directory: {e}"))?;
     let latency_max = Duration::from_millis([2, 10, 50][rng.below(3) as usize]);
@@ -45,7 +46,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let upgrades = options.seed % 7 == 6;
     // In most runs, replicas hibernate between two heartbeats, or between two writes.
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
-    let settings = Settings { dead_after, max_offset, hibernate_after, range_limits, upgrades };
+    // The other runs have the deadlines of a real node.
+    let collects = options.seed % 11 < 8 && !options.original;
+    let settings = Settings { dead_after, max_offset, hibernate_after, range_limits, upgrades, collects };
     let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));
@@ -56,7 +59,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         }
         cluster.start(node);
     }
-    let workloads = workload::choose(&rng, &options.workloads)?;
+    let workloads = workload::choose(&rng, &options.workloads, options.original)?;
     let names: Vec<&str> = workloads.iter().map(|(name, _)| *name).collect();
     let names = names.join(", ");
     // Frequent splits test whether new ranges respect earlier reads.
