@@ -58,6 +58,6 @@ pub use raft::{Message, Reply, Transport, TransportError};
 #[cfg(debug_assertions)]
 pub use raft_faults::misbehave;
 pub use store::{
-    Followers, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors, join,
-    lost_quorum,
+    Followers, LogSizes, OpenError, Parts, RangeSelection, Store, bootstrap, damaged_engine, descriptors,
+    join, lost_quorum,
 };

@@ -767,6 +767,11 @@ impl Replica {
         &self.group
     }
 
+    /// The approximate size of the log in bytes.
+    pub(crate) fn log_bytes(&self) -> u64 {
+        self.group.log_bytes()
+    }
+
     /// Whether the log should be truncated. `again`: also if it has not grown since the last attempt, because the
     /// reason that prevented it may be gone.
     pub(crate) fn has_long_log(&self, again: bool) -> bool {

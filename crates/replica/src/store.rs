@@ -50,6 +50,7 @@ mod consistency;
 mod create_replica;
 pub mod damaged_engine;
 mod followers;
+mod idle_logs;
 mod load;
 pub mod lost_quorum;
 mod measure;
@@ -59,6 +60,7 @@ mod quarantine;
 mod removal;
 
 pub use followers::Followers;
+pub use idle_logs::LogSizes;
 pub(crate) use neighbours::{Neighbours, is_frozen_on};
 use quarantine::Quarantined;
 pub(crate) use removal::remove_state;

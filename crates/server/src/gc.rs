@@ -1,5 +1,6 @@
 //! Garbage collection: chooses the thresholds and the times. The range decides which versions to remove (T8, T9).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::map::HashMap;
@@ -9,24 +10,44 @@ use catalog::zone::ZoneMap;
 use hybrid_clock::Clock;
 use proto::{GcRequest, KvError, Request, Response};
 use replica::Store;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::placement::zones::Zones;
+
+/// A range is collected about this many times while a version is kept.
+const PASSES: u32 = 10;
+
+/// How often garbage is collected.
+#[derive(Clone, Copy)]
+pub struct Pace {
+    /// The longest pause between two passes over a range that is written.
+    pub interval: Duration,
+    /// Ranges keep old versions at least this long, whatever the zone says (T9).
+    pub retention: Duration,
+}
+
+impl Pace {
+    /// The pause between two passes over a range that keeps old versions for `ttl`.
+    fn pause(&self, ttl: Duration) -> Duration {
+        self.interval.min(ttl / PASSES)
+    }
+}
 
 /// Collects garbage in every range whose leaseholder is here, one after the other, until `stop`.
 pub async fn run(
     store: Store,
     clock: Clock,
     zones: Zones,
-    interval: Duration,
+    pace: Pace,
     metrics: Registry,
     stop: CancellationToken,
 ) {
     let collected = metrics.counter("gc_versions_total", &[], "Versions removed by garbage collection.");
     let collecting = async {
-        let mut seen = HashMap::default();
+        let mut seen = History::default();
         loop {
-            tokio::time::sleep(interval).await;
+            tokio::time::sleep(pace.pause(pace.retention)).await;
             // Not from a cache: what an older, shorter time to live has removed does not come back.
             let zones = match zones.read().await {
                 Ok(zones) => zones,
@@ -35,13 +56,21 @@ pub async fn run(
                     continue;
                 }
             };
-            if let Err(error) = pass(&store, &clock, &zones, &mut seen, &collected).await {
+            if let Err(error) = pass(&store, &clock, &zones, pace, &mut seen, &collected).await {
                 tracing::warn!(%error, "garbage collection failed and will be retried");
             }
         }
     };
     // Stops in the middle of a pass too: on a full disk a pass waits for free space, and the node must be able to stop.
     stop.run_until_cancelled(collecting).await;
+}
+
+/// What the passes know about the ranges that are led here.
+#[derive(Default)]
+struct History {
+    /// When each range had its last turn, or was first seen.
+    turns: HashMap<RangeId, Instant>,
+    collected: HashMap<RangeId, Collected>,
 }
 
 /// The state of a range after its last collection.
@@ -66,15 +95,25 @@ async fn pass(
     store: &Store,
     clock: &Clock,
     zones: &ZoneMap,
-    seen: &mut HashMap<RangeId, Collected>,
+    pace: Pace,
+    History { turns, collected: seen }: &mut History,
     collected: &Counter,
 ) -> Result<(), KvError> {
     let now = clock.last();
     let led = store.led_ranges()?;
-    seen.retain(|range, _| led.iter().any(|descriptor| descriptor.id == *range));
+    let ids: BTreeSet<RangeId> = led.iter().map(|descriptor| descriptor.id).collect();
+    seen.retain(|range, _| ids.contains(range));
+    turns.retain(|range, _| ids.contains(range));
     for descriptor in led {
         let (range, before) = (descriptor.id, store.applied(descriptor.id));
-        let threshold = now.sub(zones.gc_ttl(&descriptor.span));
+        // With a later threshold than the range accepts, it would count as clean while it still has garbage.
+        let ttl = zones.gc_ttl(&descriptor.span).max(pace.retention);
+        let turn = turns.entry(range).or_insert_with(Instant::now);
+        if turn.elapsed() < pace.pause(ttl) {
+            continue;
+        }
+        *turn = Instant::now();
+        let threshold = now.sub(ttl);
         let known = seen.get(&range);
         if known.is_some_and(|known| known.can_wait(before, threshold)) {
             continue;
@@ -82,7 +121,12 @@ async fn pass(
         let all = known.is_some_and(|known| known.applied == before);
         let request = Request::Gc(GcRequest { span: descriptor.span, threshold });
         match store.send(range, request).await {
-            Ok(Response::Collected(count)) => collected.add(count),
+            Ok(Response::Collected(count)) => {
+                if count > 0 {
+                    base::sometimes!("old versions were collected");
+                }
+                collected.add(count);
+            }
             // The leaseholder has moved to another node, which collects there, or the range is being merged.
             Ok(_)
             | Err(KvError::NotLeader { .. } | KvError::RangeChanged { .. } | KvError::Unavailable { .. }) => {

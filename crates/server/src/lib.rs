@@ -21,6 +21,7 @@ mod metrics;
 mod node;
 pub mod placement;
 mod ranges;
+mod reclaim;
 mod recovery;
 mod reload;
 pub mod repair;

@@ -16,6 +16,7 @@ use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, W
 use crate::disk_space::{DiskSpace, Level};
 use crate::error::engine_error;
 use crate::newest::Newest;
+use crate::reclaim::Garbage;
 use crate::sorted_files::FileWriter;
 
 /// How an instance makes writes durable.
@@ -42,6 +43,7 @@ pub(crate) struct Shared {
     durability: Durability,
     spaces: Vec<Space>,
     pub disk_space: DiskSpace,
+    garbage: Garbage,
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
     damage: OnceLock<String>,
@@ -101,12 +103,13 @@ impl RocksEngine {
         disk_space: DiskSpace,
         lock: Arc<File>,
     ) -> RocksEngine {
-        RocksEngine {
+        let engine = RocksEngine {
             shared: Arc::new(Shared {
                 db,
                 durability,
                 spaces,
                 disk_space,
+                garbage: Garbage::default(),
                 poisoned: OnceLock::new(),
                 damage: OnceLock::new(),
                 writes: AtomicU64::new(0),
@@ -114,7 +117,9 @@ impl RocksEngine {
                 _lock: lock,
             }),
             newest: Arc::default(),
-        }
+        };
+        engine.shared.garbage.recall(&engine.shared);
+        engine
     }
 
     /// See [`Engine::damage`].
@@ -164,11 +169,22 @@ impl RocksEngine {
             written => written.map_err(|e| shared.failed(&e))?,
         }
         self.newest.release();
+        shared.garbage.note(shared, batch, shared.durability == Durability::Log);
         shared.writes.fetch_add(1, Ordering::Relaxed);
         if shared.durability == Durability::Log {
             shared.syncs.fetch_add(1, Ordering::Relaxed);
         }
         Ok(true)
+    }
+
+    /// Writes the memtables to files. The write-ahead log that they needed is deleted then.
+    fn flush(&self) -> Result<()> {
+        let shared = &*self.shared;
+        let mut options = FlushOptions::default();
+        options.set_wait(true);
+        let families =
+            shared.spaces.iter().map(|space| shared.column_family(*space)).collect::<Result<Vec<_>>>()?;
+        shared.db.flush_cfs_opt(&families, &options).map_err(|e| shared.failed(&e))
     }
 
     fn int_property(&self, name: &str) -> u64 {
@@ -218,20 +234,10 @@ impl Engine for RocksEngine {
     fn sync(&self) -> Result<()> {
         let shared = &*self.shared;
         shared.check()?;
-        let done = match shared.durability {
-            Durability::Log => shared.db.flush_wal(true),
-            Durability::Flush => {
-                let mut options = FlushOptions::default();
-                options.set_wait(true);
-                let families = shared
-                    .spaces
-                    .iter()
-                    .map(|space| shared.column_family(*space))
-                    .collect::<Result<Vec<_>>>()?;
-                shared.db.flush_cfs_opt(&families, &options)
-            }
-        };
-        done.map_err(|e| shared.failed(&e))?;
+        match shared.durability {
+            Durability::Log => shared.db.flush_wal(true).map_err(|e| shared.failed(&e))?,
+            Durability::Flush => self.flush()?,
+        }
         shared.syncs.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
@@ -306,6 +312,24 @@ impl Engine for RocksEngine {
         }
         entries.status().map_err(|e| shared.error(&e))?;
         Ok(bytes)
+    }
+
+    fn reclaim(&self) -> Result<bool> {
+        let shared = &*self.shared;
+        // A compaction needs room for its output, and must not read a damaged file: its failure would end all writes.
+        let has_room = matches!(self.health(), Health::Ok | Health::DiskFull);
+        if !has_room || self.damage().is_some() || self.stats().is_stalled {
+            return Ok(false);
+        }
+        let Some(slice) = shared.garbage.next(shared, || self.flush())? else { return Ok(false) };
+        let mut options = rocksdb::CompactOptions::default();
+        options.set_exclusive_manual_compaction(false);
+        // A file may reach the last level with its marks.
+        options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::ForceOptimized);
+        let (family, (first, last)) = (shared.column_family(slice.space)?, slice.bounds());
+        shared.db.compact_range_cf_opt(family, first, last, &options);
+        self.newest.release();
+        Ok(true)
     }
 
     fn checkpoint(&self, path: &Path) -> Result<()> {

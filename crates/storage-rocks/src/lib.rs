@@ -24,6 +24,7 @@ mod log_tail;
 mod newest;
 mod open;
 mod options;
+mod reclaim;
 pub mod replacement;
 mod sorted_files;
 

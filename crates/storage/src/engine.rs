@@ -123,6 +123,12 @@ pub trait Engine: Send + Sync + 'static {
         Ok(0)
     }
 
+    /// Does one step towards giving the disk space of deleted entries back, which may take seconds. Returns false if
+    /// there is nothing to do now: then call it again after some seconds. Reads see no difference.
+    fn reclaim(&self) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Writes a consistent copy of the current state into a new directory. This is cheap if the file system can link
     /// files.
     fn checkpoint(&self, path: &Path) -> Result<()>;

@@ -183,6 +183,10 @@ impl Engine for FaultEngine {
         self.inner.unflushed_size(space, start, end)
     }
 
+    fn reclaim(&self) -> Result<bool> {
+        self.inner.reclaim()
+    }
+
     fn checkpoint(&self, path: &Path) -> Result<()> {
         self.enter(Call::Sync)?;
         self.inner.checkpoint(path)

@@ -281,6 +281,10 @@ impl Engine for HeadCache {
         self.inner.unflushed_size(space, start, end)
     }
 
+    fn reclaim(&self) -> Result<bool> {
+        self.inner.reclaim()
+    }
+
     fn checkpoint(&self, path: &Path) -> Result<()> {
         self.inner.checkpoint(path)
     }

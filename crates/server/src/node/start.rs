@@ -333,6 +333,11 @@ impl Start {
             commit_deadline_max: self.config.commit_deadline_max,
             coordinators: txns.clone(),
             read_lease: READ_LEASE,
+            scanned_keys: self.metrics.counter(
+                "scan_keys_total",
+                &[],
+                "Keys that scans and validations have looked at on the leaseholders of this node, deleted ones too.",
+            ),
             scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
             ..range::Settings::default()
         };
@@ -584,9 +589,15 @@ impl Start {
 
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
-        let (gc_interval, metrics) = (self.config.gc_interval, self.metrics.clone());
-        let collecting = gc::run(store.clone(), clock.clone(), zones, gc_interval, metrics, stop.clone());
+        let (pace, metrics) =
+            (gc::Pace { interval: self.config.gc_interval, retention }, self.metrics.clone());
+        let collecting = gc::run(store.clone(), clock.clone(), zones, pace, metrics.clone(), stop.clone());
         self.spawn("garbage-collector", collecting);
+        let (env, engines, stopping) = (self.env.clone(), self.engines.clone(), stop.clone());
+        let reclaiming = crate::reclaim::run(env, engines, store.clone(), network.clone(), metrics);
+        self.spawn("reclaim", async move {
+            stopping.run_until_cancelled(reclaiming).await;
+        });
         let recovery = Recovery::new(recovery::Parts {
             coordinator: coordinator.clone(),
             data: self.engines.data.clone(),
