@@ -14,6 +14,7 @@
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
 //!   02 c v                         the version counter of the catalog
 //!   02 c l <version>               the descriptors that this version changed
+//!   02 c n <name>                  never written: DDL locks it when it gives an object this name
 //!   02 c t <id>                    the statistics of a table
 //!   02 c g <number>                a span of dropped rows, to be cleared
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
@@ -27,7 +28,7 @@ use base::encoding::{put_u32, put_u64, take_u32, take_u64};
 use base::{Key, NodeId, Span};
 
 use crate::layout::{self, SYSTEM_PREFIX, TABLE_PREFIX};
-use crate::{DescriptorId, IndexId, corrupt};
+use crate::{Descriptor, DescriptorId, IndexId, ObjectName, corrupt};
 
 /// The number of bytes before the id in a system key.
 const HEAD: usize = 3;
@@ -80,6 +81,30 @@ pub fn change(version: u64) -> Key {
     let mut key = system(b'l', 8);
     put_u64(&mut key, version);
     Key::from(key)
+}
+
+/// The key that a transaction locks when it gives an object this name. `None` for what users do not name.
+pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
+    let (kind, parent, name) = match name {
+        ObjectName::Database(name) => (b'd', 0, name),
+        ObjectName::Role(name) => (b'u', 0, name),
+        ObjectName::Schema(database, name) => (b's', database.0, name),
+        ObjectName::Extension(database, name) => (b'e', database.0, name),
+        ObjectName::Relation(schema, name) => (b'r', schema.0, name),
+        ObjectName::Routine(schema, name) => (b'f', schema.0, name),
+        ObjectName::Collation(schema, name) => (b'c', schema.0, name),
+        _ => return None,
+    };
+    let mut key = system(b'n', 5 + name.len());
+    key.push(kind);
+    put_u32(&mut key, parent);
+    key.extend_from_slice(name.as_bytes());
+    if let Descriptor::Routine(routine) = object {
+        // Overloads do not wait for each other.
+        key.push(0);
+        routine.inputs().for_each(|param| put_u32(&mut key, param.ty.oid()));
+    }
+    Some(Key::from(key))
 }
 
 /// The next free id.

@@ -11,13 +11,16 @@
 
 pub mod access;
 mod catalog_view;
+mod change;
 mod descriptor;
 pub mod encoding;
 mod inverted_layout;
 pub mod keys;
 pub mod layout;
+mod lookups;
 pub mod names;
-mod scope;
+mod object_name;
+pub mod planted;
 mod session_catalog;
 mod snapshot;
 pub mod system;
@@ -27,15 +30,18 @@ mod table_layout;
 #[doc(hidden)]
 pub mod testing;
 pub mod user_types;
+mod users;
 pub mod zone;
 
 use datum::Error;
 use datum::error::sqlstate;
 
 pub use catalog_view::CatalogView;
+pub use change::Change;
 pub use descriptor::*;
 pub use inverted_layout::{InvertedLayout, inverted_keys};
-pub use scope::Scope;
+pub use lookups::{Lookups, Recording, Reliance, Search};
+pub use object_name::ObjectName;
 pub use session_catalog::SessionCatalog;
 pub use snapshot::{Relation, Snapshot};
 pub use table_layout::{IndexExprs, IndexLayout, TableLayout};

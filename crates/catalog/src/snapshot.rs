@@ -1,4 +1,6 @@
 //! [`Snapshot`]: the whole catalog as of one version, an immutable value that is cheap to copy and change.
+//!
+//! Each method that reads descriptors notes what it has looked up, so that DDL can be validated ([`Lookups`]).
 
 use std::sync::Arc;
 
@@ -7,8 +9,9 @@ use imbl::{OrdMap, OrdSet};
 
 use crate::access::{Access, DefaultPrivileges};
 use crate::descriptor::*;
-use crate::system;
+use crate::lookups::{Listing, Lookup, Lookups};
 use crate::zone::ZoneConfig;
+use crate::{ObjectName, system};
 
 /// The object that a relation name refers to. Tables, views, sequences and indexes share one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +33,8 @@ pub struct Snapshot {
     pub local: u64,
     /// Increases when statistics from the background are added. They do not change the version.
     pub analyzed: u64,
+    /// Where the DDL statements of a transaction note what they read. A committed catalog has none.
+    pub lookups: Option<Arc<Lookups>>,
     descriptors: OrdMap<DescriptorId, Descriptor>,
     databases: OrdMap<String, DescriptorId>,
     schemas: OrdMap<(DescriptorId, String), DescriptorId>,
@@ -58,6 +63,7 @@ pub struct Snapshot {
 impl Snapshot {
     /// A descriptor.
     pub fn get(&self, id: DescriptorId) -> Option<&Descriptor> {
+        self.note(|| Lookup::Id(id));
         self.descriptors.get(&id)
     }
 
@@ -220,16 +226,19 @@ impl Snapshot {
 
     /// Every descriptor, by id.
     pub fn descriptors(&self) -> impl Iterator<Item = (DescriptorId, &Descriptor)> {
+        self.note_listing(Listing::Everything);
         self.descriptors.iter().map(|(id, d)| (*id, d))
     }
 
     /// Every database, by name.
     pub fn databases(&self) -> impl Iterator<Item = &Arc<DatabaseDescriptor>> {
+        self.note_listing(Listing::Databases);
         self.databases.values().filter_map(|id| self.database_by_id(*id))
     }
 
     /// Every schema of a database; system schemas come first.
     pub fn schemas(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<SchemaDescriptor>> {
+        self.note_listing(Listing::Inside(database));
         let own = self.descriptors.values().filter_map(move |d| match d {
             Descriptor::Schema(s) if s.database == database => Some(s),
             _ => None,
@@ -239,6 +248,7 @@ impl Snapshot {
 
     /// Every stored table and view of a database, by id.
     pub fn tables(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<TableDescriptor>> {
+        self.note_listing(Listing::Inside(database));
         self.descriptors.values().filter_map(move |d| match d {
             Descriptor::Table(t) if t.database == database => Some(t),
             _ => None,
@@ -247,6 +257,7 @@ impl Snapshot {
 
     /// Every sequence of a database, by id.
     pub fn sequences(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<SequenceDescriptor>> {
+        self.note_listing(Listing::Inside(database));
         self.descriptors.values().filter_map(move |d| match d {
             Descriptor::Sequence(s) if s.database == database => Some(s),
             _ => None,
@@ -255,6 +266,7 @@ impl Snapshot {
 
     /// The sequences that belong to a table, or to one of its columns. They are dropped with it.
     pub fn owned_sequences(&self, table: &TableDescriptor, column: Option<ColumnId>) -> Vec<DescriptorId> {
+        let _search = self.search(table.id);
         let is_meant = |id: ColumnId| column.is_none_or(|column| column == id);
         let columns = table.columns.iter().filter(|column| is_meant(column.id));
         let identities: Vec<DescriptorId> = columns.filter_map(ColumnDescriptor::identity_sequence).collect();
@@ -267,11 +279,18 @@ impl Snapshot {
 
     /// Every type of a database that CREATE TYPE has made.
     pub fn types(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<TypeDescriptor>> {
-        self.types.values().filter_map(|id| self.type_by_id(*id)).filter(move |t| t.database == database)
+        self.note_listing(Listing::Inside(database));
+        self.types.values().filter(move |id| self.is_in(**id, database)).filter_map(|id| self.type_by_id(*id))
+    }
+
+    /// Whether an object lies in a database. The caller has noted the listing, so this notes nothing.
+    fn is_in(&self, id: DescriptorId, database: DescriptorId) -> bool {
+        self.descriptors.get(&id).and_then(Descriptor::database) == Some(database)
     }
 
     /// Every role: the stored ones by name, then the predefined ones.
     pub fn roles(&self) -> impl Iterator<Item = &Arc<RoleDescriptor>> {
+        self.note_listing(Listing::Roles);
         let predefined = system::roles().iter().filter(|role| self.get(role.id).is_none());
         self.roles.values().filter_map(|id| self.role_by_id(*id)).chain(predefined)
     }
@@ -282,6 +301,7 @@ impl Snapshot {
         database: DescriptorId,
         role: DescriptorId,
     ) -> Vec<&Arc<SettingsDescriptor>> {
+        self.note_listing(Listing::Everything);
         let mut found: Vec<_> = self
             .settings
             .iter()
@@ -306,14 +326,17 @@ impl Snapshot {
         database: Option<DescriptorId>,
         role: Option<DescriptorId>,
     ) -> Option<&Arc<SettingsDescriptor>> {
-        self.descriptors.values().find_map(|d| match d {
+        self.note_name(|| ObjectName::Settings(database, role));
+        let found = self.descriptors.values().find_map(|d| match d {
             Descriptor::Settings(s) if s.database == database && s.role == role => Some(s),
             _ => None,
-        })
+        });
+        found.inspect(|settings| self.note(|| Lookup::Id(settings.id)))
     }
 
     /// A database by name.
     pub fn database(&self, name: &str) -> Option<&Arc<DatabaseDescriptor>> {
+        self.note_name(|| ObjectName::Database(name.to_owned()));
         self.databases.get(name).and_then(|id| self.database_by_id(*id))
     }
 
@@ -327,6 +350,7 @@ impl Snapshot {
 
     /// A schema by name, including system schemas.
     pub fn schema(&self, database: DescriptorId, name: &str) -> Option<&Arc<SchemaDescriptor>> {
+        self.note_name(|| ObjectName::Schema(database, name.to_owned()));
         if let Some(schema) = system::schemas().iter().find(|s| s.name == name) {
             return Some(schema);
         }
@@ -347,6 +371,7 @@ impl Snapshot {
 
     /// The object that a relation name refers to.
     pub fn relation(&self, schema: DescriptorId, name: &str) -> Option<Relation> {
+        self.note_name(|| ObjectName::Relation(schema, name.to_owned()));
         self.relations.get(&(schema, name.to_owned())).copied()
     }
 
@@ -384,13 +409,14 @@ impl Snapshot {
         }
     }
 
-    /// Whether any database has a function or procedure.
+    /// Whether any database may have a function or procedure. DDL must look for each name, because one may appear.
     pub fn has_routines(&self) -> bool {
-        !self.routines.is_empty()
+        !self.routines.is_empty() || self.is_recording()
     }
 
     /// The functions and procedures of this name, with their types as the catalog has them now.
     pub fn routines_named(&self, schema: DescriptorId, name: &str) -> Vec<Arc<RoutineDescriptor>> {
+        self.note_name(|| ObjectName::Routine(schema, name.to_owned()));
         if self.routines.is_empty() {
             return Vec::new();
         }
@@ -403,8 +429,9 @@ impl Snapshot {
 
     /// The same for all routines of a database, by schema and name.
     pub fn routines(&self, database: DescriptorId) -> impl Iterator<Item = Arc<RoutineDescriptor>> {
-        let all = self.routines.iter().filter_map(|(_, _, id)| self.present_routine(*id));
-        all.filter(move |routine| routine.database == database)
+        self.note_listing(Listing::Inside(database));
+        let own = self.routines.iter().filter(move |(_, _, id)| self.is_in(*id, database));
+        own.filter_map(|(_, _, id)| self.present_routine(*id))
     }
 
     /// The same for one routine.
@@ -426,6 +453,7 @@ impl Snapshot {
 
     /// The table of an index, and the index, by the index's OID.
     pub fn index_by_oid(&self, oid: DescriptorId) -> Option<(&Arc<TableDescriptor>, &IndexDescriptor)> {
+        self.note_name(|| ObjectName::Part(oid));
         let (table, index) = self.index_oids.get(&oid)?;
         let table = self.table_by_id(*table)?;
         Some((table, table.index(*index)?))
@@ -441,11 +469,13 @@ impl Snapshot {
 
     /// A type that CREATE TYPE has made, by name.
     pub fn user_type(&self, schema: DescriptorId, name: &str) -> Option<&Arc<TypeDescriptor>> {
+        self.note_name(|| ObjectName::Relation(schema, name.to_owned()));
         self.type_by_id(*self.types.get(&(schema, name.to_owned()))?)
     }
 
     /// A type that CREATE TYPE has made, by the OID of its array type.
     pub fn type_by_array_id(&self, id: DescriptorId) -> Option<&Arc<TypeDescriptor>> {
+        self.note_name(|| ObjectName::Part(id));
         self.type_by_id(*self.array_types.get(&id)?)
     }
 
@@ -478,6 +508,7 @@ impl Snapshot {
 
     /// An extension that CREATE EXTENSION has added to a database.
     pub fn extension(&self, database: DescriptorId, name: &str) -> Option<&Arc<ExtensionDescriptor>> {
+        self.note_name(|| ObjectName::Extension(database, name.to_owned()));
         if self.extensions.is_empty() {
             return None;
         }
@@ -494,6 +525,7 @@ impl Snapshot {
 
     /// A collation by name, including the predefined ones.
     pub fn collation(&self, schema: DescriptorId, name: &str) -> Option<&Arc<CollationDescriptor>> {
+        self.note_name(|| ObjectName::Collation(schema, name.to_owned()));
         if schema == system::PG_CATALOG {
             return CollationDescriptor::predefined_by_name(name);
         }
@@ -511,14 +543,16 @@ impl Snapshot {
 
     /// The collations of a database that CREATE COLLATION has made.
     pub fn collations(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<CollationDescriptor>> {
+        self.note_listing(Listing::Inside(database));
         self.collations
             .values()
+            .filter(move |id| self.is_in(**id, database))
             .filter_map(|id| self.collation_by_id(*id))
-            .filter(move |c| c.database == database)
     }
 
     /// A role by name.
     pub fn role(&self, name: &str) -> Option<&Arc<RoleDescriptor>> {
+        self.note_name(|| ObjectName::Role(name.to_owned()));
         match self.roles.get(name) {
             Some(id) => self.role_by_id(*id),
             None => system::roles().iter().find(|role| role.name == name),
@@ -543,6 +577,7 @@ impl Snapshot {
 
     /// Every object that has such, by id.
     pub fn accesses(&self) -> impl Iterator<Item = (DescriptorId, &Access)> {
+        self.note_listing(Listing::Accesses);
         self.descriptors.range(Access::id(DescriptorId(0))..).filter_map(|(_, descriptor)| match descriptor {
             Descriptor::Access(of, access) => Some((*of, &**access)),
             _ => None,
@@ -551,14 +586,32 @@ impl Snapshot {
 
     /// The default privileges of all databases.
     pub fn default_privileges(&self) -> impl Iterator<Item = &Arc<DefaultPrivileges>> {
+        self.note_listing(Listing::Defaults);
         self.default_privileges.iter().filter_map(|id| match self.get(*id) {
             Some(Descriptor::DefaultPrivileges(defaults)) => Some(defaults),
             _ => None,
         })
     }
 
+    /// The default privileges in a database for the objects of a role.
+    pub fn defaults_of(
+        &self,
+        database: DescriptorId,
+        role: DescriptorId,
+    ) -> impl Iterator<Item = &Arc<DefaultPrivileges>> {
+        self.note_name(|| ObjectName::Defaults(database, role));
+        self.default_privileges.iter().filter_map(move |id| match self.descriptors.get(id) {
+            Some(Descriptor::DefaultPrivileges(d)) if (d.database, d.role) == (database, role) => {
+                self.note(|| Lookup::Id(*id));
+                Some(d)
+            }
+            _ => None,
+        })
+    }
+
     /// The zone settings of an object, and the id of their descriptor.
     pub fn zone_config(&self, of: DescriptorId) -> Option<(DescriptorId, &ZoneConfig)> {
+        self.note_name(|| ObjectName::Zone(of));
         let id = self.zones.get(&of)?;
         match self.get(*id) {
             Some(Descriptor::Zone(_, config)) => Some((*id, config)),
@@ -568,23 +621,25 @@ impl Snapshot {
 
     /// Every object with zone settings, by id.
     pub fn zone_configs(&self) -> impl Iterator<Item = (DescriptorId, &ZoneConfig)> {
+        self.note_listing(Listing::Zones);
         self.zones.keys().filter_map(|of| Some((*of, self.zone_config(*of)?.1)))
     }
 
     /// The descriptors that go with an object when it is dropped: its comment, zone settings and privileges.
     pub fn attachments(&self, of: DescriptorId) -> Vec<DescriptorId> {
-        let defaults =
-            self.default_privileges().filter(|d| d.database == of || d.role == of || d.schema == Some(of));
-        [&self.comments, &self.zones]
-            .into_iter()
-            .filter_map(|by_object| by_object.get(&of).copied())
-            .chain(self.access(of).map(|_| Access::id(of)))
-            .chain(defaults.map(|defaults| defaults.id))
-            .collect()
+        let own = [
+            self.comment(of).map(|(id, _)| id),
+            self.zone_config(of).map(|(id, _)| id),
+            self.access(of).map(|_| Access::id(of)),
+        ];
+        let _search = self.search_for(Lookup::Defaults(of));
+        let defaults = self.default_privileges().filter(|defaults| defaults.goes_with(of));
+        own.into_iter().flatten().chain(defaults.map(|defaults| defaults.id)).collect()
     }
 
     /// A comment on an object, and the id of its descriptor.
     pub fn comment(&self, on: DescriptorId) -> Option<(DescriptorId, &str)> {
+        self.note_name(|| ObjectName::Comment(on));
         let id = self.comments.get(&on)?;
         match self.get(*id) {
             Some(Descriptor::Comment(_, text)) => Some((*id, text)),

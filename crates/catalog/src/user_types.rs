@@ -12,6 +12,7 @@ use datum::{ColumnType, Datum, Type, codec};
 
 use crate::Snapshot;
 use crate::descriptor::*;
+use crate::lookups::Lookup;
 
 /// DDL refuses types that are nested half as deep. The limit keeps a damaged catalog from overflowing the stack.
 const DEPTH_MAX: usize = 2 * datum::composite::DEPTH_MAX + 2;
@@ -100,17 +101,22 @@ impl Snapshot {
     ) -> Option<&TypeDescriptor> {
         let is_it =
             |ty: &&Arc<TypeDescriptor>| ty.composite().is_some_and(|found| found.relation == relation);
-        self.types(database).find(is_it).map(|ty| &**ty)
+        let search = self.search_for(Lookup::Name(crate::ObjectName::Part(relation)));
+        let id = self.types(database).find(is_it).map(|ty| ty.id);
+        drop(search);
+        self.type_by_id(id?).map(|ty| &**ty)
     }
 
     /// A type, table or view, and all that contain values of its type, directly or through others.
     pub fn containers_of(&self, database: DescriptorId, id: DescriptorId) -> BTreeSet<DescriptorId> {
+        let _search = self.search_for(Lookup::Containers(id));
         let types = self.types(database).flat_map(|ty| ty.kind.parts().into_iter().map(|part| (ty.id, part)));
         let tables = self.tables(database).flat_map(|table| table.columns.iter().map(|c| (table.id, c.ty)));
         let edges: Vec<(DescriptorId, DescriptorId)> =
             types.chain(tables).filter_map(|(outer, part)| Some((outer, user_type_id(part)?))).collect();
         let (mut found, mut pending) = (BTreeSet::from([id]), vec![id]);
         while let Some(inner) = pending.pop() {
+            let _search = self.search_for(Lookup::Containers(inner));
             let outer = edges.iter().filter(|edge| edge.1 == inner).map(|edge| edge.0);
             pending.extend(outer.filter(|outer| found.insert(*outer)));
         }

@@ -34,6 +34,8 @@ pub(crate) struct SharedSnapshot {
     pub read_ts: Mutex<Timestamp>,
     /// Other transactions read at `read_ts` too, so it must not move in later statements.
     pub is_exported: AtomicBool,
+    /// What the client has read of the catalog.
+    pub catalog_queries: Mutex<crate::state::CatalogQueries>,
 }
 
 /// A transaction whose operations return SQL errors.
@@ -65,6 +67,7 @@ impl Txn {
             snapshot: Arc::new(SharedSnapshot {
                 read_ts: Mutex::new(inner.read_ts().unwrap_or_default()),
                 is_exported: AtomicBool::new(false),
+                catalog_queries: Mutex::default(),
             }),
             inner,
             conflict: None,
@@ -171,6 +174,11 @@ impl Txn {
     /// Returns the conflict that the last operation failed with.
     pub fn take_conflict(&mut self) -> Option<txn::Error> {
         self.conflict.take()
+    }
+
+    /// Whether the last operation has failed because another transaction is still committing this key.
+    pub fn was_blocked_at(&self, at: &Key) -> bool {
+        matches!(&self.conflict, Some(txn::Error::Conflict { key, blocker: Some(_), .. }) if key == at)
     }
 
     /// A statement begins.

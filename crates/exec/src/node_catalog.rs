@@ -26,7 +26,7 @@ impl Node {
         let options = TxnOptions { read_at: Some(now), read_only: true, ..TxnOptions::default() };
         let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
         txn.begin_statement()?;
-        let snapshot = self.catalog.at(&mut txn, false).await?;
+        let snapshot = self.catalog.at(&mut txn).await?;
         Ok((txn, snapshot))
     }
 

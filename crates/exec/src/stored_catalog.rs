@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   version 41 ─── DDL commits: descriptors, change log entry 42, counter = 42
-//!        │                          (DDL transactions queue at the counter, and conflict there)
+//!        │                          (DDL transactions queue at the counter while they commit)
 //!   Snapshot(41) ── a transaction begins, finds counter 42 at its read timestamp ──► reads entry 42,
 //!        │                                                                         the descriptors named there
 //!        └──────────────► Snapshot(42), shared by all sessions of the node
@@ -14,8 +14,8 @@
 //! a statement uses are added to the read set when it is planned. This makes DDL and data modification serializable.
 //!
 //! DDL changes the transaction's own copy of the snapshot. Its descriptors go into the write buffer at once, the
-//! counter and the log entry at COMMIT. If other DDL has committed meanwhile, plans and checks of names may be wrong. So
-//! the transaction goes on only if these changes were in other databases ([`rebase`]).
+//! counter and the log entry at COMMIT. If other DDL has committed meanwhile, the transaction goes on unless it
+//! depends on what has changed (`state::own_catalog`).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -37,8 +37,8 @@ use crate::kv::Txn;
 const SNAPSHOTS_KEPT: usize = 4;
 /// Entries kept in the change log. A node that is further behind reads the whole catalog.
 const CHANGES_KEPT: u64 = 256;
-/// How long a commit of DDL waits for other such commits.
-const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a commit of DDL waits for other such commits, if no client can cancel it.
+pub(crate) const VERSION_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The number of ids in a block.
 const ID_BLOCK: u32 = 64;
 
@@ -143,49 +143,58 @@ impl StoredCatalog {
         self.of_version(read_version(Some(self.version.value_at(read_ts)?)).ok()?)
     }
 
-    /// The catalog as of the transaction's snapshot. The reads for it do not go into the read set. So if the
-    /// transaction's snapshot moves meanwhile, they are repeated. `changing`: the transaction has written descriptors
-    /// itself, which must not get into the shared cache.
-    pub async fn at(&self, txn: &mut Txn, changing: bool) -> Result<Arc<Snapshot>> {
-        if let Some(value) = self.version.read_at(txn.read_ts()).await
-            && let Some(snapshot) = self.of_version(read_version(Some(value))?)
-        {
+    /// The committed catalog as of the transaction's snapshot. The reads for it do not go into the read set.
+    pub async fn at(&self, txn: &mut Txn) -> Result<Arc<Snapshot>> {
+        let version = match self.version.read_at(txn.read_ts()).await {
+            Some(value) => read_version(Some(value))?,
+            None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?,
+        };
+        match self.of_version(version) {
+            Some(snapshot) => Ok(snapshot),
+            None => Box::pin(self.read(txn.read_ts())).await,
+        }
+    }
+
+    /// The catalog of the version that a transaction has locked. It takes no read lease, which the commit would have to
+    /// take back. Returns 40001 if the lock was lost, and the version has changed.
+    pub async fn locked(&self, version: u64, read_ts: Timestamp) -> Result<Arc<Snapshot>> {
+        if let Some(snapshot) = self.of_version(version) {
             return Ok(snapshot);
         }
-        loop {
-            let version = read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?;
-            if let Some(snapshot) = self.of_version(version) {
-                return Ok(snapshot);
-            }
-            let as_of = txn.read_ts();
-            let base = self.latest();
-            let snapshot = match Self::advance(&base, version, txn).await? {
-                Some((snapshot, _)) => snapshot,
-                None if changing => return Err(changed_concurrently()),
-                None => Self::load(version, txn).await?,
-            };
-            if txn.read_ts() == as_of {
-                let snapshot = Arc::new(snapshot);
-                self.keep(&snapshot);
-                return Ok(snapshot);
-            }
-        }
+        let now = self.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
+        let snapshot = self.read(now.max(read_ts)).await?;
+        if snapshot.version == version { Ok(snapshot) } else { Err(changed_concurrently()) }
     }
 
-    /// The version as of the transaction's snapshot. It does not go into the read set.
-    pub async fn version_at(&self, txn: &mut Txn) -> Result<u64> {
-        match self.version.read_at(txn.read_ts()).await {
-            Some(value) => read_version(Some(value)),
-            None => read_version(txn.peek(&[keys::catalog_version()]).await?.pop()),
+    /// Reads the catalog at a timestamp, in a transaction of its own: its snapshot does not move, and it does not see
+    /// the descriptors that the caller has written.
+    async fn read(&self, read_ts: Timestamp) -> Result<Arc<Snapshot>> {
+        let options = TxnOptions { read_at: Some(read_ts), read_only: true, ..TxnOptions::default() };
+        let mut txn = Txn::new(self.coordinator.wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        txn.begin_statement()?;
+        let version = read_version(txn.peek(&[keys::catalog_version()]).await?.pop())?;
+        if let Some(snapshot) = self.of_version(version) {
+            return Ok(snapshot);
         }
+        let base = self.newest_below(version);
+        let snapshot = match Self::advance(&base, version, &mut txn).await? {
+            Some(snapshot) => snapshot,
+            None => Self::load(version, &mut txn).await?,
+        };
+        let snapshot = Arc::new(snapshot);
+        self.keep(&snapshot);
+        Ok(snapshot)
     }
 
-    /// Applies the changes since `base`, and also returns the changed ids. `None` if the log does not reach back that far.
-    async fn advance(
-        base: &Snapshot,
-        version: u64,
-        txn: &mut Txn,
-    ) -> Result<Option<(Snapshot, Vec<DescriptorId>)>> {
+    fn newest_below(&self, version: u64) -> Arc<Snapshot> {
+        let find = |all: &Mutex<VecDeque<Arc<Snapshot>>>| {
+            all.lock().iter().filter(|it| it.version < version).max_by_key(|it| it.version).cloned()
+        };
+        find(&self.snapshots).or_else(|| find(&self.older)).unwrap_or_default()
+    }
+
+    /// Applies the changes since `base`. `None` if the log does not reach back that far.
+    async fn advance(base: &Snapshot, version: u64, txn: &mut Txn) -> Result<Option<Snapshot>> {
         if base.version == 0 || base.version > version || version - base.version > CHANGES_KEPT {
             return Ok(None);
         }
@@ -217,7 +226,7 @@ impl StoredCatalog {
             }
         }
         next.put_all(descriptors);
-        Ok(Some((next, ids)))
+        Ok(Some(next))
     }
 
     async fn load(version: u64, txn: &mut Txn) -> Result<Snapshot> {
@@ -354,33 +363,31 @@ pub(crate) fn changed_concurrently() -> Error {
     .hint("Retry the transaction from its first statement.")
 }
 
-/// Applies the changes of other transactions up to `version` to a transaction's own catalog, in which it has changed
-/// objects of one database. Returns 40001 unless they all concern other databases.
-pub(crate) async fn rebase(
-    own: &Snapshot,
-    database: DescriptorId,
-    changed: &BTreeSet<DescriptorId>,
-    version: u64,
-    txn: &mut Txn,
-) -> Result<Snapshot> {
-    let (next, ids) = StoredCatalog::advance(own, version, txn).await?.ok_or_else(changed_concurrently)?;
-    let is_apart = |id: &DescriptorId| {
-        let mut scopes = [own, &next].into_iter().filter_map(|snapshot| snapshot.scope(*id));
-        !changed.contains(id) && scopes.all(|scope| scope.is_apart_from(database))
-    };
-    if ids.iter().all(is_apart) { Ok(next) } else { Err(changed_concurrently()) }
+/// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
+/// the read set, so the commit fails if it changes. Returns 55P03 if that takes longer than `wait`.
+pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result<u64> {
+    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(wait) };
+    let (version, start) = ([keys::catalog_version()], tokio::time::Instant::now());
+    loop {
+        let error = match txn.get_now_locked(&version, lock).await {
+            Ok(mut found) => return read_version(found.pop()),
+            Err(error) => error,
+        };
+        // A commit gives up its lock when it writes its intent. A large one then takes longer than a reader waits.
+        if !txn.was_blocked_at(&version[0]) || start.elapsed() > wait {
+            return Err(error);
+        }
+        txn.take_conflict();
+    }
 }
 
-/// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
-/// the read set, so the commit fails if it changes.
+/// The same for a transaction that no client can cancel. Returns 40001 after [`VERSION_WAIT_MAX`].
 pub(crate) async fn lock_version(txn: &mut Txn) -> Result<u64> {
-    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(VERSION_WAIT_MAX) };
-    match txn.get_now_locked(&[keys::catalog_version()], lock).await {
-        Ok(mut found) => read_version(found.pop()),
+    match lock_version_within(txn, VERSION_WAIT_MAX).await {
         Err(error) if error.code() == datum::error::sqlstate::LOCK_NOT_AVAILABLE => {
             Err(changed_concurrently())
         }
-        Err(error) => Err(error),
+        locked => locked,
     }
 }
 

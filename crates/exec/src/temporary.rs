@@ -125,6 +125,7 @@ pub(crate) fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
     let mut inside: Vec<DescriptorId> = Vec::new();
     let mut comments: Vec<DescriptorId> = Vec::new();
     let mut rows: Vec<Span> = Vec::new();
+    let search = tx.catalog.search(schema);
     for (id, descriptor) in tx.catalog.descriptors() {
         match descriptor {
             Descriptor::Table(table) if table.schema == schema => {
@@ -142,6 +143,7 @@ pub(crate) fn remove_content(tx: &mut Tx, schema: DescriptorId) -> Result<()> {
         }
         inside.push(id);
     }
+    drop(search);
     comments.extend(&inside);
     inside.extend(comments.iter().flat_map(|on| tx.catalog.attachments(*on)));
     tx.discarded.extend(rows);

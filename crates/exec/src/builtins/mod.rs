@@ -23,7 +23,7 @@ use datum::semantics::Semantics;
 use datum::{Datum, Error, FormatSettings, Result, Type};
 use system_views::{CatalogCall, CatalogFunction};
 
-use crate::state::StatementSession;
+use crate::state::{CatalogQuery, StatementSession};
 
 /// The lists of functions, one per file.
 static FUNCTIONS: &[&[SessionFunction]] = &[
@@ -58,6 +58,7 @@ fn call(session: &StatementSession, name: &str, args: &[Datum]) -> Result<Datum>
         Some(_) if large_objects::is_description(name, args) => session.large_object(name, args),
         Some(Builtin::Session(function)) => (function.body)(&Call { session, name, args }),
         Some(Builtin::Catalog(function)) => {
+            session.note_catalog_query(|| CatalogQuery::Call(function, args.to_vec()));
             let StatementSession { catalog, rights, user, .. } = session;
             (function.body)(&CatalogCall { name, args, catalog, rights, user, session })
         }

@@ -68,7 +68,9 @@ impl Ddl<'_> {
         self.put_access(id, access)?;
         let Some(table) = self.catalog().table_by_id(id).cloned() else { return Ok(()) };
         let linked = |s: &&Arc<SequenceDescriptor>| s.owned_by.is_some_and(|(table, _)| table == id);
+        let search = self.catalog().search(id);
         let sequences: Vec<_> = self.catalog().sequences(table.database).filter(linked).cloned().collect();
+        drop(search);
         sequences.into_iter().try_for_each(|sequence| {
             let sequence = SequenceDescriptor { owner: table.owner.clone(), ..(*sequence).clone() };
             self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))
@@ -82,10 +84,8 @@ impl Ddl<'_> {
             return None;
         }
         let defaults = |schema| {
-            let wanted = (object.database, object.owner, object.kind, schema);
-            self.catalog()
-                .default_privileges()
-                .find(|d| (Some(d.database), d.role, d.kind, d.schema) == wanted)
+            let mut all = self.catalog().defaults_of(object.database?, object.owner);
+            all.find(|d| (d.kind, d.schema) == (object.kind, schema))
         };
         let plain = object.kind.default_acl(object.owner);
         let mut acl = defaults(None).map_or_else(|| plain.clone(), |global| global.acl.clone());

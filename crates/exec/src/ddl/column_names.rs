@@ -104,6 +104,7 @@ impl Ddl<'_> {
     fn meanings(&self, table: DescriptorId) -> Result<Meanings> {
         let mut queries = Vec::new();
         let changed = self.table(table)?;
+        let _search = self.catalog().search(table);
         for id in self.views_mentioning(&changed) {
             queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
         }
@@ -125,9 +126,12 @@ impl Ddl<'_> {
 
     /// The views whose text contains the name of a table. It binds none of them.
     fn views_mentioning(&self, table: &TableDescriptor) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(table.id);
         let views = self.catalog().tables(self.database()).filter(|view| view.id != table.id);
         views
-            .filter(|view| view.query().is_some_and(|(query, _)| mentions(query, table)))
+            .filter(|view| {
+                view.query().is_some_and(|(query, path)| self.catalog().may_name(query, path, table.id))
+            })
             .map(|view| view.id)
             .collect()
     }

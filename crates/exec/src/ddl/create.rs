@@ -577,7 +577,7 @@ impl Ddl<'_> {
         name: &str,
         options: &SequenceOptions,
     ) -> Result<DescriptorId> {
-        let id = self.next_id().await?;
+        let id = self.next_id_for(&format!("{} {name} {options:?}", schema.0)).await?;
         let table = options.owned_by.flatten().and_then(|(table, _)| self.catalog().table_by_id(table));
         let (database, owner) =
             (self.database(), table.map_or_else(|| self.user(), |table| table.owner.clone()));

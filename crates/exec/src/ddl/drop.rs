@@ -98,10 +98,7 @@ impl Ddl<'_> {
                 DropObject::Database { name, force } => {
                     self.drop_database(name, drop.if_exists, *force).await?
                 }
-                DropObject::Role(name) => {
-                    self.tx.read_all_databases();
-                    self.drop_role(name, drop.if_exists).await?;
-                }
+                DropObject::Role(name) => self.drop_role(name, drop.if_exists).await?,
             }
         }
         self.report_cascade(&along);
@@ -225,6 +222,7 @@ impl Ddl<'_> {
                 out = [users, out].concat();
             }
             Some(Descriptor::Sequence(sequence)) => {
+                let _search = self.catalog().search(id);
                 let needle = format!("'{}'::regclass", id.0);
                 let parts = self.domain_parts_with(&needle).into_iter().filter(|(ty, _)| !named.contains(ty));
                 out.extend(parts.map(|(ty, part)| Dependent::Caller(ty, part)));
@@ -635,6 +633,7 @@ impl Ddl<'_> {
                 format!("cannot drop schema {name} because it is required by the database system"),
             ));
         }
+        let search = self.catalog().search(schema.id);
         let tables = self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id);
         let has_owner_here = |sequence: &SequenceDescriptor| {
             let owner = sequence.owned_by.and_then(|(table, _)| self.catalog().table_by_id(table));
@@ -656,6 +655,7 @@ impl Ddl<'_> {
         let content: Vec<DescriptorId> = content.chain(collations.iter().copied()).collect();
         let extensions: Vec<Arc<ExtensionDescriptor>> =
             self.catalog().extensions(schema.database).filter(|e| e.schema == schema.id).cloned().collect();
+        std::mem::drop(search);
         if !extensions.is_empty() && !drop.cascade {
             let all = extensions.iter().map(|extension| extension.id).chain(content);
             return Err(
@@ -743,6 +743,7 @@ impl Ddl<'_> {
         }
         self.tx.dropped_databases.push(database.id);
         self.discard_large_objects(database.id).await?;
+        let search = self.catalog().search(database.id);
         let inside: Vec<(DescriptorId, Option<u32>)> = self
             .catalog()
             .descriptors()
@@ -758,6 +759,7 @@ impl Ddl<'_> {
                 _ => None,
             })
             .collect();
+        std::mem::drop(search);
         for (id, storage) in inside {
             if let Some(storage) = storage {
                 self.discard(keys::storage_span(storage));

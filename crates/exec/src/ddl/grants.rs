@@ -192,6 +192,7 @@ impl Ddl<'_> {
                 {
                     self.tolerate(Error::unsupported("a privilege on all objects of a system schema"))?;
                 }
+                let _searches: Vec<Search> = schemas.iter().map(|id| catalog.search(*id)).collect();
                 let all = catalog.descriptors().filter_map(|(id, _)| catalog.object(id));
                 let all = all.filter(|o| {
                     only.is_none_or(|only| (only.noun() == "procedure") == (o.noun == "procedure"))
@@ -372,13 +373,13 @@ impl Ddl<'_> {
             let role = self.role(role)?;
             require_member(&rights, &role)?;
             for schema in schemas.iter().copied() {
-                let wanted = (database, role.id, kind, schema);
                 let old = self
                     .catalog()
-                    .default_privileges()
-                    .find(|d| (d.database, d.role, d.kind, d.schema) == wanted);
+                    .defaults_of(database, role.id)
+                    .find(|d| (d.kind, d.schema) == (kind, schema))
+                    .cloned();
                 let mut next = match old {
-                    Some(old) => (**old).clone(),
+                    Some(old) => (*old).clone(),
                     None => {
                         let (id, acl) = (self.next_id().await?, plain_defaults(kind, role.id, schema));
                         DefaultPrivileges { id, database, role: role.id, schema, kind, acl }

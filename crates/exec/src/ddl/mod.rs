@@ -69,6 +69,8 @@ pub(crate) struct Ddl<'s> {
     pub shared: &'s Arc<SessionShared>,
     pub tx: &'s mut Tx,
     pub state: StatementState,
+    /// What the statement reads of the catalog is noted while this exists.
+    pub _recording: Option<Recording>,
 }
 
 impl Ddl<'_> {
@@ -208,8 +210,22 @@ impl Ddl<'_> {
         self.state.session = Arc::new(next);
     }
 
+    /// An id for a new object. A replay gets the same one, because the client may have seen it.
     pub async fn next_id(&self) -> Result<DescriptorId> {
-        self.node.catalog.next_id().await.map(DescriptorId)
+        self.next_id_for("").await
+    }
+
+    /// The same for the counter of a sequence, whose state outlasts the attempt. So a replay gets the id only if it
+    /// has the same purpose.
+    pub async fn next_id_for(&self, purpose: &str) -> Result<DescriptorId> {
+        let recorded = &self.state.session.recorded;
+        if let Some(id) = recorded.id(purpose).filter(|id| self.tx.take_id(*id)) {
+            return Ok(id);
+        }
+        let id = DescriptorId(self.node.catalog.next_id().await?);
+        recorded.note_id(purpose, id);
+        self.tx.take_id(id);
+        Ok(id)
     }
 
     /// Writes a table's next version.

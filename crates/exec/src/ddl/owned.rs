@@ -17,6 +17,7 @@ use crate::error::denied;
 impl Ddl<'_> {
     /// The objects of a role in all databases.
     pub(super) fn owned_by(&self, role: DescriptorId) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(role);
         self.catalog().descriptors().map(|(id, _)| id).filter(|id| self.owner_of(*id) == Some(role)).collect()
     }
 
@@ -172,6 +173,7 @@ impl Ddl<'_> {
         database: Option<DescriptorId>,
     ) -> Result<()> {
         let (catalog, rights) = (self.tx.catalog.clone(), self.rights());
+        let _search = catalog.search(role);
         let is_meant = |of: Option<DescriptorId>| database.zip(of).is_none_or(|(wanted, of)| wanted == of);
         for (id, access) in catalog.accesses() {
             let Some(object) = self.any_object(id).filter(|object| is_meant(object.database)) else {
@@ -211,6 +213,7 @@ impl Ddl<'_> {
     /// The lines of the error of DROP ROLE.
     pub(super) fn role_dependents(&self, role: DescriptorId) -> Vec<String> {
         let catalog = self.catalog();
+        let _search = catalog.search(role);
         let mut found: Vec<(DescriptorId, Option<DescriptorId>, String)> = Vec::new();
         let describe = |object: &Object<'_>| match object.database {
             Some(_) => self.describe(object.id),

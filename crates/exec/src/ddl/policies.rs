@@ -12,7 +12,10 @@ use super::Ddl;
 
 /// The policies of tables with their new conditions, to be written after a name has changed.
 #[derive(Default)]
-pub(super) struct RenamedPolicies(Vec<(DescriptorId, Vec<Policy>)>);
+pub(super) struct RenamedPolicies {
+    object: Option<DescriptorId>,
+    tables: Vec<(DescriptorId, Vec<Policy>)>,
+}
 
 fn conditions(policy: &Policy) -> impl Iterator<Item = &String> {
     policy.using.iter().chain(&policy.check)
@@ -120,6 +123,7 @@ impl Ddl<'_> {
         id: DescriptorId,
         column: Option<ColumnId>,
     ) -> Vec<(DescriptorId, String)> {
+        let _search = self.catalog().search(id);
         let mut found = Vec::new();
         for (table, policies) in self.tables_with_policies() {
             let names = |text: &String| {
@@ -141,6 +145,7 @@ impl Ddl<'_> {
 
     /// The policies with the new name of an object. Call it before the name changes.
     pub(super) fn rename_in_policies(&self, change: Renaming<'_>) -> Result<RenamedPolicies> {
+        let _search = self.search_for(change);
         self.check_standard_bodies(change)?;
         let mut out = Vec::new();
         for (table, old) in self.tables_with_policies() {
@@ -153,12 +158,16 @@ impl Ddl<'_> {
             }
             out.push((table.id, policies));
         }
-        Ok(RenamedPolicies(out))
+        Ok(RenamedPolicies { object: self.renamed_object(change), tables: out })
     }
 
     /// Writes the new conditions, after the name has changed. Returns 0A000 if one of them cannot be bound any more.
     pub(super) fn put_policies(&mut self, renamed: RenamedPolicies) -> Result<()> {
-        for (id, policies) in renamed.0 {
+        for (id, policies) in renamed.tables {
+            // A policy that stays the same need not be noted.
+            let search = renamed.object.map(|object| self.catalog().search(object));
+            let is_same = self.access(id).policies == policies;
+            let _search = search.filter(|_| is_same);
             let table = self.table(id)?;
             let is_broken =
                 |policy: &&Policy| conditions(policy).any(|text| self.bind_condition(text, &table).is_err());

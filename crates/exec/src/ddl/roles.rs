@@ -295,6 +295,7 @@ impl Ddl<'_> {
             let message = format!("role \"{name}\" cannot be dropped because some objects depend on it");
             return Err(needed(message).detail(dependents.join("\n")));
         }
+        let _search = self.catalog().search(role.id);
         let members: Vec<_> =
             self.catalog().roles().filter(|r| r.member_of.contains(&role.id)).cloned().collect();
         for member in members {

@@ -59,6 +59,7 @@ fn parts_calling(table: &TableDescriptor, name: &str, routine: Option<Descriptor
 impl Ddl<'_> {
     /// The parts of tables that call a routine.
     pub(super) fn callers_of(&self, routine: DescriptorId) -> Vec<(DescriptorId, Caller)> {
+        let _search = self.catalog().search(routine);
         let of_table = |table: &TableDescriptor| -> Vec<_> {
             callers_in(table, routine).into_iter().map(|caller| (table.id, caller)).collect()
         };
@@ -83,6 +84,7 @@ impl Ddl<'_> {
 
     /// The routines that need an object: a type in their signature, or anything in a default or a standard body.
     pub(super) fn routines_over(&self, id: DescriptorId) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(id);
         let routines = self.catalog().routines(self.database());
         let mut found: Vec<DescriptorId> = routines
             .filter(|routine| routine.dependencies().contains(&id))

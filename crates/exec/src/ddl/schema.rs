@@ -63,8 +63,6 @@ impl Ddl<'_> {
             NameChange::Owner(owner) => next.owner = self.owner(owner)?,
             NameChange::Schema(_) => return Err(Error::unsupported("a schema inside a schema")),
         }
-        let types: Vec<Arc<TypeDescriptor>> =
-            self.catalog().types(next.database).filter(|t| t.schema == next.id).cloned().collect();
         let new_name = next.name.clone();
         if new_name == schema.name {
             return self.put(next.id, Descriptor::Schema(Arc::new(next)));
@@ -77,10 +75,14 @@ impl Ddl<'_> {
         let before = self.state.session.catalog.clone();
         let views = self.rename_schema_in_views(&schema.name, &new_name)?;
         self.put(next.id, Descriptor::Schema(Arc::new(next)))?;
+        let search = self.catalog().search(schema.id);
         self.rename_in_search_paths(&schema.name, &new_name)?;
+        let types = self.catalog().types(schema.database).filter(|t| t.schema == schema.id);
+        let types: Vec<DescriptorId> = types.map(|ty| ty.id).collect();
         let tables: Vec<DescriptorId> =
             self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id).collect();
-        for id in types.iter().map(|ty| ty.id).chain(tables) {
+        drop(search);
+        for id in types.into_iter().chain(tables) {
             self.renew_users(&before, id)?;
         }
         self.put_views(views)

@@ -154,11 +154,14 @@ impl Ddl<'_> {
         // During an upgrade, the nodes of the first release use the state under the id of the sequence.
         if self.node.version.is_active(base::version::Version::PLACEMENT) {
             self.discard(base::Span::point(catalog::keys::sequence(sequence.counter)));
-            sequence.counter = self.next_id().await?;
+            sequence.counter = self.next_id_for(&format!("{next} {sequence:?}")).await?;
         }
         // A sequence without a state begins at its start.
-        if sequence.counter == sequence.id || next != sequence.start {
+        let recorded = self.state.session.recorded.clone();
+        let needs_state = sequence.counter == sequence.id || next != sequence.start;
+        if needs_state && !recorded.was_restarted(sequence.counter, next) {
             self.node.sequences.set(sequence.counter, SequenceState { last: next, called: false }).await?;
+            recorded.note_restarted(sequence.counter, next);
         }
         self.put(sequence.id, Descriptor::Sequence(Arc::new(sequence)))
     }

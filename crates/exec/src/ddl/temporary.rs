@@ -23,7 +23,8 @@ impl Ddl<'_> {
         let id = match self.shared.temporary() {
             Some(id) => id,
             None => {
-                let id = self.next_id().await?;
+                // The session keeps it, so a replay does not ask for it again.
+                let id = DescriptorId(self.node.catalog.next_id().await?);
                 self.shared.set_temporary(id)
             }
         };
@@ -61,12 +62,14 @@ impl Ddl<'_> {
     /// Before COMMIT: ON COMMIT DROP and ON COMMIT DELETE ROWS.
     pub(crate) async fn on_commit(&mut self) -> Result<()> {
         let Some(schema) = self.shared.temporary() else { return Ok(()) };
+        let search = self.catalog().search(schema);
         let tables: Vec<Arc<TableDescriptor>> = self
             .catalog()
             .tables(self.database())
             .filter(|table| table.schema == schema && table.on_commit != OnCommit::PreserveRows)
             .cloned()
             .collect();
+        drop(search);
         let dropped = tables.iter().filter(|table| table.on_commit == OnCommit::Drop);
         let mut named: BTreeSet<DescriptorId> = dropped.clone().map(|table| table.id).collect();
         for table in dropped {

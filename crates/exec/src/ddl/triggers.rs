@@ -183,6 +183,7 @@ impl Ddl<'_> {
         let Some(at) = of.column_ordinal(column).filter(|_| !of.triggers.is_empty()) else {
             return Vec::new();
         };
+        let _search = self.catalog().search(of.id);
         let is_column = |read: &u32| [at, at + of.columns.len()].contains(&(*read as usize));
         self.triggers_where(|table, trigger| {
             let reads = || {
@@ -216,6 +217,9 @@ impl Ddl<'_> {
         let names = |other: &TableDescriptor, trigger: &TriggerDescriptor| {
             other.id != table.id && trigger.constraint.is_some_and(|c| c.from == Some(table.id))
         };
-        self.triggers_where(names).into_iter().try_for_each(|(other, name)| self.remove_trigger(other, &name))
+        let search = self.catalog().search(table.id);
+        let found = self.triggers_where(names);
+        drop(search);
+        found.into_iter().try_for_each(|(other, name)| self.remove_trigger(other, &name))
     }
 }

@@ -142,6 +142,7 @@ impl Ddl<'_> {
         named: &BTreeSet<DescriptorId>,
     ) -> Vec<(Dependent, String, String)> {
         let catalog = self.catalog();
+        let _search = catalog.search(ty.id);
         let is_it = |part: ColumnType| user_type_id(part) == Some(ty.id);
         let mut found = Vec::new();
         let mut push = |dependent, what, part: ColumnType| {
@@ -200,8 +201,11 @@ impl Ddl<'_> {
             }
             false => Err(still_needed(&ty.what, [(&what, &ty.shown)])),
         };
+        let search = self.catalog().search(ty.id);
         let tables = self.catalog().tables(self.database()).filter(|table| texts_name(table, ty.name));
-        for table in tables.cloned().collect::<Vec<Arc<TableDescriptor>>>() {
+        let tables: Vec<Arc<TableDescriptor>> = tables.cloned().collect();
+        drop(search);
+        for table in tables {
             let names = |text: &String| has_it(crate::expressions::over_table(text, &table, ty.catalog));
             let (mut new, owner) = ((*self.table(table.id)?).clone(), self.describe(table.id));
             for column in new.columns.iter_mut().filter(|column| column.default.as_ref().is_some_and(names)) {
@@ -237,6 +241,7 @@ impl Ddl<'_> {
                 }
             }
         }
+        let _search = self.catalog().search(ty.id);
         let others = self
             .catalog()
             .types(self.database())

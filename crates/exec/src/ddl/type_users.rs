@@ -119,11 +119,13 @@ impl Ddl<'_> {
     pub(super) fn follow_fields(&mut self, before: &SessionCatalog, id: DescriptorId) -> Result<()> {
         let mut users = self.catalog().containers_of(self.database(), id);
         users.remove(&id);
+        let search = self.catalog().search(id);
         // A view can read the fields of a function's result.
         let is_in_signature = self.catalog().routines(self.database()).any(|routine| {
             let types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
             types.filter_map(RoutineType::declared).any(|ty| user_type_id(ty) == Some(id))
         });
+        drop(search);
         if users.is_empty() && !is_in_signature && self.catalog().table_by_id(id).is_some() {
             return self.renew_users(before, id);
         }
@@ -202,11 +204,15 @@ impl Ddl<'_> {
         };
         let changed = self.catalog().containers_of(self.database(), id);
         let renewal = Renewal { changed: &changed, now: self.tx.catalog.clone() };
-        for table in old.tables(before.database).filter(|table| table.id != id) {
+        let searches: Vec<Search> = changed.iter().map(|id| old.search(*id)).collect();
+        let is_concerned =
+            |table: &&Arc<TableDescriptor>| changed.contains(&table.id) || texts_name(table, name);
+        let tables: Vec<_> = old.tables(before.database).filter(is_concerned).collect();
+        let types: Vec<_> = old.types(before.database).collect();
+        drop(searches);
+        for table in tables.into_iter().filter(|table| table.id != id) {
             let contains = changed.contains(&table.id);
-            let current =
-                self.catalog().table_by_id(table.id).filter(|_| contains || texts_name(table, name));
-            let Some(current) = current.cloned() else { continue };
+            let Some(current) = self.catalog().table_by_id(table.id).cloned() else { continue };
             let was: Vec<String> = texts(&mut (**table).clone()).into_iter().map(std::mem::take).collect();
             let (mut new, mut is_new) = ((*current).clone(), contains);
             // The statement may have renewed a text already, because of another type.
@@ -227,7 +233,8 @@ impl Ddl<'_> {
                 self.put_table(new)?;
             }
         }
-        for ty in old.types(before.database).filter(|ty| ty.id != id) {
+        for ty in types.into_iter().filter(|ty| ty.id != id) {
+            let search = old.search(id);
             let Some(current) = self.catalog().type_by_id(ty.id) else { continue };
             let mut new = (**current).clone();
             if let (TypeKind::Domain(domain), Some(was)) =
@@ -245,6 +252,7 @@ impl Ddl<'_> {
                     }
                 }
             }
+            drop(search);
             if changed.contains(&ty.id) || new != **current {
                 self.put_type(new)?;
             }

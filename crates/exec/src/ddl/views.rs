@@ -46,6 +46,7 @@ impl Ddl<'_> {
 
     /// Views that name a sequence, in FROM or in a literal such as that of `nextval('s')`.
     pub(super) fn views_naming(&self, sequence: &SequenceDescriptor) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(sequence.id);
         // Quotes in the name are doubled in the text.
         let start = sequence.name.split(['"', '\'']).next().unwrap_or_default().to_lowercase();
         let context = self.state.session.bind_context(&[]);
@@ -66,11 +67,28 @@ impl Ddl<'_> {
     }
 
     fn views_where(&self, id: DescriptorId, reads: impl Fn(&sql::plan::Query) -> bool) -> Vec<DescriptorId> {
+        let _search = self.catalog().search(id);
         let views = self.catalog().tables(self.database());
         views
             .filter(|view| view.id != id && self.view_query(view).is_some_and(|query| reads(&query)))
             .map(|view| view.id)
             .collect()
+    }
+
+    /// Begins a search for the users of what is renamed.
+    pub(super) fn search_for(&self, change: Renaming<'_>) -> Option<Search> {
+        self.renamed_object(change).map(|id| self.catalog().search(id))
+    }
+
+    pub(super) fn renamed_object(&self, change: Renaming<'_>) -> Option<DescriptorId> {
+        match change {
+            Renaming::Object { id, .. }
+            | Renaming::Column { table: id, .. }
+            | Renaming::Label { ty: id, .. } => Some(id),
+            Renaming::Schema { old, .. } => {
+                self.catalog().schema(self.database(), old).map(|schema| schema.id)
+            }
+        }
     }
 
     /// The queries of views with the new name of an object. Call it before the name changes.
@@ -156,8 +174,12 @@ impl Ddl<'_> {
         let prefix = format!("{}.", quote(old));
         let names =
             |view: &Arc<TableDescriptor>| view.query().is_some_and(|(query, _)| query.contains(&prefix));
-        let views = self.catalog().tables(self.database()).filter(|view| names(view)).map(|view| view.id);
-        self.rename_in_views(views.collect(), Renaming::Schema { old, name: new })
+        let change = Renaming::Schema { old, name: new };
+        let search = self.search_for(change);
+        let views =
+            self.catalog().tables(self.database()).filter(|view| names(view)).map(|view| view.id).collect();
+        drop(search);
+        self.rename_in_views(views, change)
     }
 
     /// Updates the search paths of views after a schema was renamed.

@@ -10,12 +10,11 @@ use system_views::{ClusterReport, VirtualContext};
 
 use super::{Cx, Next, Operator, batch_bytes};
 use crate::error::out_of_memory;
+use crate::state::CatalogQuery;
 use crate::view_state;
 
 /// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
 const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
-/// Tables that show something of other databases.
-const OF_ALL_DATABASES: [&str; 4] = ["pg_database", "pg_db_role_setting", "pg_shdepend", "pg_shdescription"];
 
 /// The scan of a virtual table. `condition`: the filter above it.
 pub(super) fn virtual_rows<'p>(
@@ -79,12 +78,13 @@ impl Operator for VirtualScan<'_> {
             let table = system_views::by_id(self.table.id).ok_or_else(|| {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
-            if OF_ALL_DATABASES.contains(&table.table.name) {
-                cx.txn.tx().read_all_databases();
-            }
             let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
             let topics = table.topics(self.used);
             let session = cx.state.session.clone();
+            session.note_catalog_query(|| {
+                let filter = self.condition.map(|it| it.substitute(&cx.state.params, &cx.state.registers));
+                CatalogQuery::scan(table, first_column, filter, self.used)
+            });
             let mut report = ClusterReport::default();
             for topic in topics {
                 Box::pin(view_state::gather(&session, *topic, first_column, &mut report)).await?;

@@ -262,6 +262,7 @@ impl Session {
     async fn commit_inner(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
         if (self.has_deferred()
             || self.has_cursors_to_hold()
+            || self.tx.as_ref().is_some_and(Tx::has_ddl)
             || self.shared.on_commit.load(Ordering::Relaxed))
             && let Err(error) = Box::pin(self.before_commit()).await
         {
@@ -282,7 +283,7 @@ impl Session {
         self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty())
     }
 
-    /// Deferred checks, cursors WITH HOLD, and ON COMMIT of temporary tables.
+    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the check of DDL.
     async fn before_commit(&mut self) -> Result<()> {
         if self.has_deferred() {
             // No part of the commit has been sent yet, so a time limit may still stop it.
@@ -294,6 +295,9 @@ impl Session {
         let present = self.tx.as_ref().is_some_and(|tx| !tx.is_as_of);
         if present && self.shared.on_commit.load(Ordering::Relaxed) {
             self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
+        }
+        if self.tx.as_ref().is_some_and(Tx::has_ddl) {
+            self.lock_catalog().await?;
         }
         Ok(())
     }

@@ -185,7 +185,7 @@ impl<'a> Frame<'a> {
     pub fn is_current(&mut self, planned: &PlannedStatement) -> bool {
         let versions = self.session.versions();
         planned.bound.versions == versions
-            && planned.kind != StatementKind::Fetch
+            && !matches!(planned.kind, StatementKind::Fetch | StatementKind::Ddl(_))
             && (versions.local == 0 || self.session.tx.as_ref().is_some_and(|tx| tx.txn.id() == planned.txn))
     }
 

@@ -14,6 +14,7 @@
 
 mod as_of;
 mod audit;
+mod catalog_changes;
 mod control;
 mod counted;
 mod cursor;

@@ -19,6 +19,7 @@ use sql::{Statement, StatementKind};
 use super::portal::{Bound, BoundVersions, Portal, Prepared};
 use super::{Block, Session, privileges};
 use crate::api::Field;
+use crate::error::is_retryable;
 
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
@@ -27,7 +28,14 @@ impl Session {
             // The recorded start time belongs to the last statement.
             self.recorded = Arc::default();
         }
-        self.bind_prepared(prepared).await
+        loop {
+            match self.bind_prepared(prepared).await {
+                Err(error) if is_retryable(&error) && self.block == Block::Explicit => {
+                    Box::pin(self.replay_between_statements(error)).await?;
+                }
+                bound => return bound,
+            }
+        }
     }
 
     /// Binds a prepared statement under the current settings, with the catalog of the time that it will read, as far as
@@ -62,9 +70,9 @@ impl Session {
             self.ensure_tx_for(parsed.kind()).await?;
         }
         let versions = self.versions();
-        // The columns of FETCH depend on its cursor.
+        // The columns of FETCH depend on its cursor, and DDL must note its lookups.
         if versions.local == 0
-            && parsed.kind() != StatementKind::Fetch
+            && !matches!(parsed.kind(), StatementKind::Fetch | StatementKind::Ddl(_))
             && let Some(bound) = prepared.bound(versions)
         {
             return Ok(bound);
@@ -110,8 +118,7 @@ impl Session {
         let unknown =
             [UNDEFINED_TABLE, UNDEFINED_COLUMN, UNDEFINED_FUNCTION, UNDEFINED_OBJECT, INVALID_SCHEMA_NAME];
         let may_move = self.block == Block::Explicit && unknown.contains(&code);
-        // With DDL of its own, a newer catalog would be a conflict.
-        let Some(tx) = self.tx.as_mut().filter(|tx| may_move && !tx.has_ddl()) else { return Ok(false) };
+        let Some(tx) = self.tx.as_mut().filter(|_| may_move) else { return Ok(false) };
         let before = tx.catalog.version;
         tx.txn.catch_up_if_possible().await?;
         tx.follow_catalog().await?;
@@ -126,6 +133,7 @@ impl Session {
         versions: BoundVersions,
         variables: Option<&(dyn sql::Variables + Sync)>,
     ) -> Result<Bound> {
+        let _recording = self.record_binding(parsed.kind());
         let session = self.statement_session();
         // The enum may have new values since the client named it.
         let snapshot = &session.catalog.snapshot;

@@ -282,6 +282,11 @@ impl Session {
     ) -> Result<Option<Completion>> {
         if kind.needs_snapshot() {
             self.ensure_tx_for(kind).await?;
+            if !self.log.contested.is_empty()
+                && matches!(kind, StatementKind::Ddl(_) | StatementKind::Utility("DO"))
+            {
+                Box::pin(self.queue_for_replay()).await?;
+            }
             if let Some(tx) = &mut self.tx {
                 match portal.sees {
                     Some(mark) => tx.txn.resume_statement(mark),

@@ -249,8 +249,8 @@ impl Session {
         tag: &'a str,
     ) -> BoxFuture<'a, Result<String>> {
         Box::pin(async move {
-            let mut ddl = self.ddl_context(statement, params).await?;
-            ddl.run(statement, tag).await
+            let tag = self.ddl_context(statement, params).await?.run(statement, tag).await?;
+            self.claim_names().await.map(|()| tag)
         })
     }
 
@@ -295,9 +295,10 @@ impl Session {
             ));
         }
         self.ensure_tx().await?;
+        let _recording = self.record_run(statement);
         let state = self.statement_state(params)?;
         let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };
-        Ok(crate::ddl::Ddl { node: &self.node, shared: &self.shared, tx, state })
+        Ok(crate::ddl::Ddl { node: &self.node, shared: &self.shared, tx, state, _recording })
     }
 
     /// SET.

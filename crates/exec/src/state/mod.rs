@@ -8,6 +8,7 @@
 
 mod async_operation;
 pub(crate) mod call_stack;
+mod catalog_queries;
 mod current_of;
 pub(crate) mod deferred;
 mod fixed_role;
@@ -16,6 +17,7 @@ mod invocation;
 mod listed_statement;
 mod measurements;
 pub(crate) mod open_objects;
+mod own_catalog;
 pub(crate) mod read_only;
 mod recorded_values;
 mod routine_cache;
@@ -27,6 +29,7 @@ mod statement;
 pub(crate) mod transaction;
 mod transaction_ids;
 
+pub(crate) use catalog_queries::{CatalogQueries, CatalogQuery};
 pub use current_of::CursorPosition;
 pub(crate) use fixed_role::FixedRole;
 pub(crate) use invocation::{Invocation, TransitionTable, TriggerData};

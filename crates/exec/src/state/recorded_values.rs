@@ -1,5 +1,5 @@
-//! [`RecordedValues`]: the non-deterministic values that a statement got (time, random numbers, sequence values), and
-//! its effects outside of its transaction.
+//! [`RecordedValues`]: the non-deterministic values that a statement got (time, random numbers, sequence values, ids),
+//! and its effects outside of its transaction.
 //!
 //! A replay gets the same values, and does not repeat the effects. The same holds when a single row is evaluated again
 //! because a sequence had no cached value. A replay that needs more values than before gets new ones: the digest shows
@@ -123,6 +123,10 @@ struct Recording {
     called: Series<(Datum, Arc<[Datum]>)>,
     /// The arguments of the call that the row waits for, and their types.
     pending_call: Option<(Vec<Datum>, Vec<Type>)>,
+    /// The ids of new objects, each with what it was taken for.
+    ids: Series<(String, DescriptorId)>,
+    /// The sequences that DDL has restarted: the counter, and its next value.
+    restarted: Series<(DescriptorId, i64)>,
     /// The values of the statements inside of these functions.
     nested: Option<Arc<RecordedValues>>,
 }
@@ -161,6 +165,9 @@ impl RecordedValues {
     fn rewind_own(&self) -> Option<Arc<RecordedValues>> {
         let mut recording = self.recording.lock();
         recording.each(|series, _| series.to_start());
+        // They do not belong to a row.
+        recording.ids.to_start();
+        recording.restarted.to_start();
         recording.advised = Series::default();
         recording.called = Series::default();
         recording.nested.clone()
@@ -222,6 +229,33 @@ impl RecordedValues {
             Some(value) => Some(value),
             None => draw().map(|value| series.give(|| value)),
         }
+    }
+
+    /// The id that an earlier run has taken at this point, if that was for the same purpose.
+    pub fn id(&self, purpose: &str) -> Option<DescriptorId> {
+        let ids = &mut self.recording.lock().ids;
+        let id = ids.values.get(ids.next).filter(|(before, _)| before == purpose)?.1;
+        ids.next += 1;
+        Some(id)
+    }
+
+    /// Records a new id.
+    pub fn note_id(&self, purpose: &str, id: DescriptorId) {
+        let ids = &mut self.recording.lock().ids;
+        ids.values.truncate(ids.next);
+        ids.values.push((purpose.to_owned(), id));
+        ids.next += 1;
+    }
+
+    /// Whether an earlier run has restarted this sequence. Its values may have been given out since.
+    pub fn was_restarted(&self, counter: DescriptorId, next: i64) -> bool {
+        self.recording.lock().restarted.has((counter, next))
+    }
+
+    /// Records the restart of a sequence.
+    pub fn note_restarted(&self, counter: DescriptorId, next: i64) {
+        self.recording.lock().restarted.note((counter, next));
+        self.was_restarted(counter, next);
     }
 
     /// Whether this setval has been executed.

@@ -5,7 +5,7 @@
 
 use std::hash::Hasher;
 
-use datum::{Datum, Error};
+use datum::{ColumnType, Datum, Error, FormatSettings, Type};
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 use crate::api::{Completion, Field, Severity};
@@ -56,7 +56,17 @@ impl Digest {
         }
     }
 
-    pub fn row(&mut self, row: &[Datum]) {
+    /// A row of a result. The text of a user's type depends on the catalog, which may be another one in a replay.
+    pub fn typed_row(&mut self, row: &[Datum], types: &[ColumnType], settings: &FormatSettings) {
+        for (value, ty) in row.iter().zip(types) {
+            if (catalog::is_users(ty.ty) || ty.ty.innermost() == Type::Record) && !value.is_null() {
+                self.bytes(datum::text::to_string(value, ty.ty, settings).as_bytes());
+            }
+        }
+        self.row(row);
+    }
+
+    fn row(&mut self, row: &[Datum]) {
         self.begin(b'D');
         let mut scratch = std::mem::take(&mut self.scratch);
         scratch.clear();

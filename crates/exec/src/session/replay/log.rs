@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use base::Timestamp;
 use base::map::HashMap;
 use base::memory::Reservation;
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use catalog::DescriptorId;
 use datum::Datum;
@@ -137,8 +137,8 @@ pub(in crate::session) struct Log {
     pub stay_at: Option<Timestamp>,
     pub currval: HashMap<DescriptorId, i64>,
     pub lastval: Option<DescriptorId>,
-    /// The catalog version that all steps used.
-    pub catalog: Option<u64>,
+    /// The keys of the descriptors at which the next attempt queues before its DDL.
+    pub contested: Vec<Key>,
     /// The number of replays, and when the first one began.
     pub runs: u32,
     pub since: Option<Instant>,
@@ -168,7 +168,7 @@ impl Default for Log {
             stay_at: None,
             currval: HashMap::default(),
             lastval: None,
-            catalog: None,
+            contested: Vec::new(),
             runs: 0,
             since: None,
             copied: Vec::new(),
@@ -228,10 +228,8 @@ impl Log {
 /// Why a statement of this kind cannot be replayed, if it cannot.
 pub(in crate::session) fn bars(kind: StatementKind) -> Option<&'static str> {
     match kind {
-        StatementKind::Ddl(_) => Some("a change of the catalog"),
-        StatementKind::Utility("LOCK TABLE" | "CALL" | "DO") => None,
-        StatementKind::Utility(_) => Some("a utility statement"),
-        StatementKind::Session("LISTEN" | "UNLISTEN") => Some("LISTEN"),
+        // SPLIT AT and UNSPLIT take effect at once, outside of the transaction.
+        StatementKind::Utility("ALTER TABLE" | "ALTER INDEX") => Some("a change of ranges"),
         _ => None,
     }
 }

@@ -9,7 +9,8 @@
 //! ```
 //!
 //! The last attempt commits, and is validated like any other. The client has seen exactly the results of that attempt,
-//! so the earlier ones do not matter. Equality of results is never assumed: the digests are compared.
+//! so the earlier ones do not matter. Equality of results is never assumed: the digests are compared. Each attempt binds
+//! its statements and checks their privileges in its own catalog, so that may differ from the first attempt's.
 //!
 //! | file | |
 //! |---|---|
@@ -138,15 +139,6 @@ impl Session {
         }
         if let Some(why) = kind.and_then(log::bars) {
             return self.log.bar(why);
-        }
-        if self.tx.as_ref().is_some_and(|tx| tx.has_ddl()) {
-            return self.log.bar("a change of the catalog in a routine");
-        }
-        if let Some(tx) = &self.tx {
-            let version = tx.catalog.version;
-            if *self.log.catalog.get_or_insert(version) != version {
-                return self.log.bar("a change of the catalog by another transaction");
-            }
         }
         let what = match (kind, result) {
             (_, Err(error)) if is_outside(error) || is_retryable(error) => {
@@ -285,6 +277,14 @@ impl Session {
         Ok(())
     }
 
+    /// The same after a conflict while no statement runs: at Parse, Bind or Describe.
+    pub(super) async fn replay_between_statements(&mut self, error: Error) -> Result<()> {
+        let (failure, cancel) = (self.with_conflict(error), self.shared.cancel.clone());
+        let deadline = self.statement_deadline();
+        let replayed = super::guard(&cancel, deadline, Box::pin(self.replay(failure, None))).await;
+        replayed.inspect_err(|_| self.leave_replay())
+    }
+
     fn count(&self, conflict: &Option<txn::Error>) {
         if let Some(conflict) = conflict {
             let deadlock = matches!(conflict, txn::Error::Deadlock { .. });
@@ -421,8 +421,10 @@ impl Session {
             self.replay_step(&step).await?;
             at += 1;
         }
-        // The next statement starts from the beginning.
-        recorded.rewind();
+        // The next statement starts from the beginning. A commit without a statement continues after the last step.
+        if !self.log.steps.last().is_some_and(|step| Arc::ptr_eq(&step.recorded, &recorded)) {
+            recorded.rewind();
+        }
         (self.recorded, self.autocommit) = (recorded, autocommit);
         Ok(())
     }
@@ -461,8 +463,7 @@ impl Session {
         {
             return Err(Stop::Failed(self.with_conflict(error.clone())));
         }
-        let moved = self.tx.as_ref().is_some_and(|tx| Some(tx.catalog.version) != self.log.catalog);
-        let same = recorder.finish(&result) == step.said && !moved;
+        let same = recorder.finish(&result) == step.said;
         if !same && !planted::on(Bug::ReplayWithoutComparing) {
             return Err(Stop::Differs);
         }

@@ -118,13 +118,13 @@ impl Sink for Recorder<'_> {
         while self.must_repeat()
             && let Some(row) = rows.next()
         {
-            self.digest.row(row);
+            self.digest.typed_row(row, rows.types, rows.settings);
             self.passes()?;
         }
         let offered = rows.clone();
         let sent = self.sink.rows(rows);
         let taken = offered.len() - rows.len();
-        offered.take(taken).for_each(|row| self.digest.row(row));
+        offered.take(taken).for_each(|row| self.digest.typed_row(row, rows.types, rows.settings));
         sent
     }
 

@@ -1,0 +1,70 @@
+//! The steps of a session around DDL that keep it from conflicting with the DDL of other transactions.
+
+use std::time::Duration;
+
+use catalog::{Recording, Reliance};
+use datum::Result;
+use sql::{Statement, StatementKind};
+
+use super::Session;
+use super::run::guard;
+use crate::operators::scan::LOCK_WAIT_MAX;
+use crate::stored_catalog::VERSION_WAIT_MAX;
+
+impl Session {
+    /// While a statement is bound: notes its lookups if it is DDL.
+    pub(super) fn record_binding(&mut self, kind: StatementKind) -> Option<Recording> {
+        let tx = self.tx.as_mut().filter(|tx| matches!(kind, StatementKind::Ddl(_)) && !tx.is_as_of)?;
+        Some(tx.record_lookups(None))
+    }
+
+    /// While a statement runs as DDL: notes its lookups, unless it cannot change a descriptor.
+    pub(super) fn record_run(&mut self, statement: &Statement) -> Option<Recording> {
+        use Statement as S;
+        let is_ddl =
+            !matches!(statement, S::Analyze(_) | S::Vacuum { .. } | S::Cluster(_) | S::LockTable { .. });
+        let tx = self.tx.as_mut().filter(|tx| is_ddl && !tx.is_as_of)?;
+        let copies_tables = matches!(statement, S::CreateTable(_));
+        Some(tx.record_lookups(Some(Reliance { copies_tables, is_serializable: is_serializable(tx) })))
+    }
+
+    /// After a DDL statement: see [`Tx::claim_names`](crate::state::Tx::claim_names).
+    pub(super) async fn claim_names(&mut self) -> Result<()> {
+        let wait = self.catalog_wait();
+        self.parts()?.0.claim_names(wait).await
+    }
+
+    /// Before the first DDL of a replay: queues at the descriptors that the last attempt has changed, and then moves to the
+    /// present. Otherwise many sessions that change one role or schema could defeat one of them each time.
+    pub(super) async fn queue_for_replay(&mut self) -> Result<()> {
+        let (contested, wait) = (std::mem::take(&mut self.log.contested), self.catalog_wait());
+        let (tx, _) = self.parts()?;
+        tx.queue_at(&contested, wait).await?;
+        tx.txn.catch_up().await?;
+        tx.follow_catalog().await
+    }
+
+    /// Before a commit with DDL: waits for its turn, and checks that the DDL holds in the newest catalog. Nothing of the
+    /// commit has been sent, so this can be cancelled.
+    pub(super) async fn lock_catalog(&mut self) -> Result<()> {
+        // PostgreSQL has no such wait, so a short lock_timeout must not end it.
+        let wait = self.catalog_wait().max(VERSION_WAIT_MAX);
+        let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
+        let Some(tx) = &mut self.tx else { return Ok(()) };
+        self.log.contested = tx.contested_keys();
+        guard(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
+        guard(&cancel, deadline, tx.lock_catalog(wait)).await?;
+        let session = self.statement_session();
+        let (tx, _) = self.parts()?;
+        if !is_serializable(tx) { Ok(()) } else { tx.check_catalog_queries(&session) }
+    }
+
+    fn catalog_wait(&self) -> Duration {
+        self.shared.change_settings(|settings| settings.fast().lock_timeout).unwrap_or(LOCK_WAIT_MAX)
+    }
+}
+
+/// Every isolation level runs as SERIALIZABLE.
+fn is_serializable(_tx: &crate::state::Tx) -> bool {
+    true
+}
