@@ -1,16 +1,15 @@
-//! Which sessions block which, across nodes.
-//!
-//! A gateway knows the transactions and advisory locks of its sessions. A leaseholder knows which transactions wait
-//! for row locks. [`blockers`] joins what all nodes report. They report at slightly different times.
+//! [`BusySession`]: a session with its transaction and its advisory locks, as other nodes are told.
 
 use base::TxnId;
-use base::map::{HashMap, HashSet};
+use base::map::HashMap;
 use catalog::DescriptorId;
+use lock_waits::{Blocker, Hindrance, Mode, Object, Owner, Party, Question, Report, Wait};
 use proto::SessionStatus;
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
 use crate::node::Node;
+use crate::time::from_postgres;
 
 /// A session that works, is in a transaction, or holds advisory locks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,15 +50,6 @@ impl BusySession {
     }
 }
 
-/// What a session waits for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Blocked {
-    /// `row lock` or `advisory lock`.
-    pub lock: &'static str,
-    /// The process ids of the sessions that block it. Empty if none of them was reported.
-    pub by: Vec<i32>,
-}
-
 impl Node {
     /// The sessions of this node that may wait, or block others.
     pub fn busy_sessions_here(&self) -> Vec<BusySession> {
@@ -82,35 +72,43 @@ impl Node {
     }
 }
 
-/// What each waiting session waits for, by process id. `row_waits`: each waiting transaction, and those before it.
-pub fn blockers<'a>(
-    sessions: impl Iterator<Item = &'a BusySession> + Clone,
-    row_waits: impl Iterator<Item = (TxnId, &'a [TxnId])>,
-) -> HashMap<i32, Blocked> {
-    let pids: HashMap<TxnId, i32> =
-        sessions.clone().filter_map(|it| Some((it.txn?, it.status.pid))).collect();
-    let mut all: HashMap<i32, Blocked> = HashMap::default();
-    for (waiter, holders) in row_waits {
-        if let Some(pid) = pids.get(&waiter) {
-            let blocked = all.entry(*pid).or_insert(Blocked { lock: "row lock", by: Vec::new() });
-            blocked.by.extend(holders.iter().filter_map(|txn| pids.get(txn)));
+/// What the sessions of a node below cluster version 6 add to the graph of waits. Such a node does not tell the order
+/// of its queues.
+pub fn report_of(sessions: &[BusySession], question: &Question) -> Report {
+    let mut report = Report::default();
+    let mut holders: HashMap<Object, Vec<(i32, bool)>> = HashMap::default();
+    for BusySession { status, txn, advisory } in sessions {
+        let (pid, age) = (status.pid, from_postgres(status.query_start));
+        let patience = (status.state == "active").then(Default::default);
+        report.owners.push(Owner { pid, txn: *txn, age, patience });
+        for lock in advisory {
+            let object = Object::Advisory { database: lock.key.0, key: lock.key.1 };
+            if lock.granted {
+                holders.entry(object).or_default().push((pid, lock.exclusive));
+            } else {
+                let lock = lock_waits::Lock {
+                    object,
+                    mode: if lock.exclusive { Mode::Exclusive } else { Mode::Share },
+                };
+                report.waits.push(Wait {
+                    id: 0,
+                    party: Party::Session(pid),
+                    age,
+                    lock,
+                    blockers: Vec::new(),
+                });
+            }
         }
     }
-    let locks = sessions.flat_map(|it| it.advisory.iter().map(|lock| (it.status.pid, *lock)));
-    let (held, wanted): (Vec<_>, Vec<_>) = locks.partition(|(_, lock)| lock.granted);
-    let keys: HashSet<_> = wanted.iter().map(|(_, lock)| lock.key).collect();
-    let mut holders: HashMap<_, Vec<(i32, bool)>> = HashMap::default();
-    for (pid, lock) in held.iter().filter(|(_, lock)| keys.contains(&lock.key)) {
-        holders.entry(lock.key).or_default().push((*pid, lock.exclusive));
+    for (pid, lock) in &question.sessions {
+        let all = holders.get(&lock.object).into_iter().flatten();
+        let conflicting = all.filter(|(_, exclusive)| *exclusive || lock.mode == Mode::Exclusive);
+        let blocker = |(pid, _): &(i32, bool)| Blocker {
+            party: Party::Session(*pid),
+            hindrance: Hindrance::Holds,
+            grant: 0,
+        };
+        report.blockers.push((*pid, lock.clone(), conflicting.map(blocker).collect()));
     }
-    for (pid, lock) in wanted {
-        let conflicting = holders.get(&lock.key).into_iter().flatten();
-        let by = conflicting.filter(|(holder, exclusive)| *holder != pid && (*exclusive || lock.exclusive));
-        all.insert(pid, Blocked { lock: "advisory lock", by: by.map(|(holder, _)| *holder).collect() });
-    }
-    for blocked in all.values_mut() {
-        blocked.by.sort_unstable();
-        blocked.by.dedup();
-    }
-    all
+    report
 }

@@ -4,9 +4,10 @@ use base::NodeId;
 use datum::Error;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
+use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
-use crate::locks::{NodeLocks, NodeWaits};
+use crate::locks::NodeLocks;
 use crate::statement_stats::{StatementKey, StatementReport};
 
 /// The number of low bits in a session's process id that count the sessions of a node. The higher bits contain the
@@ -41,8 +42,8 @@ pub trait Gateways: Send + Sync {
     /// Sets counters to 0 at all other nodes. Returns those that have not answered.
     fn reset_counters(&self, filters: Vec<CounterFilter>) -> BoxFuture<'_, Vec<NodeId>>;
 
-    /// The sessions and waits of all other nodes.
-    fn waits(&self) -> BoxFuture<'_, Gathered<NodeWaits>>;
+    /// The sessions of all other nodes that may hold locks.
+    fn busy_sessions(&self) -> BoxFuture<'_, Gathered<Vec<BusySession>>>;
 
     /// The locks of all other nodes, and the row locks of this one.
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;

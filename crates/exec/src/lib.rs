@@ -101,7 +101,7 @@ pub use catalog::keys::{
 };
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};
-pub use node::{Node, NodeConfig, NodeParts, RowWaits};
+pub use node::{Node, NodeConfig, NodeParts};
 pub use observer::{KeyNames, Observer, Roles};
 pub use session::Session;
 pub use status::QUERY_BYTES_MAX;

@@ -1,4 +1,4 @@
-//! The locks and waits of all nodes, for pg_locks, pg_blocking_pids and pg_stat_activity.
+//! The locks of all nodes, for pg_locks.
 //!
 //! A gateway knows the advisory locks and the transactions of its sessions. A leaseholder knows the row locks of
 //! transactions. They report at slightly different times.
@@ -6,24 +6,15 @@
 use base::map::HashMap;
 use base::{Key, TxnId};
 use catalog::{Snapshot, TableDescriptor, layout};
-use proto::{LockStrength, RowLockStatus, SessionStatus};
+use proto::{LockStrength, RowLockStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
-use crate::blocking::{self, Blocked, BusySession};
+use crate::blocking::BusySession;
 use crate::gateways::Gathered;
 use crate::node::Node;
 
-/// The sessions of some nodes, and the waits for row locks in the ranges that they lead.
-#[derive(Default)]
-pub struct NodeWaits {
-    /// The sessions that may wait, or block others.
-    pub sessions: Vec<BusySession>,
-    /// Each waiting transaction, and those before it.
-    pub rows: Vec<(TxnId, Vec<TxnId>)>,
-}
-
-/// What pg_locks shows of some nodes besides their [`NodeWaits`].
+/// What pg_locks shows of some nodes besides their sessions.
 #[derive(Default, Serialize, Deserialize)]
 pub struct NodeLocks {
     /// The row locks in the ranges that they lead.
@@ -38,51 +29,13 @@ impl Node {
         self.advisory.all().into_iter().filter_map(|lock| Some((lock.pid, lock.waits_since?))).collect()
     }
 
-    async fn cluster_waits(&self) -> Gathered<NodeWaits> {
+    async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {
         let mut all = match self.gateways.get() {
-            Some(gateways) => gateways.waits().await,
+            Some(gateways) => gateways.busy_sessions().await,
             None => Gathered::default(),
         };
-        let NodeWaits { sessions, rows } = &mut all.found;
-        sessions.extend(self.busy_sessions_here());
-        if let Some(waits_here) = self.row_waits.get() {
-            let each = sessions.iter().filter_map(BusySession::txn).map(|txn| (txn, waits_here(txn)));
-            rows.extend(each.filter(|(_, holders)| !holders.is_empty()));
-        }
+        all.found.extend(self.busy_sessions_here());
         all
-    }
-
-    /// What each waiting session of the cluster waits for, by process id.
-    pub(crate) async fn cluster_blockers(&self) -> Gathered<HashMap<i32, Blocked>> {
-        self.cluster_waits().await.map(|NodeWaits { sessions, rows }| {
-            let rows = rows.iter().map(|(txn, holders)| (*txn, holders.as_slice()));
-            let mut all = blocking::blockers(sessions.iter(), rows);
-            // A session also waits for those before it in a queue. Only its own node knows their order.
-            for (pid, blocked) in &mut all {
-                blocked.by.extend(self.advisory.blockers(*pid).into_iter().flat_map(|(_, _, pids)| pids));
-                blocked.by.sort_unstable();
-                blocked.by.dedup();
-            }
-            all
-        })
-    }
-
-    /// Marks the sessions that wait for a row lock at another node. Their own node does not know that. `asking` is the
-    /// session that wants to know.
-    pub(crate) async fn add_remote_waits(&self, sessions: &mut [SessionStatus], asking: i32) {
-        let is_running = |session: &SessionStatus| session.wait.is_none() && session.pid != asking;
-        if !sessions.iter().any(is_running) {
-            return;
-        }
-        let blocked = self.cluster_waits().await.found;
-        let txns: HashMap<i32, TxnId> =
-            blocked.sessions.iter().filter_map(|it| Some((it.status.pid, it.txn()?))).collect();
-        let waiters: base::map::HashSet<TxnId> = blocked.rows.iter().map(|(txn, _)| *txn).collect();
-        for session in sessions {
-            if is_running(session) && txns.get(&session.pid).is_some_and(|txn| waiters.contains(txn)) {
-                session.wait = Some(("Lock".to_owned(), "tuple".to_owned()));
-            }
-        }
     }
 
     /// The locks of all sessions of the cluster.
@@ -92,11 +45,11 @@ impl Node {
                 Some(gateways) => gateways.locks().await,
                 None => Gathered::default(),
             };
-        let waits = self.cluster_waits().await;
-        missing.extend(waits.missing);
+        let sessions = self.busy_sessions().await;
+        missing.extend(sessions.missing);
         missing.sort_unstable();
         missing.dedup();
-        let (sessions, now) = (waits.found.sessions, self.now());
+        let (sessions, now) = (sessions.found, self.now());
         let since: HashMap<i32, i64> = advisory_waits.into_iter().chain(self.advisory_waits_here()).collect();
         let mut locks = Vec::new();
         for session in &sessions {

@@ -10,7 +10,7 @@ use base::map::HashMap;
 use base::memory::Account;
 use base::metrics::{Counter, Gauge, Histogram, Registry};
 use base::version::{ClusterVersion, Inactive, Version};
-use base::{Key, Timestamp, TxnId};
+use base::{Key, Timestamp};
 use catalog::zone::Zone;
 use parking_lot::Mutex;
 use proto::{BoxFuture, RangeAdmin};
@@ -31,9 +31,6 @@ use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
 use crate::telemetry::{StatementMetrics, TraceExport};
 use crate::time::to_postgres;
-
-/// Returns the transactions that block a transaction's wait for a row lock, as far as this node knows.
-pub type RowWaits = Arc<dyn Fn(TxnId) -> Vec<TxnId> + Send + Sync>;
 
 /// Limits of a node's SQL work.
 #[derive(Clone, Debug)]
@@ -123,12 +120,13 @@ pub struct Node {
     pub version: ClusterVersion,
     /// When the node was started: microseconds since 2000-01-01 UTC.
     pub started: i64,
+    /// Its part of the cluster's graph of waits.
+    pub waits: Arc<lock_waits::Waits>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
     pub(crate) sequences: Sequences,
     pub(crate) channels: Channels,
     pub(crate) advisory: Arc<Manager>,
-    pub(crate) row_waits: OnceLock<RowWaits>,
     pub(crate) gateways: OnceLock<Arc<dyn Gateways>>,
     pub(crate) counters: Counters,
     pub(crate) replays: ReplayCounters,
@@ -211,9 +209,12 @@ impl Node {
         let digest_key = DigestKey(parts.env.rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let claims = Claims::new(parts.coordinator.clone());
-        Arc::new(Node {
-            advisory: Manager::new(claims, parts.env.clone()),
-            row_waits: OnceLock::new(),
+        let advisory = Manager::new(claims, parts.env.clone());
+        let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
+        waits.add_holders(Arc::<Manager>::downgrade(&advisory));
+        let node = Arc::new(Node {
+            advisory,
+            waits,
             gateways: OnceLock::new(),
             catalog: StoredCatalog::new(&parts.coordinator, &parts.env),
             sequences: Sequences::new(&parts.coordinator, &parts.env),
@@ -243,7 +244,9 @@ impl Node {
             rowids: AtomicU64::new(0),
             transaction_ticks: AtomicU64::new(0),
             sessions: Mutex::default(),
-        })
+        });
+        node.waits.set_sessions(Arc::<Node>::downgrade(&node));
+        node
     }
 
     /// Creates the cluster's catalog if it does not exist, and removes the advisory locks of earlier runs of this

@@ -6,7 +6,6 @@ use proto::SessionStatus;
 
 use crate::node::Node;
 use crate::state::SessionShared;
-use crate::waits::Waits;
 
 /// The text of a statement in a status is cut at this length.
 pub const QUERY_BYTES_MAX: usize = 1024;
@@ -14,14 +13,12 @@ pub const QUERY_BYTES_MAX: usize = 1024;
 impl Node {
     /// The sessions of this node, by process id.
     pub fn statuses_here(&self) -> Vec<SessionStatus> {
-        let waits = Waits::new(self);
         let status = |session: Arc<SessionShared>| {
             let activity = session.activity();
-            let wait = match activity.state {
-                "active" if self.advisory.blockers(session.pid).is_some() => Some(("Lock", "advisory")),
-                "active" if !waits.row_blockers(session.pid).is_empty() => Some(("Lock", "tuple")),
-                "active" => None,
-                _ => Some(("Client", "ClientRead")),
+            let is_active = activity.state == "active";
+            let wait = match self.waits.wait_event(session.pid, session.txn().filter(|_| is_active)) {
+                Some(event) => Some(("Lock", event)),
+                None => (!is_active).then_some(("Client", "ClientRead")),
             };
             SessionStatus {
                 pid: session.pid,

@@ -1,104 +1,76 @@
-//! The waits between sessions: for advisory locks, which this node knows, and for row locks, which the leaseholders
-//! know.
-//!
-//! Leaseholders detect deadlocks over row locks only. A deadlock that includes an advisory lock can be detected only
-//! at the gateway of its sessions, which checks when a session has waited for deadlock_timeout.
+//! The sessions of this node in the cluster's graph of waits ([`lock_waits`]).
+
+use std::time::Duration;
 
 use base::TxnId;
 use base::map::HashMap;
 use datum::Error;
 use datum::error::sqlstate;
+use lock_waits::{Blocked, Owner};
+use proto::SessionStatus;
 
-use crate::node::{Node, RowWaits};
+use crate::gateways::Gathered;
+use crate::node::Node;
+use crate::state::SessionShared;
+use crate::time::from_postgres;
 
-/// The waits between sessions at one moment.
-pub(crate) struct Waits<'a> {
-    node: &'a Node,
-    /// The current transaction of each session, and the inverse.
-    txns: HashMap<i32, TxnId>,
-    pids: HashMap<TxnId, i32>,
+/// The error 40P01. `detail` has the waits of the cycle.
+pub(crate) fn deadlock_detected(detail: impl Into<String>) -> Error {
+    Error::new(sqlstate::DEADLOCK_DETECTED, "deadlock detected").detail(detail.into())
 }
 
-impl<'a> Waits<'a> {
-    /// The waits of this node's sessions.
-    pub fn new(node: &'a Node) -> Waits<'a> {
-        let txns: HashMap<i32, TxnId> =
-            node.sessions().iter().filter_map(|session| Some((session.pid, session.txn()?))).collect();
-        let pids = txns.iter().map(|(pid, txn)| (*txn, *pid)).collect();
-        Waits { node, txns, pids }
-    }
-
-    /// The sessions that block this one.
-    pub fn blockers(&self, pid: i32) -> Vec<i32> {
-        let advisory = self.node.advisory.blockers(pid).map(|(_, _, pids)| pids).unwrap_or_default();
-        let rows = self.row_blockers(pid);
-        advisory.into_iter().chain(rows).collect()
-    }
-
-    /// The sessions that block this one by a row lock.
-    pub fn row_blockers(&self, pid: i32) -> Vec<i32> {
-        let (Some(waits), Some(txn)) = (self.node.row_waits.get(), self.txns.get(&pid)) else {
-            return Vec::new();
+impl lock_waits::Sessions for Node {
+    fn owners(&self) -> Vec<Owner> {
+        let owner = |session: &SessionShared| {
+            let (is_active, began) = session.busy_since()?;
+            let patience = is_active.then(|| session.deadlock_timeout());
+            Some(Owner { pid: session.pid, txn: session.txn(), age: from_postgres(began), patience })
         };
-        waits(*txn).iter().filter_map(|txn| self.pids.get(txn).copied()).collect()
+        self.sessions().iter().filter_map(|session| owner(session)).collect()
     }
+}
 
-    /// The sessions of a cycle of waits through this one, which comes first.
-    fn cycle(&self, pid: i32) -> Option<Vec<i32>> {
-        let mut from: HashMap<i32, i32> = HashMap::default();
-        let mut todo = vec![pid];
-        while let Some(waiter) = todo.pop() {
-            for blocker in self.blockers(waiter) {
-                if blocker == pid {
-                    let mut path = vec![waiter];
-                    while let Some(before) = path.last().and_then(|last| from.get(last)) {
-                        path.push(*before);
-                    }
-                    path.reverse();
-                    return Some(path);
-                }
-                if !from.contains_key(&blocker) {
-                    from.insert(blocker, waiter);
-                    todo.push(blocker);
-                }
-            }
-        }
-        None
-    }
-
-    fn describe(&self, pid: i32, blocker: i32) -> String {
-        match self.node.advisory.blockers(pid) {
-            Some((key, mode, _)) => {
-                let (class, object, sub) = key.shown();
-                format!(
-                    "Process {pid} waits for {} on advisory lock [{},{class},{object},{sub}]; blocked by process {blocker}.",
-                    mode.name(),
-                    key.database.0
-                )
-            }
-            None => format!("Process {pid} waits for a row lock; blocked by process {blocker}."),
-        }
+impl SessionShared {
+    /// The setting deadlock_timeout.
+    pub(crate) fn deadlock_timeout(&self) -> Duration {
+        self.change_settings(|settings| settings.timeout("deadlock_timeout"))
+            .unwrap_or(Duration::from_secs(1))
     }
 }
 
 impl Node {
-    /// Sets how leaseholders on this node are asked for waits for row locks. Call it once, before the first session.
-    pub fn set_row_waits(&self, waits: RowWaits) {
-        // A second call is ignored, because it would return the same waits.
-        let _ = self.row_waits.set(waits);
+    /// What each waiting session of the cluster waits for, by process id.
+    pub fn cluster_blockers(&self) -> proto::BoxFuture<'_, Gathered<HashMap<i32, Blocked>>> {
+        Box::pin(async move {
+            let (graph, missing) = self.waits.graph(None).await;
+            Gathered { found: graph.blocked(), missing }
+        })
     }
 
-    /// Returns 40P01 if the session is part of a deadlock, and was the last one to start waiting. (Sessions that wait
-    /// for row locks do not check for deadlocks of this kind.)
-    pub(crate) fn deadlock(&self, pid: i32) -> Option<Error> {
-        let waits = Waits::new(self);
-        let cycle = waits.cycle(pid)?;
-        if cycle.iter().max_by_key(|member| self.advisory.waits_since(**member)) != Some(&pid) {
-            return None;
+    /// Marks the sessions that wait at another node. Their own node does not know that. `asking` is the session that
+    /// wants to know.
+    pub(crate) async fn add_remote_waits(&self, sessions: &mut [SessionStatus], asking: i32) {
+        let is_running = |session: &SessionStatus| session.wait.is_none() && session.pid != asking;
+        if !sessions.iter().any(is_running) {
+            return;
         }
-        let blockers = cycle.iter().skip(1).chain(&cycle[..1]);
-        let detail: Vec<String> =
-            cycle.iter().zip(blockers).map(|(pid, blocker)| waits.describe(*pid, *blocker)).collect();
-        Some(Error::new(sqlstate::DEADLOCK_DETECTED, "deadlock detected").detail(detail.join("\n")))
+        let blocked = self.cluster_blockers().await.found;
+        for session in sessions.iter_mut().filter(|session| is_running(session)) {
+            let event = blocked.get(&session.pid).map(|blocked| blocked.lock.object.wait_event());
+            session.wait = event.map(|event| ("Lock".to_owned(), event.to_owned()));
+        }
+    }
+
+    /// Puts the waits of the cycle before the DETAIL, if a leaseholder has failed `victim` with this error. The answer
+    /// of the leaseholder does not have them, because most victims are replayed. The others of the cycle still wait as
+    /// long as the victim has its locks.
+    pub(crate) async fn with_cycle(&self, mut error: Error, victim: Option<TxnId>) -> Error {
+        if let Some(victim) = victim.filter(|_| error.code() == sqlstate::DEADLOCK_DETECTED)
+            && let Some(cycle) = self.waits.graph(Some(victim)).await.0.cycle_of(victim)
+        {
+            let detail = &mut error.fields_mut().detail;
+            *detail = Some(detail.take().map_or_else(|| cycle.clone(), |row| format!("{cycle}\n{row}")));
+        }
+        error
     }
 }

@@ -48,4 +48,4 @@ pub use local::{LocalKv, ManualClock};
 pub use proposer::{Done, Effect, Fate, Proposer};
 pub use settings::{Coordinators, Owner, Settings};
 pub use state::{decode_threshold, encode_threshold, frozen_for, is_mergeable, put_split};
-pub use wait_graph::{WaitGraph, Waits, victims};
+pub use wait_graph::{WaitGraph, Waits, victims, waits_without_rows};

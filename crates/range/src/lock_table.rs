@@ -12,6 +12,7 @@
 //! overtakes them, except for an equal upgrade. The node's [`WaitGraph`] knows all waits, and refuses one that would
 //! close a cycle. A lock is void if the process of its transaction's coordinator is gone.
 
+mod overtake;
 mod queue;
 
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::trace::{self, Kind};
 use base::{Key, RangeId, TxnId};
+use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::wire::replication::HeldLock;
 use proto::{KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
@@ -408,11 +410,22 @@ impl LockTable {
         takes: bool,
     ) -> QueuePlace {
         let (answer, received) = oneshot::channel();
-        let wait = self.waits.wait_id();
+        let (wait, verdicts) = self.waits.begin(txn, key, strength);
         let queue = inner.queues.entry(key.clone()).or_default();
         let (at, holds, targets) = (queue.waits_of(txn).end, queue.held_by(txn.id), Targets::new());
         let since = Instant::now();
-        let waiter = Waiter { wait, txn: txn.clone(), strength, holds, takes, since, targets, answer };
+        let waiter = Waiter {
+            wait,
+            txn: txn.clone(),
+            strength,
+            holds,
+            takes,
+            since,
+            targets,
+            is_only_queued: false,
+            overtakes: false,
+            answer,
+        };
         queue.waiters.insert(at, waiter);
         self.pump(inner, key, at);
         self.count(inner);
@@ -423,6 +436,7 @@ impl LockTable {
             txn: txn.clone(),
             strength,
             answer: received,
+            verdicts,
         }
     }
 
@@ -496,8 +510,9 @@ impl LockTable {
     /// Gives a waiter new targets. Returns `false` if they close a cycle.
     fn retarget(&self, queue: &mut Queue, at: usize, targets: Targets) -> bool {
         let report = |waiter: &Waiter| {
-            self.waits.set(waiter.wait, waiter.txn.id, waiter.txn.age, waiter.targets.clone())
+            self.waits.set(waiter.wait, waiter.txn.id, waiter.targets.clone(), waiter.is_only_queued)
         };
+        queue.waiters[at].is_only_queued = queue.is_only_queued(at);
         let is_new = std::mem::replace(&mut queue.waiters[at].targets, targets).is_empty();
         let accepted = report(&queue.waiters[at]);
         if accepted || is_new {
@@ -523,10 +538,14 @@ impl LockTable {
                 answer = &mut queued.answer => {
                     return answer.unwrap_or_else(|_| Err(self.ended()));
                 }
+                verdict = queued.verdicts.next() => match verdict {
+                    Verdict::Fail { .. } => return Err(KvError::Deadlock { key: queued.key.clone() }),
+                    Verdict::Overtake { .. } => {
+                        self.overtake(&queued);
+                        continue;
+                    }
+                },
                 () = tokio::time::sleep_until(tick) => {}
-            }
-            if self.waits.is_condemned(queued.txn.id) {
-                return Err(KvError::Deadlock { key: queued.key.clone() });
             }
             self.release_ended(&queued.key, queued.strength).await;
             let mut inner = self.inner.lock();
@@ -559,6 +578,7 @@ struct QueuePlace {
     txn: TxnRef,
     strength: LockStrength,
     answer: oneshot::Receiver<Result<(), KvError>>,
+    verdicts: Arc<Mailbox>,
 }
 
 impl Drop for QueuePlace {

@@ -7,41 +7,63 @@
 //!    └──────── refused ───────┘     t3 gets 40P01
 //! ```
 //!
-//! Cycles through the leaseholders of several nodes are not found here. A node that has collected the waits of all
-//! nodes finds them with [`victims`], and tells each node which of its waiters must fail.
+//! If a member of the cycle only stands in a queue, it overtakes instead (K11). Cycles through several nodes, or through
+//! other kinds of locks, are found by [`lock_waits`], to which this graph reports. Below cluster version 6 a node
+//! finds the former with [`victims`].
 
 mod edges;
+mod report;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, OnceLock};
 
-use base::TxnId;
-use base::map::{HashMap, HashSet};
+use base::map::HashMap;
+use base::{Key, TxnId};
 use hybrid_clock::Timestamp;
+use lock_waits::{Mailbox, Party, Verdict};
 use parking_lot::Mutex;
+use proto::{LockStrength, TxnRef};
 use smallvec::SmallVec;
+use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use self::edges::Edges;
+pub use self::report::waits_without_rows;
+
+/// The number of failed waits that are kept, so that their errors can name the cycle.
+const FAILED_MAX: usize = 64;
 
 /// The waits of transactions on one node. Shared by all of its ranges.
 #[derive(Default)]
 pub struct WaitGraph {
     inner: Mutex<Inner>,
+    /// Wakes the search for deadlocks.
+    alarm: OnceLock<Arc<Notify>>,
 }
 
 #[derive(Default)]
 struct Inner {
     next: u64,
-    waits: HashMap<TxnId, Waiter>,
+    /// A transaction may wait for several locks at once.
+    waits: HashMap<TxnId, SmallVec<[Place; 1]>>,
     /// The targets of all `waits`. They have no cycle.
     edges: Edges,
-    /// Waiters that must fail.
-    condemned: HashSet<TxnId>,
+    /// The last waits that have failed in a deadlock, the newest first.
+    failed: VecDeque<(TxnId, Place)>,
 }
 
-struct Waiter {
+#[derive(Clone)]
+struct Place {
+    id: WaitId,
     age: Timestamp,
-    /// A transaction may wait for several locks at once.
-    places: SmallVec<[(WaitId, Targets); 1]>,
+    key: Key,
+    strength: LockStrength,
+    targets: Targets,
+    /// No holder conflicts with it.
+    is_only_queued: bool,
+    /// How often it has got new targets, and when last.
+    changes: (u64, Instant),
+    mailbox: Arc<Mailbox>,
 }
 
 /// Each waiting transaction, the start of its first attempt, and the transactions that it waits for.
@@ -99,75 +121,120 @@ impl WaitGraph {
     /// All waits on this node.
     pub fn all(&self) -> Waits {
         let inner = self.inner.lock();
-        inner
-            .waits
-            .iter()
-            .map(|(txn, waiter)| (*txn, waiter.age, inner.edges.targets(*txn).to_vec()))
-            .collect()
+        let wait = |(txn, places): (&TxnId, &SmallVec<[Place; 1]>)| {
+            let targets = inner.edges.targets(*txn);
+            (!targets.is_empty()).then(|| (*txn, places[0].age, targets.to_vec()))
+        };
+        inner.waits.iter().filter_map(wait).collect()
     }
 
     /// Makes these transactions fail, if they wait here.
     pub fn condemn(&self, victims: &BTreeSet<TxnId>) {
-        let mut inner = self.inner.lock();
-        let waiting: Vec<TxnId> =
-            victims.iter().filter(|victim| inner.waits.contains_key(*victim)).copied().collect();
-        inner.condemned = waiting.into_iter().collect();
+        let inner = self.inner.lock();
+        for place in victims.iter().filter_map(|victim| inner.waits.get(victim)).flatten() {
+            place.mailbox.post(Verdict::Fail { detail: String::new() });
+        }
     }
 
-    /// Whether a waiting transaction must fail.
-    pub(crate) fn is_condemned(&self, waiter: TxnId) -> bool {
-        self.inner.lock().condemned.contains(&waiter)
-    }
-
-    pub(crate) fn wait_id(&self) -> WaitId {
+    /// A wait begins, without targets. The mailbox tells it if it has to end a cycle.
+    pub(crate) fn begin(&self, txn: &TxnRef, key: &Key, strength: LockStrength) -> (WaitId, Arc<Mailbox>) {
         let mut inner = self.inner.lock();
         inner.next += 1;
-        WaitId(inner.next)
+        let (id, mailbox) = (WaitId(inner.next), Arc::new(Mailbox::default()));
+        inner.waits.entry(txn.id).or_default().push(Place {
+            id,
+            age: txn.age,
+            key: key.clone(),
+            strength,
+            targets: Targets::new(),
+            is_only_queued: false,
+            changes: (0, Instant::now()),
+            mailbox: mailbox.clone(),
+        });
+        (id, mailbox)
     }
 
-    /// Sets the transactions that this wait of `waiter` is for. Returns `false` if that would close a cycle; the wait
-    /// then has no targets. A condemned waiter stays condemned.
+    /// Sets the transactions that this wait of `waiter` is for. Returns `false` if that would close a cycle that no
+    /// wait can end by overtaking; the wait then has no targets.
     #[must_use]
-    pub(crate) fn set(&self, id: WaitId, waiter: TxnId, age: Timestamp, targets: Targets) -> bool {
+    pub(crate) fn set(&self, id: WaitId, waiter: TxnId, targets: Targets, is_only_queued: bool) -> bool {
         let mut inner = self.inner.lock();
-        inner.remove(id, waiter);
-        inner.edges.add(waiter, &targets);
-        if inner.edges.is_in_cycle(waiter) {
-            inner.edges.remove(waiter, &targets);
+        let Some(place) = inner.retarget(id, waiter, targets) else { return true };
+        place.is_only_queued = is_only_queued;
+        if inner.edges.is_in_cycle(waiter) && !inner.reorder(waiter) {
+            inner.note_failure(id, waiter);
+            inner.retarget(id, waiter, Targets::new());
             return false;
         }
-        if !targets.is_empty() {
-            let waiting = inner.waits.entry(waiter);
-            waiting.or_insert_with(|| Waiter { age, places: SmallVec::new() }).places.push((id, targets));
-        }
+        self.alarm.get().inspect(|alarm| alarm.notify_one());
         true
     }
 
     /// This wait is over.
     pub(crate) fn remove(&self, id: WaitId, waiter: TxnId) {
         let mut inner = self.inner.lock();
-        inner.remove(id, waiter);
-        if !inner.waits.contains_key(&waiter) {
-            inner.condemned.remove(&waiter);
+        let Some(places) = inner.waits.get_mut(&waiter) else { return };
+        let Some(at) = places.iter().position(|place| place.id == id) else { return };
+        let place = places.remove(at);
+        if places.is_empty() {
+            inner.waits.remove(&waiter);
         }
+        inner.edges.remove(waiter, &place.targets);
     }
 }
 
 impl Inner {
-    fn remove(&mut self, id: WaitId, waiter: TxnId) {
-        if let Some(waiting) = self.waits.get_mut(&waiter)
-            && let Some(at) = waiting.places.iter().position(|(other, _)| *other == id)
-        {
-            self.edges.remove(waiter, &waiting.places.remove(at).1);
-            if waiting.places.is_empty() {
-                self.waits.remove(&waiter);
+    fn place(&self, id: WaitId, waiter: TxnId) -> Option<&Place> {
+        self.waits.get(&waiter)?.iter().find(|place| place.id == id)
+    }
+
+    fn retarget(&mut self, id: WaitId, waiter: TxnId, targets: Targets) -> Option<&mut Place> {
+        let place = self.waits.get_mut(&waiter)?.iter_mut().find(|place| place.id == id)?;
+        self.edges.remove(waiter, &place.targets);
+        self.edges.add(waiter, &targets);
+        (place.targets, place.changes) = (targets, (place.changes.0 + 1, Instant::now()));
+        Some(place)
+    }
+
+    fn note_failure(&mut self, id: WaitId, waiter: TxnId) {
+        if let Some(place) = self.place(id, waiter).cloned() {
+            self.failed.truncate(FAILED_MAX - 1);
+            self.failed.push_front((waiter, place));
+        }
+    }
+
+    /// K11: ends all cycles through `waiter` by waits that overtake. If that is not possible, changes nothing and
+    /// returns `false`.
+    fn reorder(&mut self, waiter: TxnId) -> bool {
+        let members = self.edges.cycles_through(waiter);
+        let places = members
+            .iter()
+            .flat_map(|txn| self.waits.get(txn).into_iter().flatten().map(move |it| (*txn, it)));
+        let queued: Vec<(TxnId, Place)> = places
+            .filter(|(_, place)| place.is_only_queued)
+            .map(|(txn, place)| (txn, place.clone()))
+            .collect();
+        queued.iter().for_each(|(txn, place)| self.edges.remove(*txn, &place.targets));
+        let is_possible = !self.edges.is_in_cycle(waiter);
+        // Each one gets its place back unless that closes a cycle, so that no more overtake than is necessary.
+        for (txn, place) in queued {
+            self.edges.add(txn, &place.targets);
+            if is_possible
+                && let Some(first) = place.targets.first()
+                && self.edges.is_in_cycle(waiter)
+            {
+                self.retarget(place.id, txn, Targets::new());
+                place.mailbox.post(Verdict::Overtake { party: Party::Txn(*first) });
             }
         }
+        is_possible
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+    use lock_waits::RowWaits as _;
     use proptest::prelude::*;
 
     use super::*;
@@ -186,14 +253,45 @@ mod tests {
         // The age decides, whatever the transaction's current id is.
         let renamed = vec![(TxnId(9), age(1), vec![TxnId(2)]), (TxnId(2), age(2), vec![TxnId(9)])];
         assert_eq!(victims(&renamed), [TxnId(2)].into());
+    }
+
+    /// Begins a wait for these transactions. Returns its id and mailbox, unless it is refused.
+    fn wait(
+        graph: &WaitGraph,
+        waiter: u128,
+        target: u128,
+        is_only_queued: bool,
+    ) -> Option<(WaitId, Arc<Mailbox>)> {
+        let (id, age) = (TxnId(waiter), Timestamp::ZERO);
+        let txn = TxnRef { id, age, coordinator: base::NodeId(1), process: base::ProcessId(1) };
+        let (wait, mailbox) = graph.begin(&txn, &Key::MIN, LockStrength::Update);
+        if graph.set(wait, id, Targets::from_slice(&[TxnId(target)]), is_only_queued) {
+            return Some((wait, mailbox));
+        }
+        graph.remove(wait, id);
+        None
+    }
+
+    #[test]
+    fn a_verdict_reaches_only_the_wait_that_it_names() {
         let graph = WaitGraph::new();
-        let (a, b) = (graph.wait_id(), graph.wait_id());
-        assert!(graph.set(a, TxnId(1), Timestamp::default(), SmallVec::from_slice(&[TxnId(2)])));
-        graph.condemn(&[TxnId(1), TxnId(2)].into());
-        assert!(graph.is_condemned(TxnId(1)) && !graph.is_condemned(TxnId(2)));
-        graph.remove(a, TxnId(1));
-        assert!(graph.set(b, TxnId(1), Timestamp::default(), SmallVec::from_slice(&[TxnId(2)])));
-        assert!(!graph.is_condemned(TxnId(1)), "its wait has ended");
+        let (first, _) = wait(&graph, 1, 2, false).expect("it waits");
+        graph.remove(first, TxnId(1));
+        let (second, mailbox) = wait(&graph, 1, 2, false).expect("it waits");
+        let fail = Verdict::Fail { detail: String::new() };
+        graph.post(TxnId(1), first.0, fail.clone());
+        assert_eq!(mailbox.next().now_or_never(), None);
+        graph.post(TxnId(1), second.0, fail.clone());
+        assert_eq!(mailbox.next().now_or_never(), Some(fail));
+    }
+
+    #[test]
+    fn one_wait_that_only_stands_in_a_queue_ends_a_cycle() {
+        let graph = WaitGraph::new();
+        let queued = [(1, 2), (2, 3)].map(|(a, b)| wait(&graph, a, b, true).expect("it waits").1);
+        assert!(wait(&graph, 3, 1, false).is_some());
+        let verdicts: Vec<_> = queued.iter().filter_map(|mailbox| mailbox.next().now_or_never()).collect();
+        assert_eq!(verdicts, [Verdict::Overtake { party: Party::Txn(TxnId(3)) }]);
     }
 
     /// Whether a path of at most `steps` edges exists.
@@ -221,12 +319,7 @@ mod tests {
     fn a_cycle_is_found_beside_a_very_long_queue() {
         let graph = WaitGraph::new();
         for txn in 1..50_000 {
-            assert!(graph.set(
-                graph.wait_id(),
-                TxnId(txn),
-                Timestamp::ZERO,
-                Targets::from_slice(&[TxnId(txn - 1)])
-            ));
+            assert!(wait(&graph, txn, txn - 1, false).is_some());
         }
         let mut waits = graph.all();
         waits.push((TxnId(0), Timestamp::ZERO, vec![TxnId(20_000)]));
@@ -236,18 +329,17 @@ mod tests {
     #[test]
     fn a_wait_that_closes_a_cycle_is_refused() {
         let graph = WaitGraph::new();
-        let [a, b, c] = [TxnId(1), TxnId(2), TxnId(3)];
-        let (wa, wb, wc) = (graph.wait_id(), graph.wait_id(), graph.wait_id());
-        assert!(graph.set(wa, a, Timestamp::default(), SmallVec::from_slice(&[b])));
-        assert!(graph.set(wb, b, Timestamp::default(), SmallVec::from_slice(&[c])));
-        assert!(!graph.set(wc, c, Timestamp::default(), SmallVec::from_slice(&[a])));
+        let (first, _) = wait(&graph, 1, 2, false).expect("it waits");
+        let (second, _) = wait(&graph, 2, 3, false).expect("it waits");
+        assert!(wait(&graph, 3, 1, false).is_none());
         assert_eq!(graph.len(), 2);
-        assert_eq!((graph.blockers(a), graph.blockers(c)), (vec![b], vec![]));
-        graph.remove(wb, b);
-        assert!(graph.set(wc, c, Timestamp::default(), SmallVec::from_slice(&[a])));
-        assert!(!graph.set(wb, b, Timestamp::default(), SmallVec::from_slice(&[c])));
-        graph.remove(wa, a);
-        graph.remove(wc, c);
+        assert_eq!((graph.blockers(TxnId(1)), graph.blockers(TxnId(3))), (vec![TxnId(2)], vec![]));
+        assert_eq!(graph.report(Some(TxnId(3))).len(), 3, "its error can still name the cycle");
+        graph.remove(second, TxnId(2));
+        let (third, _) = wait(&graph, 3, 1, false).expect("it waits");
+        assert!(wait(&graph, 2, 3, false).is_none());
+        graph.remove(first, TxnId(1));
+        graph.remove(third, TxnId(3));
         assert!(graph.is_empty());
     }
 }

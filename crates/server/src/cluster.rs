@@ -11,7 +11,7 @@
 //! - Calls from other nodes: `call_service`. `calls` has the messages of both.
 //! - Signals and notifications for sessions at other nodes: `gateways`.
 //! - Maintenance (three replicas of every range, deadlocks over several nodes): `replication`, `replica_gc`,
-//!   `deadlocks`.
+//!   `wait_peers`, `deadlocks`.
 
 pub mod admin;
 pub mod bootstrap;
@@ -39,5 +39,6 @@ mod sizes;
 mod traced_requests;
 pub mod txn_status;
 pub mod upgrade;
+pub mod wait_peers;
 
 pub use identity::Identity;

@@ -31,6 +31,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("base", 1),
     ("collation", 1),
     ("posix-regex", 1),
+    ("lock-waits", 2),
     ("security", 2),
     ("datum", 2),
     ("import", 3),

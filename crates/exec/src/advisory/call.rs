@@ -1,16 +1,19 @@
-//! Executes the calls of advisory lock functions: waits for locks, and looks for deadlocks meanwhile.
+//! Executes the calls of advisory lock functions: waits for locks, and for verdicts on these waits.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use tokio::time::Instant;
+use lock_waits::Verdict;
 
 use super::deadlock::Cycle;
 use super::{Call, LockKey, Mode, Scope, SessionLocks};
 use crate::error::lock_timeout;
 use crate::node::Node;
+use crate::waits::deadlock_detected;
 
 /// How long a session waits for a lock.
 pub(crate) struct WaitLimits {
@@ -68,43 +71,59 @@ impl SessionLocks {
         wait: bool,
         limits: WaitLimits,
     ) -> Result<bool> {
-        let mut waiting = self.manager.request(key, self.pid, mode, !wait, node.now())?;
+        let mut request = self.manager.request(key, self.pid, mode, !wait, node.now())?;
         let _span = base::trace::span(base::trace::Kind::LockWait);
-        let asked = Instant::now();
-        let mut look = limits.deadlock_timeout;
-        let mut seen: Option<Cycle> = None;
-        loop {
-            let next = limits.lock_timeout.map_or(look, |limit| limit.min(look));
+        let mut timeout = pin!(async {
+            match limits.lock_timeout {
+                Some(limit) => tokio::time::sleep(limit).await,
+                None => std::future::pending().await,
+            }
+        });
+        if !wait || request.is_answered() {
+            // At most it waits for the claim, and not for long.
+            return tokio::select! {
+                biased;
+                answer = request.answer() => answer,
+                () = timeout => Err(lock_timeout()),
+            };
+        }
+        let mut waiting = node.waits.begin(self.pid, key.lock(mode));
+        let mut older_search = pin!(self.search_by_lists(node, limits.deadlock_timeout));
+        let detail = loop {
             tokio::select! {
                 biased;
-                answer = waiting.answer() => return answer,
-                () = tokio::time::sleep_until(asked + next) => {}
-            }
-            if limits.lock_timeout.is_some_and(|limit| asked.elapsed() >= limit) {
-                return Err(lock_timeout());
-            }
-            if let Some(deadlock) = node.deadlock(self.pid) {
-                self.forbid_retry();
-                return Err(deadlock);
-            }
-            if !node.is_sole_gateway() && self.holds_any() {
-                let cycle = match self.manager.cycle(self.pid).await {
-                    Ok(cycle) => cycle,
-                    Err(error) => {
-                        tracing::debug!(%error, "cannot check for a deadlock between nodes; will try again");
-                        None
-                    }
-                };
-                if let (Some(earlier), Some(now)) = (&seen, &cycle)
-                    && now.confirms(earlier)
-                {
-                    self.forbid_retry();
-                    return Err(Error::new(sqlstate::DEADLOCK_DETECTED, "deadlock detected")
-                        .detail("Sessions of several nodes wait for each other's advisory locks."));
+                answer = request.answer() => return answer,
+                () = &mut timeout => return Err(lock_timeout()),
+                verdict = waiting.verdict() => match verdict {
+                    Verdict::Fail { detail } => break detail,
+                    Verdict::Overtake { .. } => request.overtake(),
+                },
+                () = &mut older_search => {
+                    break "Sessions of several nodes wait for each other's advisory locks.".to_owned();
                 }
-                seen = cycle;
             }
-            look = asked.elapsed() + limits.deadlock_timeout;
+        };
+        self.forbid_retry();
+        Err(deadlock_detected(detail))
+    }
+
+    /// Below cluster version 6: completes if this session must end a deadlock among advisory locks of several nodes.
+    async fn search_by_lists(&self, node: &Node, every: Duration) {
+        let mut seen: Option<Cycle> = None;
+        while !node.version.is_active(Version::RELEASE_0_3) {
+            tokio::time::sleep(every).await;
+            if node.is_sole_gateway() || !self.holds_any() {
+                continue;
+            }
+            let cycle = Box::pin(self.manager.cycle(self.pid)).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "cannot check for a deadlock between nodes; will try again");
+                None
+            });
+            if cycle.as_ref().zip(seen.as_ref()).is_some_and(|(now, earlier)| now.confirms(earlier)) {
+                return;
+            }
+            seen = cycle;
         }
+        std::future::pending().await
     }
 }

@@ -1,4 +1,4 @@
-//! Detects deadlocks among advisory locks of several processes, after a time-out.
+//! Below cluster version 6: detects deadlocks among advisory locks of several processes, as nodes of 0.2.0 do.
 //!
 //! ```text
 //!   node 1: session 12 has A, wants B ──►  node 2: session 7 has B, wants C ──► session 9 has C, wants A

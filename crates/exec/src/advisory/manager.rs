@@ -18,6 +18,7 @@ use base::env::Env;
 use base::map::HashMap;
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
@@ -69,6 +70,8 @@ struct Entry {
 
 /// A session's lock in one mode.
 struct Holder {
+    /// The id of its request.
+    id: u64,
     pid: i32,
     mode: Mode,
 }
@@ -140,7 +143,7 @@ impl Inner {
             let Some(waiter) = entry.waiters.remove(i) else { return };
             self.waiting.remove(&pid);
             if waiter.answer.send(Ok(answer)).is_ok() && answer {
-                entry.holders.push(Holder { pid, mode });
+                entry.holders.push(Holder { id: waiter.id, pid, mode });
                 self.held += 1;
             }
             // The waiters behind this one may be able to continue.
@@ -217,33 +220,6 @@ impl Manager {
         let mut inner = self.inner.lock();
         inner.release(key, pid, mode);
         self.settle(&mut inner, key);
-    }
-
-    /// The sessions that this session waits for, and the lock that it wants.
-    pub fn blockers(&self, pid: i32) -> Option<(LockKey, Mode, Vec<i32>)> {
-        let inner = self.inner.lock();
-        let key = *inner.waiting.get(&pid)?;
-        let entry = inner.entries.get(&key)?;
-        let at = entry.waiters.iter().position(|waiter| waiter.pid == pid)?;
-        let mode = entry.waiters[at].mode;
-        let held = entry.holders.iter().map(|held| (held.pid, held.mode));
-        let before = entry.waiters.iter().take(at).map(|waiter| (waiter.pid, waiter.mode));
-        let before = before.filter(|_| !entry.holders.iter().any(|held| held.pid == pid));
-        let mut pids: Vec<i32> = held
-            .chain(before)
-            .filter(|(other, other_mode)| *other != pid && other_mode.conflicts(mode))
-            .map(|(other, _)| other)
-            .collect();
-        pids.sort_unstable();
-        pids.dedup();
-        Some((key, mode, pids))
-    }
-
-    /// When the session's wait began, if it waits.
-    pub fn waits_since(&self, pid: i32) -> Option<Instant> {
-        let inner = self.inner.lock();
-        let entry = inner.entries.get(inner.waiting.get(&pid)?)?;
-        entry.waiters.iter().find(|waiter| waiter.pid == pid).map(|waiter| waiter.since)
     }
 
     /// Finds a deadlock over advisory locks of several processes in which this session must get the error.
@@ -382,6 +358,25 @@ impl Manager {
     }
 }
 
+impl Holders for Manager {
+    fn blockers(&self, pid: i32, lock: &Lock, extent: Extent) -> Vec<Blocker> {
+        let Some((key, mode)) = LockKey::of(lock) else { return Vec::new() };
+        let inner = self.inner.lock();
+        let Some(entry) = inner.entries.get(&key) else { return Vec::new() };
+        let blocker = |hindrance, pid, grant| Blocker { party: Party::Session(pid), hindrance, grant };
+        let held = entry.holders.iter().filter(|held| held.pid != pid && held.mode.conflicts(mode));
+        // Each process has its own queue, and a session that holds the lock does not stand in it.
+        let holds = entry.holders.iter().any(|held| held.pid == pid);
+        let at = entry.waiters.iter().position(|waiter| waiter.pid == pid).filter(|_| !holds);
+        let before = entry.waiters.range(..at.unwrap_or(0)).rev();
+        let before = before.filter(|other| !other.no_wait && other.mode.conflicts(mode));
+        // Only an exclusive request keeps a waiter from a lock that it could have, and each waits for all holders.
+        let before = before.take(if extent == Extent::Cycles { 1 } else { usize::MAX });
+        let held = held.map(|held| blocker(Hindrance::Holds, held.pid, held.id));
+        held.chain(before.map(|other| blocker(Hindrance::Queued, other.pid, other.id))).collect()
+    }
+}
+
 enum Step {
     Stop,
     /// The row grants more than is needed. Keep it for a moment, in case the lock is needed again.
@@ -415,6 +410,22 @@ pub(crate) struct LockRequest {
 }
 
 impl LockRequest {
+    /// Whether [`LockRequest::answer`] would not wait.
+    pub fn is_answered(&self) -> bool {
+        self.answered.as_ref().is_some_and(|answered| !answered.is_empty())
+    }
+
+    /// K11: goes to the head of the queue.
+    pub fn overtake(&self) {
+        let mut inner = self.manager.inner.lock();
+        if let Some(entry) = inner.entries.get_mut(&self.key)
+            && let Some(at) = entry.waiters.iter().position(|waiter| waiter.id == self.id)
+        {
+            entry.waiters.make_contiguous()[..=at].rotate_right(1);
+            self.manager.settle(&mut inner, self.key);
+        }
+    }
+
     /// Waits for the answer: whether the session has got the lock. Cancel-safe.
     ///
     /// # Errors

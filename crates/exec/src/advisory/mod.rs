@@ -14,8 +14,8 @@
 //! protects, so it must never be lost. Therefore it is stored in a row, which small transactions of their own change,
 //! not that of the user. A process loses its claims when it ends; a session releases its locks when it ends.
 //!
-//! Deadlocks are detected when a session has waited for deadlock_timeout: among the sessions of a node, including row
-//! locks (`waits.rs`), and among the advisory locks of all nodes (`deadlock.rs`).
+//! The waits are part of the cluster's graph ([`lock_waits`]), which finds deadlocks. Below cluster version 6 that graph
+//! has only the waits of one node, and `deadlock.rs` searches among the advisory locks of all nodes.
 //!
 //! Among the sessions of one process a lock is passed on in memory, in the order of the requests. A claim is kept for
 //! a moment after its last use, so that taking the same lock again is cheap. A waiter for a lock of another process
@@ -32,6 +32,7 @@ mod session;
 
 use catalog::DescriptorId;
 use datum::{Datum, Error, Result};
+use lock_waits::{Lock, Object};
 
 pub(crate) use call::WaitLimits;
 pub(crate) use claim::{Claims, recode};
@@ -53,6 +54,21 @@ impl LockKey {
     /// classid, objid and objsubid of pg_locks.
     pub fn shown(&self) -> (u32, u32, i16) {
         ((self.value >> 32) as u32, self.value as u32, if self.pair { 2 } else { 1 })
+    }
+
+    /// The lock in the graph of waits.
+    fn lock(&self, mode: Mode) -> Lock {
+        let object = Object::Advisory { database: self.database.0, key: self.shown() };
+        let mode = if mode == Mode::Shared { lock_waits::Mode::Share } else { lock_waits::Mode::Exclusive };
+        Lock { object, mode }
+    }
+
+    /// The inverse of [`LockKey::lock`]; `None` for a lock of another kind.
+    fn of(lock: &Lock) -> Option<(LockKey, Mode)> {
+        let Object::Advisory { database, key: (high, low, sub) } = lock.object else { return None };
+        let value = i64::from(high) << 32 | i64::from(low);
+        let mode = if lock.mode == lock_waits::Mode::Share { Mode::Shared } else { Mode::Exclusive };
+        Some((LockKey { database: DescriptorId(database), pair: sub == 2, value }, mode))
     }
 }
 

@@ -12,6 +12,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_blocking_pids", pg_blocking_pids),
     function("pg_cancel_backend", |call| signal(call, SessionSignal::Cancel)),
     function("pg_conf_load_time", start_time),
+    function("pg_isolation_test_session_is_blocked", is_blocked_by_any),
     function("pg_notification_queue_usage", pg_notification_queue_usage),
     function("pg_notify", pg_notify),
     function("pg_postmaster_start_time", start_time),
@@ -29,6 +30,18 @@ fn pg_blocking_pids(call: &Call<'_>) -> Result<Datum> {
     call.session.measured(Measurement::Blockers, |known| {
         let pids = known.blockers.get(&pid).into_iter().flat_map(|blocked| &blocked.by);
         Datum::array(Type::Int4, pids.copied().map(Datum::Int4).collect())
+    })
+}
+
+/// Whether one of these sessions blocks the session.
+fn is_blocked_by_any(call: &Call<'_>) -> Result<Datum> {
+    let [pid, Datum::Array(others)] = call.args()? else {
+        return Err(Error::internal("pg_isolation_test_session_is_blocked has unexpected arguments"));
+    };
+    let pid = pid.as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
+    call.session.measured(Measurement::Blockers, |known| {
+        let mut pids = known.blockers.get(&pid).into_iter().flat_map(|blocked| &blocked.by);
+        Datum::Bool(pids.any(|pid| others.items.iter().any(|other| other.as_i64() == Some(i64::from(*pid)))))
     })
 }
 

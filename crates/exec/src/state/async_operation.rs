@@ -4,8 +4,6 @@
 //! ([`AsyncOperation`]) and fails. The caller then does that ([`StatementSession::perform`]) and evaluates the row
 //! again, with the same values for the calls that have succeeded.
 
-use std::time::Duration;
-
 use datum::Result;
 
 use super::{AsyncOperation, StatementSession};
@@ -65,10 +63,8 @@ impl StatementSession {
 
     /// Executes an advisory lock call that a row waits for.
     async fn do_advisory(&self, call: Call) -> Result<()> {
-        let limits = self.shared.change_settings(|settings| WaitLimits {
-            lock_timeout: settings.fast().lock_timeout,
-            deadlock_timeout: settings.timeout("deadlock_timeout").unwrap_or(Duration::from_secs(1)),
-        });
+        let lock_timeout = self.shared.change_settings(|settings| settings.fast().lock_timeout);
+        let limits = WaitLimits { lock_timeout, deadlock_timeout: self.shared.deadlock_timeout() };
         let called = self.shared.advisory.call(&self.node, call, limits).await;
         let (done, warning) = called.inspect_err(|error| self.shared.count_if_deadlock(error))?;
         if let Some(warning) = warning {

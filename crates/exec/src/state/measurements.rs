@@ -10,11 +10,11 @@ use base::{NodeId, Span};
 use catalog::{DescriptorId, RelationKind, Snapshot, TableDescriptor, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
+use lock_waits::Blocked;
 use system_views::{CounterReport, Lock};
 
 use super::{AsyncOperation, StatementSession};
 use crate::api::Severity;
-use crate::blocking::Blocked;
 use crate::error::from_kv;
 use crate::gateways::warnings;
 

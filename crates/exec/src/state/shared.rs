@@ -199,6 +199,12 @@ impl SessionShared {
         self.activity.lock().clone()
     }
 
+    /// Unless it is idle: whether it runs a statement, and when its transaction began.
+    pub(crate) fn busy_since(&self) -> Option<(bool, i64)> {
+        let Activity { state, xact_start, query_start, .. } = *self.activity.lock();
+        (state != "idle").then_some((state == "active", xact_start.unwrap_or(query_start)))
+    }
+
     pub(crate) fn set_activity(&self, change: impl FnOnce(&mut Activity)) {
         let mut activity = self.activity.lock();
         let (state, since) = (activity.state, activity.state_change);

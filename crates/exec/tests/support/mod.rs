@@ -225,8 +225,8 @@ fn make_node(
     let ranges = Arc::new(kv.clone());
     let version = base::version::ClusterVersion::new(base::version::Version::NEWEST);
     let node = Node::new(NodeParts { coordinator, ranges, env, memory, metrics, config, version });
-    let waits = kv.waits().clone();
-    node.set_row_waits(Arc::new(move |txn| waits.blockers(txn)));
+    node.waits.set_rows(kv.waits().clone());
+    node.env.spawn("deadlocks", node.waits.clone().search());
     node
 }
 

@@ -45,6 +45,10 @@ pub(super) struct Waiter {
     pub since: Instant,
     /// The transactions that it waits for, as last reported to the wait graph.
     pub targets: Targets,
+    /// [`Queue::is_only_queued`], as last reported.
+    pub is_only_queued: bool,
+    /// It gets the lock out of turn (K11).
+    pub overtakes: bool,
     pub answer: oneshot::Sender<Result<(), KvError>>,
 }
 
@@ -105,13 +109,22 @@ impl Queue {
             && self.held_by(txn.id).is_none()
     }
 
+    /// Whether no holder conflicts with this waiter, so that only other waiters are in its way.
+    pub fn is_only_queued(&self, at: usize) -> bool {
+        let waiter = &self.waiters[at];
+        self.conflicting_holders(waiter.txn.id, waiter.strength).next().is_none()
+    }
+
     /// The first waiter from position `from` on that is free or has new targets, and these targets.
     pub fn next_change(&self, from: usize) -> Option<(usize, Targets)> {
         let mut targets = Targets::new();
         for (at, waiter) in (from..).zip(self.waiters.range(from..)) {
             targets.clear();
-            self.collect_targets(at, &mut targets);
-            if targets.is_empty() || targets != waiter.targets {
+            if !waiter.overtakes {
+                self.collect_targets(at, &mut targets);
+            }
+            let is_same = targets == waiter.targets && waiter.is_only_queued == self.is_only_queued(at);
+            if targets.is_empty() || !is_same {
                 return Some((at, targets));
             }
         }

@@ -179,6 +179,12 @@ async fn random_requests_wait_exactly_for_their_blockers() {
                     }
                 }
             }
+            // A waiter that is told to overtake does so when it runs, and that may concern others.
+            for _ in 0..=waiting.len() {
+                for (_, request) in &mut waiting {
+                    request.take_if(|request| request.as_mut().now_or_never().is_some());
+                }
+            }
             assert_follows_the_rule(&table, seed);
         }
         drop(waiting);

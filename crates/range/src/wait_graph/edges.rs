@@ -1,5 +1,7 @@
 //! [`Edges`]: a directed graph of transactions, and the search for its cycles.
 
+use std::collections::BTreeSet;
+
 use base::TxnId;
 use base::map::{HashMap, HashSet};
 use smallvec::SmallVec;
@@ -35,6 +37,12 @@ impl Edges {
     pub fn is_in_cycle(&self, txn: TxnId) -> bool {
         let mut both = self.waiters.reachable(txn).zip(self.targets.reachable(txn));
         both.any(|(waiter, target)| waiter == txn || target == txn)
+    }
+
+    /// The members of all cycles through a transaction, in order of their ids.
+    pub fn cycles_through(&self, txn: TxnId) -> BTreeSet<TxnId> {
+        let waiters: HashSet<TxnId> = self.waiters.reachable(txn).collect();
+        self.targets.reachable(txn).filter(|target| waiters.contains(target)).collect()
     }
 
     /// Removes a transaction. Returns its neighbours.

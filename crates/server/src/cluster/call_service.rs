@@ -114,6 +114,13 @@ impl Handlers {
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),
             Call::Waits => encode(&self.waits.all()),
+            Call::WaitReport(question) => {
+                self.txns.sql.get().map_or_else(Vec::new, |sql| encode(&sql.waits.report(&question)))
+            }
+            Call::WaitRuling(ruling) => self.txns.sql.get().map_or_else(Vec::new, |sql| {
+                sql.waits.apply(ruling);
+                encode(&true)
+            }),
             Call::Without(node, ranges) => encode(&store.without(node, &ranges).await),
             Call::WithoutVoteOf(node, ranges) => encode(&store.without_vote_of(node, &ranges).await),
             Call::GiveBack(process, key) => encode(&self.txns.return_local_lease(process, &key).await),

@@ -99,6 +99,10 @@ pub enum Call {
     IsStopping,
     /// The type that the question names: sizes, counters and locks.
     Measure(Measurement),
+    /// `lock_waits::Report`: what the node knows about waits for locks of all kinds.
+    WaitReport(lock_waits::Question),
+    /// `bool`: tells a wait at the node to end a cycle. Always true.
+    WaitRuling(lock_waits::Ruling),
 }
 
 impl Call {
@@ -128,6 +132,7 @@ impl Call {
             | Call::Repair(_)
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
+            Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
         }
     }

@@ -1,4 +1,5 @@
-//! Finds deadlocks whose row locks are held at the leaseholders of several nodes.
+//! Below cluster version 6: finds deadlocks whose row locks are held at the leaseholders of several nodes, together
+//! with nodes of 0.2.0. From that version on [`lock_waits`] finds them.
 //!
 //! A deadlock within one node is refused at once by the leaseholder. For the others, each node with waiting
 //! transactions regularly compares the waits of all nodes. All nodes choose the same victims, and each aborts those
@@ -9,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::version::Version;
 use range::{WaitGraph, Waits, victims};
 use tokio_util::sync::CancellationToken;
 
@@ -18,10 +20,10 @@ use super::peers::Peers;
 /// Two checks take as long as PostgreSQL's deadlock_timeout.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// Runs until `stop`.
+/// Runs until `stop`, or until the cluster has version 6.
 pub async fn run(peers: Peers, waits: Arc<WaitGraph>, stop: CancellationToken) {
     let mut before = BTreeSet::new();
-    loop {
+    while !peers.network().version().is_active(Version::RELEASE_0_3) {
         tokio::select! {
             biased;
             () = stop.cancelled() => return,

@@ -7,9 +7,10 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::{NodeId, ProcessId};
 use exec::Gathered;
+use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
-use exec::locks::{NodeLocks, NodeWaits};
+use exec::locks::NodeLocks;
 use exec::statement_stats::{StatementKey, StatementReport};
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -105,15 +106,10 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
     }
 
-    fn waits(&self) -> BoxFuture<'_, Gathered<NodeWaits>> {
+    fn busy_sessions(&self) -> BoxFuture<'_, Gathered<Vec<BusySession>>> {
         Box::pin(async move {
-            let answers = self.0.peers.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
-            let mut all = NodeWaits::default();
-            for (_, work) in answers.found {
-                all.sessions.extend(work.sessions);
-                all.rows.extend(work.waits.into_iter().map(|(waiter, _, holders)| (waiter, holders)));
-            }
-            Gathered { found: all, missing: answers.missing }
+            let all = self.0.peers.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
+            all.map(|all| all.into_iter().flat_map(|(_, work)| work.sessions).collect())
         })
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::NodeId;
-use exec::blocking::{Blocked, blockers};
+use lock_waits::{Blocked, Object};
 use proto::SessionStatus;
 
 use super::html::Column::{Long, Number, Word};
@@ -28,14 +28,11 @@ struct Row<'a> {
 
 pub async fn page(visit: &Visit<'_>) -> Html {
     let ranges = &visit.parts().ranges;
-    let mut all = ranges.peers.ask_all::<Work>(&Call::Inspect(Inspection::Work)).await;
+    let call = Call::Inspect(Inspection::Work);
+    let (mut all, blocked) =
+        tokio::join!(ranges.peers.ask_all::<Work>(&call), visit.parts().sql.cluster_blockers());
+    let blocked = blocked.found;
     all.found.push((ranges.store.node(), visit.here().work()));
-    let waits = all
-        .found
-        .iter()
-        .flat_map(|(_, work)| &work.waits)
-        .map(|(waiter, _, holders)| (*waiter, &holders[..]));
-    let blocked = blockers(all.found.iter().flat_map(|(_, work)| &work.sessions), waits);
     let mut blocks: BTreeMap<i32, BTreeSet<i32>> = BTreeMap::new();
     for (waiter, blocked) in &blocked {
         blocked.by.iter().for_each(|holder| _ = blocks.entry(*holder).or_default().insert(*waiter));
@@ -113,9 +110,16 @@ impl Row<'_> {
             None if status.state == "active" => Tone::Good.badge("active"),
             None => Tone::Plain.badge(&status.state),
         };
-        let waits = self.blocked.map(|blocked| match blocked.by.is_empty() {
-            true => html!("<small>{} of an unknown session</small>", blocked.lock),
-            false => html!("<small>{} of {}</small>", blocked.lock, named(&blocked.by)),
+        let waits = self.blocked.map(|blocked| {
+            let lock = match blocked.lock.object {
+                Object::Relation { .. } => "table lock",
+                Object::Advisory { .. } => "advisory lock",
+                Object::Row(_) => "row lock",
+            };
+            match blocked.by.is_empty() {
+                true => html!("<small>{} of an unknown session</small>", lock),
+                false => html!("<small>{} of {}</small>", lock, named(&blocked.by)),
+            }
         });
         let blocks =
             (!self.blocks.is_empty()).then(|| html!("<small>blocks {}</small>", named(&self.blocks)));

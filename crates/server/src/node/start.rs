@@ -44,6 +44,7 @@ use crate::cluster::range_status::RangeStatuses;
 use crate::cluster::range_transport::{RaftTransport, RangeTransport};
 use crate::cluster::txn_status::{LocalSql, TxnStatus};
 use crate::cluster::upgrade::Upgrade;
+use crate::cluster::wait_peers::WaitPeers;
 use crate::cluster::{
     Identity, deadlocks, identity, membership, old_copy, outage_log, rediscovery, replica_gc, replication,
 };
@@ -517,8 +518,12 @@ impl Start {
             },
             version: peers.network().version().clone(),
         });
-        let waits = waits.clone();
-        node.set_row_waits(Arc::new(move |txn| waits.blockers(txn)));
+        node.waits.set_rows(waits.clone());
+        node.waits.set_peers(Arc::new(WaitPeers(peers.clone())));
+        let (searching, stopping) = (node.waits.clone().search(), self.stop());
+        self.spawn("deadlocks", async move {
+            stopping.run_until_cancelled(searching).await;
+        });
         node.set_gateways(Arc::new(gateways.clone()));
         txns.sql.set(&node);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
@@ -649,7 +654,7 @@ impl Start {
         self.spawn("balancer", balancer.run(stop.clone()));
         self.spawn("checks", repair.clone().run(self.config.check_interval, stop.clone()));
         self.spawn("removed-replicas", replica_gc::run(store.clone(), peers.clone(), stop.clone()));
-        self.spawn("deadlocks", deadlocks::run(peers, waits, stop));
+        self.spawn("older-deadlocks", deadlocks::run(peers, waits, stop));
         let (sessions, stop_accepting) = (listen::Connections::default(), CancellationToken::new());
         let accepting =
             listen::sql(sql_port.listener, gateway.clone(), sessions.clone(), stop_accepting.clone());

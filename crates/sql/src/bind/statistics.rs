@@ -1,10 +1,11 @@
-//! Functions on the counters of databases and transactions. The session evaluates them.
+//! Functions on the counters of databases and transactions, and on waits. The session evaluates them.
 
 use datum::Type;
 use datum::function::Volatility::{Stable, Volatile};
 use datum::function::{ArgType, Function, ReturnType};
 
 const OID: &[ArgType] = &[ArgType::Exact(Type::Oid)];
+const PID_AND_PIDS: &[ArgType] = &[ArgType::Exact(Type::Int4), ArgType::Exact(Type::Array(&Type::Int4))];
 const NONE: &[ArgType] = &[];
 
 macro_rules! functions {
@@ -27,6 +28,7 @@ macro_rules! functions {
 
 /// The functions, with PostgreSQL's OIDs.
 pub static COUNTER_FUNCTIONS: &[Function] = functions! {
+    pg_isolation_test_session_is_blocked(PID_AND_PIDS) -> Bool = 3378, Volatile;
     pg_stat_force_next_flush(NONE) -> Void = 2137, Volatile;
     pg_stat_get_db_active_time(OID) -> Float8 = 6186, Stable;
     pg_stat_get_db_deadlocks(OID) -> Int8 = 3152, Stable;

@@ -205,7 +205,8 @@ impl Session {
             self.learn(&conflict, self.seen());
             self.node.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");
-            return Err(self.error_for_client(error, &conflict, &catalog));
+            let error = self.error_for_client(error, &conflict, &catalog);
+            return Err(self.node.with_cycle(error, conflict.and(self.shared.txn())).await);
         }
         // If it has only read so far and its results differ at a newer snapshot, it can continue at this one.
         let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read());

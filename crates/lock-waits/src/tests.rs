@@ -1,0 +1,1 @@
+//! Deadlocks among the waits of several nodes.
