@@ -76,6 +76,16 @@ pub struct Intent {
     pub value: Option<bytes::Bytes>,
 }
 
+impl Intent {
+    /// The prepares of an open commit have numbers from this one on. Versions before 0.3.0 number all prepares from 1.
+    pub const OPEN_NUMBERS: u32 = 1 << 31;
+
+    /// Whether it belongs to an open commit, which may last for minutes. Only a hint: the record decides.
+    pub fn is_open(&self) -> bool {
+        self.number >= Intent::OPEN_NUMBERS
+    }
+}
+
 /// One prepare of a transaction. The intent on its first write key proves that all of its intents exist (T4).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {

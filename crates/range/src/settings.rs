@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::metrics::Counter;
+use admission::Admission;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
@@ -84,6 +85,8 @@ pub struct Settings {
     pub lock_wait_max: Duration,
     /// How often a command is evaluated before it fails, if the chain breaks each time.
     pub attempts_max: u32,
+    /// Paces the bulk work of the node, and has the limits of its steps.
+    pub admission: Admission,
     /// The transaction coordinators of all nodes.
     pub coordinators: Arc<dyn Coordinators>,
     /// The duration of a read lease. A writer of the key waits for so long if the holder does not answer. Zero: no read
@@ -109,6 +112,7 @@ impl Default for Settings {
             intents_max: 4_096,
             lock_wait_max: Duration::from_secs(10),
             attempts_max: 8,
+            admission: Admission::default(),
             coordinators: Arc::new(SingleNode),
             read_lease: Duration::ZERO,
         }

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admission::Admission;
+
 use crate::TempRoom;
 
 /// Limits of transactions.
@@ -13,6 +15,8 @@ pub struct Settings {
     pub write_buffer_bytes_max: u64,
     /// The directory for temporary files. It is emptied when a coordinator starts. `None`: a full buffer is an error.
     pub spill_dir: Option<PathBuf>,
+    /// Paces the bulk work of the node, and has the limits of its steps.
+    pub admission: Admission,
     /// Whether there is space for more temporary files. Used for all temporary files on this node.
     pub temp_room: TempRoom,
     /// Commits with more bytes than this are written as intents, in several commands. One command is one log entry,
@@ -61,6 +65,7 @@ impl Default for Settings {
         Settings {
             write_buffer_bytes_max: 32 << 20,
             spill_dir: None,
+            admission: Admission::default(),
             temp_room: TempRoom::default(),
             commit_bytes_max: 4 << 20,
             prepare_bytes_max: 1 << 20,

@@ -32,6 +32,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("collation", 1),
     ("posix-regex", 1),
     ("lock-waits", 2),
+    ("admission", 2),
     ("security", 2),
     ("datum", 2),
     ("import", 3),

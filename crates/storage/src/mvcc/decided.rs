@@ -12,6 +12,7 @@
 //! *Not guaranteed*: that every decided transaction is known here. A missing one only costs time.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use base::map::HashMap;
 use base::{Timestamp, TxnId};
@@ -24,6 +25,8 @@ use super::ReadAt;
 pub struct Decided {
     inner: RwLock<Inner>,
     max: usize,
+    /// Knows all other transactions.
+    others: Option<Arc<Decided>>,
 }
 
 #[derive(Default)]
@@ -56,7 +59,14 @@ pub(super) enum IntentView {
 impl Decided {
     /// Keeps at most `max` transactions. The oldest are dropped first.
     pub fn new(max: usize) -> Decided {
-        Decided { inner: RwLock::default(), max: max.max(1) }
+        Decided { inner: RwLock::default(), max: max.max(1), others: None }
+    }
+
+    /// For one reader, to which these transactions are as good as aborted.
+    pub(super) fn without(txns: &[TxnId], others: Option<Arc<Decided>>) -> Decided {
+        let outcome = Outcome { decision: Decision::Aborted, recorded: false };
+        let inner = Inner { outcomes: txns.iter().map(|txn| (*txn, outcome)).collect(), ..Inner::default() };
+        Decided { inner: RwLock::new(inner), max: usize::MAX, others }
     }
 
     /// The record of `txn` has this decision durably, and will never change (T5).
@@ -95,7 +105,8 @@ impl Decided {
     }
 
     fn outcome(&self, txn: TxnId) -> Option<Outcome> {
-        self.inner.read().outcomes.get(&txn).copied()
+        let known = self.inner.read().outcomes.get(&txn).copied();
+        known.or_else(|| self.others.as_ref()?.outcome(txn))
     }
 
     /// The commit timestamp of the version that the intent becomes, if the decision is known. `Some(None)`: it is

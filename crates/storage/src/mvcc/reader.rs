@@ -86,6 +86,14 @@ impl Reader {
         self
     }
 
+    /// Ignores the intents of these transactions. They have promised to commit above all that this reader reads.
+    pub fn passing(mut self, txns: &[TxnId]) -> Reader {
+        if !txns.is_empty() {
+            self.decided = Some(Arc::new(Decided::without(txns, self.decided.take())));
+        }
+        self
+    }
+
     /// Another reader of the same snapshot, for another thread.
     pub fn fork(&self) -> Reader {
         let (decided, dead_spans) = (self.decided.clone(), self.dead_spans.clone());

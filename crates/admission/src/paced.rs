@@ -1,0 +1,100 @@
+//! Work whose size is not known in advance: a statement, a scan, a validation.
+//!
+//! [`Admission::paced`] measures each poll of its future. A poll cannot wait, so neither can its permit (A3).
+
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::{Admission, Permit};
+
+/// Work is small until it has computed for this long.
+const SMALL: Duration = Duration::from_millis(20);
+/// Bulk work needs a permit each time it has computed for this long. Work that mostly waits then seldom queues.
+const SLICE: Duration = Duration::from_millis(4);
+
+thread_local! {
+    /// When the poll of paced work that runs in this thread has begun.
+    static POLLED_SINCE: Cell<Option<Instant>> = const { Cell::new(None) };
+}
+
+/// Lets other tasks run if paced work has used up its slice. Other work yields after a number of calls.
+pub async fn yield_point() {
+    match POLLED_SINCE.get() {
+        Some(since) if since.elapsed() >= SLICE => tokio::task::yield_now().await,
+        _ => tokio::task::consume_budget().await,
+    }
+}
+
+/// The time that one piece of work has computed.
+#[derive(Default)]
+struct Meter {
+    total: Duration,
+    /// Since its last permit was taken.
+    unpaid: Duration,
+    /// The part of that during which it held no permit.
+    unpermitted: Duration,
+}
+
+/// Ends a poll, also after a panic.
+struct Polling;
+
+impl Drop for Polling {
+    fn drop(&mut self) {
+        POLLED_SINCE.set(None);
+    }
+}
+
+impl Meter {
+    fn poll<F: Future>(
+        &mut self,
+        work: Pin<&mut F>,
+        mut permit: Option<Permit>,
+        cx: &mut Context<'_>,
+    ) -> Poll<F::Output> {
+        if POLLED_SINCE.get().is_some() {
+            // It is a part of other paced work, which pays for it.
+            return work.poll(cx);
+        }
+        if let Some(permit) = &mut permit {
+            (permit.earlier, self.unpaid) = (std::mem::take(&mut self.unpermitted), Duration::ZERO);
+        }
+        let (began, _polling) = (Instant::now(), Polling);
+        POLLED_SINCE.set(Some(began));
+        let polled = work.poll(cx);
+        if polled.is_pending() {
+            let took = began.elapsed();
+            self.total += took;
+            self.unpaid += took;
+            if permit.is_none() {
+                self.unpermitted += took;
+            }
+        }
+        polled
+    }
+
+    fn needs_permit(&self) -> bool {
+        self.total >= SMALL && self.unpaid >= SLICE
+    }
+}
+
+impl Admission {
+    /// Runs `work`, as small work at first. Its loops must call [`yield_point`], or yield in another way.
+    pub async fn paced<F: Future>(&self, mut work: Pin<&mut F>) -> F::Output {
+        let (mut meter, mut permit) = (Meter::default(), None);
+        loop {
+            let running = poll_fn(|cx| match permit.take() {
+                None if meter.needs_permit() => Poll::Ready(None),
+                permit => meter.poll(work.as_mut(), permit, cx).map(Some),
+            });
+            if let Some(output) = running.await {
+                return output;
+            }
+            permit = Some(Box::pin(self.turn()).await);
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! [`Permits`]: how many workers do bulk work at once (A2).
+//!
+//! ```text
+//!   queued ──► called ──► yields once ──► holds the permit for one step ──► returns it, and calls the next
+//! ```
+//!
+//! The yield lets the runtime poll its sockets and timers, and run all other tasks, between two steps of one permit.
+//!
+//! A semaphore would not do. It hands a permit to a future that its owner may not poll for long, for example in a
+//! suspended cursor. Here such a call expires.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use base::metrics::{Counter, Gauge, Histogram, Registry};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::checker;
+
+/// How often the timer fires whose delay is measured.
+const TICK: Duration = Duration::from_millis(5);
+/// With a timer this late, small work waits for more than one slice. Then half of the workers are kept for it.
+const LATE: Duration = Duration::from_millis(8);
+/// With a timer this late, that does not help: the process lacks CPU. Then bulk work rests.
+const VERY_LATE: Duration = Duration::from_millis(25);
+/// How long one late timer counts.
+const REMEMBERED: Duration = Duration::from_millis(250);
+/// The longest rest.
+const REST_MAX: Duration = Duration::from_millis(50);
+/// How long a permit is kept for work that was called.
+const CALL_EXPIRES: Duration = Duration::from_millis(50);
+
+/// The permits of a node.
+pub(crate) struct Permits {
+    workers: usize,
+    state: Mutex<State>,
+    /// Wakes [`Permits::watch_timers`].
+    wanted: Notify,
+    limit: Gauge,
+    waited: Histogram,
+    rests: Counter,
+}
+
+#[derive(Default)]
+struct State {
+    limit: usize,
+    held: usize,
+    next_ticket: u64,
+    queued: BTreeMap<u64, Option<Waker>>,
+    called: BTreeMap<u64, Instant>,
+    late_until: Option<Instant>,
+    rests_until: Option<Instant>,
+    /// The time of steps for which the permits have not rested yet.
+    owed: Duration,
+    is_watched: bool,
+}
+
+/// Allows one step of bulk work.
+#[must_use]
+pub struct Permit {
+    of: Option<(Arc<Permits>, Instant)>,
+    /// Work that was done without a permit, and is charged to this one.
+    pub(crate) earlier: Duration,
+}
+
+/// A place in the queue.
+struct Ticket<'a> {
+    permits: &'a Permits,
+    number: u64,
+}
+
+impl Permits {
+    pub fn new(workers: usize, metrics: &Registry) -> Permits {
+        let limit = metrics.gauge("admission_permits", &[], "Workers that may do bulk work at once.");
+        limit.set(workers as i64);
+        Permits {
+            workers,
+            state: Mutex::new(State { limit: workers, ..State::default() }),
+            wanted: Notify::new(),
+            limit,
+            waited: metrics.histogram(
+                "admission_wait_seconds",
+                &[],
+                "Time that steps of bulk work have waited for a permit.",
+            ),
+            rests: metrics.counter(
+                "admission_rests_total",
+                &[],
+                "Pauses of 5 ms in all bulk work, because the process lacked CPU.",
+            ),
+        }
+    }
+
+    pub async fn take(self: &Arc<Self>) -> Permit {
+        let asked = Instant::now();
+        let ticket = self.enqueue();
+        poll_fn(|cx| match self.state.lock().queued.get_mut(&ticket.number) {
+            Some(waker) => {
+                *waker = Some(cx.waker().clone());
+                Poll::Pending
+            }
+            None => Poll::Ready(()),
+        })
+        .await;
+        tokio::task::yield_now().await;
+        self.state.lock().held += 1;
+        drop(ticket);
+        let now = Instant::now();
+        self.waited.observe(now - asked);
+        Permit { of: Some((self.clone(), now)), earlier: Duration::ZERO }
+    }
+
+    fn enqueue(&self) -> Ticket<'_> {
+        let mut state = self.state.lock();
+        let number = state.next_ticket;
+        state.next_ticket += 1;
+        state.queued.insert(number, None);
+        state.call();
+        if !std::mem::replace(&mut state.is_watched, true) {
+            self.wanted.notify_one();
+        }
+        Ticket { permits: self, number }
+    }
+
+    /// An idle node has no timer.
+    pub async fn watch_timers(&self) {
+        loop {
+            self.wanted.notified().await;
+            let mut seen = None;
+            loop {
+                let due = Instant::now() + TICK;
+                tokio::time::sleep_until(due).await;
+                if !self.tick(due, &mut seen) {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// The timer that was due then has fired. `seen` is the next ticket at the last tick. Returns whether to go on.
+    fn tick(&self, due: Instant, seen: &mut Option<u64>) -> bool {
+        let now = Instant::now();
+        let state = &mut *self.state.lock();
+        for (until, late) in [(&mut state.late_until, LATE), (&mut state.rests_until, VERY_LATE)] {
+            *until = if now - due >= late { Some(now + REMEMBERED) } else { until.filter(|at| *at > now) };
+        }
+        if state.is_resting() {
+            self.rests.inc();
+            state.owed = state.owed.saturating_sub((now - due + TICK) * state.limit as u32);
+        }
+        state.limit = if state.late_until.is_some() { (self.workers / 2).max(1) } else { self.workers };
+        self.limit.set(state.limit as i64);
+        state.called.retain(|_, at| now - *at < CALL_EXPIRES);
+        state.call();
+        let has_work = !state.queued.is_empty() || !state.called.is_empty() || state.held > 0;
+        let had_work = seen.replace(state.next_ticket) != Some(state.next_ticket);
+        state.is_watched = has_work || had_work || state.late_until.is_some();
+        state.is_watched
+    }
+}
+
+impl State {
+    /// Short steps add up to a rest, because timers cannot be shorter.
+    fn is_resting(&self) -> bool {
+        self.owed >= TICK * self.limit as u32
+    }
+
+    /// Calls the first in the queue, as far as permits are free.
+    fn call(&mut self) {
+        while !self.is_resting()
+            && self.held + self.called.len() < self.limit
+            && let Some((number, waker)) = self.queued.pop_first()
+        {
+            self.called.insert(number, Instant::now());
+            waker.into_iter().for_each(Waker::wake);
+        }
+    }
+}
+
+impl Permit {
+    pub(crate) fn unpaced() -> Permit {
+        Permit { of: None, earlier: Duration::ZERO }
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let Some((permits, taken)) = &self.of else { return };
+        let took = taken.elapsed();
+        checker::held(took);
+        let mut state = permits.state.lock();
+        state.held -= 1;
+        if state.rests_until.is_some() {
+            state.owed = (state.owed + took + self.earlier).min(REST_MAX * state.limit as u32);
+        }
+        state.call();
+    }
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        let mut state = self.permits.state.lock();
+        state.queued.remove(&self.number);
+        state.called.remove(&self.number);
+        state.call();
+    }
+}
