@@ -3,6 +3,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod dead_spans;
 mod lifecycle;
 mod many_rows;
 mod observed_ts;

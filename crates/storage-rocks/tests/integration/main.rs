@@ -3,5 +3,6 @@
 mod conformance;
 mod directory;
 mod ingest;
+mod reclaim;
 mod shared_snapshots;
 mod sizes;
