@@ -283,14 +283,16 @@ impl Txn {
         self.note(got)
     }
 
-    /// SKIP LOCKED: which of these rows could be locked, and have not changed since `as_of`.
+    /// SKIP LOCKED: which of these rows could be locked, and have not changed since `as_of`. See
+    /// [`Transaction::lock_unchanged`] for `wanted`.
     pub async fn lock_unchanged(
         &mut self,
         keys: &[Key],
         strength: LockStrength,
         as_of: Timestamp,
+        wanted: usize,
     ) -> Result<Vec<bool>> {
-        let locked = self.inner.lock_unchanged(keys, strength, as_of).await;
+        let locked = self.inner.lock_unchanged(keys, strength, as_of, wanted).await;
         self.note(locked)
     }
 

@@ -51,6 +51,8 @@ pub enum Request {
     ReadLease(ReadLeaseRequest),
     /// A step of a merge of two ranges.
     Merge(MergeRequest),
+    /// Locks the first free rows of a list. Since cluster version 6.
+    LockFree(LockFreeRequest),
 }
 
 /// Options of a read.
@@ -99,6 +101,16 @@ pub struct GetRequest {
     pub keys: Vec<Key>,
     /// Options.
     pub read: ReadOptions,
+}
+
+/// A [`GetRequest`] with [`LockWait::SkipLocked`] that stops when it has enough rows, and at the first key of another
+/// range. The answer is a [`Response::Get`] for the keys up to there, at least one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LockFreeRequest {
+    /// The keys, the most wanted one first.
+    pub get: GetRequest,
+    /// How many rows to lock.
+    pub wanted: u32,
 }
 
 /// A scan at one snapshot.
@@ -528,6 +540,7 @@ impl Request {
     pub fn route_key(&self) -> Option<&Key> {
         match self {
             Request::Get(r) => r.keys.first(),
+            Request::LockFree(r) => r.get.keys.first(),
             Request::Scan(r) => Some(&r.span.start),
             Request::Validate(r) => r.spans.first().map(|s| &s.start),
             Request::Lock(r) => r.keys.first(),

@@ -10,6 +10,7 @@ pub(crate) mod evaluation;
 pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod lock;
+pub(crate) mod lock_free;
 pub(crate) mod merge;
 pub(crate) mod prepare;
 pub(crate) mod query_record;

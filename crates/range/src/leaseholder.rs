@@ -194,6 +194,7 @@ impl Leaseholder {
             Request::ResolveAll(requests) => Box::pin(commands::resolve::execute(core, requests, true)),
             Request::ClearSpan(request) => Box::pin(async move { core.write(&request).await }),
             Request::Gc(request) => Box::pin(commands::gc::execute(core, request)),
+            Request::LockFree(request) => Box::pin(commands::lock_free::execute(core, request)),
             Request::Split(request) => Box::pin(commands::split::execute(core, request)),
             Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),
             Request::Merge(request) => Box::pin(commands::merge::execute(core, request)),

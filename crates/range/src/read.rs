@@ -135,7 +135,10 @@ impl Core {
         for (key, kept) in keys.iter().zip(&mut kept) {
             *kept = self.locks.acquire(key, txn, lock.strength, lock.wait).await? != LockOutcome::Skip;
         }
-        self.wait_settled(self.in_flight.on_keys(keys, Timestamp::MAX)).await?;
+        // Not for skipped rows: their holders may be in the middle of a commit.
+        let locked = keys.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(key, _)| key);
+        let ahead = self.in_flight.on_keys(locked, Timestamp::MAX);
+        self.wait_settled(ahead).await?;
         let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;
         self.check_lease(read.read_ts).await?;
         self.still_here(txn.id, keys).await?;

@@ -76,6 +76,7 @@ impl Need {
             | Request::Lock(_)
             | Request::Unlock(_)
             | Request::QueryRecord(_)
+            | Request::LockFree(_)
             | Request::Recover(_)
             | Request::ReadLease(_) => Need::Nothing,
             Request::Merge(MergeRequest::Freeze(_)) => Need::Much,

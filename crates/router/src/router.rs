@@ -117,6 +117,7 @@ impl Router {
             | Request::Prepare(_)
             | Request::Record(_)
             | Request::QueryRecord(_)
+            | Request::LockFree(_)
             | Request::Recover(_)
             | Request::ResolveAll(_)
             | Request::ReadLease(_)

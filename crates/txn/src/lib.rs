@@ -46,6 +46,7 @@ pub use read_set::ReadSet;
 pub use registry::Registry;
 pub use scan::{Page, ScanOptions, ScanStream};
 pub use settings::Settings;
+pub use skip_locked::SKIPPED_MAX;
 pub use temp_room::{TempFile, TempRoom};
 pub use transaction::{Committed, FirstAttempt, Transaction, TxnOptions};
 pub use update::UpdateOptions;

@@ -6,16 +6,24 @@
 
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
-use proto::{GetRequest, LockOptions, LockStrength, LockWait, ReadOptions, Request, Response};
+use proto::{
+    GetRequest, LockFreeRequest, LockOptions, LockStrength, LockWait, ReadOptions, Request, Response,
+};
 
 use crate::buffer::OwnWrites;
 use crate::error::Error;
 use crate::read::{GetOptions, Tries, unexpected};
 use crate::transaction::Transaction;
 
+/// The most rows that one request should skip.
+pub const SKIPPED_MAX: usize = 256;
+
 impl Transaction {
     /// Locks those of these rows that no other transaction has locked, or has changed since `as_of`, when they were
     /// read ([`GetOptions::untracked`]). Returns which ones; these go into the read set.
+    ///
+    /// It locks at most `wanted` rows, the first ones that are free. It may stop early: the result is for the first keys
+    /// only, at least one. More keys than wanted rows need cluster version 6.
     ///
     /// # Errors
     /// As [`Transaction::get`], but never because another transaction holds a row.
@@ -24,15 +32,21 @@ impl Transaction {
         keys: &[Key],
         strength: LockStrength,
         as_of: Timestamp,
+        wanted: usize,
     ) -> Result<Vec<bool>, Error> {
         let upto = self.buffer.read_sequence(OwnWrites::default());
-        let mut kept = vec![false; keys.len()];
+        let mut kept = Vec::with_capacity(keys.len());
         let mut ask = Vec::with_capacity(keys.len());
         for (i, key) in keys.iter().enumerate() {
-            match self.buffer.get(key, upto)? {
-                // A row that this transaction has written belongs to it already.
-                Some(own) => kept[i] = own.is_some(),
-                None => ask.push(i),
+            // A row that this transaction has written belongs to it already. The leaseholder does not count it, so a
+            // list with such rows must not be longer than wanted.
+            let own = self.buffer.get(key, upto)?;
+            if i >= wanted && (own.is_some() || ask.len() < i) {
+                break;
+            }
+            kept.push(matches!(own, Some(Some(_))));
+            if own.is_none() {
+                ask.push(i);
             }
         }
         if ask.is_empty() {
@@ -41,14 +55,16 @@ impl Transaction {
         let asked: Vec<Key> = ask.iter().map(|&i| keys[i].clone()).collect();
         self.note_locks(asked.iter().cloned()).await;
         let mut locked: Vec<(usize, Bytes)> = Vec::with_capacity(ask.len());
-        match self.try_lock(&asked, strength, as_of).await {
+        match self.try_lock(&asked, strength, as_of, wanted).await {
             Ok(found) => {
+                kept.truncate(ask.get(found.len()).copied().unwrap_or(kept.len()));
                 locked.extend(ask.into_iter().zip(found).filter_map(|(i, value)| Some((i, value?))));
             }
             // Another transaction that this one must not wait for is writing one of the rows. Try them one by one.
             Err(Error::Conflict { .. }) => {
-                for (i, key) in ask.into_iter().zip(&asked) {
-                    match self.try_lock(std::slice::from_ref(key), strength, as_of).await {
+                kept.truncate(wanted);
+                for (i, key) in ask.into_iter().zip(&asked).take(wanted) {
+                    match self.try_lock(std::slice::from_ref(key), strength, as_of, 1).await {
                         Ok(found) => locked.extend(found.into_iter().flatten().map(|value| (i, value))),
                         Err(Error::Conflict { .. }) => {}
                         Err(error) => return Err(error),
@@ -78,6 +94,7 @@ impl Transaction {
         keys: &[Key],
         strength: LockStrength,
         as_of: Timestamp,
+        wanted: usize,
     ) -> Result<Vec<Option<Bytes>>, Error> {
         let lock = Some(LockOptions { strength, wait: LockWait::SkipLocked });
         let read = ReadOptions {
@@ -91,9 +108,15 @@ impl Transaction {
         };
         let mut tries = Tries::start();
         loop {
-            let request = GetRequest { keys: keys.to_vec(), read: read.clone() };
-            match self.coordinator.send(Request::Get(request)).await {
-                Ok(Response::Get(found)) if found.len() == keys.len() => return Ok(found),
+            let get = GetRequest { keys: keys.to_vec(), read: read.clone() };
+            let (request, least) = match u32::try_from(wanted) {
+                Ok(count) if wanted < keys.len() => {
+                    (Request::LockFree(LockFreeRequest { get, wanted: count }), 1)
+                }
+                _ => (Request::Get(get), keys.len()),
+            };
+            match self.coordinator.send(request).await {
+                Ok(Response::Get(found)) if (least..=keys.len()).contains(&found.len()) => return Ok(found),
                 Ok(_) => return Err(unexpected("get")),
                 Err(error) => self.absorb(error, as_of, &mut tries).await?,
             }

@@ -10,7 +10,9 @@
 //! If a row has changed since it was read, the transaction's snapshot moves past the change, provided that everything
 //! it has read is unchanged there. Otherwise the statement conflicts and is retried.
 
+use base::version::Version;
 use base::{Key, Timestamp};
+use catalog::TableLayout;
 use datum::{Batch, Datum, Result};
 use proto::LockWait;
 use sql::plan::{LockTarget, LockWaitPolicy, Plan, PlanKind, Scan};
@@ -128,9 +130,16 @@ impl Operator for LockRows<'_> {
                     }
                 };
                 let chunk = usize::try_from(wanted).unwrap_or(usize::MAX).max(1);
-                let (now, later) = super::split(batch, chunk);
+                let (locked, later) = match self.targets {
+                    [target] if batch.len() > chunk && skips_in_one_request(target, cx) => {
+                        lock_first_free(batch, target, chunk, *as_of, cx).await?
+                    }
+                    targets => {
+                        let (now, later) = super::split(batch, chunk);
+                        (lock(now, targets, *as_of, cx).await?, later)
+                    }
+                };
                 *rest = later;
-                let locked = lock(now, self.targets, *as_of, cx).await?;
                 if !locked.is_empty() {
                     return Ok(Some(locked));
                 }
@@ -150,6 +159,48 @@ fn member_key(values: &[Datum], cx: &Cx<'_>) -> Result<Key> {
     Err(datum::Error::internal("a row to be locked does not come from a table"))
 }
 
+fn skips_in_one_request(target: &LockTarget, cx: &Cx<'_>) -> bool {
+    target.wait == LockWaitPolicy::SkipLocked && cx.node.version.is_active(Version::RELEASE_0_3)
+}
+
+/// SKIP LOCKED: locks at most `wanted` rows of a batch. Returns them, and the rows that it has not tried.
+async fn lock_first_free(
+    batch: Batch,
+    target: &LockTarget,
+    wanted: usize,
+    as_of: Timestamp,
+    cx: &mut Cx<'_>,
+) -> Result<(Batch, Option<Batch>)> {
+    let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
+    let mut keys = Vec::new();
+    for row in batch.rows().take(wanted.saturating_add(txn::SKIPPED_MAX)) {
+        let Some(key) = row_key(row, target, layout.as_deref(), cx)? else { break };
+        keys.push(key);
+    }
+    if keys.is_empty() {
+        // This row needs no lock.
+        return Ok(super::split(batch, 1));
+    }
+    let strength = lock_options(target.lock, target.wait, cx).strength;
+    let keep = cx.txn.lock_unchanged(&keys, strength, as_of, wanted).await?;
+    let (tried, later) = super::split(batch, keep.len());
+    Ok((retain(tried, keep), later))
+}
+
+/// The key of the target's row in a row of the input. `None` on the outer side of a join, if that is NULL.
+fn row_key(
+    row: &[Datum],
+    target: &LockTarget,
+    layout: Option<&TableLayout>,
+    cx: &Cx<'_>,
+) -> Result<Option<Key>> {
+    let values: Vec<Datum> = target.key.iter().map(|c| row[*c].clone()).collect();
+    if values.iter().any(Datum::is_null) {
+        return Ok(None);
+    }
+    layout.map_or_else(|| member_key(&values, cx), |layout| layout.key_of(&values)).map(Some)
+}
+
 /// Locks the rows of a batch. Returns those that were not skipped.
 async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut Cx<'_>) -> Result<Batch> {
     let mut keep = vec![true; batch.len()];
@@ -159,24 +210,15 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
         let mut keys: Vec<Key> = Vec::with_capacity(batch.len());
         let mut of_row = Vec::with_capacity(batch.len());
         for (row, keep) in batch.rows().zip(&keep) {
-            let values: Vec<Datum> = target.key.iter().map(|c| row[*c].clone()).collect();
-            // The outer side of a join may be NULL.
-            if !keep || values.iter().any(Datum::is_null) {
-                of_row.push(None);
-            } else {
-                of_row.push(Some(keys.len()));
-                keys.push(
-                    layout
-                        .as_ref()
-                        .map_or_else(|| member_key(&values, cx), |layout| layout.key_of(&values))?,
-                );
-            }
+            let key = if *keep { row_key(row, target, layout.as_deref(), cx)? } else { None };
+            of_row.push(key.is_some().then_some(keys.len()));
+            keys.extend(key);
         }
         if keys.is_empty() {
             continue;
         }
         if lock.wait == LockWait::SkipLocked {
-            let locked = cx.txn.lock_unchanged(&keys, lock.strength, as_of).await?;
+            let locked = cx.txn.lock_unchanged(&keys, lock.strength, as_of, keys.len()).await?;
             for (keep, at) in keep.iter_mut().zip(&of_row) {
                 *keep &= at.is_none_or(|at| locked[at]);
             }
@@ -185,8 +227,12 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
             locked.map_err(|error| not_obtained_in(error, &target.table.name))?;
         }
     }
+    Ok(retain(batch, keep))
+}
+
+fn retain(batch: Batch, keep: Vec<bool>) -> Batch {
     if keep.iter().all(|keep| *keep) {
-        return Ok(batch);
+        return batch;
     }
     let mut out = Batch::with_capacity(batch.width(), batch.len());
     for (row, keep) in batch.into_rows().zip(keep) {
@@ -194,5 +240,5 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
             out.push(row);
         }
     }
-    Ok(out)
+    out
 }

@@ -162,6 +162,7 @@ fn remove(
         // A commit of that age may still be in progress, and only the record can tell it the outcome.
         return Err(KvError::RecordMismatch(found));
     }
+    base::sometimes!("a transaction record was collected");
     write::remove_record(&mut eval.batch, request.anchor.as_bytes(), request.txn);
     if !planted::on(Bug::RemoveRecordWithoutThreshold) {
         // Raise it in memory at once. No evaluation after this one may create a record that this one declares gone.

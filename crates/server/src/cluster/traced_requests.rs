@@ -74,6 +74,7 @@ fn name(request: &Request) -> &'static str {
         Request::Recover(_) => "Recover",
         Request::Resolve(_) | Request::ResolveAll(_) => "Resolve",
         Request::ClearSpan(_) => "ClearSpan",
+        Request::LockFree(_) => "LockFree",
         Request::Gc(_) => "Gc",
         Request::Split(_) => "Split",
         Request::ReadLease(_) => "ReadLease",
