@@ -139,6 +139,7 @@ impl Both for CommitRequest {
             reads: Validation {
                 spans: m.spans.into_iter().map(span).collect(),
                 read_ts: ts_from(m.read_ts)?,
+                guards: None,
             },
             writes: m.writes.into_iter().map(write).collect(),
             min_ts: ts_from(m.min_ts)?,
@@ -239,7 +240,7 @@ fn main() {
 
     let spans = [1, 3].map(|last| Span { start: key(last), end: key(last + 1) }).into();
     let writes = [1, 3].map(|last| Write { key: key(last), value: Some(vec![7; 100].into()) }).into();
-    let reads = Validation { spans, read_ts: now };
+    let reads = Validation { spans, read_ts: now, guards: None };
     let commit = CommitRequest {
         txn,
         start_ts: now,

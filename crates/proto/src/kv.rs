@@ -9,6 +9,7 @@ use datum::{Batch, Program, RowUpdate};
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
+use crate::guard::Guard;
 use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
 
@@ -143,6 +144,9 @@ pub struct ValidateRequest {
     /// There must be no version of another transaction in `(read_ts, commit_ts]`, and no intent at or below
     /// `commit_ts`.
     pub commit_ts: Timestamp,
+    /// See [`Validation::guards`].
+    #[serde(skip)]
+    pub guards: Option<Vec<Guard>>,
 }
 
 /// The strength of a lock: one of PostgreSQL's four row locks.
@@ -217,6 +221,10 @@ pub struct Validation {
     pub spans: Vec<Span>,
     /// The snapshot of these reads.
     pub read_ts: Timestamp,
+    /// If set, these conditions are checked in place of the spans. They lie within the spans, and `read_ts` is at or
+    /// below all their timestamps. Since cluster version 6, whose calls carry them beside the request.
+    #[serde(skip)]
+    pub guards: Option<Vec<Guard>>,
 }
 
 /// One-range commit.
@@ -525,6 +533,25 @@ impl Request {
             _ => return None,
         };
         (read.stale_ok && read.lock.is_none()).then_some(read.read_ts)
+    }
+
+    /// Whether it is a read that also takes locks.
+    pub fn is_locking_read(&self) -> bool {
+        match self {
+            Request::Get(request) => request.read.lock.is_some(),
+            Request::Scan(request) => request.read.lock.is_some(),
+            _ => false,
+        }
+    }
+
+    /// [`Validation::guards`], for requests that may have them.
+    pub fn guards_mut(&mut self) -> Option<&mut Option<Vec<Guard>>> {
+        match self {
+            Request::Validate(request) => Some(&mut request.guards),
+            Request::Commit(request) => Some(&mut request.reads.guards),
+            Request::Prepare(request) => Some(&mut request.reads.guards),
+            _ => None,
+        }
     }
 
     /// [`ReadOptions::begun`], for requests that have it.

@@ -4,6 +4,7 @@
 //! in the top-level `proto` folder ([`wire`]), and every conversion handles all inputs. This crate has no behaviour.
 
 pub mod error;
+mod guard;
 pub mod kv;
 mod merge;
 pub mod records;
@@ -11,6 +12,7 @@ pub mod traits;
 pub mod wire;
 
 pub use error::KvError;
+pub use guard::{Guard, GuardKind};
 pub use kv::*;
 pub use merge::{Merge, MergeRequest};
 pub use records::*;

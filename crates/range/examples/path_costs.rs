@@ -29,7 +29,7 @@ fn commit(id: u128, key: Key, now: Timestamp, reads: Vec<Span>) -> Request {
     Request::Commit(CommitRequest {
         txn,
         start_ts: now,
-        reads: Validation { spans: reads, read_ts: now },
+        reads: Validation { spans: reads, read_ts: now, guards: None },
         writes: vec![Write { key, value: Some(bytes::Bytes::from_static(&[7; 100])) }],
         min_ts: now,
         exact: false,

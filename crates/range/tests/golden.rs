@@ -306,6 +306,7 @@ fn request(name: &str, args: &mut Args<'_>) -> Result<Option<Request>> {
                 spans: spans(&args.rest()),
                 read_ts,
                 commit_ts,
+                guards: None,
             })
         }
         "commit" => {

@@ -9,6 +9,8 @@ pub enum Bug {
     ApplyInSpiteOfGap,
     /// Serve writes at once in a new incarnation, with no low-water mark (T7).
     ForgetLowWaterMark,
+    /// Grant row locks before the low-water mark of a new incarnation has passed (RC5).
+    GrantBelowMark,
     /// Grant votes, and stand for election, right after opening (T7a).
     VoteWithinLease,
     /// Grant votes, and stand for election, although a heartbeat was accepted during a hibernation (H2).

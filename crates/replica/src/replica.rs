@@ -486,11 +486,14 @@ impl Replica {
 
     /// Evaluates a request of a gateway node here, if this replica leads or is about to lead.
     pub(crate) async fn send(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
+        // RC5: a lock is granted only above the low-water mark, as a write is.
+        let waits_for_mark = request.is_locking_read() && !self.shared.bugs.has(Bug::GrantBelowMark);
         let is_read = request.is_read();
+        let is_served_early = is_read && !waits_for_mark;
         let was_quiescent = self.wake();
-        let incarnation = match self.leading(is_read) {
+        let incarnation = match self.leading(is_served_early) {
             Some(incarnation) if !was_quiescent => incarnation,
-            _ => Box::pin(self.get_ready(is_read, was_quiescent)).await?,
+            _ => Box::pin(self.get_ready(is_served_early, was_quiescent)).await?,
         };
         self.load.record(&request, gateway, &self.shared.metrics);
         self.while_quorum(is_read, incarnation.evaluator.execute(request)).await

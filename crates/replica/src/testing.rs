@@ -352,7 +352,7 @@ pub(crate) fn commit(keys: &[&str]) -> Request {
     Request::Commit(CommitRequest {
         txn,
         start_ts: now(),
-        reads: Validation { spans: Vec::new(), read_ts: now() },
+        reads: Validation { spans: Vec::new(), read_ts: now(), guards: None },
         writes,
         min_ts: Timestamp::ZERO,
         exact: false,

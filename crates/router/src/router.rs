@@ -64,9 +64,10 @@ impl Router {
         match request {
             Request::Get(request) => self.get(request).await,
             Request::Scan(request) => self.scan(request).await,
-            Request::Validate(ValidateRequest { txn, spans, read_ts, commit_ts }) => {
-                let make = |spans| {
-                    Request::Validate(ValidateRequest { txn: txn.clone(), spans, read_ts, commit_ts })
+            Request::Validate(ValidateRequest { txn, spans, read_ts, commit_ts, guards }) => {
+                let make = |spans: Vec<Span>| {
+                    let guards = proto::Guard::within(guards.as_deref(), &spans);
+                    Request::Validate(ValidateRequest { txn: txn.clone(), spans, read_ts, commit_ts, guards })
                 };
                 self.by_span(spans, make).await.map(|_| Response::Done)
             }

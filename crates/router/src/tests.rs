@@ -238,7 +238,7 @@ fn commit(keys: &[u8]) -> Request {
     Request::Commit(CommitRequest {
         txn: txn(),
         start_ts: Timestamp::ZERO,
-        reads: Validation { spans: vec![], read_ts: Timestamp::ZERO },
+        reads: Validation { spans: vec![], read_ts: Timestamp::ZERO, guards: None },
         writes: keys.iter().map(|n| Write { key: key(*n), value: None }).collect(),
         min_ts: Timestamp::new(5, 0),
         exact: false,

@@ -286,8 +286,13 @@ impl Transaction {
         }
         let spans = self.reads_between(read_ts, to);
         for chunk in spans.chunks(self.coordinator.settings.validate_spans_max.max(1)) {
-            let request =
-                ValidateRequest { txn: self.txn.clone(), spans: chunk.to_vec(), read_ts, commit_ts: to };
+            let request = ValidateRequest {
+                txn: self.txn.clone(),
+                spans: chunk.to_vec(),
+                read_ts,
+                commit_ts: to,
+                guards: None,
+            };
             let mut tries = Tries::start();
             loop {
                 match self.coordinator.send(Request::Validate(request.clone())).await {

@@ -55,7 +55,7 @@ impl Coordinator {
             start_ts,
             key: key.clone(),
             update: update.clone(),
-            reads: Validation { spans: options.reads, read_ts: options.read_ts },
+            reads: Validation { spans: options.reads, read_ts: options.read_ts, guards: None },
             min_ts: start_ts,
             max_ts: Timestamp::MAX,
             deadline,
@@ -118,7 +118,13 @@ impl Coordinator {
                 // exactly this timestamp.
                 let spans = std::mem::take(&mut sent.reads.spans);
                 let read_ts = request.reads.read_ts;
-                let reads = ValidateRequest { txn: request.txn.clone(), spans, read_ts, commit_ts: now };
+                let reads = ValidateRequest {
+                    txn: request.txn.clone(),
+                    spans,
+                    read_ts,
+                    commit_ts: now,
+                    guards: None,
+                };
                 (sent.min_ts, sent.max_ts) = (now, now.min(request.max_ts));
                 match self.send(Request::Validate(reads)).await {
                     Ok(_) => {}

@@ -9,7 +9,7 @@ use crate::planted::{self, Bug};
 use crate::read::{Extent, ReadSpec};
 
 pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Response, KvError> {
-    let ValidateRequest { txn, spans, read_ts, commit_ts } = request;
+    let ValidateRequest { txn, spans, read_ts, commit_ts, .. } = request;
     if planted::on(Bug::SkipValidation) {
         return Ok(Response::Done);
     }

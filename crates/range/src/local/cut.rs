@@ -50,7 +50,8 @@ async fn send_validate(kv: &LocalKv, request: &ValidateRequest) -> Result<Respon
     for span in &request.spans {
         for piece in kv.pieces_of(span) {
             let key = piece.start.clone();
-            let part = ValidateRequest { spans: vec![piece], ..request.clone() };
+            let guards = proto::Guard::within(request.guards.as_deref(), std::slice::from_ref(&piece));
+            let part = ValidateRequest { spans: vec![piece], guards, ..request.clone() };
             kv.send_one(&key, Request::Validate(part)).await?;
         }
     }

@@ -125,7 +125,7 @@ impl Client {
         let request = CommitRequest {
             txn: proto::TxnRef { id, ..txn(self.id) },
             start_ts,
-            reads: Validation { spans, read_ts: start_ts },
+            reads: Validation { spans, read_ts: start_ts, guards: None },
             writes: writes
                 .iter()
                 .map(|(key, value)| Write { key: key.clone(), value: value.clone().map(|v| v.into()) })

@@ -83,7 +83,7 @@ pub fn write(name: &str, value: &str) -> Write {
 }
 
 pub fn reads(spans: &[&str], read_ts: u64) -> Validation {
-    Validation { spans: spans.iter().map(|text| span(text)).collect(), read_ts: ts(read_ts) }
+    Validation { spans: spans.iter().map(|text| span(text)).collect(), read_ts: ts(read_ts), guards: None }
 }
 
 pub fn commit(id: u64, writes: &[(&str, &str)], min_ts: u64) -> CommitRequest {
@@ -176,7 +176,8 @@ impl World {
 
     pub async fn validate(&self, id: u64, spans: &[&str], from: u64, to: u64) -> Result<(), KvError> {
         let spans = spans.iter().map(|text| span(text)).collect();
-        let request = ValidateRequest { txn: txn(id), spans, read_ts: ts(from), commit_ts: ts(to) };
+        let request =
+            ValidateRequest { txn: txn(id), spans, read_ts: ts(from), commit_ts: ts(to), guards: None };
         self.send(Request::Validate(request)).await.map(drop)
     }
 

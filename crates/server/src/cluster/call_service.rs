@@ -71,6 +71,24 @@ impl rpc::Service for CallService {
 }
 
 impl Handlers {
+    /// The encoded answer of a replica.
+    async fn serve(
+        &self,
+        from: NodeId,
+        range: base::RangeId,
+        request: proto::Request,
+        is_traced: bool,
+    ) -> Vec<u8> {
+        let store = &self.ranges.store;
+        let counts = self.ranges.peers.network().version().is_active(Version::RELEASE_0_3);
+        let sent = |response: Response| if counts { response.with_statistics() } else { response };
+        if is_traced {
+            let (answer, spans) = Box::pin(traced_requests::answer(store, from, range, request)).await;
+            return encode(&(answer.map(sent), spans));
+        }
+        encode(&store.send_from(from, range, request).await.map(sent))
+    }
+
     async fn answer(&self, from: NodeId, message: Bytes) -> Vec<u8> {
         let call = match decode(&message) {
             Ok(call) => call,
@@ -87,14 +105,13 @@ impl Handlers {
                 if let (Some(there), Some(ts)) = (request.begun_mut(), begun) {
                     *there = Some(Reading { clock: store.clock(), ts });
                 }
-                let counts = self.ranges.peers.network().version().is_active(Version::RELEASE_0_3);
-                let sent = |response: Response| if counts { response.with_statistics() } else { response };
-                if is_traced {
-                    let (answer, spans) =
-                        Box::pin(traced_requests::answer(store, from, range, request)).await;
-                    return encode(&(answer.map(sent), spans));
+                self.serve(from, range, request, is_traced).await
+            }
+            Call::Guarded { range, mut request, guards, is_traced } => {
+                if let Some(there) = request.guards_mut() {
+                    *there = Some(guards);
                 }
-                encode(&store.send_from(from, range, request).await.map(sent))
+                self.serve(from, range, request, is_traced).await
             }
             Call::Raft { range, message } => {
                 let reply = match Message::decode(&message) {

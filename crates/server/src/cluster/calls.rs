@@ -103,9 +103,29 @@ pub enum Call {
     WaitReport(lock_waits::Question),
     /// `bool`: tells a wait at the node to end a cycle. Always true.
     WaitRuling(lock_waits::Ruling),
+    /// As [`Call::Range`] or [`Call::TracedRange`], for a request with guards.
+    Guarded {
+        /// The range.
+        range: RangeId,
+        /// For its leaseholder.
+        request: Request,
+        /// See [`proto::Validation::guards`].
+        guards: Vec<proto::Guard>,
+        /// Whether the statement is recorded.
+        is_traced: bool,
+    },
 }
 
 impl Call {
+    /// The call for a request to a range.
+    pub fn range(range: RangeId, mut request: Request, begun: Option<Timestamp>, is_traced: bool) -> Call {
+        match request.guards_mut().and_then(Option::take) {
+            Some(guards) => Call::Guarded { range, request, guards, is_traced },
+            None if is_traced => Call::TracedRange { range, request, begun },
+            None => Call::Range { range, request, begun },
+        }
+    }
+
     /// The oldest version that knows this call. It is not sent to a node with an older binary.
     pub fn since(&self) -> Version {
         match self {
@@ -134,6 +154,7 @@ impl Call {
             | Call::TracedRange { .. } => Version::PLACEMENT,
             Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
+            Call::Guarded { .. } => Version::RELEASE_0_3,
         }
     }
 }

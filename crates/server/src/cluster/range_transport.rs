@@ -42,7 +42,7 @@ impl RangeSender for RangeTransport {
                 Some(parent) => {
                     Box::pin(traced_requests::call(&self.peers, node, (range, request, begun), parent)).await
                 }
-                None => self.peers.call_around(node, &Call::Range { range, request, begun }).await,
+                None => self.peers.call_around(node, &Call::range(range, request, begun, false)).await,
             };
             match called {
                 Ok(answer) => {

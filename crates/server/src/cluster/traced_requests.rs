@@ -34,9 +34,9 @@ pub(super) async fn call(
     let sent = Instant::now();
     let (answer, spans): (Answer, Vec<SpanRecord>) = match span.context() {
         Some(_) if peers.network().understands(node, Version::PLACEMENT) => {
-            peers.call_around(node, &Call::TracedRange { range, request, begun }).await?
+            peers.call_around(node, &Call::range(range, request, begun, true)).await?
         }
-        _ => (peers.call_around(node, &Call::Range { range, request, begun }).await?, Vec::new()),
+        _ => (peers.call_around(node, &Call::range(range, request, begun, false)).await?, Vec::new()),
     };
     if let Some(context) = span.context() {
         context.adopt(sent, spans);

@@ -92,7 +92,7 @@ impl Cluster {
                 txn: txn.clone(),
                 start_ts,
                 number: number(i),
-                reads: Validation { spans: Vec::new(), read_ts: at },
+                reads: Validation { spans: Vec::new(), read_ts: at, guards: None },
                 writes: vec![Write { key: key(k), value: Some("v".into()) }],
                 commit_ts: at,
                 anchor: key(keys[0]),

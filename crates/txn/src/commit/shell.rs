@@ -317,13 +317,13 @@ fn request(
     let max_ts = lease.as_ref().map_or(Timestamp::MAX, |lease| lease.max_ts());
     let part = |i: usize| -> Result<(Validation, Vec<Write>), Error> {
         let part = &machine.plan().parts[i];
-        let reads = Validation { spans: part.reads.clone(), read_ts };
+        let reads = Validation { spans: part.reads.clone(), read_ts, guards: None };
         Ok((reads, writes(txn, part)?))
     };
     Ok(match command {
         Command::Validate { all, at } => {
             let spans = if all { txn.reads.spans().collect() } else { machine.plan().elsewhere.clone() };
-            Request::Validate(ValidateRequest { txn: txn_ref, spans, read_ts, commit_ts: at })
+            Request::Validate(ValidateRequest { txn: txn_ref, spans, read_ts, commit_ts: at, guards: None })
         }
         Command::Commit { at, exact, deadline } => {
             let (reads, writes) = part(0)?;

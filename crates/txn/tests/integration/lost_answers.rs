@@ -51,7 +51,7 @@ async fn idempotent_requests_are_repeated() {
         txn: gone,
         start_ts: at,
         number: 1,
-        reads: Validation { spans: Vec::new(), read_ts: at },
+        reads: Validation { spans: Vec::new(), read_ts: at, guards: None },
         writes: vec![Write { key: key.clone(), value: None }],
         commit_ts: at,
         anchor: key.clone(),
