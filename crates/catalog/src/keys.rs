@@ -11,6 +11,7 @@
 //!   02 a u <scope> <node> <id>     what a node has counted of a table, an index or a database
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
+//!   02 c b <table> …               the barriers of strong locks on a table
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
 //!   02 c v                         the version counter of the catalog
 //!   02 c l <version>               the descriptors that this version changed
@@ -69,6 +70,11 @@ pub fn descriptors() -> Span {
 /// The id in the key of a descriptor.
 pub fn descriptor_id(key: &Key) -> Option<DescriptorId> {
     take_id(key).map(DescriptorId)
+}
+
+/// The prefix of the barriers of all tables. It is followed by a table's id.
+pub fn barriers() -> Key {
+    Key::from(system(b'b', 0))
 }
 
 /// The catalog's version counter.

@@ -13,7 +13,7 @@ impl Parser<'_> {
     pub(super) fn lock(&mut self) -> Result<Statement> {
         self.expect(K::LOCK)?;
         self.eat(K::TABLE);
-        let tables = self.list(|p| Ok(p.relation_name()?.0))?;
+        let tables = self.list(|p| p.relation_name())?;
         let mut mode = TableLockMode::AccessExclusive;
         if self.eat(K::IN) {
             mode = if self.eat_all(&[K::ACCESS, K::SHARE]) {

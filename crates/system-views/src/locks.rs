@@ -1,4 +1,4 @@
-//! pg_locks: the advisory locks and the row locks of all nodes. Tables are not locked by the statements that use them.
+//! pg_locks: the locks on tables and rows, and the advisory locks, of all nodes.
 
 use catalog::system_tables::pg_catalog::PG_LOCKS;
 use datum::{Batch, Datum, Result};
@@ -19,6 +19,12 @@ fn locks(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("classid", Datum::Oid(class)),
                 ("objid", Datum::Oid(object)),
                 ("objsubid", Datum::Int2(sub)),
+            ],
+            LockTarget::Relation(table) => [
+                ("locktype", text("relation")),
+                ("relation", oid(table)),
+                ("page", Datum::Null),
+                ("tuple", Datum::Null),
             ],
             // Queries find the holder of a waiter's lock by comparing all these columns.
             LockTarget::Row(table, number) => [

@@ -117,6 +117,8 @@ pub struct Lock {
 pub enum LockTarget {
     /// The key of an advisory lock, as the columns classid, objid and objsubid.
     Advisory(u32, u32, i16),
+    /// A table or view.
+    Relation(DescriptorId),
     /// A row of a table. The locks of one row have the same number within one report.
     Row(DescriptorId, u32),
 }

@@ -310,7 +310,8 @@ pub enum Statement {
     Nothing(&'static str),
     Discard(crate::clause::Discard),
     Lock {
-        tables: Vec<QName>,
+        /// Each with whether it has ONLY.
+        tables: Vec<(QName, bool)>,
         mode: crate::clause::TableLockMode,
         nowait: bool,
     },

@@ -230,7 +230,7 @@ impl Binder<'_> {
             Ast::Nothing(tag) => Ok(Statement::Nothing(tag)),
             Ast::Discard(what) => Ok(Statement::Discard(*what)),
             Ast::Lock { tables, mode, nowait } => Ok(Statement::LockTable {
-                tables: self.stored_tables(tables)?,
+                tables: self.locked_relations(tables)?,
                 mode: *mode,
                 wait: if *nowait { LockWaitPolicy::NoWait } else { LockWaitPolicy::Block },
             }),

@@ -383,7 +383,7 @@ pub enum Statement {
     Discard(Discard),
     /// LOCK TABLE.
     LockTable {
-        /// The tables.
+        /// The tables and views. A table whose descendants are locked too is a [`TableDescriptor::tree`].
         tables: Vec<Arc<TableDescriptor>>,
         /// Mode.
         mode: TableLockMode,

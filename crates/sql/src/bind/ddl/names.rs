@@ -140,14 +140,17 @@ impl Binder<'_> {
         Ok(if only { table } else { table.tree() })
     }
 
-    /// Tables of LOCK.
-    pub(crate) fn stored_tables(&mut self, names: &[ast::QName]) -> Result<Vec<Arc<TableDescriptor>>> {
-        let mut out: Vec<Arc<TableDescriptor>> = Vec::with_capacity(names.len());
-        for name in names {
-            let table = self.stored_table(name)?;
-            if !out.iter().any(|t| t.id == table.id) {
-                out.push(table);
-            }
+    /// The tables and views of LOCK TABLE. A table comes with its descendants unless it has ONLY.
+    pub(crate) fn locked_relations(
+        &mut self,
+        names: &[(ast::QName, bool)],
+    ) -> Result<Vec<Arc<TableDescriptor>>> {
+        let mut out = Vec::with_capacity(names.len());
+        for (name, only) in names {
+            let is_view =
+                self.find_table(name)?.is_some_and(|table| matches!(table.kind, RelationKind::View { .. }));
+            let table = if is_view { self.table(name)? } else { self.stored_table(name)? };
+            out.push(if *only { table } else { table.tree() });
         }
         Ok(out)
     }
