@@ -43,6 +43,8 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("unknown-is-failed", "--faults isolation --workloads append", || {
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
+    ("forget-missed-name", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetMissedName)),
+    ("forget-search", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetSearch)),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
         txn(txn::planted::Bug::ResolveUnrecorded)
@@ -59,6 +61,12 @@ const BUGS: &[(&str, &str, fn())] = &[];
 #[cfg(debug_assertions)]
 fn range(bug: range::planted::Bug) {
     std::mem::forget(range::planted::plant(bug));
+}
+
+/// Activates a bug of `catalog` until the program ends.
+#[cfg(debug_assertions)]
+fn catalog(bug: catalog::planted::Bug) {
+    std::mem::forget(catalog::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.

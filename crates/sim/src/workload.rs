@@ -4,6 +4,7 @@ mod append;
 mod bank;
 mod counter;
 mod ddl;
+mod ddl_objects;
 mod history;
 mod on_call;
 mod queue;
@@ -45,6 +46,7 @@ const KINDS: &[(&str, Make)] = &[
     ("bank", || Box::new(bank::Bank::default())),
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
+    ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),
     ("on-call", || Box::new(on_call::OnCall)),
     ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),
