@@ -52,14 +52,16 @@ def test_commits_of_ddl_queue(database, other):
 
 
 @pytest.mark.parametrize(("own", "elsewhere", "concurrent"), [
-    ("CREATE TABLE t ()", False, "CREATE TABLE t ()"),
+    ("DROP SCHEMA public", False, "CREATE TABLE t ()"),
     ("CREATE TABLE t (); GRANT SELECT ON t TO passing", True, "DROP ROLE passing"),
     ("DROP ROLE passing", True, "GRANT CREATE ON SCHEMA public TO passing"),
-    ("CREATE TABLE t AS SELECT datname FROM pg_database", True, "COMMENT ON DATABASE other IS 'second'"),
-], ids=["name", "grant", "role", "read"])
+    ("CREATE TABLE t AS SELECT datname FROM pg_database", True, "ALTER DATABASE other OWNER TO passing"),
+], ids=["schema", "grant", "role", "read"])
 def test_ddl_that_depends_on_other_ddl_conflicts(database, other, admin, own, elsewhere, concurrent):
     admin.execute("CREATE ROLE passing")
     with psycopg.connect(database) as a, psycopg.connect(other if elsewhere else database, autocommit=True) as b:
+        a.execute("SET transaction_replay = off")
+        a.commit()
         a.execute(own)
         b.execute(concurrent)
         with pytest.raises(errors.SerializationFailure):

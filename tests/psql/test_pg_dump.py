@@ -72,14 +72,35 @@ def test_several_jobs_dump_and_restore(shop, empty, tmp_path):
     assert dump(empty) == dump(shop)
 
 
+def test_many_jobs_restore_keys_partitions_and_grants(shop, empty, tmp_path):
+    script = """
+        CREATE TABLE parent (id int PRIMARY KEY);
+        INSERT INTO parent SELECT generate_series(0, 99);
+        CREATE TABLE event (id int PRIMARY KEY, parent int REFERENCES parent) PARTITION BY HASH (id);
+        CREATE INDEX ON event (parent);
+    """
+    for n in range(6):
+        script += f"""
+            CREATE TABLE event{n} PARTITION OF event FOR VALUES WITH (MODULUS 6, REMAINDER {n});
+            CREATE TABLE child{n} (id serial PRIMARY KEY, parent int REFERENCES parent, code int UNIQUE);
+            CREATE INDEX ON child{n} (parent);
+            CREATE INDEX ON child{n} (code, parent);
+            INSERT INTO child{n} (parent, code) SELECT id, id FROM parent;
+            CREATE MATERIALIZED VIEW total{n} AS SELECT count(*) FROM child{n};
+            GRANT SELECT ON child{n}, event{n} TO pg_monitor;
+        """
+    psql(shop, stdin=script + "INSERT INTO event SELECT id, id FROM parent")
+    run("pg_dump", "--format=directory", f"--file={tmp_path / 'all'}", shop)
+    run("pg_restore", "--exit-on-error", "--jobs=8", f"--dbname={empty}", str(tmp_path / "all"))
+    assert dump(empty) == dump(shop)
+
+
 @pytest.mark.parametrize("jobs", [False, True], ids=["plain", "jobs"])
 def test_each_kind_of_object_is_restored_with_its_behaviour(database, empty, tmp_path, jobs):
     psql(database, "-f", str(SHOP.with_name("clinic.sql")))
     if jobs:
         run("pg_dump", "--format=directory", "--jobs=3", f"--file={tmp_path / 'clinic'}", database)
-        # As docs/sql/compatibility.md says: several jobs that create triggers can conflict with each other, and with the load.
-        for options in (["--jobs=3", "--section=pre-data", "--section=data"], ["--section=post-data"]):
-            run("pg_restore", "--exit-on-error", *options, f"--dbname={empty}", str(tmp_path / "clinic"))
+        run("pg_restore", "--exit-on-error", "--jobs=3", f"--dbname={empty}", str(tmp_path / "clinic"))
     else:
         psql(empty, stdin=run("pg_dump", database))
     assert dump(empty) == dump(database)

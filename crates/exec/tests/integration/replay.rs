@@ -223,6 +223,25 @@ async fn planted_new_values_in_a_replay_are_found() {
 }
 
 #[tokio::test]
+async fn a_retry_repeats_ddl_with_the_same_ids() {
+    let script = [
+        Run("BEGIN"),
+        Run("CREATE TEMP TABLE scratch AS SELECT id FROM t"),
+        Run("CREATE TABLE own (id serial PRIMARY KEY, v int)"),
+        Run("SELECT 'own'::regclass::oid - 't'::regclass::oid"),
+        Run("ALTER SEQUENCE own_id_seq RESTART 50"),
+        Run("INSERT INTO own (v) SELECT id FROM scratch RETURNING id"),
+        Run("LISTEN news"),
+        Run("SELECT v FROM t WHERE id = 1"),
+        Run("COMMIT"),
+        Run(
+            "SELECT nextval('own_id_seq'), 'own'::regclass::oid - 't'::regclass::oid, pg_listening_channels()",
+        ),
+    ];
+    disturb_everywhere(&script).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_retry_repeats_savepoints_and_errors() {
     let script = [
         Run("BEGIN"),
