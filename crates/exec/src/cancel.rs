@@ -62,7 +62,7 @@ impl CancelHandle {
 
     /// Cancels the running statement with 57014. Does nothing between statements.
     pub fn cancel(&self) {
-        if self.0.statement.load(Ordering::Acquire) % 2 == 1 {
+        if self.is_running() {
             self.0.cancel.store(Reason::User as u8, Ordering::Release);
             self.0.changed.notify_waiters();
         }
@@ -135,6 +135,11 @@ impl CancelHandle {
                 "terminating connection due to administrator command",
             )),
         }
+    }
+
+    /// Whether a statement runs.
+    pub(crate) fn is_running(&self) -> bool {
+        self.0.statement.load(Ordering::Acquire) % 2 == 1
     }
 
     /// A statement begins: from now on it can be cancelled.

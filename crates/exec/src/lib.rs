@@ -84,6 +84,7 @@ pub mod statement_stats;
 mod status;
 mod stored_catalog;
 mod table_key;
+mod table_locks;
 pub mod telemetry;
 mod temporary;
 mod time;

@@ -1,11 +1,11 @@
 //! The locks of all nodes, for pg_locks.
 //!
-//! A gateway knows the advisory locks and the transactions of its sessions. A leaseholder knows the row locks of
-//! transactions. They report at slightly different times.
+//! A gateway knows the table locks, advisory locks and transactions of its sessions. A leaseholder knows the row
+//! locks of transactions. They report at slightly different times.
 
 use base::map::HashMap;
 use base::{Key, TxnId};
-use catalog::{Snapshot, TableDescriptor, layout};
+use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
 use proto::{LockStrength, RowLockStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
@@ -21,6 +21,8 @@ pub struct NodeLocks {
     pub rows: Vec<RowLockStatus>,
     /// The process id of each session that waits for an advisory lock, and when it began to wait.
     pub advisory_waits: Vec<(i32, i64)>,
+    /// The table locks of their sessions.
+    pub tables: Vec<table_locks::LockStatus>,
 }
 
 impl Node {
@@ -40,7 +42,7 @@ impl Node {
 
     /// The locks of all sessions of the cluster.
     pub(crate) async fn cluster_locks(&self, catalog: &Snapshot) -> Gathered<Vec<Lock>> {
-        let Gathered { found: NodeLocks { mut rows, advisory_waits }, mut missing } =
+        let Gathered { found: NodeLocks { mut rows, advisory_waits, mut tables }, mut missing } =
             match self.gateways.get() {
                 Some(gateways) => gateways.locks().await,
                 None => Gathered::default(),
@@ -51,7 +53,9 @@ impl Node {
         missing.dedup();
         let (sessions, now) = (sessions.found, self.now());
         let since: HashMap<i32, i64> = advisory_waits.into_iter().chain(self.advisory_waits_here()).collect();
-        let mut locks = Vec::new();
+        tables.extend(self.table_locks.statuses());
+        tables.sort_by_key(|lock| lock.pid);
+        let mut locks: Vec<Lock> = tables.iter().map(relation_lock).collect();
         for session in &sessions {
             locks.extend(session.advisory_locks(since.get(&session.status.pid).copied()));
         }
@@ -76,6 +80,17 @@ impl Node {
             }));
         }
         Gathered { found: locks, missing }
+    }
+}
+
+fn relation_lock(lock: &table_locks::LockStatus) -> Lock {
+    Lock {
+        database: DescriptorId(lock.database),
+        target: LockTarget::Relation(DescriptorId(lock.table)),
+        pid: lock.pid,
+        mode: lock.mode.name(),
+        granted: lock.waits_since.is_none(),
+        waits_since: lock.waits_since.map(crate::time::to_postgres),
     }
 }
 

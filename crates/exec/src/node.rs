@@ -29,6 +29,7 @@ use crate::sequence::Sequences;
 use crate::state::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
+use crate::table_locks::StoredBarriers;
 use crate::telemetry::{StatementMetrics, TraceExport};
 use crate::time::to_postgres;
 
@@ -122,6 +123,9 @@ pub struct Node {
     pub started: i64,
     /// Its part of the cluster's graph of waits.
     pub waits: Arc<lock_waits::Waits>,
+    /// The table locks of its sessions, and the gates of other nodes.
+    pub table_locks: Arc<table_locks::Manager>,
+    pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
     pub(crate) sequences: Sequences,
@@ -212,11 +216,24 @@ impl Node {
         let advisory = Manager::new(claims, parts.env.clone());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
+        let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);
+        let barriers = Arc::new(StoredBarriers::new(catalog.clone()));
+        let table_locks = table_locks::Manager::new(table_locks::Parts {
+            node: parts.coordinator.node(),
+            process: parts.coordinator.process(),
+            env: parts.env.clone(),
+            clock: parts.coordinator.clock().clone(),
+            waits: waits.clone(),
+            barriers: barriers.clone(),
+            metrics: registry.clone(),
+        });
         let node = Arc::new(Node {
+            table_locks,
+            barriers,
             advisory,
             waits,
             gateways: OnceLock::new(),
-            catalog: StoredCatalog::new(&parts.coordinator, &parts.env),
+            catalog,
             sequences: Sequences::new(&parts.coordinator, &parts.env),
             coordinator: parts.coordinator,
             ranges: parts.ranges,
@@ -257,6 +274,7 @@ impl Node {
     pub fn bootstrap(self: &Arc<Self>) -> BoxFuture<'_, datum::Result<()>> {
         Box::pin(async move {
             self.catalog.bootstrap().await?;
+            self.table_locks.learn_gates().await;
             self.advisory.sweep().await
         })
     }
@@ -320,6 +338,7 @@ impl Node {
 
     pub(crate) fn leave(&self, session: &SessionShared) {
         session.advisory.end_session();
+        session.table_locks.end_transaction();
         self.keep_counts(session);
         if self.sessions.lock().remove(&session.pid).is_some() {
             self.counters.sessions.add(-1);

@@ -7,4 +7,10 @@ base::planted_bugs! {
     ForgetTape,
     /// Transactions that read a row and write it back do not queue.
     TakeNoTurns,
+    /// Against K5: a writer neither looks for barriers nor validates that there is none.
+    WriterIgnoresBarrier,
+    /// Against K6: the holder of a table lock commits although its barrier was lifted.
+    CommitAfterLift,
+    /// Against K7: a replay frees the table locks of its transaction.
+    ReplanDropsTableLock,
 }

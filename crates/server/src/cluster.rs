@@ -36,6 +36,7 @@ pub mod rediscovery;
 pub mod replica_gc;
 pub mod replication;
 mod sizes;
+mod table_gates;
 mod traced_requests;
 pub mod txn_status;
 pub mod upgrade;

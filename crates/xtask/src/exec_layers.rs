@@ -74,6 +74,7 @@ const MODULES: &Table = &[
             "status",
             "stored_catalog",
             "table_key",
+            "table_locks",
             "telemetry",
             "temporary",
             "time",

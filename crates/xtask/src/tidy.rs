@@ -38,6 +38,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("import", 3),
     ("catalog", 3),
     ("proto", 3),
+    ("table-locks", 3),
     ("storage", 4),
     ("rpc", 4),
     ("sql-parser", 4),

@@ -1,4 +1,4 @@
-//! ANALYZE: collects the statistics of tables for the planner. Also VACUUM and LOCK TABLE.
+//! ANALYZE: collects the statistics of tables for the planner. Also VACUUM.
 
 use std::sync::Arc;
 
@@ -6,9 +6,7 @@ use base::version::Version;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
-use proto::{LockOptions, LockStrength, LockWait};
-use sql::plan::LockWaitPolicy;
-use sql::statement::{Maintained, TableLockMode};
+use sql::statement::Maintained;
 use system_views::CounterReport;
 
 use super::Ddl;
@@ -91,36 +89,6 @@ impl Ddl<'_> {
             self.node.changes.reset(table.id);
             self.node.note_analysis(&table, Analysis::Statement, statistics.rows, counted);
             self.tx.put_statistics(table.id, statistics)?;
-        }
-        Ok(())
-    }
-
-    /// LOCK TABLE: locks the table's descriptor. Only the stronger modes conflict with each other.
-    pub(super) async fn lock_tables(
-        &mut self,
-        tables: &[Arc<TableDescriptor>],
-        mode: TableLockMode,
-        wait: LockWaitPolicy,
-    ) -> Result<()> {
-        let strength = match mode {
-            TableLockMode::AccessShare => return Ok(()),
-            TableLockMode::RowShare | TableLockMode::RowExclusive => LockStrength::KeyShare,
-            TableLockMode::Share => LockStrength::Share,
-            TableLockMode::ShareUpdateExclusive | TableLockMode::ShareRowExclusive => {
-                LockStrength::NoKeyUpdate
-            }
-            TableLockMode::Exclusive | TableLockMode::AccessExclusive => LockStrength::Update,
-        };
-        let wait = match wait {
-            LockWaitPolicy::NoWait => LockWait::NoWait,
-            _ => LockWait::Wait(
-                self.state.session.lock_timeout().unwrap_or(crate::operators::scan::LOCK_WAIT_MAX),
-            ),
-        };
-        for table in tables {
-            let locked =
-                self.tx.txn.lock(&[keys::descriptor(table.id)], LockOptions { strength, wait }).await;
-            locked.map_err(|error| crate::error::relation_not_obtained(error, &table.name))?;
         }
         Ok(())
     }

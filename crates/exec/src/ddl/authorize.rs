@@ -160,15 +160,6 @@ impl Rules<'_> {
                 (Some(database), _) => rights.require_owner(database.id),
             },
             S::Comment { object, .. } => self.comment(object),
-            S::LockTable { tables, mode, .. } => {
-                let changes = Privileges::UPDATE | Privileges::DELETE | Privileges::TRUNCATE;
-                let needed = match mode {
-                    TableLockMode::AccessShare => Privileges::SELECT,
-                    TableLockMode::RowExclusive => changes | Privileges::INSERT,
-                    _ => changes,
-                };
-                tables.iter().try_for_each(|table| rights.require(table.id, needed))
-            }
             S::Cluster(table) => table.iter().try_for_each(|table| rights.require_owner(table.id)),
             S::Reindex(_) => Ok(()),
             // They check the owner of each object when they find it.

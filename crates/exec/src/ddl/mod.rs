@@ -149,7 +149,6 @@ impl Ddl<'_> {
             Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze).await?,
             Statement::Reindex(reindex) => Box::pin(self.reindex(reindex)).await?,
             Statement::Cluster(_) => {}
-            Statement::LockTable { tables, mode, wait } => self.lock_tables(tables, *mode, *wait).await?,
             _ => return Err(Error::unsupported(tag)),
         }
         self.follow_row_types(&before, statement).await?;

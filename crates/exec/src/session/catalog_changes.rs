@@ -21,8 +21,7 @@ impl Session {
     /// While a statement runs as DDL: notes its lookups, unless it cannot change a descriptor.
     pub(super) fn record_run(&mut self, statement: &Statement) -> Option<Recording> {
         use Statement as S;
-        let is_ddl =
-            !matches!(statement, S::Analyze(_) | S::Vacuum { .. } | S::Cluster(_) | S::LockTable { .. });
+        let is_ddl = !matches!(statement, S::Analyze(_) | S::Vacuum { .. } | S::Cluster(_));
         let tx = self.tx.as_mut().filter(|tx| is_ddl && !tx.is_as_of)?;
         let copies_tables = matches!(statement, S::CreateTable(_));
         Some(tx.record_lookups(Some(Reliance { copies_tables, is_serializable: is_serializable(tx) })))

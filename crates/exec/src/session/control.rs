@@ -262,6 +262,7 @@ impl Session {
     async fn commit_inner(&mut self) -> std::result::Result<(), (Error, Option<txn::Error>)> {
         if (self.has_deferred()
             || self.has_cursors_to_hold()
+            || self.shared.table_locks.may_have_barriers()
             || self.tx.as_ref().is_some_and(Tx::has_ddl)
             || self.shared.on_commit.load(Ordering::Relaxed))
             && let Err(error) = Box::pin(self.before_commit()).await
@@ -283,7 +284,7 @@ impl Session {
         self.tx.as_ref().is_some_and(|tx| !tx.deferred.lock().is_empty())
     }
 
-    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the check of DDL.
+    /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the checks of barriers and DDL.
     async fn before_commit(&mut self) -> Result<()> {
         if self.has_deferred() {
             // No part of the commit has been sent yet, so a time limit may still stop it.
@@ -295,6 +296,9 @@ impl Session {
         let present = self.tx.as_ref().is_some_and(|tx| !tx.is_as_of);
         if present && self.shared.on_commit.load(Ordering::Relaxed) {
             self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
+        }
+        if present && !self.shared.table_locks.barriers().is_empty() {
+            self.check_barriers().await?;
         }
         if self.tx.as_ref().is_some_and(Tx::has_ddl) {
             self.lock_catalog().await?;
@@ -412,6 +416,7 @@ impl Session {
                 }
                 let savepoint = self.tx.as_ref().and_then(|tx| tx.savepoints.last());
                 self.shared.advisory.rollback_to(savepoint.map_or(0, |frame| frame.advisory));
+                self.shared.table_locks.rollback_to(self.tx.as_ref().map_or(0, |tx| tx.savepoints.len()));
             }
         }
     }

@@ -150,6 +150,7 @@ impl Session {
         }
         let bound = Bound {
             point_read: Default::default(),
+            weak_locks: Default::default(),
             custom_tries: Default::default(),
             versions: BoundVersions { version: 0, local: 0, present: 0, analyzed: 0, settings: 0 },
             denied: None,

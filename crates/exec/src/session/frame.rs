@@ -174,8 +174,13 @@ impl<'a> Frame<'a> {
             return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
         }
         self.follow_catalog().await?;
-        let versions = self.session.versions();
-        let bound = Arc::new(self.session.bind_with(parsed, params, versions, variables).await?);
+        let bound = loop {
+            let versions = self.session.versions();
+            let bound = self.session.bind_with(parsed, params, versions, variables).await?;
+            if !self.session.lock_weakly(&bound).await? {
+                break Arc::new(bound);
+            }
+        };
         let prepared = Arc::new(Prepared::new(Some(parsed.clone()), Vec::new(), parsed.text().to_owned()));
         prepared.keep(&bound);
         Ok(PlannedStatement { prepared, bound, kind, txn: self.session.parts()?.0.txn.id() })
@@ -236,6 +241,7 @@ impl<'a> Frame<'a> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
         self.begin_statement()?;
+        self.session.lock_weakly_as_bound(&planned.bound).await?;
         let may_commit = self.session.nesting.may_commit;
         self.session.nesting.may_commit = may_commit && !self.is_in_subtransaction();
         let mut null = NullSink;

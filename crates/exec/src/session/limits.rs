@@ -23,6 +23,9 @@ impl Session {
     /// Waits until the locks of an ended transaction are released: when the client gets the answer, others can take
     /// them.
     pub(super) async fn wait_for_unlock(&mut self) {
+        if self.shared.table_locks.is_releasing() {
+            Box::pin(self.shared.table_locks.released()).await;
+        }
         if self.tx.is_none()
             && let Some(txn) = self.shared.txn()
         {

@@ -24,6 +24,7 @@ mod frame;
 mod function_call;
 mod limits;
 mod listen;
+mod lock_table;
 mod nested;
 mod observe;
 mod output;
@@ -40,6 +41,7 @@ mod replay;
 mod routine_settings;
 mod run;
 mod single_row;
+mod table_locks;
 mod utility;
 
 use std::borrow::Cow;
@@ -165,6 +167,7 @@ impl Session {
             node.now(),
             settings,
             SessionLocks::new(node.advisory.clone(), backend_pid),
+            ::table_locks::SessionLocks::new(node.table_locks.clone(), backend_pid, database.id.0),
         ));
         node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);

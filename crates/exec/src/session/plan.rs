@@ -57,7 +57,8 @@ impl Session {
         bound
     }
 
-    /// Binds a prepared statement under the settings and the catalog of the current transaction.
+    /// Binds a prepared statement under the settings and the catalog of the current transaction, and takes its weak
+    /// table locks.
     pub(super) async fn bind_here(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
         let Some(parsed) = &prepared.parsed else {
             return Err(Error::internal("an empty statement cannot be bound"));
@@ -74,19 +75,28 @@ impl Session {
         if versions.local == 0
             && !matches!(parsed.kind(), StatementKind::Fetch | StatementKind::Ddl(_))
             && let Some(bound) = prepared.bound(versions)
+            && !self.lock_weakly(&bound).await?
         {
             return Ok(bound);
         }
-        Box::pin(self.bind_anew(prepared, parsed, versions)).await
+        Box::pin(self.bind_anew(prepared, parsed)).await
     }
 
-    /// Binds a prepared statement, and keeps the result.
-    async fn bind_anew(
-        &mut self,
-        prepared: &Prepared,
-        parsed: &sql::Parsed,
-        mut versions: BoundVersions,
-    ) -> Result<Arc<Bound>> {
+    /// Binds a prepared statement, takes its weak table locks, and keeps the result.
+    async fn bind_anew(&mut self, prepared: &Prepared, parsed: &sql::Parsed) -> Result<Arc<Bound>> {
+        let mut bound = self.bind_once(prepared, parsed).await?;
+        // The client is told the columns only after the wait, which may be for DDL.
+        while self.lock_weakly(&bound).await? {
+            bound = self.bind_once(prepared, parsed).await?;
+        }
+        prepared.check_fields(&bound)?;
+        let bound = Arc::new(bound);
+        prepared.keep(&bound);
+        Ok(bound)
+    }
+
+    async fn bind_once(&mut self, prepared: &Prepared, parsed: &sql::Parsed) -> Result<Bound> {
+        let mut versions = self.versions();
         let _span = trace::span(Kind::Plan);
         let hints = self.hints(prepared)?;
         let mut bound = self.bind_with(parsed, &hints, versions, None).await;
@@ -100,11 +110,7 @@ impl Session {
             // The client sends values of the types that it was told, even if a column has another type now.
             bound = self.bind_with(parsed, &params, versions, None).await;
         }
-        let bound = bound?;
-        prepared.check_fields(&bound)?;
-        let bound = Arc::new(bound);
-        prepared.keep(&bound);
-        Ok(bound)
+        bound
     }
 
     /// After binding has failed with this code: returns whether the transaction has a newer catalog now.
@@ -277,7 +283,7 @@ impl Session {
             Statement::Query(query) => (None, Some(Arc::new(*query))),
             statement => (Some(statement), None),
         };
-        let (objects, point_read, custom_tries) = Default::default();
+        let (objects, point_read, weak_locks, custom_tries) = Default::default();
         Ok(Bound {
             versions,
             statement,
@@ -287,6 +293,7 @@ impl Session {
             denied: None,
             objects,
             point_read,
+            weak_locks,
             custom_tries,
         })
     }

@@ -16,6 +16,7 @@ use super::portal_rows::PortalRows;
 use crate::api::{Field, Format};
 use crate::audit::Objects;
 use crate::state::{ListedStatement, Tx};
+use crate::table_locks::WeakLocks;
 
 /// A prepared statement.
 pub(super) struct Prepared {
@@ -142,6 +143,8 @@ pub(super) struct Bound {
     pub objects: Objects,
     /// The same query without operators, if that is possible. It is made when the query first runs.
     pub point_read: OnceLock<Option<PointRead>>,
+    /// Its weak table locks. They are found when it first takes them.
+    pub weak_locks: OnceLock<WeakLocks>,
     pub custom_tries: super::custom_plan::Tries,
 }
 

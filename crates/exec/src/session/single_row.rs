@@ -24,6 +24,7 @@ use crate::error::from_txn;
 use crate::operators::Cx;
 use crate::pushdown::{can_send, fold};
 use crate::state::Tx;
+use crate::table_locks::WeakLocks;
 
 /// A change that is ready to be sent.
 pub(super) struct SingleRow {
@@ -113,8 +114,9 @@ impl Session {
             _ => None,
         };
         let Some((key, mut update)) = change.filter(|_| !cx.state.calls.is_used()) else { return Ok(None) };
-        let reads =
-            query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table)).collect();
+        let descriptors = query.depends_on.iter().map(|(table, _)| crate::stored_catalog::read_span(*table));
+        let written = bound.weak_locks.get().into_iter().flat_map(WeakLocks::barriers);
+        let reads = descriptors.chain(written).collect();
         if let PlanKind::Insert { table, .. }
         | PlanKind::Update { table, .. }
         | PlanKind::Delete { table, .. } = &query.root.kind

@@ -222,10 +222,12 @@ impl Session {
                 },
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
                 Statement::Nothing(tag) => done(*tag),
-                Statement::LockTable { .. } if !self.is_in_block() => Err(Error::new(
-                    sqlstate::NO_ACTIVE_SQL_TRANSACTION,
-                    "LOCK TABLE can only be used in transaction blocks",
-                )),
+                Statement::LockTable { .. } => {
+                    // Several statements of one query string are a block, too.
+                    let in_block = self.is_in_block() || run.describe && !run.commit;
+                    Box::pin(self.lock_table(&portal.prepared, bound, in_block)).await?;
+                    done(tag)
+                }
                 statement @ Statement::Refresh(refresh) => {
                     crate::dml::erased(self.refresh_as_owner(statement, refresh, portal.params.clone()))
                         .await?;

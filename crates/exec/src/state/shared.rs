@@ -83,6 +83,7 @@ pub struct SessionShared {
     /// The source of random() after setseed().
     pub(crate) seeded: Mutex<Option<super::seeded_random::SeededRandom>>,
     pub(crate) advisory: SessionLocks,
+    pub(crate) table_locks: table_locks::SessionLocks,
     pub(crate) counters: SessionCounters,
     pub(crate) compiled: super::routine_cache::RoutineCache,
     pub(crate) call_stack: super::call_stack::CallStack,
@@ -113,6 +114,7 @@ impl SessionShared {
         started: i64,
         settings: Settings,
         advisory: SessionLocks,
+        table_locks: table_locks::SessionLocks,
     ) -> SessionShared {
         SessionShared {
             pid,
@@ -137,6 +139,7 @@ impl SessionShared {
             prepared: Mutex::default(),
             seeded: Mutex::default(),
             advisory,
+            table_locks,
             counters: SessionCounters::new(started),
             call_stack: Default::default(),
             compiled: Default::default(),
@@ -287,6 +290,7 @@ impl SessionShared {
     pub(crate) fn end_frame(&self, committed: bool) {
         self.cancel.transaction_ends();
         self.advisory.end_transaction();
+        self.table_locks.end_transaction();
         self.transaction_ids.lock().clear();
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();

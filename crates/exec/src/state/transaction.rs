@@ -51,6 +51,8 @@ pub(crate) struct Tx {
     planned: HashSet<DescriptorId>,
     /// The written tables among them, whose foreign keys have been followed.
     linked: HashSet<DescriptorId>,
+    /// The tables whose barriers are in the read set (K5).
+    pub guarded: HashSet<u32>,
     pub deferred: Arc<Mutex<Deferred>>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
@@ -146,6 +148,7 @@ impl Tx {
             dropped_databases: Vec::new(),
             planned: HashSet::default(),
             linked: HashSet::default(),
+            guarded: HashSet::default(),
             deferred: Arc::default(),
             discarded: Vec::new(),
             savepoints: Vec::new(),
@@ -231,6 +234,7 @@ impl Tx {
     pub fn set_savepoint(&mut self, name: &str, shared: &SessionShared) {
         let savepoint = self.txn.savepoint();
         shared.transaction_ids.lock().enter(self.savepoints.len());
+        shared.table_locks.set_savepoints(self.savepoints.len() + 1);
         self.savepoints.push(SavepointFrame {
             name: name.to_owned(),
             savepoint,
@@ -271,6 +275,7 @@ impl Tx {
         self.discarded.truncate(frame.discarded);
         self.notifications.truncate(frame.notifications);
         shared.advisory.rollback_to(frame.advisory);
+        shared.table_locks.rollback_to(at + 1);
         shared.set_read_only(frame.read_only);
         shared.counters.rollback_to(&frame.changes);
         self.restore_catalog(catalog);
@@ -281,6 +286,7 @@ impl Tx {
     pub fn release(&mut self, name: &str, shared: &SessionShared) -> Result<usize> {
         let at = self.find(name)?;
         shared.transaction_ids.lock().leave(at);
+        shared.table_locks.set_savepoints(at);
         self.open_objects.release(at);
         for frame in self.savepoints.drain(at..).rev() {
             self.txn.release(frame.savepoint);

@@ -178,6 +178,10 @@ impl Handlers {
                 let sql = self.txns.sql.get();
                 Box::pin(question.answer(store, sql.as_deref())).await
             }
+            Call::TableLocks(message) => match self.txns.sql.get() {
+                Some(sql) => encode(&sql.table_locks.answer(message).await),
+                None => encode(&table_locks::Answer::NoSessions),
+            },
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

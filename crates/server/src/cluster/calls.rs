@@ -114,6 +114,8 @@ pub enum Call {
         /// Whether the statement is recorded.
         is_traced: bool,
     },
+    /// `table_locks::Answer`: closes, opens or lists the gates of table locks.
+    TableLocks(table_locks::Message),
 }
 
 impl Call {
@@ -154,6 +156,7 @@ impl Call {
             | Call::TracedRange { .. } => Version::PLACEMENT,
             Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
+            Call::TableLocks(_) => Version::RELEASE_0_3,
             Call::Guarded { .. } => Version::RELEASE_0_3,
         }
     }

@@ -116,10 +116,11 @@ impl exec::Gateways for OtherGateways {
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>> {
         Box::pin(async move {
             let answers = self.0.peers.ask_all::<NodeLocks>(&Call::Measure(Measurement::Locks)).await;
-            let mut all = NodeLocks { rows: self.0.ranges.store.row_locks(), advisory_waits: Vec::new() };
+            let mut all = NodeLocks { rows: self.0.ranges.store.row_locks(), ..NodeLocks::default() };
             for (_, locks) in answers.found {
                 all.rows.extend(locks.rows);
                 all.advisory_waits.extend(locks.advisory_waits);
+                all.tables.extend(locks.tables);
             }
             Gathered { found: all, missing: answers.missing }
         })

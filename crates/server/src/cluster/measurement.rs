@@ -38,7 +38,8 @@ impl Measurement {
                 encode(&true)
             }
             (Measurement::Locks, Some(sql)) => {
-                encode(&NodeLocks { rows: store.row_locks(), advisory_waits: sql.advisory_waits_here() })
+                let (advisory_waits, tables) = (sql.advisory_waits_here(), sql.table_locks.statuses());
+                encode(&NodeLocks { rows: store.row_locks(), advisory_waits, tables })
             }
         }
     }

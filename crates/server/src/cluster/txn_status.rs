@@ -14,7 +14,7 @@ use super::peers::Peers;
 /// The row locks of a node that has been unreachable for longer are void. That is safe: if the node is alive after all,
 /// its transactions may get conflicts. Without this limit, all transactions that want a hot row would wait for a node
 /// that hangs.
-const LOCKS_OUTLIVE: Duration = Duration::from_millis(1500);
+pub(super) const LOCKS_OUTLIVE: Duration = Duration::from_millis(1500);
 
 /// The SQL layer of this node, for the ranges below it and for the other nodes. Empty while the node starts, because the
 /// SQL layer needs the ranges first. Cheap to clone.

@@ -524,6 +524,7 @@ impl Start {
         self.spawn("deadlocks", async move {
             stopping.run_until_cancelled(searching).await;
         });
+        node.table_locks.set_peers(Arc::new(peers.clone()));
         node.set_gateways(Arc::new(gateways.clone()));
         txns.sql.set(&node);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;

@@ -201,7 +201,8 @@ impl Session {
         // The transaction and its view of the catalog may be gone when a conflict is reported.
         let catalog = self.session_catalog();
         self.count(&conflict);
-        if let Some(why) = self.log.barred {
+        let keeps_locks = self.must_keep_table_locks(&error).then_some("a deadlock after LOCK TABLE");
+        if let Some(why) = self.log.barred.or(keeps_locks) {
             self.learn(&conflict, self.seen());
             self.node.replays.ended(Outcome::Barred);
             tracing::debug!(why, "a transaction is not retried");
@@ -226,7 +227,7 @@ impl Session {
                 self.give_up(Outcome::Limit);
                 return Err(self.error_for_client(error, &conflict, &catalog));
             }
-            if !self.shared.advisory.rewind() {
+            if self.must_keep_table_locks(&error) || !self.shared.advisory.rewind() {
                 self.give_up(Outcome::Barred);
                 return Err(self.error_for_client(error, &conflict, &catalog));
             }
@@ -236,6 +237,7 @@ impl Session {
             let _span = base::trace::span(base::trace::Kind::Retry);
             tracing::debug!(run = self.log.runs, why = %error, at = ?self.log.stay_at, "a transaction is retried");
             self.drop_tx();
+            self.rewind_table_locks(&error).await;
             if let Some(conflict) = &conflict
                 && self.log.stay_at.is_none()
             {
@@ -272,6 +274,7 @@ impl Session {
             base::sometimes!("a transaction continued at the snapshot that its client had seen");
         }
         self.log.replay_state = ReplayState::Complete;
+        self.shared.table_locks.end_replay();
         self.node.replays.ended(Outcome::Settled);
         self.queue = queue;
         self.put_portals_back(current);
@@ -323,6 +326,7 @@ impl Session {
     /// Drops the transaction: only ROLLBACK is possible.
     fn give_up(&mut self, outcome: Outcome) {
         self.drop_tx();
+        self.shared.table_locks.end_transaction();
         self.log.replay_state = ReplayState::Lost;
         self.log.steps = Vec::new();
         self.node.replays.ended(outcome);

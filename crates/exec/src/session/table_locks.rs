@@ -1,0 +1,114 @@
+//! Table locks in the life of a session: the weak locks of each statement, and what a commit and a replay do with
+//! all locks.
+
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::Statement;
+use sql::statement::CopyWhat;
+
+use super::portal::Bound;
+use super::run::guard;
+use super::{Block, Session};
+use crate::conflict::serialization_failure;
+use crate::planted::{self, Bug};
+use crate::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
+
+impl Session {
+    /// Takes table locks for the current transaction.
+    pub(super) fn locker(&mut self) -> Result<Locker<'_>> {
+        let tx = self.tx.as_mut().ok_or_else(|| Error::internal("a table lock without a transaction"))?;
+        Ok(Locker { node: &self.node, shared: &self.shared, tx })
+    }
+
+    /// Takes the weak locks of a statement that is bound for the present catalog. Returns whether the catalog has
+    /// changed during a wait: then the statement must be bound again.
+    pub(super) async fn lock_weakly(&mut self, bound: &Bound) -> Result<bool> {
+        match self.begin_weak_locks(bound) {
+            None => Ok(false),
+            Some(noted) => Box::pin(self.finish_weak_locks(bound, noted)).await,
+        }
+    }
+
+    /// The same for a statement of a routine, which cannot be bound again here. Returns 40001 if its tables have
+    /// changed: the retry keeps the locks.
+    pub(super) async fn lock_weakly_as_bound(&mut self, bound: &Bound) -> Result<()> {
+        let Some(noted) = self.begin_weak_locks(bound) else { return Ok(()) };
+        let before = self.parts()?.0.catalog.clone();
+        if !Box::pin(self.finish_weak_locks(bound, noted)).await? {
+            return Ok(());
+        }
+        let now = &self.parts()?.0.catalog;
+        // Most changes are barriers, or concern other tables.
+        let is_used = |id| {
+            bound.weak_locks.get().is_some_and(|weak| weak.has(id))
+                || bound.plan().is_some_and(|query| query.depends_on.iter().any(|(used, _)| *used == id))
+        };
+        match before.changes_to(now).iter().any(|change| is_used(change.id)) {
+            true => {
+                Err(serialization_failure()
+                    .detail("A table has changed while a routine waited for its lock."))
+            }
+            false => Ok(()),
+        }
+    }
+
+    fn begin_weak_locks(&mut self, bound: &Bound) -> Option<Noted> {
+        let tx = self.tx.as_mut().filter(|tx| !tx.is_as_of && self.block != Block::Failed)?;
+        let owner = self.shared.table_locks.owner();
+        let weak = bound.weak_locks.get_or_init(|| match (&bound.statement, bound.plan()) {
+            (_, Some(query)) => WeakLocks::of_query(query, &tx.catalog, owner),
+            (Some(Statement::Copy(copy)), _) => match &copy.what {
+                CopyWhat::From { table, .. } => WeakLocks::of_copy(table, &tx.catalog, owner),
+                CopyWhat::To(_) => WeakLocks::default(),
+            },
+            _ => WeakLocks::default(),
+        });
+        Locker { node: &self.node, shared: &self.shared, tx }.begin_weak(weak)
+    }
+
+    async fn finish_weak_locks(&mut self, bound: &Bound, noted: Noted) -> Result<bool> {
+        let Some(weak) = bound.weak_locks.get() else { return Ok(false) };
+        let (before, cancel, deadline) =
+            (self.versions(), self.shared.cancel.clone(), self.statement_deadline());
+        let mut locker = self.locker()?;
+        let locking = locker.finish_weak(weak, noted, Wait::Block);
+        if cancel.is_running() {
+            locking.await?;
+        } else {
+            // Parse waits too, and can be stopped like a statement.
+            cancel.begin();
+            let locked = guard(&cancel, deadline, locking).await;
+            cancel.end();
+            locked?;
+        }
+        Ok(self.versions().version != before.version)
+    }
+
+    /// Before a commit of a transaction with barriers (K6).
+    pub(super) async fn check_barriers(&mut self) -> Result<()> {
+        match self.locker()?.check_barriers().await {
+            Ok(()) => Ok(()),
+            Err(LostLock::Conflict(error)) => Err(error),
+            Err(LostLock::Explicit(error)) => {
+                self.log.bar("a lost table lock");
+                Err(error)
+            }
+        }
+    }
+
+    /// Whether this error cannot be settled by a replay. The victim of a deadlock must free its table locks, and
+    /// nobody may get one in between if the client has taken it with LOCK TABLE.
+    pub(super) fn must_keep_table_locks(&self, error: &Error) -> bool {
+        error.code() == sqlstate::DEADLOCK_DETECTED && self.shared.table_locks.has_explicit()
+    }
+
+    /// Before each run of a replay: keeps the table locks (K7), unless the last run was the victim of a deadlock.
+    pub(super) async fn rewind_table_locks(&mut self, error: &Error) {
+        let locks = &self.shared.table_locks;
+        if error.code() == sqlstate::DEADLOCK_DETECTED || planted::on(Bug::ReplanDropsTableLock) {
+            locks.end_transaction();
+            locks.released().await;
+        }
+        locks.begin_replay();
+    }
+}

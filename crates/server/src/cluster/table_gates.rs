@@ -1,0 +1,23 @@
+//! Carries the messages about table locks between gateways.
+
+use base::NodeId;
+use proto::BoxFuture;
+use table_locks::{Answer, Message};
+
+use super::calls::Call;
+use super::peers::Peers;
+use super::txn_status::LOCKS_OUTLIVE;
+
+impl table_locks::Peers for Peers {
+    fn others(&self) -> Vec<NodeId> {
+        self.members().into_iter().filter(|node| *node != self.me().node).collect()
+    }
+
+    fn ask(&self, node: NodeId, message: Message) -> BoxFuture<'_, Option<Answer>> {
+        Box::pin(async move { self.call_around(node, &Call::TableLocks(message)).await.ok() })
+    }
+
+    fn is_silent(&self, node: NodeId) -> bool {
+        self.network().silent_for(node).is_some_and(|silent| silent > LOCKS_OUTLIVE)
+    }
+}
