@@ -17,6 +17,7 @@ use txn::{GetOptions, LeasedKey, OwnWrites, Savepoint, ScanOptions, ScanStream, 
 
 use crate::error::{from_txn, lock_timeout};
 use crate::hot_rows::ReadKeys;
+use crate::table_usage::TableUsage;
 
 /// Locks that no statement requested are released after this time, because the client may be idle.
 const GUARD_FOR: Duration = Duration::from_secs(1);
@@ -50,6 +51,8 @@ pub(crate) struct Txn {
     fresh: bool,
     /// What it has read by key, see [`crate::hot_rows`].
     pub seen: ReadKeys,
+    /// What the client's current statement has read and written.
+    pub usage: TableUsage,
     /// It has read rows through the read-modify-write queue, see [`crate::rmw_prediction`].
     has_queued: bool,
     guarded: Option<GuardedKeys>,
@@ -74,6 +77,7 @@ impl Txn {
             writes: 0,
             fresh: false,
             seen: ReadKeys::default(),
+            usage: TableUsage::default(),
             has_queued: false,
             guarded: None,
             locks: false,
@@ -260,6 +264,11 @@ impl Txn {
         self.inner.has_writes()
     }
 
+    /// See [`Transaction::has_writes_in`].
+    pub fn has_writes_in(&self, span: &Span) -> bool {
+        self.inner.has_writes_in(span)
+    }
+
     /// See [`Transaction::set_counted`].
     pub fn set_counted(&mut self) {
         self.inner.set_counted();
@@ -270,6 +279,8 @@ impl Txn {
         if let Some(lock) = lock {
             self.keep();
             self.wait_for_last_txn(lock).await;
+        } else if let Some(first) = keys.first() {
+            self.usage.read(first, keys.len() as u64);
         }
         let got = self.inner.get_with(keys, GetOptions { lock, ..GetOptions::default() }).await;
         self.note_locking(got, lock)
@@ -330,6 +341,7 @@ impl Txn {
             self.keep();
             self.scan_lock = Some(lock);
         }
+        self.usage.scan(&span);
         self.inner.scan(span, options)
     }
 
@@ -337,7 +349,11 @@ impl Txn {
         if let Some(lock) = self.scan_lock.take() {
             self.wait_for_last_txn(lock).await;
         }
+        let start = scan.remaining().filter(|_| scan.is_tracked()).map(|span| span.start.clone());
         let page = scan.next_page(&mut self.inner).await;
+        if let Some(start) = start {
+            self.usage.read(&start, scan.last_examined().max(1));
+        }
         self.note_locking(page, scan.lock())
     }
 
@@ -356,6 +372,7 @@ impl Txn {
 
     pub fn put(&mut self, key: Key, value: impl Into<Bytes>) -> Result<()> {
         self.seen.change(&key);
+        self.usage.write(&key);
         self.writes += 1;
         let put = self.inner.put(key, value.into());
         self.note(put)
@@ -363,6 +380,7 @@ impl Txn {
 
     pub fn delete(&mut self, key: Key) -> Result<()> {
         self.seen.change(&key);
+        self.usage.write(&key);
         self.writes += 1;
         let deleted = self.inner.delete(key);
         self.note(deleted)

@@ -85,6 +85,7 @@ mod status;
 mod stored_catalog;
 mod table_key;
 mod table_locks;
+mod table_usage;
 pub mod telemetry;
 mod temporary;
 mod time;

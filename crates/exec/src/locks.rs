@@ -95,7 +95,7 @@ fn relation_lock(lock: &table_locks::LockStatus) -> Lock {
 }
 
 /// The storage that a key of a row or of an index entry lies in.
-fn storage_of(key: &Key) -> Option<u32> {
+pub(crate) fn storage_of(key: &Key) -> Option<u32> {
     let id = key.as_bytes().strip_prefix(&[layout::TABLE_PREFIX])?.first_chunk::<4>()?;
     Some(u32::from_be_bytes(*id))
 }

@@ -31,6 +31,8 @@ pub(crate) struct ReplayCounters {
     pub guards: Counter,
     /// Table-wide gate locks taken.
     pub gates: Counter,
+    /// Runs that locked the tables that they scan, after a conflict.
+    pub tables: Counter,
 }
 
 impl ReplayCounters {
@@ -44,7 +46,8 @@ impl ReplayCounters {
             registry.counter("sql_conflict_outcome_total", &[("outcome", outcome)], help)
         };
         let guard = |what| {
-            let help = "Locks on hot rows that were taken without being requested by a statement.";
+            let help =
+                "Locks on hot rows and on tables that were taken without being requested by a statement.";
             registry.counter("sql_guard_total", &[("what", what)], help)
         };
         ReplayCounters {
@@ -58,6 +61,7 @@ impl ReplayCounters {
             failed: outcome("failed"),
             guards: guard("rows"),
             gates: guard("gate"),
+            tables: guard("table"),
         }
     }
 

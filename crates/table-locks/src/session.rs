@@ -234,6 +234,11 @@ impl SessionLocks {
         notes.depth = 0;
     }
 
+    /// Releases the weak locks, between two attempts. The next one takes them again.
+    pub fn release_weak(&self) {
+        self.release(|_, hold| hold.strong.is_none());
+    }
+
     /// The transaction is where it was before the replay.
     pub fn end_replay(&self) {
         self.notes.lock().kept = None;

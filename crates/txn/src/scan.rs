@@ -95,6 +95,11 @@ impl ScanStream {
         self.options.lock
     }
 
+    /// Whether it goes into the read set.
+    pub fn is_tracked(&self) -> bool {
+        !self.options.untracked
+    }
+
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()

@@ -282,6 +282,11 @@ impl Transaction {
         !self.buffer.is_empty()
     }
 
+    /// The same for the keys of a span.
+    pub fn has_writes_in(&self, span: &Span) -> bool {
+        self.buffer.touches(span)
+    }
+
     /// Says that [`Coordinator::update_row`] has committed a change for this transaction, and has counted it.
     pub fn set_counted(&mut self) {
         self.is_counted = true;

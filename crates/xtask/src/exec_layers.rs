@@ -75,6 +75,7 @@ const MODULES: &Table = &[
             "stored_catalog",
             "table_key",
             "table_locks",
+            "table_usage",
             "telemetry",
             "temporary",
             "time",

@@ -67,6 +67,13 @@ impl Objects {
         objects
     }
 
+    /// Adds the objects of a query that was bound apart from its statement.
+    pub fn add_source(&mut self, source: &Objects) {
+        self.used.extend(&source.used);
+        self.audited = self.audited | source.audited;
+        self.has_audited_read |= source.has_audited_read;
+    }
+
     /// The names, each one once.
     pub fn names(&self, catalog: &Snapshot) -> Vec<String> {
         let mut names = self.named.clone();

@@ -8,6 +8,7 @@ use sql::statement::*;
 
 use super::Ddl;
 use crate::error::denied;
+use crate::state::StatementSession;
 
 impl Ddl<'_> {
     /// Returns 42501 if the current user may not run a statement. An object that does not exist is a later error.
@@ -31,6 +32,14 @@ impl Ddl<'_> {
         };
         (!rights.user.unrestricted).then_some(rules)
     }
+}
+
+/// Whether [`Ddl::authorize`] will let a statement run.
+pub(super) fn is_authorized(statement: &Statement, session: &StatementSession) -> bool {
+    let (rights, shared) = (&*session.rights, &session.shared);
+    let catalog = &session.catalog.snapshot;
+    let rules = Rules { rights, catalog, database: shared.database, temporary: shared.temporary() };
+    rights.user.unrestricted || rules.statement(statement).is_ok()
 }
 
 /// Returns 42501 unless the current user may SET ROLE to a role.

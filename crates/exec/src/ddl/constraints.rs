@@ -1,4 +1,4 @@
-//! Checks existing rows against a constraint, and runs VALIDATE CONSTRAINT and ALTER CONSTRAINT.
+//! Checks existing rows against a constraint, and runs ALTER CONSTRAINT.
 
 use std::sync::Arc;
 
@@ -19,29 +19,6 @@ impl Ddl<'_> {
     /// cannot read the mark. So it is not stored during an upgrade.
     pub(super) fn is_marked_not_valid(&self, spec: &ConstraintSpec) -> bool {
         spec.not_valid && self.node.version.is_active(Version::PLACEMENT)
-    }
-
-    /// VALIDATE CONSTRAINT. It also checks a constraint without the mark, which may be from the first release.
-    pub(super) async fn validate_constraint(
-        &mut self,
-        table: &Arc<TableDescriptor>,
-        name: &str,
-    ) -> Result<()> {
-        let mut new = (**table).clone();
-        let mark = if let Some(check) = new.checks.iter_mut().find(|check| check.name == name) {
-            let expr = crate::expressions::over_table(&check.expr, table, &self.state.session.catalog)?;
-            self.check_rows(table, name, &expr).await?;
-            &mut check.not_valid
-        } else if let Some(key) = new.foreign_keys.iter_mut().find(|key| key.name == name) {
-            self.check_key(table, key.clone()).await?;
-            &mut key.not_valid
-        } else {
-            return Err(wrong_constraint(table, name, "a foreign key or check constraint"));
-        };
-        if std::mem::take(mark) {
-            self.put_table(new)?;
-        }
-        Ok(())
     }
 
     /// ALTER CONSTRAINT, also for the copies of the foreign key in all partitions.
@@ -191,7 +168,7 @@ pub(super) fn check_key_types(
 }
 
 /// The error for a constraint that does not exist, or is not of the wanted kind.
-fn wrong_constraint(table: &TableDescriptor, name: &str, wanted: &str) -> Error {
+pub(super) fn wrong_constraint(table: &TableDescriptor, name: &str, wanted: &str) -> Error {
     if !has_constraint(table, name) {
         return undefined_constraint(table, name);
     }

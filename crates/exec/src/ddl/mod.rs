@@ -24,6 +24,7 @@ mod grants;
 mod index;
 mod inheritance;
 mod large_objects;
+mod locks;
 mod materialized;
 mod mistyped;
 mod names;
@@ -45,6 +46,7 @@ mod truncate;
 mod type_drop;
 mod type_users;
 mod types;
+mod validate;
 mod views;
 mod zones;
 
@@ -63,6 +65,8 @@ use crate::node::Node;
 use crate::operators::{Cx, StatementState};
 use crate::state::{SessionShared, StatementSession, Tx};
 
+pub(crate) use locks::named_locks;
+
 /// The context of a DDL statement.
 pub(crate) struct Ddl<'s> {
     pub node: &'s Arc<Node>,
@@ -77,7 +81,7 @@ impl Ddl<'_> {
     /// Runs a statement. Returns its command tag.
     pub async fn run(&mut self, statement: &Statement, tag: &str) -> Result<String> {
         self.authorize(statement)?;
-        let before = self.state.session.catalog.clone();
+        let (began, written) = (self.state.session.clone(), self.tx.written_descriptors().len());
         match statement {
             Statement::CreateTable(create) => self.create_table(create).await?,
             Statement::CreateTableAs(create) => {
@@ -151,7 +155,8 @@ impl Ddl<'_> {
             Statement::Cluster(_) => {}
             _ => return Err(Error::unsupported(tag)),
         }
-        self.follow_row_types(&before, statement).await?;
+        self.follow_row_types(&began.catalog, statement).await?;
+        self.lock_changed(&began, written, statement).await?;
         Ok(tag.to_owned())
     }
 

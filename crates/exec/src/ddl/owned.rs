@@ -146,15 +146,15 @@ impl Ddl<'_> {
             )
         });
         let is_one = objects.len() == 1;
-        self.drop(&Drop { objects, if_exists: false, skipped: Vec::new(), cascade }).await.map_err(
-            |mut error| {
+        self.drop(&Drop { objects, if_exists: false, skipped: Vec::new(), cascade, concurrently: false })
+            .await
+            .map_err(|mut error| {
                 if !is_one && error.code() == sqlstate::DEPENDENT_OBJECTS_STILL_EXIST {
                     error.fields_mut().message =
                         "cannot drop desired object(s) because other objects depend on them".into();
                 }
                 error
-            },
-        )?;
+            })?;
         // Those in a dropped schema have gone with it.
         extensions.retain(|name| self.catalog().extension(self.database(), name).is_some());
         self.change_extension(&sql::statement::ExtensionChange::Drop {

@@ -23,6 +23,8 @@ pub(super) struct TableScan {
     earlier: EarlierTypes,
     /// As in PostgreSQL, the scan of ANALYZE is not counted.
     counted: Option<ScanTarget>,
+    /// Writers of the table have to be kept out before the first page is read.
+    must_lock: bool,
 }
 
 impl TableScan {
@@ -42,11 +44,14 @@ impl TableScan {
         let earlier = EarlierTypes::new(table, cx)?;
         let counted = (!untracked).then_some(ScanTarget::Table(table.id));
         counted.into_iter().for_each(|table| cx.counters().scanned(table, 1, 0));
-        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted })
+        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted, must_lock: !untracked })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         cx.yield_point().await?;
+        if std::mem::take(&mut self.must_lock) {
+            super::locks::lock_for_scan(self.layout.table.id, cx).await?;
+        }
         let Some(page) = cx.txn.next_page(&mut self.stream).await? else { return Ok(None) };
         let ScanRows::Raw(rows) = page else {
             return Err(corrupt("a scan without a program returned rows of a program"));

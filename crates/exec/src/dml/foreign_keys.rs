@@ -385,7 +385,7 @@ async fn find_targets(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<bytes:
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
-    if distinct.len() > LOCKED_TARGETS_MAX {
+    if distinct.len() > LOCKED_TARGETS_MAX || cx.txn.tx().is_as_of {
         return cx.txn.get_now(keys).await;
     }
     let lock = lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx);

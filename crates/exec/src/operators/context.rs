@@ -26,6 +26,8 @@ pub(crate) struct StatementState {
     pub ctes: HashMap<usize, Arc<Batch>>,
     /// Rows of the last round of recursive queries, by id.
     pub work: HashMap<u32, Arc<Batch>>,
+    /// The query of INSERT or CREATE TABLE AS, if it reads the past. The plan reads it as the first transition table.
+    pub past_source: Option<Arc<super::PastQuery>>,
     /// Rows of the large catalog tables that subqueries have scanned, with their memory.
     pub catalog_rows: HashMap<(catalog::DescriptorId, bool), (Batch, base::memory::Reservation)>,
     /// The state for calls of user functions.
@@ -40,6 +42,33 @@ pub(crate) struct StatementState {
     pub work_mem: u64,
     /// How many rows the caller needs. Operators that lock rows lock no more than that. A hint for one call.
     pub rows_wanted: u64,
+}
+
+impl StatementState {
+    pub fn new(
+        params: Arc<[Datum]>,
+        session: Arc<StatementSession>,
+        memory: Account,
+        calls: Calls,
+        work_mem: u64,
+    ) -> StatementState {
+        StatementState {
+            params,
+            registers: Vec::new(),
+            session,
+            memory,
+            ctes: Default::default(),
+            catalog_rows: Default::default(),
+            work: Default::default(),
+            past_source: None,
+            calls,
+            affected: 0,
+            triggers: Default::default(),
+            profile: None,
+            work_mem,
+            rows_wanted: u64::MAX,
+        }
+    }
 }
 
 /// The measurements of EXPLAIN ANALYZE for a plan node.

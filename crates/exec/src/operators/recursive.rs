@@ -7,6 +7,7 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 use sql::plan::Plan;
 
+use super::past_scan::PastScan;
 use super::row_keys::RowKeys;
 use super::{BoxOperator, Cx, Next, Operator, build, cte::piece, row_bytes};
 use crate::error::out_of_memory;
@@ -101,17 +102,24 @@ pub(super) struct WorkScan {
     id: u32,
     rows: Option<Arc<Batch>>,
     at: usize,
+    past: Option<Box<PastScan>>,
 }
 
 impl WorkScan {
     pub fn new(id: u32) -> WorkScan {
-        WorkScan { id, rows: None, at: 0 }
+        WorkScan { id, rows: None, at: 0, past: None }
     }
 }
 
 impl Operator for WorkScan {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         Box::pin(async move {
+            if let Some(source) =
+                cx.state.past_source.clone().filter(|_| self.id == sql::transition_table_id(0))
+            {
+                let scan = self.past.get_or_insert_with(|| Box::new(PastScan::new(&source, cx.state)));
+                return scan.next(cx).await;
+            }
             if self.rows.is_none() {
                 self.rows = cx.state.work.get(&self.id).cloned();
             }

@@ -154,10 +154,15 @@ impl Session {
     /// Before a statement is bound without running: gives it a transaction at its time, if that is known already.
     /// [`Session::leave_as_of`] ends it.
     pub(super) async fn enter_as_of_to_bind(&mut self, prepared: &Prepared) -> Result<()> {
-        let time = match self.block {
-            Block::None | Block::Implicit => self.system_time(prepared)?,
-            Block::Explicit | Block::Failed => None,
-        };
+        match self.block {
+            Block::None | Block::Implicit => self.enter_as_of_if_known(prepared).await,
+            Block::Explicit | Block::Failed => Ok(()),
+        }
+    }
+
+    /// The same, also inside of a block.
+    pub(super) async fn enter_as_of_if_known(&mut self, prepared: &Prepared) -> Result<()> {
+        let time = self.system_time(prepared)?;
         if time.is_none_or(|time| time.value.any(&|part| matches!(part, Expr::Param(..)))) {
             // The time depends on parameters that are not known yet. The current catalog is the best guess, since most
             // tables do not change.
@@ -171,7 +176,7 @@ impl Session {
     }
 
     /// Replaces the session's transaction by one at this timestamp.
-    async fn begin_as_of(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
+    pub(super) async fn begin_as_of(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
         self.follow_privileges().await;
         let first = match moment {
             Moment::At(at) => at,
@@ -207,6 +212,7 @@ impl Session {
     /// Restores the session's own transaction whenever a portal stops, for whatever reason. A portal that will
     /// continue keeps the transaction that reads the past.
     pub(super) fn leave_as_of(&mut self, portal: Option<&mut Portal>) {
+        self.past_source = None;
         let Some(SuspendedTx { tx, read_only }) = self.suspended.take() else { return };
         self.shared.set_read_only(read_only);
         let past = std::mem::replace(&mut self.tx, tx);

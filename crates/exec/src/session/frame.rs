@@ -170,14 +170,16 @@ impl<'a> Frame<'a> {
         if kind.is_transaction_control() {
             return Err(Error::unsupported(format!("{} in a function", kind.command_tag())));
         }
-        if parsed.has_system_time() {
+        if parsed.has_system_time() || parsed.has_past_source() {
             return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
         }
         self.follow_catalog().await?;
         let bound = loop {
             let versions = self.session.versions();
             let bound = self.session.bind_with(parsed, params, versions, variables).await?;
-            if !self.session.lock_weakly(&bound).await? {
+            let is_outdated = self.session.lock_weakly(&bound).await?
+                || self.volatile && crate::dml::erased(self.session.lock_for(&bound)).await?;
+            if !is_outdated {
                 break Arc::new(bound);
             }
         };
@@ -453,7 +455,11 @@ impl<'a> Frame<'a> {
         let (read_only, cursors) =
             (session.shared.is_read_only(), session.portals.values().any(|p| p.hold == Hold::AtCommit));
         if commit {
-            Box::pin(session.commit()).await.map_err(|(error, _)| error)?;
+            session.note_usage();
+            if let Err((error, conflict)) = Box::pin(session.commit()).await {
+                session.escalate(&conflict);
+                return Err(error);
+            }
         } else {
             if cursors {
                 session.hold_cursors().await?;

@@ -19,6 +19,8 @@ mod control;
 mod counted;
 mod cursor;
 mod custom_plan;
+mod ddl_locks;
+mod escalation;
 mod exported_snapshot;
 mod frame;
 mod function_call;
@@ -28,6 +30,7 @@ mod lock_table;
 mod nested;
 mod observe;
 mod output;
+mod past_source;
 mod plan;
 mod point_read;
 mod portal;
@@ -92,6 +95,8 @@ pub struct Session {
     isolation: Option<sql::statement::IsolationLevel>,
     /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
     suspended: Option<SuspendedTx>,
+    /// The query of the current statement, if that writes and the query reads the past.
+    past_source: Option<Arc<crate::operators::PastQuery>>,
     /// What the next attempt takes over from the first one of this transaction.
     first_attempt: Option<FirstAttempt>,
     /// The last transaction that has ended: its locks may not have been released yet.
@@ -193,6 +198,7 @@ impl Session {
             read_at: None,
             isolation: None,
             suspended: None,
+            past_source: None,
             first_attempt: None,
             last: None,
             statements: HashMap::default(),

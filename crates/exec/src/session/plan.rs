@@ -24,7 +24,7 @@ use crate::error::is_retryable;
 impl Session {
     /// Like [`Session::bind_prepared`], when no statement runs: for Parse, Describe and Bind.
     pub(super) async fn describe_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
-        if prepared.reads_as_of() {
+        if prepared.reads_as_of() || prepared.has_past_source() {
             // The recorded start time belongs to the last statement.
             self.recorded = Arc::default();
         }
@@ -41,6 +41,9 @@ impl Session {
     /// Binds a prepared statement under the current settings, with the catalog of the time that it will read, as far as
     /// that is known.
     pub(super) async fn bind_prepared(&mut self, prepared: &Prepared) -> Result<Arc<Bound>> {
+        if prepared.has_past_source() {
+            return self.bind_with_past_source(prepared, None).await;
+        }
         let has_snapshot = self.suspended.is_some() || !prepared.reads_as_of();
         match has_snapshot {
             true => self.bind_here(prepared).await,

@@ -71,6 +71,11 @@ impl Prepared {
         self.parsed.as_ref().is_some_and(|parsed| parsed.kind().needs_snapshot() && parsed.has_system_time())
     }
 
+    /// Whether it writes the rows of a query with AS OF SYSTEM TIME.
+    pub fn has_past_source(&self) -> bool {
+        self.parsed.as_ref().is_some_and(Parsed::has_past_source)
+    }
+
     /// The last binding, if it is valid for these versions.
     pub fn bound(&self, versions: BoundVersions) -> Option<Arc<Bound>> {
         self.bound.lock().as_ref().filter(|bound| bound.versions == versions).cloned()

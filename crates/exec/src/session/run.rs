@@ -27,6 +27,7 @@ use super::replay::{Failure, Recorder, ReplayState};
 use super::{Block, Session};
 use crate::api::{Completion, Format, Sink};
 use crate::cancel::CancelHandle;
+use crate::dml::erased;
 use crate::error::{client_gone, is_retryable};
 use crate::hot_rows::Guard;
 use crate::operators::{Calls, Cx, Running, StatementState, TxHandle};
@@ -263,7 +264,11 @@ impl Session {
     ) -> Result<Completion> {
         self.enter_as_of(portal).await?;
         if let Progress::New = portal.progress {
+            self.begin_usage();
             let ended = self.open_portal(portal, kind, run, output).await?;
+            if self.note_usage() {
+                erased(self.secure_result()).await?;
+            }
             if let Some(completion) = ended {
                 portal.progress = Progress::Done;
                 return Ok(completion);
@@ -299,7 +304,15 @@ impl Session {
         }
         let told = !run.describe && portal.prepared.reads_as_of();
         let described = told.then(|| portal.prepared.last_bound()).flatten();
-        let bound = self.bind_prepared(&portal.prepared).await?;
+        let bound = loop {
+            let bound = match portal.prepared.has_past_source() {
+                true => self.bind_with_past_source(&portal.prepared, Some(&portal.params)).await?,
+                false => self.bind_prepared(&portal.prepared).await?,
+            };
+            if bound.query.is_some() || !erased(self.lock_for(&bound)).await? {
+                break bound;
+            }
+        };
         if let Some(described) = described
             && !described.gives_the_same(&bound)
         {
@@ -323,6 +336,10 @@ impl Session {
     ) -> Result<Option<Completion>> {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
+        self.expect_writes(kind);
+        if self.has_one_attempt() {
+            erased(self.lock_before_scan(&bound)).await?;
+        }
         let Some(query) = bound.query.clone() else {
             let completion = self.utility(portal, kind, &bound, run, output).await;
             let completion = completion.map_err(|error| match &portal.prepared.parsed {
@@ -570,21 +587,9 @@ impl Session {
     pub(crate) fn statement_state(&mut self, params: Arc<[Datum]>) -> Result<StatementState> {
         let session = self.statement_session();
         let work_mem = self.shared.change_settings(|settings| settings.fast().work_mem);
-        Ok(StatementState {
-            params,
-            registers: Vec::new(),
-            session,
-            memory: self.memory.clone(),
-            ctes: Default::default(),
-            catalog_rows: Default::default(),
-            work: self.transition_rows(),
-            calls: Calls::new(&Languages, self.nesting.depth),
-            affected: 0,
-            triggers: Default::default(),
-            profile: None,
-            work_mem,
-            rows_wanted: u64::MAX,
-        })
+        let calls = Calls::new(&Languages, self.nesting.depth);
+        let state = StatementState::new(params, session, self.memory.clone(), calls, work_mem);
+        Ok(StatementState { work: self.transition_rows(), past_source: self.past_source.clone(), ..state })
     }
 
     /// Returns 25006 for statements that a read-only transaction does not allow.

@@ -256,12 +256,8 @@ impl Session {
         })
     }
 
-    /// The context of a DDL statement. Returns 25001 for statements that cannot run inside a transaction block.
-    pub(super) async fn ddl_context(
-        &mut self,
-        statement: &Statement,
-        params: Arc<[Datum]>,
-    ) -> Result<crate::ddl::Ddl<'_>> {
+    /// Returns 25001 for statements that cannot run inside a transaction block.
+    pub(super) fn check_outside_block(&self, statement: &Statement) -> Result<()> {
         let outside_block = match statement {
             Statement::CreateDatabase { .. } => Some("CREATE DATABASE"),
             Statement::Vacuum { .. } => Some("VACUUM"),
@@ -296,6 +292,16 @@ impl Session {
                 format!("{what} cannot run inside a transaction block"),
             ));
         }
+        Ok(())
+    }
+
+    /// The context of a DDL statement.
+    pub(super) async fn ddl_context(
+        &mut self,
+        statement: &Statement,
+        params: Arc<[Datum]>,
+    ) -> Result<crate::ddl::Ddl<'_>> {
+        self.check_outside_block(statement)?;
         self.ensure_tx().await?;
         let _recording = self.record_run(statement);
         let state = self.statement_state(params)?;
@@ -411,7 +417,7 @@ impl Session {
             Statement::DeclareCursor { query, .. } => Arc::new((**query).clone()),
             Statement::Execute { name, args } => {
                 let (target, values) = self.execute_target(name, args, &params).await?;
-                if explain.analyze && target.reads_as_of() {
+                if explain.analyze && (target.reads_as_of() || target.has_past_source()) {
                     return Err(Error::unsupported("EXPLAIN ANALYZE of EXECUTE with AS OF SYSTEM TIME"));
                 }
                 if args.table_from(target.parsed.as_ref())?.is_some() && explain.analyze {

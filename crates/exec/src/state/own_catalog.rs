@@ -34,6 +34,8 @@ pub(super) struct OwnCatalog {
     /// The timestamp at which that was read.
     base_ts: Timestamp,
     changes: OwnChanges,
+    /// The id of each descriptor that it has written or removed, in that order. A rollback leaves them.
+    written: Vec<DescriptorId>,
     /// The last number for [`Snapshot::local`]. None is used twice, not even after a rollback to a savepoint.
     last_local: u64,
     /// What its DDL has read, from the first such statement on.
@@ -70,6 +72,7 @@ impl OwnCatalog {
             base,
             base_ts,
             changes: OwnChanges::default(),
+            written: Vec::new(),
             last_local: 0,
             lookups: None,
             unclaimed: Vec::new(),
@@ -97,6 +100,11 @@ impl Tx {
     /// The descriptors that it has changed.
     pub fn changed(&self) -> impl Iterator<Item = DescriptorId> {
         self.own.changes.descriptors.iter().copied()
+    }
+
+    /// The descriptors that it has written or removed, in that order. The list only grows.
+    pub fn written_descriptors(&self) -> &[DescriptorId] {
+        &self.own.written
     }
 
     /// Whether it has changed this descriptor.
@@ -197,6 +205,7 @@ impl Tx {
 
     /// Records a change of a descriptor. `private`: no other session can use it.
     fn note_change(&mut self, id: DescriptorId, descriptor: &Descriptor, private: bool) {
+        self.own.written.push(id);
         let changes = &mut self.own.changes;
         let first = changes.descriptors.insert(id);
         if !private {

@@ -106,6 +106,7 @@ pub enum Statement {
         if_exists: bool,
         cascade: bool,
         force: bool,
+        concurrently: bool,
     },
     CreateIndex(Box<CreateIndex>),
     CreateMaterializedView(Box<CreateTableAs>),

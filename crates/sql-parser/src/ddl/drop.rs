@@ -58,9 +58,7 @@ impl Parser<'_> {
             }
         };
         self.next();
-        if kind == ObjectKind::Index {
-            self.eat(K::CONCURRENTLY);
-        }
+        let concurrently = kind == ObjectKind::Index && self.eat(K::CONCURRENTLY);
         let if_exists = self.if_exists();
         let names =
             if kind == ObjectKind::Role { self.list(|p| Ok(vec![p.role()?]))? } else { self.qname_list()? };
@@ -73,6 +71,6 @@ impl Parser<'_> {
             ObjectKind::Database | ObjectKind::Role => {}
             _ => cascade = self.cascade(),
         }
-        Ok(Statement::Drop { kind, names, if_exists, cascade, force })
+        Ok(Statement::Drop { kind, names, if_exists, cascade, force, concurrently })
     }
 }

@@ -84,8 +84,8 @@ impl Binder<'_> {
             Ast::AlterTable { kind, name, if_exists, actions, only } => {
                 self.alter_relation(*kind, name, *if_exists, actions, *only)
             }
-            Ast::Drop { kind, names, if_exists, cascade, force } => {
-                self.drop_objects(*kind, names, *if_exists, *cascade, *force)
+            Ast::Drop { kind, names, if_exists, cascade, force, concurrently } => {
+                self.drop_objects(*kind, names, *if_exists, *cascade, *force, *concurrently)
             }
             Ast::CreateIndex(create) => self.create_index(create),
             Ast::CreateSequence { name, if_not_exists, temporary, options } => {

@@ -77,6 +77,8 @@ pub struct Drop {
     pub skipped: Vec<String>,
     /// CASCADE.
     pub cascade: bool,
+    /// DROP INDEX CONCURRENTLY: readers and writers of the table do not wait.
+    pub concurrently: bool,
 }
 
 /// What DROP removes.

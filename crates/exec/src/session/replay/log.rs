@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::api::Format;
 use crate::hot_rows::ReadKeys;
 use crate::session::Block;
+use crate::session::escalation::Escalation;
 use crate::session::portal::{Portal, Prepared};
 use crate::session::run::Run;
 use crate::state::RecordedValues;
@@ -142,6 +143,7 @@ pub(in crate::session) struct Log {
     /// The number of replays, and when the first one began.
     pub runs: u32,
     pub since: Option<Instant>,
+    pub escalation: Escalation,
     /// The data of the COPY FROM STDIN under way.
     pub copied: Vec<Bytes>,
     /// The held cursors at the start of the transaction.
@@ -171,6 +173,7 @@ impl Default for Log {
             contested: Vec::new(),
             runs: 0,
             since: None,
+            escalation: Escalation::default(),
             copied: Vec::new(),
             held: Vec::new(),
             saved_portals: None,

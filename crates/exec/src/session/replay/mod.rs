@@ -222,7 +222,9 @@ impl Session {
             self.log.replay_state = ReplayState::Behind;
         }
         loop {
-            if self.is_over_limit() {
+            if self.escalate(&conflict) {
+                self.log.since = None;
+            } else if self.is_over_limit() {
                 self.learn(&conflict, self.seen());
                 self.give_up(Outcome::Limit);
                 return Err(self.error_for_client(error, &conflict, &catalog));
@@ -300,7 +302,8 @@ impl Session {
     fn is_over_limit(&mut self) -> bool {
         let since = *self.log.since.get_or_insert_with(Instant::now);
         let config = &self.node.config;
-        self.log.runs >= config.attempts_max || since.elapsed() > config.replay_time_max
+        self.log.runs.saturating_sub(self.log.escalation.uncounted_runs) >= config.attempts_max
+            || since.elapsed() > config.replay_time_max
     }
 
     /// Ends the current attempt.
@@ -420,6 +423,10 @@ impl Session {
         self.portals = held.filter_map(|portal| Some((portal.name.clone()?, portal))).collect();
         let (recorded, autocommit) = (self.recorded.clone(), self.autocommit);
         self.autocommit = false;
+        if let Err(error) = self.take_escalated_locks().await {
+            self.autocommit = autocommit;
+            return Err(Stop::Failed((error, None)));
+        }
         // By position, not by draining: if this is stopped half way, the log stays complete.
         let mut at = 0;
         while let Some(step) = self.log.steps.get(at).cloned() {

@@ -189,5 +189,6 @@ fn skipped(name: &[Name]) -> Statement {
         if_exists: true,
         skipped: vec![format!("relation \"{}\" does not exist, skipping", full(name))],
         cascade: false,
+        concurrently: false,
     }))
 }

@@ -19,8 +19,9 @@ impl Binder<'_> {
         if_exists: bool,
         cascade: bool,
         force: bool,
+        concurrently: bool,
     ) -> Result<Statement> {
-        let mut out = Drop { objects: Vec::new(), if_exists, skipped: Vec::new(), cascade };
+        let mut out = Drop { objects: Vec::new(), if_exists, skipped: Vec::new(), cascade, concurrently };
         for name in names {
             match self.drop_object(kind, name, force)? {
                 Some(object) => out.objects.push(object),

@@ -24,6 +24,7 @@ impl Binder<'_> {
                     if_exists: true,
                     skipped,
                     cascade: false,
+                    concurrently: false,
                 })));
             }
             return Err(without_position(missing_relation(&policy.table)));

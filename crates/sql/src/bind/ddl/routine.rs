@@ -51,6 +51,7 @@ impl Binder<'_> {
                     if_exists: *if_exists,
                     skipped: Vec::new(),
                     cascade: *cascade,
+                    concurrently: false,
                 };
                 for name in names {
                     match self.routine(name) {

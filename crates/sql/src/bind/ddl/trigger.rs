@@ -39,7 +39,13 @@ impl Binder<'_> {
                     }
                     _ => format!("relation \"{}\" does not exist, skipping", full(&trigger.table)),
                 }];
-                let drop = Drop { objects: Vec::new(), if_exists: true, skipped, cascade: false };
+                let drop = Drop {
+                    objects: Vec::new(),
+                    if_exists: true,
+                    skipped,
+                    cascade: false,
+                    concurrently: false,
+                };
                 return Ok(Statement::Drop(Box::new(drop)));
             }
             return Err(match self.find_sequence(&trigger.table).map_err(without_position)? {
