@@ -1,6 +1,7 @@
 //! Workloads: the statements that clients run, and the checks of their results.
 
 mod append;
+mod backfill;
 mod bank;
 mod counter;
 mod ddl;
@@ -43,6 +44,7 @@ type Make = fn() -> Box<dyn Workload>;
 
 const KINDS: &[(&str, Make)] = &[
     ("append", || Box::new(append::Append::default())),
+    ("backfill", || Box::new(backfill::Backfill::default())),
     ("bank", || Box::new(bank::Bank::default())),
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
