@@ -366,7 +366,7 @@ pub(crate) fn changed_concurrently() -> Error {
 /// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
 /// the read set, so the commit fails if it changes. Returns 55P03 if that takes longer than `wait`.
 pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result<u64> {
-    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(wait) };
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(wait));
     let (version, start) = ([keys::catalog_version()], tokio::time::Instant::now());
     loop {
         let error = match txn.get_now_locked(&version, lock).await {

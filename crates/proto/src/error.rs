@@ -118,6 +118,15 @@ pub enum KvError {
     /// Stored bytes are damaged, or an invariant is violated.
     #[error("data corrupted: {0}")]
     Corrupt(String),
+
+    // -- for the transaction, from cluster version 6 ---------------------------------------------------------
+    /// A locking read has waited, and holds its locks now. Its rows are unchanged, but the last holder may have
+    /// committed others. The reader moves its snapshot if it can, and sends the read again.
+    #[error("the read has waited for a lock until {at}")]
+    Waited {
+        /// The leaseholder's clock after the wait.
+        at: Timestamp,
+    },
 }
 
 fn range_changed(newer: &[RangeDescriptor]) -> String {
@@ -151,6 +160,7 @@ impl KvError {
             KvError::RangeChanged { .. } | KvError::NotLeader { .. } => Class::RetryHere,
             KvError::Conflict { .. }
             | KvError::Uncertain { .. }
+            | KvError::Waited { .. }
             | KvError::Intents(_)
             | KvError::RecordMismatch(_)
             | KvError::RecordThreshold(_)

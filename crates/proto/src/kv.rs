@@ -10,6 +10,7 @@ use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
 use crate::guard::Guard;
+use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
 use crate::merge::MergeRequest;
 use crate::records::{Evidence, Intent, RangeDescriptor, Staged, TxnRecord, TxnRef};
 
@@ -52,6 +53,10 @@ pub enum Request {
     ReadLease(ReadLeaseRequest),
     /// A step of a merge of two ranges.
     Merge(MergeRequest),
+    /// Frees the locks that a transaction took after a savepoint. Needs cluster version 6.
+    UnlockNumbers(UnlockNumbersRequest),
+    /// Tells other transactions about an index entry that a scan must check. Needs cluster version 6.
+    Announce(AnnounceRequest),
     /// Locks the first free rows of a list. Since cluster version 6.
     LockFree(LockFreeRequest),
 }
@@ -171,15 +176,6 @@ pub enum LockWait {
     NoWait,
     /// Leave the row out.
     SkipLocked,
-}
-
-/// How to take a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LockOptions {
-    /// The strength.
-    pub strength: LockStrength,
-    /// What to do if another transaction holds the lock.
-    pub wait: LockWait,
 }
 
 /// Locks keys.
@@ -459,6 +455,8 @@ pub enum Response {
     CountedScan(ScanResponse, u64),
     /// Only between nodes: [`Response::Updated`] whose [`UpdateResponse::existed`] is true.
     UpdatedExisting(UpdateResponse),
+    /// For [`Request::Announce`]: the keys of other transactions.
+    Announced(Vec<Key>),
 }
 
 impl Response {
@@ -585,6 +583,8 @@ impl Request {
             Request::Split(r) => Some(&r.at),
             Request::ReadLease(r) => Some(&r.key),
             Request::Merge(r) => Some(r.route_key()),
+            Request::UnlockNumbers(r) => r.keys.first(),
+            Request::Announce(r) => Some(&r.key),
         }
     }
 }

@@ -6,6 +6,7 @@
 pub mod error;
 mod guard;
 pub mod kv;
+mod locks;
 mod merge;
 pub mod records;
 pub mod traits;
@@ -14,6 +15,7 @@ pub mod wire;
 pub use error::KvError;
 pub use guard::{Guard, GuardKind};
 pub use kv::*;
+pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};
 pub use merge::{Merge, MergeRequest};
 pub use records::*;
 pub use traits::{

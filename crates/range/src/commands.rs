@@ -4,6 +4,7 @@
 //! top. It returns a batch, and the answer to give once that batch is applied. If the batch is empty, the answer is
 //! given after everything that it may depend on is applied (T10).
 
+pub(crate) mod claim;
 pub(crate) mod clear_span;
 pub(crate) mod commit;
 pub(crate) mod evaluation;
@@ -159,6 +160,8 @@ enum Step {
     },
     /// The chain is broken, or broke during the evaluation.
     Broken,
+    /// Another transaction has locked a key that it would write.
+    Locked,
     /// Read leases cover what it would write.
     UnderReadLease,
 }
@@ -179,15 +182,10 @@ impl Core {
             let mut set = LatchSet::default();
             command.latches(&mut set);
             let latches = self.latches.acquire(set).await;
-            if !passes
-                && let Some(wanted) = command.wanted_locks()
-                && self.locks.blocker(wanted.txn.id, wanted.keys.iter().copied()).is_some()
-            {
+            match self.evaluate(command, latches, passes)? {
                 // Another transaction has locked a key while this command waited for its latches. No command waits
                 // for a lock with a latch held.
-                continue;
-            }
-            match self.evaluate(command, latches)? {
+                Step::Locked => continue,
                 Step::Proposed { response, fate, span: _span } => match fate.await.unwrap_or(Fate::Unknown) {
                     Fate::Applied => return Ok(response),
                     Fate::Unknown => {
@@ -229,13 +227,25 @@ impl Core {
     }
 
     /// One evaluation, from the registration in `in_flight` to the place in the chain.
-    fn evaluate<W: Write>(self: &Arc<Core>, command: &W, latches: LatchGuard) -> Result<Step, KvError> {
+    fn evaluate<W: Write>(
+        self: &Arc<Core>,
+        command: &W,
+        latches: LatchGuard,
+        passes_locks: bool,
+    ) -> Result<Step, KvError> {
         let footprint = command.footprint();
         self.check_span(
             footprint.keys.iter().chain(&footprint.record),
             footprint.spans.iter().chain(command.reads()),
         )?;
         let registered = self.in_flight.register(footprint);
+        // A locking read first locks, and then looks for commands in flight. So one of the two sees the other.
+        if !passes_locks
+            && let Some(wanted) = command.wanted_locks()
+            && self.locks.blocker(wanted.txn.id, wanted.keys.iter().copied()).is_some()
+        {
+            return Ok(Step::Locked);
+        }
         if !command.is_upkeep() && self.read_leases.cover(registered.command().footprint()) {
             return Ok(Step::UnderReadLease);
         }

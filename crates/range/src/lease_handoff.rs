@@ -20,12 +20,12 @@ use base::map::HashMap;
 use base::{Key, RangeId, Timestamp, TxnId};
 use parking_lot::Mutex;
 use proto::wire::replication::{HeldLock, TransferState};
-use proto::{LockStrength, TxnRef};
+use proto::{Grant, TxnRef};
 
 use crate::lock_table::LockTable;
 
 /// Row locks by key.
-pub(crate) type Locks = Vec<(Key, Vec<(TxnRef, LockStrength)>)>;
+pub(crate) type Locks = Vec<(Key, Vec<(TxnRef, Grant)>)>;
 
 /// What one leaseholder passes on to the next.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ impl HandoffState {
 
     /// The state that an earlier leaseholder of the same range has written into the log.
     pub fn from_transfer(state: &TransferState) -> HandoffState {
-        let lock = |lock: &HeldLock| (lock.key.clone(), vec![(lock.txn.clone(), lock.strength)]);
+        let lock = |lock: &HeldLock| (lock.key.clone(), vec![(lock.txn.clone(), lock.grant)]);
         HandoffState { parent: None, mark: state.mark, locks: state.locks.iter().map(lock).collect() }
     }
 

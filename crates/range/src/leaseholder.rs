@@ -184,6 +184,10 @@ impl Leaseholder {
             Request::Validate(request) => Box::pin(commands::validate::execute(core, request)),
             Request::Lock(request) => Box::pin(commands::lock::lock(core, request)),
             Request::Unlock(request) => Box::pin(async move { commands::lock::unlock(core, request) }),
+            Request::UnlockNumbers(request) => {
+                Box::pin(async move { commands::lock::unlock_numbers(core, &request) })
+            }
+            Request::Announce(request) => Box::pin(commands::claim::announce(core, request)),
             Request::Commit(request) => Box::pin(async move { core.write(&request).await }),
             Request::Update(request) => Box::pin(async move { core.write(&request).await }),
             Request::Prepare(request) => Box::pin(async move { core.write(&request).await }),

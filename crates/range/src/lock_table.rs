@@ -12,24 +12,28 @@
 //! overtakes them, except for an equal upgrade. The node's [`WaitGraph`] knows all waits, and refuses one that would
 //! close a cycle. A lock is void if the process of its transaction's coordinator is gone.
 
+mod claims;
+mod grants;
 mod overtake;
 mod queue;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use base::map::HashMap;
+use base::map::{HashMap, HashSet};
 use base::trace::{self, Kind};
 use base::{Key, RangeId, TxnId};
 use lock_waits::{Mailbox, Verdict};
 use parking_lot::Mutex;
 use proto::wire::replication::HeldLock;
-use proto::{KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
+use proto::{Grant, KvError, LockStrength, LockWait, RowLockStatus, TxnRef};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use self::grants::Grants;
 use self::queue::{Holder, Queue, Waiter};
 use crate::lease_handoff::{HandoffStates, Locks};
 use crate::rmw_queue::RmwQueue;
@@ -75,13 +79,23 @@ pub(crate) struct LockTable {
 #[derive(Default)]
 struct Inner {
     queues: HashMap<Key, Queue>,
-    by_txn: HashMap<TxnId, Vec<Key>>,
+    by_txn: HashMap<TxnId, TxnLocks>,
+    /// The keys of `queues` that were locked by [`LockTable::announce`].
+    announced: BTreeSet<Key>,
     /// Transactions whose locks a split has put into several ranges, with the other ranges: the request that ends
     /// such a transaction may reach only one of them. (If another node leads the other range, the locks there are
     /// lost already. The entry may then stay until this incarnation ends.)
     elsewhere: HashMap<TxnId, SmallVec<[RangeId; 1]>>,
     held: usize,
     closed: bool,
+}
+
+/// The locks of one transaction.
+#[derive(Default)]
+struct TxnLocks {
+    keys: HashSet<Key>,
+    /// The first number and the key of each grant that has numbers. Entries may outlive their grants.
+    numbered: BTreeSet<(u64, Key)>,
 }
 
 /// The result of a request for a lock.
@@ -97,6 +111,16 @@ pub(crate) enum LockOutcome {
 }
 
 impl Inner {
+    /// Notes that a transaction does not hold this key any more.
+    fn forget_key(&mut self, txn: TxnId, key: &Key) {
+        if let Some(locks) = self.by_txn.get_mut(&txn) {
+            locks.keys.remove(key);
+            if locks.keys.is_empty() {
+                self.by_txn.remove(&txn);
+            }
+        }
+    }
+
     fn note_elsewhere(&mut self, txn: TxnId, range: RangeId) {
         let ranges = self.elsewhere.entry(txn).or_default();
         if !ranges.contains(&range) {
@@ -127,10 +151,7 @@ impl LockTable {
         }
     }
 
-    /// Takes a lock, and waits for it if `wait` allows that.
-    ///
-    /// # Errors
-    /// `LockNotAvailable` (NOWAIT, or the wait timed out), `Deadlock`, or `NotLeader` when the incarnation ends.
+    /// [`LockTable::acquire_grant`] without a number and a time.
     pub(crate) async fn acquire(
         self: &Arc<Self>,
         key: &Key,
@@ -138,6 +159,21 @@ impl LockTable {
         strength: LockStrength,
         wait: LockWait,
     ) -> Result<LockOutcome, KvError> {
+        self.acquire_grant(key, txn, Grant::plain(strength), wait).await
+    }
+
+    /// Takes a lock, and waits for it if `wait` allows that.
+    ///
+    /// # Errors
+    /// `LockNotAvailable` (NOWAIT, or the wait timed out), `Deadlock`, or `NotLeader` when the incarnation ends.
+    pub(crate) async fn acquire_grant(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        grant: Grant,
+        wait: LockWait,
+    ) -> Result<LockOutcome, KvError> {
+        let strength = grant.strength;
         let (queued, bound) = loop {
             let refused = {
                 let mut inner = self.inner.lock();
@@ -154,7 +190,7 @@ impl LockTable {
                 let queue = inner.queues.entry(key.clone()).or_default();
                 let holder = queue.conflicting_holders(txn.id, strength).next().map(|held| held.txn.id);
                 if holder.is_none() && !queue.is_behind(txn, strength) {
-                    if let Some(from) = self.grant(&mut inner, key, txn, strength) {
+                    if let Some(from) = self.grant(&mut inner, key, txn, grant) {
                         self.pump(&mut inner, key, from);
                     }
                     self.count(&inner);
@@ -168,7 +204,7 @@ impl LockTable {
                         Err(KvError::LockNotAvailable { key: key.clone(), holder })
                     }
                     LockWait::Wait(bound) => {
-                        break (self.enqueue(&mut inner, key, txn, strength, true), bound);
+                        break (self.enqueue(&mut inner, key, txn, strength, Some(grant)), bound);
                     }
                 }
             };
@@ -217,7 +253,7 @@ impl LockTable {
                 Some(queue) if queue.conflicting_holders(txn.id, strength).next().is_some() => {}
                 _ => return Ok(()),
             }
-            self.enqueue(&mut inner, key, txn, strength, false)
+            self.enqueue(&mut inner, key, txn, strength, None)
         };
         self.wait(queued, bound).await
     }
@@ -241,7 +277,7 @@ impl LockTable {
             return None;
         }
         let mut inner = self.inner.lock();
-        for key in inner.by_txn.remove(&txn).unwrap_or_default() {
+        for key in inner.by_txn.remove(&txn).unwrap_or_default().keys {
             self.release_one(&mut inner, &key, txn);
         }
         let out = then(&mut inner);
@@ -272,17 +308,12 @@ impl LockTable {
             }
             inner.held -= queue.holders.len();
             for held in &queue.holders {
-                if let Some(keys) = inner.by_txn.get_mut(&held.txn.id) {
-                    keys.retain(|other| *other != key);
-                    if keys.is_empty() {
-                        inner.by_txn.remove(&held.txn.id);
-                    }
-                }
+                inner.forget_key(held.txn.id, &key);
                 inner.note_elsewhere(held.txn.id, to);
             }
-            let held = queue.holders.into_iter().map(|held| (held.txn, held.strength)).collect();
-            locks.push((key, held));
+            locks.push((key, queue.holders.iter().flat_map(Holder::each_grant).collect()));
         }
+        inner.announced.retain(|key| key < at);
         self.count(&inner);
         locks
     }
@@ -290,14 +321,11 @@ impl LockTable {
     /// At most `max` of the locks that are held.
     pub(crate) fn all(&self, max: usize) -> Vec<HeldLock> {
         let inner = self.inner.lock();
-        let each =
-            inner.queues.iter().flat_map(|(key, queue)| queue.holders.iter().map(move |held| (key, held)));
-        let lock = |(key, held): (&Key, &Holder)| HeldLock {
-            key: key.clone(),
-            txn: held.txn.clone(),
-            strength: held.strength,
-        };
-        each.take(max).map(lock).collect()
+        let each = inner.queues.iter().flat_map(|(key, queue)| {
+            let lock = move |(txn, grant)| HeldLock { key: key.clone(), txn, grant };
+            queue.holders.iter().flat_map(Holder::each_grant).map(lock)
+        });
+        each.take(max).collect()
     }
 
     /// Adds the holders and waiters of each key that has waiters. Other locks are added while `room` lasts.
@@ -323,8 +351,8 @@ impl LockTable {
         for (key, held) in locks {
             if !held.is_empty() {
                 inner.queues.entry(key.clone()).or_default();
-                for (txn, strength) in &held {
-                    self.grant(&mut inner, &key, txn, *strength);
+                for (txn, grant) in &held {
+                    self.grant(&mut inner, &key, txn, *grant);
                     parent.into_iter().for_each(|parent| inner.note_elsewhere(txn.id, parent));
                 }
             }
@@ -339,12 +367,7 @@ impl LockTable {
         }
         let mut inner = self.inner.lock();
         for key in keys {
-            if let Some(held) = inner.by_txn.get_mut(&txn) {
-                held.retain(|other| other != key);
-                if held.is_empty() {
-                    inner.by_txn.remove(&txn);
-                }
-            }
+            inner.forget_key(txn, key);
             self.release_one(&mut inner, key, txn);
         }
         self.count(&inner);
@@ -356,6 +379,7 @@ impl LockTable {
         let mut inner = self.inner.lock();
         inner.closed = true;
         inner.by_txn.clear();
+        inner.announced.clear();
         inner.elsewhere.clear();
         inner.held = 0;
         for (_, queue) in inner.queues.drain() {
@@ -407,7 +431,7 @@ impl LockTable {
         key: &Key,
         txn: &TxnRef,
         strength: LockStrength,
-        takes: bool,
+        takes: Option<Grant>,
     ) -> QueuePlace {
         let (answer, received) = oneshot::channel();
         let (wait, verdicts) = self.waits.begin(txn, key, strength);
@@ -442,27 +466,35 @@ impl LockTable {
 
     /// Returns the position of the first waiter that the lock can concern. Only an upgrade overtakes older waiters with
     /// which it conflicts.
-    fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, strength: LockStrength) -> Option<usize> {
+    fn grant(&self, inner: &mut Inner, key: &Key, txn: &TxnRef, grant: Grant) -> Option<usize> {
         let queue = inner.queues.get_mut(key)?;
-        let first = match queue.held_by(txn.id) {
-            Some(held) if held >= strength => return None,
-            Some(_) => {
-                queue.release(txn.id);
-                0
-            }
+        if queue.holder(txn.id).is_some_and(|held| held.grants.covers(&grant)) {
+            return None;
+        }
+        let locks = inner.by_txn.entry(txn.id).or_default();
+        let (mut holder, first) = match queue.release(txn.id) {
+            Some(holder) => (holder, 0),
             None => {
-                inner.by_txn.entry(txn.id).or_default().push(key.clone());
+                locks.keys.insert(key.clone());
                 inner.held += 1;
-                queue.waits_of(txn).start
+                let (strength, grants) = (grant.strength, Grants::default());
+                let holder = Holder { txn: txn.clone(), strength, grants, asked: Instant::now() };
+                (holder, queue.waits_of(txn).start)
             }
         };
-        queue.grant(txn, strength);
+        if grant.numbers.first != 0 {
+            locks.numbered.insert((grant.numbers.first, key.clone()));
+        }
+        if let Some(joined) = holder.grants.add(grant) {
+            locks.numbered.remove(&(joined, key.clone()));
+        }
+        queue.hold(holder);
         (first < queue.waiters.len()).then_some(first)
     }
 
     fn release_one(&self, inner: &mut Inner, key: &Key, txn: TxnId) {
         let Some(queue) = inner.queues.get_mut(key) else { return };
-        inner.held -= usize::from(queue.release(txn));
+        inner.held -= usize::from(queue.release(txn).is_some());
         self.pump(inner, key, 0);
     }
 
@@ -475,7 +507,7 @@ impl LockTable {
             .map(|held| held.txn.id)
             .collect();
         for txn in gone {
-            for key in inner.by_txn.remove(&txn).unwrap_or_default() {
+            for key in inner.by_txn.remove(&txn).unwrap_or_default().keys {
                 self.release_one(inner, &key, txn);
             }
         }
@@ -488,6 +520,7 @@ impl LockTable {
             let Some((at, targets)) = queue.next_change(from) else {
                 if queue.is_empty() {
                     inner.queues.remove(key);
+                    inner.announced.remove(key);
                 }
                 return;
             };
@@ -501,8 +534,10 @@ impl LockTable {
             self.waits.remove(waiter.wait, waiter.txn.id);
             if !free {
                 let _ = waiter.answer.send(Err(KvError::Deadlock { key: key.clone() }));
-            } else if waiter.answer.send(Ok(())).is_ok() && waiter.takes {
-                from = self.grant(inner, key, &waiter.txn, waiter.strength).unwrap_or(at);
+            } else if waiter.answer.send(Ok(())).is_ok()
+                && let Some(grant) = waiter.takes
+            {
+                from = self.grant(inner, key, &waiter.txn, grant).unwrap_or(at);
             }
         }
     }

@@ -63,6 +63,8 @@ base::planted_bugs! {
     MergeForgetsReads,
     /// M4: the merged range keeps the thresholds of the left range.
     MergeForgetsThresholds,
+    /// K3: an Unlock for a savepoint also frees later grants.
+    LateUnlockFrees,
     /// Read leases: a key is written without taking back the leases on it.
     WriteUnderReadLease,
 }

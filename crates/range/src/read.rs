@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use base::trace::{self, Kind};
 use base::{Key, Span, Timestamp, TxnId};
-use proto::{KvError, LockOptions, LockWait, ReadOptions};
-use storage::{ReadAt, Snapshot};
+use proto::{Grant, KvError, LockNumbers, LockOptions, LockPurpose, LockWait, ReadOptions, TxnRef};
+use storage::{ReadAt, Reader, Snapshot};
 
 use crate::in_flight::{Command, Commands};
 use crate::leaseholder::Core;
@@ -117,32 +117,56 @@ impl Core {
         here
     }
 
+    /// What a request that arrives now gets for each of its keys.
+    pub(crate) fn grant(&self, lock: LockOptions) -> Result<Grant, KvError> {
+        // A transfer writes the time into the log, which cluster versions without purposes do not allow.
+        let since = (lock.purpose != LockPurpose::Unstated).then(|| self.now()).transpose()?;
+        let (numbers, is_hold) = (LockNumbers::of(lock.number), lock.purpose == LockPurpose::Hold);
+        Ok(Grant { strength: lock.strength, numbers, since, is_hold })
+    }
+
+    /// The transaction of a locking read.
+    pub(crate) fn locker<'r>(&self, read: &'r ReadOptions) -> Result<&'r TxnRef, KvError> {
+        read.txn.as_ref().ok_or_else(|| self.unavailable("a read outside of a transaction cannot lock"))
+    }
+
+    /// After a read has locked keys: a reader that sees the effects of the commands `ahead` of it.
+    pub(crate) async fn newest_reader(
+        &self,
+        read: &ReadOptions,
+        txn: TxnId,
+        keys: &[Key],
+        ahead: Commands,
+    ) -> Result<Reader, KvError> {
+        self.wait_settled(ahead).await?;
+        let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;
+        self.check_lease(read.read_ts).await?;
+        self.still_here(txn, keys).await?;
+        Ok(self.reader(snapshot))
+    }
+
     /// Locks the rows that a read returns. Says for each key whether it stays in the answer (SKIP LOCKED).
     ///
     /// # Errors
     /// `Uncertain` if a row was changed above the read's snapshot: a locked row must be read at its newest version.
-    /// (SKIP LOCKED leaves such a row out.)
+    /// (SKIP LOCKED leaves such a row out.) `Waited` if it has waited for a lock, and the rows are unchanged.
     pub(crate) async fn lock_rows(
         &self,
         read: &ReadOptions,
         lock: LockOptions,
         keys: &[Key],
     ) -> Result<Vec<bool>, KvError> {
-        let Some(txn) = &read.txn else {
-            return Err(self.unavailable("a read outside of a transaction cannot lock"));
-        };
-        let mut kept = vec![true; keys.len()];
+        let (txn, grant) = (self.locker(read)?, self.grant(lock)?);
+        let (mut kept, mut waited) = (vec![true; keys.len()], false);
         for (key, kept) in keys.iter().zip(&mut kept) {
-            *kept = self.locks.acquire(key, txn, lock.strength, lock.wait).await? != LockOutcome::Skip;
+            let outcome = self.locks.acquire_grant(key, txn, grant, lock.wait).await?;
+            *kept = outcome != LockOutcome::Skip;
+            waited |= outcome == LockOutcome::Held { waited: true };
         }
         // Not for skipped rows: their holders may be in the middle of a commit.
         let locked = keys.iter().zip(&kept).filter(|(_, kept)| **kept).map(|(key, _)| key);
         let ahead = self.in_flight.on_keys(locked, Timestamp::MAX);
-        self.wait_settled(ahead).await?;
-        let snapshot = self.engine.snapshot().map_err(|e| e.into_kv(self.id))?;
-        self.check_lease(read.read_ts).await?;
-        self.still_here(txn.id, keys).await?;
-        let mut reader = self.reader(snapshot);
+        let mut reader = self.newest_reader(read, txn.id, keys, ahead).await?;
         let mut intents = Vec::new();
         for (key, kept) in keys.iter().zip(&mut kept).filter(|(_, kept)| **kept) {
             let head = reader.settled_head(key.as_bytes(), txn.id).map_err(|e| e.into_kv(self.id))?;
@@ -168,6 +192,12 @@ impl Core {
                 return Err(KvError::Uncertain { key: key.clone(), at: newest.ts });
             }
         }
-        if intents.is_empty() { Ok(kept) } else { Err(KvError::Intents(intents)) }
+        if !intents.is_empty() {
+            return Err(KvError::Intents(intents));
+        }
+        if waited && lock.purpose != LockPurpose::Unstated {
+            return Err(KvError::Waited { at: self.now()? });
+        }
+        Ok(kept)
     }
 }

@@ -115,6 +115,7 @@ fn show_response(response: Response) -> String {
         Response::Done | Response::Unlocked { .. } => "done".into(),
         Response::Committed(at) => format!("committed @{}", time(at)),
         Response::Updated(_) => "updated".into(),
+        Response::Announced(keys) => format!("{} announced by others", keys.len()),
         Response::Prepared(at) => format!("prepared @{}", time(at)),
         Response::Record { record, threshold } => {
             format!("{}, threshold {}", show_record(record.as_ref()), time(threshold))
@@ -254,7 +255,7 @@ impl Args<'_> {
             Some("skip") => LockWait::SkipLocked,
             Some(nanos) => LockWait::Wait(Duration::from_nanos(number(nanos)?)),
         };
-        Ok(Some(LockOptions { strength, wait }))
+        Ok(Some(LockOptions::new(strength, wait)))
     }
 
     fn read(&mut self) -> Result<ReadOptions> {

@@ -75,6 +75,8 @@ impl Need {
             | Request::Validate(_)
             | Request::Lock(_)
             | Request::Unlock(_)
+            | Request::UnlockNumbers(_)
+            | Request::Announce(_)
             | Request::QueryRecord(_)
             | Request::LockFree(_)
             | Request::Recover(_)

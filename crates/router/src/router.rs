@@ -15,7 +15,7 @@ use futures::stream;
 use proto::{
     BoxFuture, ClearSpanRequest, ClusterView, GcRequest, GetRequest, KvError, KvSender, LockRequest,
     Partition, Piece, RangeDescriptor, RangeSender, Request, ResolveRequest, Response, ScanRequest,
-    ScanResponse, ScanRows, UnlockRequest, ValidateRequest,
+    ScanResponse, ScanRows, UnlockNumbersRequest, UnlockRequest, ValidateRequest,
 };
 
 use crate::cache::DescriptorCache;
@@ -104,6 +104,13 @@ impl Router {
                 self.scatter(keys, self.0.settings.parallel_max, make, take).await?;
                 Ok(Response::Unlocked { wanted })
             }
+            Request::UnlockNumbers(UnlockNumbersRequest { txn, keys, numbers }) => {
+                let make = |keys: &[Key]| {
+                    Request::UnlockNumbers(UnlockNumbersRequest { txn, keys: keys.to_vec(), numbers })
+                };
+                self.scatter(keys, self.0.settings.parallel_max, make, |_, _| Ok(())).await?;
+                Ok(Response::Done)
+            }
             split @ Request::Split(_) => {
                 let answer = self.whole(split).await;
                 if let Ok(Response::Split(ranges)) = &answer {
@@ -122,6 +129,7 @@ impl Router {
             | Request::Recover(_)
             | Request::ResolveAll(_)
             | Request::ReadLease(_)
+            | Request::Announce(_)
             | Request::Merge(_)) => self.whole(whole).await,
         }
     }
@@ -208,8 +216,11 @@ impl Router {
         let mut values: Vec<Option<Bytes>> = vec![None; request.keys.len()];
         let read = request.read;
         // Locks are taken in key order, one range after the other, so that two transactions do not lock the same keys
-        // in opposite order.
-        let parallel_max = if read.lock.is_some() { 1 } else { self.0.settings.parallel_max };
+        // in opposite order. A claim that does not wait is given up as a whole if one key is refused.
+        let is_try =
+            |lock: proto::LockOptions| lock.purpose.is_claim() && lock.wait == proto::LockWait::NoWait;
+        let parallel_max =
+            if read.lock.is_some_and(|lock| !is_try(lock)) { 1 } else { self.0.settings.parallel_max };
         let make = |items: &[(usize, Key)]| {
             let keys = items.iter().map(|(_, key)| key.clone()).collect();
             Request::Get(GetRequest { keys, read: read.clone() })

@@ -138,6 +138,7 @@ impl Error {
             KvError::Conflict { key, .. } | KvError::Uncertain { key, .. } => {
                 Error::Conflict { key, read_ts, blocker: None }
             }
+            KvError::Waited { .. } => Error::Conflict { key: Key::MIN, read_ts, blocker: None },
             KvError::Intents(intents) => match intents.into_iter().next() {
                 Some((key, intent)) => Error::Conflict { key, read_ts, blocker: Some(intent.txn.id) },
                 None => Error::Corrupt("a response reports intents and contains none".into()),

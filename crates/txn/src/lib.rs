@@ -16,11 +16,13 @@
 
 mod as_of;
 pub mod buffer;
+mod claim;
 pub mod commit;
 mod coordinator;
 mod error;
 mod intent_resolver;
 mod leased;
+mod lock_numbers;
 mod metrics;
 pub mod planted;
 mod push;
@@ -36,6 +38,7 @@ mod transaction;
 mod update;
 
 pub use buffer::{OwnWrites, Savepoint, StatementMark, WriteBuffer};
+pub use claim::RowOf;
 pub use coordinator::{Coordinator, Parts};
 pub use error::Error;
 pub use leased::LeasedKey;

@@ -168,10 +168,10 @@ impl Transaction {
     /// # Errors
     /// `Locked` or `Deadlock` if a lock is not available, `Conflict` if earlier reads are not valid any more.
     pub async fn get_for_update(&mut self, keys: &[Key]) -> Result<Vec<Option<Bytes>>, Error> {
-        let lock = LockOptions {
-            strength: proto::LockStrength::NoKeyUpdate,
-            wait: LockWait::Wait(self.coordinator.settings.wait_max),
-        };
+        let lock = LockOptions::new(
+            proto::LockStrength::NoKeyUpdate,
+            LockWait::Wait(self.coordinator.settings.wait_max),
+        );
         self.get(keys, Some(lock)).await
     }
 
@@ -226,7 +226,7 @@ impl Transaction {
         }
         self.check_lockable()?;
         self.note_locks(keys.iter().cloned()).await;
-        let request = LockRequest { txn: self.txn.clone(), keys: keys.to_vec(), lock };
+        let request = LockRequest { txn: self.txn.clone(), keys: keys.to_vec(), lock: self.stated(lock) };
         let read_ts = self.snapshot()?.read_ts;
         let mut tries = Tries::start();
         loop {
@@ -280,6 +280,23 @@ impl Transaction {
         self.refresh(now).await
     }
 
+    /// Moves read_ts to now if the transaction has read nothing that could have changed. That needs no message.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub fn renew_if_unread(&mut self) -> Result<(), Error> {
+        if let Some(Snapshot { read_ts, limit }) = self.snapshot
+            && self.can_move()
+            && self.reads.is_empty()
+        {
+            let now = self.coordinator.clock.now()?;
+            if self.reads_between(read_ts, now).is_empty() {
+                self.snapshot = Some(Snapshot { read_ts: now, limit: limit.max(now) });
+            }
+        }
+        Ok(())
+    }
+
     async fn validate_reads(&mut self, read_ts: Timestamp, to: Timestamp) -> Result<(), Error> {
         if planted::on(Bug::RefreshBlindly) {
             return Ok(());
@@ -328,7 +345,7 @@ impl Transaction {
                 txn: Some(self.txn.clone()),
                 read_ts,
                 uncertainty_limit,
-                lock,
+                lock: lock.map(|lock| self.stated(lock)),
                 stale_ok,
                 turn: None,
                 begun: self.stays.then(|| Reading { clock: self.coordinator.clock.id(), ts: read_ts }),
@@ -346,6 +363,14 @@ impl Transaction {
                     self.coordinator.update_clock(at).await;
                     let to = self.coordinator.clock.wait_now().await?.max(at);
                     Box::pin(self.refresh(to)).await?;
+                }
+                Err(KvError::Waited { at }) => {
+                    self.coordinator.update_clock(at).await;
+                    match Box::pin(self.catch_up()).await {
+                        // An earlier read has changed. The snapshot stays, and is still valid.
+                        Ok(()) | Err(Error::Conflict { .. }) => {}
+                        Err(error) => return Err(error),
+                    }
                 }
                 Err(error) => {
                     met_intents = matches!(error, KvError::Intents(_));

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use admission::Admission;
 
+use base::version::{ClusterVersion, Version};
+
 use crate::TempRoom;
 
 /// Limits of transactions.
@@ -58,6 +60,10 @@ pub struct Settings {
     pub cleanup_delay: Duration,
     /// Clean-up jobs in the queue of the intent resolver. If it is full, the intents are left to readers.
     pub janitor_queue_max: usize,
+    /// Keys that one transaction claims. Beyond them it only waits for the claims of others.
+    pub claims_max: usize,
+    /// The cluster version, which says what requests the leaseholders know.
+    pub version: ClusterVersion,
 }
 
 impl Default for Settings {
@@ -86,6 +92,8 @@ impl Default for Settings {
             page_bytes: 1 << 20,
             cleanup_delay: Duration::from_millis(50),
             janitor_queue_max: 4_096,
+            claims_max: 10_000,
+            version: ClusterVersion::new(Version::NEWEST),
         }
     }
 }

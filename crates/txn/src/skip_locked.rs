@@ -96,7 +96,10 @@ impl Transaction {
         as_of: Timestamp,
         wanted: usize,
     ) -> Result<Vec<Option<Bytes>>, Error> {
-        let lock = Some(LockOptions { strength, wait: LockWait::SkipLocked });
+        let lock =
+            Some(self.stated(
+                LockOptions::new(strength, LockWait::SkipLocked).with_purpose(proto::LockPurpose::Hold),
+            ));
         let read = ReadOptions {
             txn: Some(self.txn.clone()),
             read_ts: as_of,

@@ -10,10 +10,12 @@ use bytes::Bytes;
 use proto::{Piece, Response, TxnRef, UnlockRequest};
 
 use crate::buffer::{OwnWrites, Savepoint, StatementMark, WriteBuffer};
+use crate::claim::Claims;
 use crate::commit::shell;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::leased::{CommitLease, LeasedKey};
+use crate::lock_numbers::Numbering;
 use crate::planted::{self, Bug};
 use crate::read_set::ReadSet;
 use crate::registry::Registration;
@@ -220,10 +222,13 @@ impl Transaction {
 
     /// Sets a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
-        self.buffer.savepoint()
+        let savepoint = self.buffer.savepoint();
+        self.locks.numbering.enter(savepoint);
+        savepoint
     }
 
-    /// Discards the writes since the savepoint. The savepoint, the locks and the read set stay.
+    /// Discards the writes since the savepoint. The savepoint and the read set stay, and so do the locks
+    /// ([`Transaction::unlock_since`]).
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.rollback_to(savepoint);
         if planted::on(Bug::SavepointForgetsReads) {
@@ -234,6 +239,7 @@ impl Transaction {
     /// Removes the savepoint. The writes stay.
     pub fn release(&mut self, savepoint: Savepoint) {
         self.buffer.release(savepoint);
+        self.locks.numbering.leave(savepoint);
     }
 
     /// Adds a span to the read set that was read in another way, as of read_ts (a cached descriptor, for example).
@@ -378,7 +384,7 @@ impl Transaction {
         committed: Option<Timestamp>,
         unlocking: Option<Registration>,
     ) {
-        let Locks { keys, live, held: _ } = std::mem::take(&mut self.locks);
+        let Locks { keys, live, .. } = std::mem::take(&mut self.locks);
         if keys.is_empty() {
             return;
         }
@@ -421,14 +427,16 @@ impl Transaction {
         if self.locks.live.is_none() {
             self.locks.live = Some(self.coordinator.live.register(self.txn.id));
         }
-        self.locks.keys.extend(keys.into_iter().map(|key| (key, ())));
+        let number = self.locks.numbering.last;
+        self.locks.numbering.last_used = number;
+        self.locks.keys.extend(keys.into_iter().map(|key| (key, number)));
         if self.locks.keys.len() > LOCK_KEYS_MAX {
             // One key in each piece is enough to release all locks there.
             let all: Vec<Key> = self.locks.keys.keys().cloned().collect();
             let kept = Box::pin(by_piece(&self.coordinator, all)).await;
             if kept.len() < LOCK_KEYS_MAX / 2 {
                 self.locks.keys =
-                    kept.into_values().filter_map(|keys| Some((keys.into_iter().next()?, ()))).collect();
+                    kept.into_values().filter_map(|keys| Some((keys.into_iter().next()?, number))).collect();
             }
         }
     }
@@ -453,13 +461,16 @@ const UNKNOWN_PIECE: Piece = Piece(u64::MAX);
 /// The keys on which a transaction may hold locks or places in read-modify-write queues.
 #[derive(Default)]
 pub(crate) struct Locks {
-    keys: BTreeMap<Key, ()>,
+    /// Each with a number that no lock in its piece, for which it stands, exceeds.
+    pub keys: BTreeMap<Key, u64>,
+    pub numbering: Numbering,
+    pub claims: Claims,
     /// Whether some of them are locks.
     held: bool,
     live: Option<Registration>,
 }
 
-async fn by_piece(coordinator: &Coordinator, keys: Vec<Key>) -> BTreeMap<Piece, Vec<Key>> {
+pub(crate) async fn by_piece(coordinator: &Coordinator, keys: Vec<Key>) -> BTreeMap<Piece, Vec<Key>> {
     let mut pieces: BTreeMap<Piece, Vec<Key>> = BTreeMap::new();
     match coordinator.partition.pieces(&keys, false).await {
         Ok(found) => {

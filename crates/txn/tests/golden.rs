@@ -211,7 +211,7 @@ impl Runner for World {
                         name => keys.push(key(name)),
                     }
                 }
-                let lock = strength.map(|s| LockOptions { strength: strength_of(s), wait });
+                let lock = strength.map(|s| LockOptions::new(strength_of(s), wait));
                 self.runtime.block_on(txn.get(&keys, lock)).map(|values| {
                     let show = |(key, value): (&Key, &Option<Bytes>)| {
                         format!("{}={}", text(key.bytes()), value.as_ref().map_or("∅".into(), text))
@@ -230,7 +230,7 @@ impl Runner for World {
                 let options = ScanOptions {
                     reverse: rest.contains(&"reverse"),
                     row_limit: limit.unwrap_or(0),
-                    lock: strength.map(|s| LockOptions { strength: strength_of(s), wait }),
+                    lock: strength.map(|s| LockOptions::new(strength_of(s), wait)),
                     ..ScanOptions::default()
                 };
                 let span = Span::new(key(from), key(to));

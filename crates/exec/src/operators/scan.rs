@@ -50,7 +50,7 @@ pub(crate) fn lock_options(lock: RowLock, wait: LockWaitPolicy, cx: &Cx<'_>) -> 
         LockWaitPolicy::SkipLocked => LockWait::SkipLocked,
         LockWaitPolicy::Block => LockWait::Wait(cx.session().lock_timeout().unwrap_or(LOCK_WAIT_MAX)),
     };
-    LockOptions { strength, wait }
+    LockOptions::new(strength, wait)
 }
 
 /// A scan of a stored table.
@@ -147,7 +147,7 @@ impl Open {
             Some((lock, wait)) => Some(lock_options(lock, wait, cx)),
             // After many retries of the transaction, it locks its rows so that others wait.
             None if cx.session().guard == Guard::All && plan.bounds.iter().all(|b| !b.eq.is_empty()) => {
-                Some(LockOptions { strength: LockStrength::NoKeyUpdate, wait: LockWait::Wait(LOCK_WAIT_MAX) })
+                Some(LockOptions::new(LockStrength::NoKeyUpdate, LockWait::Wait(LOCK_WAIT_MAX)))
             }
             None => None,
         };

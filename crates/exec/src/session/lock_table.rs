@@ -143,7 +143,7 @@ impl Session {
         };
         let (tx, _) = self.parts()?;
         for id in relations {
-            let locked = tx.txn.lock(&[keys::descriptor(*id)], LockOptions { strength, wait }).await;
+            let locked = tx.txn.lock(&[keys::descriptor(*id)], LockOptions::new(strength, wait)).await;
             let name = tx.catalog.table_by_id(*id).map_or("", |table| table.name.as_str());
             locked.map_err(|error| relation_not_obtained(error, name))?;
         }

@@ -88,7 +88,7 @@ impl OwnCatalog {
 }
 
 fn for_update(wait: Duration) -> LockOptions {
-    LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(wait) }
+    LockOptions::new(LockStrength::Update, LockWait::Wait(wait))
 }
 
 impl Tx {

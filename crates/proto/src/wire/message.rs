@@ -88,8 +88,7 @@ mod tests {
             coordinator: NodeId(3),
             process: ProcessId(9),
         };
-        let lock =
-            LockOptions { strength: LockStrength::Share, wait: LockWait::Wait(Duration::from_millis(7)) };
+        let lock = LockOptions::new(LockStrength::Share, LockWait::Wait(Duration::from_millis(7)));
         Request::Scan(ScanRequest {
             span: Span::all(),
             reverse: true,

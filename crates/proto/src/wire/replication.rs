@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Durable, WireError};
 use crate::kv::LockStrength;
+use crate::locks::{Grant, LockNumbers};
 use crate::merge::Merge;
 use crate::records::{RangeDescriptor, TxnRef};
 
@@ -111,8 +112,8 @@ pub struct HeldLock {
     pub key: Key,
     /// The holder.
     pub txn: TxnRef,
-    /// The strength.
-    pub strength: LockStrength,
+    /// One of its grants.
+    pub grant: Grant,
 }
 
 /// The content of an entry.
@@ -313,8 +314,13 @@ impl TransferState {
             txn: lock.txn.encode().into(),
             strength: STRENGTHS
                 .iter()
-                .position(|strength| *strength == lock.strength)
+                .position(|strength| *strength == lock.grant.strength)
                 .map_or(0, |at| at as u32 + 1),
+            first_number: lock.grant.numbers.first,
+            last_number: lock.grant.numbers.last,
+            wall: lock.grant.since.map_or(0, |since| since.wall),
+            logical: lock.grant.since.map_or(0, |since| since.logical),
+            is_hold: lock.grant.is_hold,
         };
         let locks = self.locks.iter().map(lock).collect();
         pb::TransferState { wall: self.mark.wall, logical: self.mark.logical, locks }
@@ -326,7 +332,12 @@ impl TransferState {
             Ok(HeldLock {
                 key: Key::from(lock.key.to_vec()),
                 txn: TxnRef::decode(&lock.txn).map_err(|_| "the owner of a lock is malformed")?,
-                strength: *strength.ok_or("a lock has an unknown strength")?,
+                grant: Grant {
+                    strength: *strength.ok_or("a lock has an unknown strength")?,
+                    numbers: LockNumbers { first: lock.first_number, last: lock.last_number },
+                    since: (lock.wall != 0).then(|| Timestamp::new(lock.wall, lock.logical)),
+                    is_hold: lock.is_hold,
+                },
             })
         };
         let locks = m.locks.into_iter().map(lock).collect::<Result<_, &'static str>>()?;
@@ -426,7 +437,12 @@ mod tests {
                 coordinator: NodeId(2),
                 process: ProcessId(4),
             },
-            strength,
+            grant: Grant {
+                strength,
+                numbers: LockNumbers { first: 2, last: 9 },
+                since: Some(Timestamp::new(7, 1)),
+                is_hold: true,
+            },
         });
         let transfer = TransferState { mark: Timestamp::new(1 << 60, 3), locks: locks.into() };
         vec![

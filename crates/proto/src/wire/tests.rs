@@ -167,7 +167,11 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
     let split = Box::new(Split { left: side(1, b"a", b"m"), right: side(2, b"m", b"z") });
     let strengths =
         [LockStrength::KeyShare, LockStrength::Share, LockStrength::NoKeyUpdate, LockStrength::Update];
-    let lock = |strength| HeldLock { key: Key::from(&b"row"[..]), txn: txn.clone(), strength };
+    let lock = |strength| HeldLock {
+        key: Key::from(&b"row"[..]),
+        txn: txn.clone(),
+        grant: crate::Grant::plain(strength),
+    };
     let transfer = TransferState { mark: ts, locks: strengths.map(lock).into() };
     let proposal = |commands, transfer| {
         let payload =

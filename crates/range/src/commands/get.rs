@@ -39,7 +39,9 @@ pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response
     let reader = core.reader(view?);
     core.narrow(&mut at, &read);
     let mut values = answer(reader, &keys, &at, &core.settings, core.id)?;
-    if let Some(lock) = read.lock {
+    if let Some(lock) = read.lock.filter(|lock| lock.purpose.is_claim()) {
+        Box::pin(super::claim::claim(core, &read, lock, &keys, &values)).await?;
+    } else if let Some(lock) = read.lock {
         let present: Vec<_> = keys
             .iter()
             .zip(&values)

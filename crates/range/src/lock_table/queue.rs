@@ -11,11 +11,12 @@
 use std::collections::VecDeque;
 
 use base::TxnId;
-use proto::{KvError, LockStrength, TxnRef};
+use proto::{Grant, KvError, LockStrength, TxnRef};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::conflicts;
+use super::grants::Grants;
 use crate::wait_graph::{Targets, WaitId};
 
 #[derive(Default)]
@@ -28,9 +29,17 @@ pub(super) struct Queue {
 
 pub(super) struct Holder {
     pub txn: TxnRef,
+    /// That of its strongest grant.
     pub strength: LockStrength,
+    pub grants: Grants,
     /// When the lock was taken, or when its gateway was last asked whether the transaction still exists.
     pub asked: Instant,
+}
+
+impl Holder {
+    pub fn each_grant(&self) -> impl Iterator<Item = (TxnRef, Grant)> {
+        self.grants.iter().map(|grant| (self.txn.clone(), *grant))
+    }
 }
 
 pub(super) struct Waiter {
@@ -39,8 +48,8 @@ pub(super) struct Waiter {
     pub strength: LockStrength,
     /// The lock that its transaction already holds on the key. Then the request is an upgrade.
     pub holds: Option<LockStrength>,
-    /// Whether it takes the lock, or only waits until the lock is free.
-    pub takes: bool,
+    /// What it gets; `None` if it only waits until the lock is free.
+    pub takes: Option<Grant>,
     /// When it began to wait.
     pub since: Instant,
     /// The transactions that it waits for, as last reported to the wait graph.
@@ -64,7 +73,11 @@ impl Queue {
 
     /// The lock that the transaction holds.
     pub fn held_by(&self, txn: TxnId) -> Option<LockStrength> {
-        self.holders.iter().find(|held| held.txn.id == txn).map(|held| held.strength)
+        self.holder(txn).map(|held| held.strength)
+    }
+
+    pub fn holder(&self, txn: TxnId) -> Option<&Holder> {
+        self.holders.iter().find(|held| held.txn.id == txn)
     }
 
     /// The holders of which a request checks that they still exist: those that conflict with it, and one more. Each
@@ -74,19 +87,21 @@ impl Queue {
         self.holders.iter_mut().take(conflicting + 1)
     }
 
-    /// Gives this lock to a transaction that has none.
-    pub fn grant(&mut self, txn: &TxnRef, strength: LockStrength) {
+    /// Gives the lock to a transaction that has none, with the strength of its grants. Without grants it gets nothing.
+    pub fn hold(&mut self, mut holder: Holder) {
+        let Some(strength) = holder.grants.strength() else { return };
+        holder.strength = strength;
+        self.note_holds(&holder.txn, Some(strength));
         let at = self.holders.partition_point(|held| held.strength >= strength);
-        self.holders.insert(at, Holder { txn: txn.clone(), strength, asked: Instant::now() });
-        self.note_holds(txn, Some(strength));
+        self.holders.insert(at, holder);
     }
 
-    /// Removes the transaction's lock. Returns whether it had one.
-    pub fn release(&mut self, txn: TxnId) -> bool {
-        let Some(at) = self.holders.iter().position(|held| held.txn.id == txn) else { return false };
+    /// Removes the transaction's lock, and returns it.
+    pub fn release(&mut self, txn: TxnId) -> Option<Holder> {
+        let at = self.holders.iter().position(|held| held.txn.id == txn)?;
         let held = self.holders.remove(at);
         self.note_holds(&held.txn, None);
-        true
+        Some(held)
     }
 
     fn note_holds(&mut self, txn: &TxnRef, holds: Option<LockStrength>) {

@@ -64,10 +64,7 @@ fn is_not_leader(answer: &Result<proto::Response, KvError>) -> bool {
 async fn closing_ends_all_waits() {
     let range = range_over(Arc::new(ManualProposer::default()));
     let lock = |id| {
-        let lock = LockOptions {
-            strength: LockStrength::Update,
-            wait: LockWait::Wait(std::time::Duration::MAX / 4),
-        };
+        let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(std::time::Duration::MAX / 4));
         range.execute(Request::Lock(LockRequest { txn: txn(id), keys: vec![key("l")], lock }))
     };
     lock(1).await.unwrap();
@@ -195,7 +192,7 @@ async fn writers_resolve_the_intents_of_decided_transactions() {
 
 fn lock(id: u64, name: &str) -> Request {
     let wait = LockWait::Wait(std::time::Duration::from_secs(5));
-    let lock = LockOptions { strength: LockStrength::NoKeyUpdate, wait };
+    let lock = LockOptions::new(LockStrength::NoKeyUpdate, wait);
     Request::Lock(LockRequest { txn: txn(id), keys: vec![key(name)], lock })
 }
 

@@ -26,7 +26,7 @@ async fn split(w: &World, at: &str) {
 }
 
 fn lock(id: u64, name: &str, wait: LockWait) -> Request {
-    let lock = proto::LockOptions { strength: LockStrength::Update, wait };
+    let lock = proto::LockOptions::new(LockStrength::Update, wait);
     Request::Lock(LockRequest { txn: txn(id), keys: vec![key(name)], lock })
 }
 

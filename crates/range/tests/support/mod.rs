@@ -75,7 +75,7 @@ pub fn read(id: Option<u64>, read_ts: Timestamp, limit: Timestamp) -> ReadOption
 }
 
 pub fn locking(strength: LockStrength, wait: LockWait) -> Option<LockOptions> {
-    Some(LockOptions { strength, wait })
+    Some(LockOptions::new(strength, wait))
 }
 
 pub fn write(name: &str, value: &str) -> Write {

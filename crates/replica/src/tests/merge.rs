@@ -409,8 +409,7 @@ async fn a_range_that_was_split_off_on_request_or_has_row_locks_is_not_frozen() 
     let refusal =
         async || store.send(R2, step(MergeRequest::Freeze(merge.clone()))).await.unwrap_err().to_string();
     let Request::Commit(proto::CommitRequest { txn, .. }) = commit(&[]) else { panic!("not a commit") };
-    let lock =
-        proto::LockOptions { strength: proto::LockStrength::Update, wait: proto::LockWait::SkipLocked };
+    let lock = proto::LockOptions::new(proto::LockStrength::Update, proto::LockWait::SkipLocked);
     cluster.send(R2, Request::Lock(proto::LockRequest { txn, keys: vec![Key::from(&b"x"[..])], lock })).await;
     assert!(refusal().await.contains("row locks"));
     cluster.send(R2, step(MergeRequest::Allow(Key::from(&b"m"[..]), false))).await;

@@ -265,7 +265,7 @@ async fn row_locks_survive_a_leadership_transfer() {
     let lock = |id| {
         let (coordinator, process) = (NodeId(1), ProcessId(1));
         let txn = TxnRef { id: TxnId(id), age: Timestamp::ZERO, coordinator, process };
-        let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::NoWait };
+        let lock = LockOptions::new(LockStrength::Update, LockWait::NoWait);
         Request::Lock(LockRequest { txn, keys: vec![Key::from(&b"a"[..])], lock })
     };
     let (leader, _) = cluster.send(R1, lock(1)).await;

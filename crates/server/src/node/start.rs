@@ -480,6 +480,7 @@ impl Start {
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
                 commit_deadline_open: config.commit_deadline_max,
                 unavailable_max: UNAVAILABLE_MAX,
+                version: peers.network().version().clone(),
                 ..commits
             },
             registry: self.metrics.clone(),

@@ -134,7 +134,7 @@ async fn it_reads_exactly_what_was_there() {
     for read in world.gate.reads.lock().await.drain(..) {
         assert!(read.stale_ok && read.read_ts == then && read.uncertainty_limit == then, "{read:?}");
     }
-    let lock = LockOptions { strength: LockStrength::Share, wait: LockWait::NoWait };
+    let lock = LockOptions::new(LockStrength::Share, LockWait::NoWait);
     assert_eq!(past.get(&[key("a")], Some(lock)).await, Err(Error::ReadOnly));
     assert_eq!(past.lock(&[key("a")], lock).await, Err(Error::ReadOnly));
     assert_eq!(past.put(key("a"), Bytes::new()), Err(Error::ReadOnly));

@@ -66,7 +66,7 @@ async fn idempotent_requests_are_repeated() {
     let coordinator = coordinator(1, sender.clone(), Arc::new(kv), clock, settings, None);
     let mut txn = coordinator.begin(TxnOptions::default()).expect("a clock");
     txn.begin_statement().expect("a snapshot");
-    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(Duration::from_secs(1)) };
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(Duration::from_secs(1)));
     txn.lock(std::slice::from_ref(&key), lock).await.expect("a lock");
     assert_eq!(txn.get(std::slice::from_ref(&key), None).await.expect("a read"), [None]);
     assert!(sender.known.lock().len() >= 5, "lock, get, query, record, resolve");

@@ -71,7 +71,7 @@ async fn a_record_waits_until_a_reader_meets_an_intent() {
 #[tokio::test(start_paused = true)]
 async fn a_record_is_written_at_once_when_another_transaction_wants_the_locks() {
     let w = world();
-    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(Duration::from_secs(5)) };
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(Duration::from_secs(5)));
     let locked = [key("z")];
     let (mut first, mut second) = (w.begin(), w.begin());
     first.lock(&locked, lock).await.expect("a lock");
@@ -93,7 +93,7 @@ async fn a_record_is_written_at_once_when_another_transaction_wants_the_locks() 
 async fn the_next_with_the_lock_waits_for_the_record_and_does_not_fail() {
     let w = world();
     let mut first = w.begin();
-    let lock = LockOptions { strength: LockStrength::Update, wait: LockWait::Wait(Duration::from_secs(5)) };
+    let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(Duration::from_secs(5)));
     first.lock(&[key("z")], lock).await.expect("a lock");
     write(&mut first);
     first.commit().await.expect("no other transaction writes");

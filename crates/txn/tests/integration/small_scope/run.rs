@@ -231,7 +231,7 @@ async fn follow(
             Write(key) | WriteIfUnset(key) | Change(key) => {
                 if let Change(key) = op {
                     let wait = LockWait::Wait(Duration::from_millis(40));
-                    txn.lock(&[k(key)], LockOptions { strength: LockStrength::NoKeyUpdate, wait }).await?;
+                    txn.lock(&[k(key)], LockOptions::new(LockStrength::NoKeyUpdate, wait)).await?;
                     txn.catch_up().await?;
                     let value = txn.get(&[k(key)], None).await?.pop().flatten().map(text);
                     saw((*key).to_owned(), value);

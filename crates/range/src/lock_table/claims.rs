@@ -1,0 +1,62 @@
+//! What the lock table does for [claims](crate::commands::claim), besides granting locks.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use base::{Key, Span};
+use proto::{Grant, KvError, LockStrength, LockWait, TxnRef};
+
+use super::LockTable;
+
+/// An answer lists at most this many announced keys.
+const LISTED_MAX: usize = 1024;
+
+impl LockTable {
+    /// Whether there is room for locks that no statement depends on. Half of the table is left to the others.
+    pub(crate) fn has_room_for_claims(&self) -> bool {
+        self.held() < self.locks_max / 2
+    }
+
+    /// Waits while another transaction changes the row or has claimed its key. It takes no lock.
+    pub(crate) async fn wait_for_writer(
+        self: &Arc<Self>,
+        key: &Key,
+        txn: &TxnRef,
+        wait: LockWait,
+    ) -> Result<(), KvError> {
+        if self.keys.load(Ordering::Acquire) == 0 {
+            return Ok(());
+        }
+        let writer = {
+            let mut inner = self.inner.lock();
+            self.release_gone(&mut inner, key, LockStrength::Share);
+            let Some(queue) = inner.queues.get(key) else { return Ok(()) };
+            let mut holders = queue.conflicting_holders(txn.id, LockStrength::Share);
+            holders.find(|held| held.grants.is_writer()).map(|held| held.txn.id)
+        };
+        match (writer, wait) {
+            (None, _) => Ok(()),
+            (Some(_), LockWait::Wait(bound)) => self.wait_free(key, txn, LockStrength::Share, bound).await,
+            (Some(holder), _) => Err(KvError::LockNotAvailable { key: key.clone(), holder }),
+        }
+    }
+
+    /// Locks `key` if it is free, and returns the keys in `span` that other transactions have announced. That is one
+    /// step, so of two transactions exactly one finds the other.
+    pub(crate) fn announce(&self, key: &Key, span: &Span, txn: &TxnRef, grant: Grant) -> Vec<Key> {
+        let mut guard = self.inner.lock();
+        let inner = &mut *guard;
+        let is_foreign = |key: &Key| {
+            inner.queues.get(key).is_some_and(|queue| queue.holders.iter().any(|held| held.txn.id != txn.id))
+        };
+        let around = inner.announced.range(span.start.clone()..).take_while(|key| **key < span.end);
+        let others = around.filter(|key| is_foreign(key)).take(LISTED_MAX).cloned().collect();
+        if !inner.closed && inner.held < self.locks_max / 2 && !inner.queues.contains_key(key) {
+            inner.queues.entry(key.clone()).or_default();
+            inner.announced.insert(key.clone());
+            self.grant(inner, key, txn, grant);
+            self.count(inner);
+        }
+        others
+    }
+}

@@ -1,0 +1,99 @@
+//! [`Numbering`]: each lock request carries the number of its savepoint, so that a rollback can free it.
+//!
+//! ```text
+//!   lock (0)  SAVEPOINT a  lock (1)  SAVEPOINT b  lock (2)  ROLLBACK TO a  lock (3)  RELEASE a  lock (0)
+//!                                                           frees 1..=2
+//! ```
+//! A number that was freed is never used again. So a request to free it may be late or repeated (K3).
+
+use base::Key;
+use base::version::Version;
+use proto::{LockNumbers, LockOptions, LockPurpose, Request, UnlockNumbersRequest};
+
+use crate::buffer::Savepoint;
+use crate::transaction::Transaction;
+
+/// The numbers of a transaction's lock requests.
+#[derive(Default)]
+pub(crate) struct Numbering {
+    /// The savepoints, the innermost last, each with the number of the locks that are taken in it.
+    savepoints: Vec<(Savepoint, u64)>,
+    /// The greatest number so far.
+    pub last: u64,
+    /// `last` when a lock was last requested.
+    pub last_used: u64,
+}
+
+impl Numbering {
+    /// A number that no request has had.
+    pub fn fresh(&mut self) -> u64 {
+        self.last += 1;
+        self.last
+    }
+
+    pub fn enter(&mut self, savepoint: Savepoint) {
+        let number = self.fresh();
+        self.savepoints.push((savepoint, number));
+    }
+
+    /// Removes a savepoint and those inside of it. Returns its number.
+    pub fn leave(&mut self, savepoint: Savepoint) -> Option<u64> {
+        let at = self.savepoints.iter().rposition(|(other, _)| *other == savepoint)?;
+        let number = self.savepoints[at].1;
+        self.savepoints.truncate(at);
+        Some(number)
+    }
+
+    fn current(&self) -> u64 {
+        self.savepoints.last().map_or(0, |(_, number)| *number)
+    }
+}
+
+impl Transaction {
+    /// Whether all leaseholders know the purposes and numbers of locks.
+    pub(crate) fn states_locks(&self) -> bool {
+        self.coordinator.settings.version.is_active(Version::RELEASE_0_3)
+    }
+
+    /// The options to send for a lock: with a purpose and a number, if the cluster version has them.
+    pub(crate) fn stated(&self, lock: LockOptions) -> LockOptions {
+        if !self.states_locks() {
+            return LockOptions::new(lock.strength, lock.wait);
+        }
+        let purpose = if lock.purpose == LockPurpose::Unstated { LockPurpose::Change } else { lock.purpose };
+        let number = if lock.number == 0 { self.locks.numbering.current() } else { lock.number };
+        LockOptions { purpose, number, ..lock }
+    }
+
+    /// Frees the locks that were taken since the savepoint, in the background. Returns whether there may be any: then
+    /// [`crate::Coordinator::unlocked`] waits until they are free.
+    pub fn unlock_since(&mut self, savepoint: Savepoint) -> bool {
+        let Some(first) = self.locks.numbering.leave(savepoint) else { return false };
+        let numbers = LockNumbers { first, last: self.locks.numbering.last };
+        self.locks.numbering.enter(savepoint);
+        self.locks.claims.forget_last();
+        if self.locks.numbering.last_used < first || !self.states_locks() {
+            return false;
+        }
+        let keys = self.locks.keys.iter().filter(|(_, number)| **number >= first);
+        self.unlock_numbers(keys.map(|(key, _)| key.clone()).collect(), numbers);
+        true
+    }
+
+    /// Frees the locks with these numbers in the ranges of these keys, in the background.
+    pub(crate) fn unlock_numbers(&self, keys: Vec<Key>, numbers: LockNumbers) {
+        let (coordinator, txn) = (self.coordinator.clone(), self.txn.id);
+        let unlocking = coordinator.unlocking.register(txn);
+        self.coordinator.env.spawn("unlock", async move {
+            let pieces = crate::transaction::by_piece(&coordinator, keys).await;
+            let unlocks = pieces.into_values().map(async |keys| {
+                let request = Request::UnlockNumbers(UnlockNumbersRequest { txn, keys, numbers });
+                if let Err(error) = coordinator.send_idempotent(request).await {
+                    tracing::debug!(%txn, %error, "cannot release locks early; they stay until their transaction ends");
+                }
+            });
+            futures::future::join_all(unlocks).await;
+            drop(unlocking);
+        });
+    }
+}
