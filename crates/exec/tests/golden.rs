@@ -4,7 +4,7 @@
 //! `-- time passes: 10 s` advances the clocks.
 //!
 //! Sessions of several clients are in `testdata/conflicts`. Lines that begin with a client's name are its statements; the
-//! other lines are the output.
+//! other lines are the output. Client `c` does not wait for the table locks of the others.
 //!
 //! `cargo xtask golden exec` rewrites the files whose output does not come from PostgreSQL. For the others it writes the
 //! output beside each file as `.new`, for comparison.
@@ -150,7 +150,8 @@ async fn tell(story: &str) -> String {
     let mut clients = std::collections::BTreeMap::new();
     let mut told = String::new();
     for line in story.lines() {
-        let Some((name, sql)) = line.split_once(": ").filter(|(name, _)| ["setup", "a", "b"].contains(name))
+        let Some((name, sql)) =
+            line.split_once(": ").filter(|(name, _)| ["setup", "a", "b", "c"].contains(name))
         else {
             if line.starts_with('#') || line.is_empty() {
                 told.push_str(line);
@@ -159,7 +160,8 @@ async fn tell(story: &str) -> String {
             continue;
         };
         if !clients.contains_key(name) {
-            clients.insert(name.to_owned(), world.client().await);
+            let client = if name == "c" { world.distant_client().await } else { world.client().await };
+            clients.insert(name.to_owned(), client);
         }
         let client = clients.get_mut(name).unwrap();
         let before = runs(&world);

@@ -92,7 +92,7 @@ async fn an_index_made_at_another_gateway_gets_its_entries() {
 #[tokio::test]
 async fn foreign_keys_hold_while_their_tables_are_written_anew() {
     let world = World::new().await;
-    let (mut first, mut second) = (world.client().await, world.client().await);
+    let (mut first, mut second) = (world.client().await, world.distant_client().await);
     first.rows("CREATE TABLE p (id int PRIMARY KEY, note int)").await;
     first.rows("CREATE TABLE c (id int PRIMARY KEY, pid int REFERENCES p)").await;
     first.rows("INSERT INTO p VALUES (5, 1)").await;

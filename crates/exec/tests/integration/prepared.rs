@@ -275,7 +275,7 @@ async fn copy_under_way_writes_rows_of_the_new_type() {
         ("CREATE INDEX ON t (v)", &["1|7"]),
     ] {
         let world = World::new().await;
-        let (mut copier, mut changer) = (world.client().await, world.client().await);
+        let (mut copier, mut changer) = (world.client().await, world.distant_client().await);
         changer.rows("CREATE TABLE t (id int PRIMARY KEY, v int)").await;
         let (session, sink) = (&mut copier.session, &mut copier.sink);
         assert_eq!(session.simple("COPY t FROM STDIN", sink).await.unwrap(), Completion::CopyIn);
@@ -294,7 +294,7 @@ async fn copy_under_way_writes_rows_of_the_new_type() {
 #[tokio::test]
 async fn open_portals_keep_their_columns() {
     let world = World::new().await;
-    let (mut reader, mut changer) = (world.client().await, world.client().await);
+    let (mut reader, mut changer) = (world.client().await, world.distant_client().await);
     changer.rows("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 10), (2, 20)").await;
     reader.rows("BEGIN").await;
     let (session, sink) = (&mut reader.session, &mut reader.sink);

@@ -213,7 +213,7 @@ async fn ddl_and_dml_are_serializable() {
     a.run("BEGIN").await;
     a.run("INSERT INTO t VALUES (1, 1)").await;
     // The new index does not contain the row that is not committed yet.
-    b.run("CREATE INDEX ON t (v)").await;
+    world.distant_client().await.run("CREATE INDEX ON t (v)").await;
     assert_eq!(a.code("COMMIT").await, "40001");
     a.run("INSERT INTO t VALUES (2, 2)").await;
     assert_eq!(b.one("SELECT id FROM t WHERE v = 2").await, "2");

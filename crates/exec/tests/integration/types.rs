@@ -147,7 +147,7 @@ async fn copy_and_parameters_check_domains() {
 #[tokio::test]
 async fn a_domain_is_not_restricted_while_a_value_is_written() {
     let world = World::new().await;
-    let (mut one, mut two) = (world.client().await, world.client().await);
+    let (mut one, mut two) = (world.client().await, world.distant_client().await);
     one.rows("CREATE DOMAIN amount AS int; CREATE TABLE t (a amount)").await;
     one.rows("BEGIN; INSERT INTO t VALUES (-1)").await;
     let altered = two.code("ALTER DOMAIN amount ADD CHECK (VALUE > 0)").await;

@@ -69,6 +69,12 @@ impl World {
         World::over(|kv| Arc::new(kv.clone()), change).await
     }
 
+    /// A client of a gateway that cannot reach the first one. So its DDL does not wait for the table locks there, and
+    /// only validation protects their holders.
+    pub async fn distant_client(&self) -> Client {
+        self.client_of(&self.gateway(9, 1).await).await
+    }
+
     /// Creates a cluster with a sender between the node and its ranges.
     pub async fn over(
         between: impl FnOnce(&LocalKv) -> Arc<dyn KvSender>,
