@@ -87,8 +87,9 @@ impl Admission {
     /// Waits for a permit for one step. Drop it before the next `await` (A3).
     pub async fn turn(&self) -> Permit {
         match &self.pacing {
-            Some((permits, _)) => permits.take().await,
-            None => Permit::unpaced(),
+            Some((permits, _)) if !paced::is_polled() => permits.take().await,
+            // Paced work pays for all that it does.
+            _ => Permit::unpaced(),
         }
     }
 

@@ -30,6 +30,11 @@ pub async fn yield_point() {
     }
 }
 
+/// Whether the caller is a part of paced work.
+pub(crate) fn is_polled() -> bool {
+    POLLED_SINCE.get().is_some()
+}
+
 /// The time that one piece of work has computed.
 #[derive(Default)]
 struct Meter {
@@ -56,7 +61,7 @@ impl Meter {
         mut permit: Option<Permit>,
         cx: &mut Context<'_>,
     ) -> Poll<F::Output> {
-        if POLLED_SINCE.get().is_some() {
+        if is_polled() {
             // It is a part of other paced work, which pays for it.
             return work.poll(cx);
         }

@@ -6,6 +6,7 @@
 //! The caller guarantees that the timestamp is closed, and that everything up to it was applied here *before* the
 //! call.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use base::{RangeId, Span};
@@ -56,7 +57,9 @@ pub async fn read_closed(
                 return Err(served_span.changed());
             }
             thresholds.check_gc(|| Span::point(keys.first().cloned().unwrap_or_default()), read.read_ts)?;
-            get::answer(reader, &keys, &read_at(&read), settings, range).map(Response::Get)
+            get::answer_passing(reader, &keys, &read, &read_at(&read), settings, range)
+                .await
+                .map(Response::Get)
         }
         Request::Scan(request) => {
             if !served_span.covers([], [&request.span]) {
@@ -65,7 +68,8 @@ pub async fn read_closed(
             thresholds.check_gc(|| request.span.clone(), request.read.read_ts)?;
             let at = read_at(&request.read);
             let source = scan::Source { reader, leaseholder: None };
-            Ok(Response::Scan(scan::answer(data, source, &request, at, settings, range).await?.0))
+            let scanning = pin!(scan::answer(data, source, &request, at, settings, range));
+            Ok(Response::Scan(settings.admission.paced(scanning).await?.0))
         }
         _ => Err(KvError::NotLeader { range, hint: None }),
     }

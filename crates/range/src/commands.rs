@@ -24,9 +24,12 @@ pub(crate) mod split;
 pub(crate) mod update;
 pub(crate) mod validate;
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admission::Cost;
 use base::trace::{self, Kind, SpanGuard};
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{KvError, LockStrength, LockWait, Response, TxnRef};
@@ -39,9 +42,12 @@ use crate::in_flight::{Commands, Footprint};
 use crate::latch::{LatchGuard, LatchSet};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
+use crate::promises::Promises;
 use crate::proposer::Fate;
 use crate::serving_checker;
+use crate::watches::Watched;
 
+use evaluation::Detour;
 pub(crate) use evaluation::Evaluation;
 
 /// A command that may write.
@@ -51,6 +57,16 @@ pub(crate) trait Write: Send + Sync {
 
     /// What it may write.
     fn footprint(&self) -> Footprint;
+
+    /// Its size, if it can be large.
+    fn cost(&self) -> Cost {
+        Cost::default()
+    }
+
+    /// The transaction whose writes these are, if that may have read much.
+    fn writer(&self) -> Option<TxnId> {
+        None
+    }
 
     /// Spans that it validates here.
     fn reads(&self) -> &[Span] {
@@ -91,6 +107,13 @@ pub(crate) trait Write: Send + Sync {
 /// Other commands of the same load are in flight at the same time. Any other transaction that needs a key in between
 /// waits for one log entry.
 pub(crate) const BULK_WRITES: usize = 256;
+
+/// The size of a command with these writes.
+fn cost_of(writes: &[proto::Write]) -> Cost {
+    let bytes =
+        |write: &proto::Write| write.key.as_bytes().len() + write.value.as_ref().map_or(0, |v| v.len());
+    Cost { keys: writes.len(), bytes: writes.iter().map(bytes).sum::<usize>() as u64 }
+}
 
 /// The locks that a command would take if it locked what it writes.
 pub(crate) struct WantedLocks<'a> {
@@ -153,6 +176,7 @@ enum Step {
         response: Response,
         fate: oneshot::Receiver<Fate>,
         span: SpanGuard,
+        bytes: u64,
     },
     Answer {
         answer: Result<Response, KvError>,
@@ -164,6 +188,8 @@ enum Step {
     Locked,
     /// Read leases cover what it would write.
     UnderReadLease,
+    /// Its validation needs something that cannot be done under latches.
+    Detour(Detour),
 }
 
 impl Core {
@@ -173,21 +199,41 @@ impl Core {
         let mut attempts = 0;
         let mut temporary = TemporaryLocks { core: self, txn: TxnId::default(), keys: Vec::new() };
         let mut _suspended = None;
+        let (mut promises, mut watches) = (Promises::default(), Vec::new());
+        let admission = &self.settings.admission;
+        let is_bulk = admission.is_bulk(command.cost());
         while attempts < self.settings.attempts_max {
             self.chain.check()?;
             let mut passes = false;
             if let Some(wanted) = command.wanted_locks() {
                 passes = self.wait_for_locks(&wanted, &mut temporary).await?;
             }
+            let mut permit = if is_bulk { Some(Box::pin(admission.turn()).await) } else { None };
             let mut set = LatchSet::default();
             command.latches(&mut set);
-            let latches = self.latches.acquire(set).await;
-            match self.evaluate(command, latches, passes)? {
+            let mut latching = pin!(self.latches.acquire(set));
+            // A3: their holder may be waiting for the log. The command has had its turn, and needs no other.
+            let latches = poll_fn(|cx| {
+                let polled = latching.as_mut().poll(cx);
+                permit.take_if(|_| polled.is_pending());
+                polled
+            })
+            .await;
+            let step = self.evaluate(command, latches, passes, &promises)?;
+            permit.take_if(|_| !planted::on(Bug::PermitHeldWhileWaiting));
+            match step {
                 // Another transaction has locked a key while this command waited for its latches. No command waits
                 // for a lock with a latch held.
                 Step::Locked => continue,
-                Step::Proposed { response, fate, span: _span } => match fate.await.unwrap_or(Fate::Unknown) {
-                    Fate::Applied => return Ok(response),
+                Step::Proposed { response, fate, span, bytes } => match fate.await.unwrap_or(Fate::Unknown) {
+                    Fate::Applied => {
+                        drop((span, temporary));
+                        if is_bulk {
+                            // A5: afterwards, when no lock is held for it. The sender waits with its next command.
+                            Box::pin(admission.write(bytes)).await;
+                        }
+                        return Ok(response);
+                    }
                     Fate::Unknown => {
                         return Err(KvError::Unknown(format!(
                             "the leaseholder of {} changed before the command was known to be applied",
@@ -214,6 +260,20 @@ impl Core {
                     }
                 }
                 Step::Broken => {}
+                Step::Detour(Detour::Watch(read)) => {
+                    let watching = Box::pin(async { admission.paced(pin!(self.watch(read))).await });
+                    match watching.await? {
+                        Watched::No(error) => return Err(error),
+                        watched => watches.push(watched),
+                    }
+                }
+                Step::Detour(Detour::Promises(intents, upto)) => {
+                    // The next evaluation may choose a later timestamp.
+                    let above = if promises.cover(upto) { upto } else { self.now()?.max(upto) };
+                    if !Box::pin(promises.ask(&self.settings, &intents, above)).await {
+                        return Err(KvError::Intents(intents));
+                    }
+                }
                 Step::UnderReadLease => {
                     let _span = trace::span(Kind::LockWait);
                     _suspended = Some(self.take_back(&command.footprint()).await);
@@ -232,6 +292,7 @@ impl Core {
         command: &W,
         latches: LatchGuard,
         passes_locks: bool,
+        promises: &Promises,
     ) -> Result<Step, KvError> {
         let footprint = command.footprint();
         self.check_span(
@@ -251,8 +312,11 @@ impl Core {
         }
         let Some(View { snapshot, epoch }) = self.chain.view()? else { return Ok(Step::Broken) };
         // The snapshot ends with the evaluation. While it shares the overlay, `enqueue` would copy each node it changes.
-        let mut eval = Evaluation::new(self, snapshot, registered.command());
+        let mut eval = Evaluation::new(self, snapshot, registered.command(), promises);
         let answer = command.evaluate(&mut eval);
+        if let Some(detour) = eval.detour.take() {
+            return Ok(Step::Detour(detour));
+        }
         let effect = eval.into_effect();
         match answer {
             Ok(response) if !effect.writes.is_empty() || effect.split.is_some() => {
@@ -261,6 +325,9 @@ impl Core {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }
                 self.cut_dead_spans(&effect, registered.command().footprint());
+                if !command.is_upkeep() {
+                    self.watches.note(command.writer(), registered.command().footprint());
+                }
                 // Either way the latches outlive `enqueue`: the next command that gets them must see this effect.
                 let (hold, _latches) = if command.exclusive_until_applied() {
                     (Some(latches), None)
@@ -279,7 +346,7 @@ impl Core {
                         if patient.is_some_and(|command| command.is_wanted()) {
                             self.proposer.hurry();
                         }
-                        Ok(Step::Proposed { response, fate, span })
+                        Ok(Step::Proposed { response, fate, span, bytes })
                     }
                     Err(_) => Ok(Step::Broken),
                 }

@@ -9,6 +9,7 @@
 //! A future of `execute` may be dropped at any time. Effects that it has proposed may still be applied. Its waits
 //! end.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use base::{RangeId, Span, Timestamp};
@@ -35,6 +36,7 @@ use crate::settings::Settings;
 use crate::state::{Thresholds, frozen_for};
 use crate::ts_cache::TsCache;
 use crate::wait_graph::WaitGraph;
+use crate::watches::Watches;
 
 /// The parts of an incarnation.
 pub struct Parts {
@@ -86,6 +88,8 @@ pub(crate) struct Core {
     pub dead_spans: Arc<DeadSpans>,
     /// Which versions this node's clock shows to be newer than a transaction.
     pub observed_ts: ObservedTs,
+    /// What has changed in long reads.
+    pub watches: Watches,
 }
 
 /// At most this many row locks go to the next leaseholder. Losing the rest costs conflicts only.
@@ -137,6 +141,7 @@ impl Leaseholder {
             decided,
             dead_spans: Arc::new(DeadSpans::new(settings.scanned_keys.clone())),
             observed_ts,
+            watches: Watches::default(),
             settings,
         })))
     }
@@ -176,12 +181,18 @@ impl Leaseholder {
     /// Any [`KvError`]. After `RangeChanged`, `NotLeader` and `Unavailable` the request has had no effect, and will
     /// have none.
     pub fn execute(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
-        let core = &self.0;
+        let (core, admission) = (&self.0, &self.0.settings.admission);
         // A box for each kind: one future for all would be as large as the largest.
         match request {
             Request::Get(request) => Box::pin(commands::get::execute(core, request)),
-            Request::Scan(request) => Box::pin(commands::scan::execute(core, request)),
-            Request::Validate(request) => Box::pin(commands::validate::execute(core, request)),
+            Request::Scan(request) => {
+                Box::pin(async move { admission.paced(pin!(commands::scan::execute(core, request))).await })
+            }
+            Request::Validate(request) => {
+                Box::pin(
+                    async move { admission.paced(pin!(commands::validate::execute(core, request))).await },
+                )
+            }
             Request::Lock(request) => Box::pin(commands::lock::lock(core, request)),
             Request::Unlock(request) => Box::pin(async move { commands::lock::unlock(core, request) }),
             Request::UnlockNumbers(request) => {
@@ -197,7 +208,9 @@ impl Leaseholder {
             Request::Resolve(request) => Box::pin(commands::resolve::execute(core, vec![request], false)),
             Request::ResolveAll(requests) => Box::pin(commands::resolve::execute(core, requests, true)),
             Request::ClearSpan(request) => Box::pin(async move { core.write(&request).await }),
-            Request::Gc(request) => Box::pin(commands::gc::execute(core, request)),
+            Request::Gc(request) => {
+                Box::pin(async move { admission.paced(pin!(commands::gc::execute(core, request))).await })
+            }
             Request::LockFree(request) => Box::pin(commands::lock_free::execute(core, request)),
             Request::Split(request) => Box::pin(commands::split::execute(core, request)),
             Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),

@@ -27,6 +27,7 @@ mod local;
 mod lock_table;
 mod observed_ts;
 pub mod planted;
+mod promises;
 mod proposer;
 mod pushdown;
 mod read;
@@ -39,6 +40,7 @@ mod state;
 mod survey;
 mod ts_cache;
 mod wait_graph;
+mod watches;
 
 pub use closed_ts::read_closed;
 pub use commands::scan::parallel::ScanHelpers;

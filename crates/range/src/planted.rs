@@ -67,4 +67,8 @@ base::planted_bugs! {
     LateUnlockFrees,
     /// Read leases: a key is written without taking back the leases on it.
     WriteUnderReadLease,
+    /// A3: a command keeps its permit until it is applied.
+    PermitHeldWhileWaiting,
+    /// A7: writes are not noted in watches.
+    WatchMissesWrites,
 }

@@ -33,6 +33,11 @@ pub trait Coordinators: Send + Sync + 'static {
         Box::pin(async { Owner::Silent(Duration::ZERO) })
     }
 
+    /// Asks the coordinator of an open commit for the promise that it is undecided, and commits only above `above`.
+    fn promise(&self, _txn: TxnRef, _above: Timestamp) -> BoxFuture<'_, bool> {
+        Box::pin(async { false })
+    }
+
     /// Asks a run of a node's process to return its read lease on a key. The result is the timestamp up to which it has
     /// relied on the lease, or may still do so; `None` if it does not answer or does not know.
     fn return_lease(

@@ -12,6 +12,7 @@ use hybrid_clock::Clock;
 use proto::{KvError, KvSender, Partition, Request, Response, TxnRef};
 
 use crate::buffer::run::SpillDir;
+use crate::commit::promises::Promises;
 use crate::error::Error;
 use crate::intent_resolver::IntentResolver;
 use crate::metrics::Metrics;
@@ -58,6 +59,7 @@ pub struct Coordinator {
     pub(crate) metrics: Metrics,
     pub(crate) memory: Account,
     pub(crate) live: Registry,
+    pub(crate) promises: Promises,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
     pub(crate) peers: Option<Arc<dyn Peers>>,
@@ -89,6 +91,7 @@ impl Coordinator {
             settings: parts.settings,
             memory: parts.memory,
             live: Registry::default(),
+            promises: Promises::default(),
             unlocking: Registry::default(),
             peers: parts.peers,
             spill_dir,

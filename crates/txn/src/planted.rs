@@ -25,4 +25,8 @@ base::planted_bugs! {
     ClaimNotRead,
     /// Against T3: intents are resolved before the record says COMMITTED.
     ResolveUnrecorded,
+    /// Against A6: an open commit ignores its promises.
+    CommitBelowPromise,
+    /// Against A1: a prepare may have any number of keys.
+    UnslicedPrepare,
 }

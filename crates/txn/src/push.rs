@@ -4,7 +4,7 @@
 //! ```text
 //!   intent ─► its coordinator, by (node, process) ── pending ──► wait for its end, for a limited time
 //!                 │                                         then read again: mostly the outcome is known by then
-//!                 │ abandoned, or no answer ("unknown" is not "aborted")
+//!                 │ abandoned, or no answer and no connection ("unknown" is not "aborted")
 //!                 ▼
 //!             its record
 //!               COMMITTED, ABORTED ──────────────► resolve
@@ -41,11 +41,13 @@ pub enum Liveness {
     /// Abandoned: the process of its coordinator has ended, or does not know the transaction. It may have committed
     /// or not.
     Gone,
+    /// The coordinator has not answered in time. This is how long there has been no connection to its node.
+    Silent(Duration),
 }
 
 /// Asks the coordinators on other nodes.
 pub trait Peers: Send + Sync + 'static {
-    /// Asks the transaction's coordinator. If the node does not answer in time, the transaction counts as abandoned.
+    /// Asks the transaction's coordinator.
     fn liveness(&self, txn: TxnRef) -> BoxFuture<'_, Liveness>;
 }
 
@@ -84,6 +86,11 @@ impl From<KvError> for PushError {
 
 /// Longer waits are logged.
 const SLOW: Duration = Duration::from_secs(2);
+/// An open commit is abandoned when there has been no connection to its coordinator for this long. Any other is
+/// abandoned at once: recovery completes it, or it is cheap to run again.
+const OPEN_OUTLIVES: Duration = Duration::from_millis(1500);
+/// How long a read waits for an open commit before it tries again to get a promise.
+const PROMISE_AGAIN: Duration = Duration::from_millis(100);
 /// At most this many intents are resolved key by key. For more, one request resolves the span around them.
 const RESOLVE_POINTS_MAX: usize = 16;
 
@@ -91,9 +98,15 @@ impl Coordinator {
     /// Waits for or recovers the transactions of these intents, so that `waiter` can go on.
     pub(crate) async fn push(&self, intents: Vec<(Key, Intent)>, waiter: &Waiter) -> Result<(), PushError> {
         let mut owners: BTreeMap<(TxnId, u32), (Intent, Vec<Key>)> = BTreeMap::new();
+        // A4: the waiter resolves only a few intents of an open commit. Their node then knows the decision for all.
+        let few = self.settings.admission.bulk_keys() - 1;
         for (key, intent) in intents {
-            let id = (intent.txn.id, intent.number);
-            owners.entry(id).or_insert_with(|| (intent, Vec::new())).1.push(key);
+            let (is_open, number) = (intent.is_open(), intent.number);
+            let id = (intent.txn.id, if is_open { Intent::OPEN_NUMBERS } else { number });
+            let (first, keys) = owners.entry(id).or_insert_with(|| (intent, Vec::new()));
+            if !is_open || (first.number == number && keys.len() < few) {
+                keys.push(key);
+            }
         }
         // Push all at once: the waiter then waits for the longest commit, and not for the sum.
         let pushing = owners.into_values().map(|(intent, keys)| async move {
@@ -107,6 +120,22 @@ impl Coordinator {
         Ok(())
     }
 
+    /// For a read that has got no promise: waits a moment if an open commit among these is pending. Returns whether there
+    /// is one. Such a read does not fail, however long the commit takes.
+    pub(crate) async fn pause_for_open(&self, intents: &[(Key, Intent)]) -> bool {
+        let Some((_, intent)) = intents.iter().find(|(_, intent)| intent.is_open()) else { return false };
+        let is_pending = self.is_pending(intent).await;
+        if is_pending {
+            trace::within(Kind::LockWait, self.wait_for(intent, PROMISE_AGAIN)).await;
+        }
+        is_pending
+    }
+
+    /// Whether the transaction of this intent is still in the hands of its coordinator.
+    pub async fn is_pending(&self, intent: &Intent) -> bool {
+        self.liveness(intent).await != Liveness::Gone
+    }
+
     pub(crate) async fn push_one(
         &self,
         intent: &Intent,
@@ -114,7 +143,7 @@ impl Coordinator {
         waiter: &Waiter,
     ) -> Result<(), PushError> {
         let owner = &intent.txn;
-        let liveness = self.liveness(owner).await;
+        let liveness = self.liveness(intent).await;
         if liveness != Liveness::Gone {
             let blocked =
                 || PushError::Blocked { key: keys.first().cloned().unwrap_or_default(), owner: owner.id };
@@ -125,7 +154,7 @@ impl Coordinator {
                 return Err(blocked());
             }
             let _span = trace::span(Kind::LockWait);
-            let mut waiting = pin!(self.wait_for(owner, bound));
+            let mut waiting = pin!(self.wait_for(intent, bound));
             let ended = match tokio::time::timeout(SLOW, &mut waiting).await {
                 Ok(ended) => ended,
                 Err(_) => {
@@ -144,19 +173,26 @@ impl Coordinator {
         }
     }
 
-    async fn liveness(&self, owner: &TxnRef) -> Liveness {
+    /// Never [`Liveness::Silent`].
+    async fn liveness(&self, intent: &Intent) -> Liveness {
+        let owner = &intent.txn;
         if owner.coordinator == self.node {
             let this_run = owner.process == self.process;
             return if this_run { self.live.liveness(owner.id) } else { Liveness::Gone };
         }
-        match &self.peers {
-            Some(peers) => peers.liveness(owner.clone()).await,
-            None => Liveness::Gone,
+        let Some(peers) = &self.peers else { return Liveness::Gone };
+        let outlives = if intent.is_open() { OPEN_OUTLIVES } else { Duration::ZERO };
+        match peers.liveness(owner.clone()).await {
+            // A8: a node with a connection is slow, and not dead.
+            Liveness::Silent(away) if away <= outlives => Liveness::Live,
+            Liveness::Silent(_) => Liveness::Gone,
+            liveness => liveness,
         }
     }
 
     /// Waits at most this long for the end of a pending transaction. Returns whether it has ended.
-    async fn wait_for(&self, owner: &TxnRef, bound: Duration) -> bool {
+    async fn wait_for(&self, intent: &Intent, bound: Duration) -> bool {
+        let owner = &intent.txn;
         if owner.coordinator == self.node {
             return self.live.ended(owner.id, bound).await;
         }
@@ -165,7 +201,7 @@ impl Coordinator {
         while start.elapsed() < bound {
             tokio::time::sleep(self.pause(tries)).await;
             tries += 1;
-            if self.liveness(owner).await == Liveness::Gone {
+            if !self.is_pending(intent).await {
                 return true;
             }
         }

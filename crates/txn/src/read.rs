@@ -374,6 +374,11 @@ impl Transaction {
                 }
                 Err(error) => {
                     met_intents = matches!(error, KvError::Intents(_));
+                    if let (KvError::Intents(intents), None) = (&error, lock)
+                        && Box::pin(self.coordinator.pause_for_open(intents)).await
+                    {
+                        continue;
+                    }
                     Box::pin(self.absorb(error, read_ts, &mut tries)).await?;
                 }
             }

@@ -26,7 +26,7 @@ pub struct Settings {
     pub commit_bytes_max: u64,
     /// Bytes of one prepare of a large commit.
     pub prepare_bytes_max: u64,
-    /// Bytes of prepares that a commit has in flight at once.
+    /// Bytes of prepares that a commit has in flight at once. A larger commit is open.
     pub prepare_window_bytes_max: u64,
     /// Commits with more prepares than this are open: a record with more evidence costs more than it saves.
     pub evidence_count_max: usize,

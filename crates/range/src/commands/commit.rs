@@ -1,12 +1,13 @@
 //! Commit: a whole transaction in one command. The leaseholder picks the commit timestamp, validates up to it, and
 //! writes committed versions: no intents, no record.
 
-use base::Span;
+use admission::Cost;
+use base::{Span, TxnId};
 use proto::{CommitRequest, KvError, Response};
 use storage::mvcc::write;
 
 use super::evaluation::FirstLook;
-use super::{Evaluation, WaitPolicy, WantedLocks, Write};
+use super::{Evaluation, WaitPolicy, WantedLocks, Write, cost_of};
 use crate::chain::Release;
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
@@ -23,6 +24,14 @@ impl Write for CommitRequest {
             bound: self.min_ts,
             ..Footprint::default()
         }
+    }
+
+    fn cost(&self) -> Cost {
+        cost_of(&self.writes)
+    }
+
+    fn writer(&self) -> Option<TxnId> {
+        Some(self.txn.id)
     }
 
     fn reads(&self) -> &[Span] {

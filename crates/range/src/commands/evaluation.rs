@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use base::{Key, RangeId, Timestamp, TxnId};
+use base::{Key, RangeId, Span, Timestamp, TxnId};
 use proto::wire::replication::Split;
 use proto::{Decision, Intent, KvError, Merge, TxnRef, Validation};
 use storage::mvcc::{History, ValidationConflict, write};
@@ -12,7 +12,9 @@ use storage::{Reader, Snapshot, WriteBatch};
 use crate::in_flight::Command;
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
+use crate::promises::Promises;
 use crate::proposer::Effect;
+use crate::watches::LongRead;
 
 /// One evaluation in progress.
 pub(crate) struct Evaluation<'a> {
@@ -30,6 +32,18 @@ pub(crate) struct Evaluation<'a> {
     /// Requests hardly ever wait for it ([`Effect::patient`]).
     pub patient: bool,
     pub command: &'a Arc<Command>,
+    /// Its validation passes these intents.
+    promises: &'a Promises,
+    /// Set if the command must be evaluated again. Then its answer does not count.
+    pub detour: Option<Detour>,
+}
+
+/// What a validation needs first.
+pub(crate) enum Detour {
+    /// A watch, because its reads are too long for one step.
+    Watch(LongRead),
+    /// Promises of the owners of these intents to commit above this timestamp.
+    Promises(Intents, Timestamp),
 }
 
 /// What the first look of a commit command has found (T9).
@@ -45,9 +59,21 @@ impl<'a> Evaluation<'a> {
         core: &'a Core,
         snapshot: Arc<dyn Snapshot>,
         command: &'a Arc<Command>,
+        promises: &'a Promises,
     ) -> Evaluation<'a> {
         let (reader, batch) = (core.reader(snapshot), WriteBatch::new());
-        Evaluation { core, reader, batch, split: None, merge: None, lays: false, patient: false, command }
+        Evaluation {
+            core,
+            reader,
+            batch,
+            split: None,
+            merge: None,
+            lays: false,
+            patient: false,
+            command,
+            promises,
+            detour: None,
+        }
     }
 
     pub(crate) fn into_effect(self) -> Effect {
@@ -216,7 +242,18 @@ impl<'a> Evaluation<'a> {
                 self.core.ts_cache.bump_span(span, upto, Some(txn));
             }
         }
-        conflicts(self.core, &mut self.reader, txn, reads, upto)
+        let mut passing = self.promises.cover(upto).then(|| self.promises.pass(self.reader.fork(), upto));
+        let reader = passing.as_mut().unwrap_or(&mut self.reader);
+        let (spans, since) = (&reads.spans, reads.read_ts);
+        self.detour = Some(match conflicts(self.core, reader, txn, spans, since, upto) {
+            Ok(Checked::All) => return Ok(()),
+            Ok(Checked::TooLong) => Detour::Watch(LongRead { txn, spans: spans.clone(), since, upto }),
+            Err(KvError::Intents(intents)) if intents.iter().any(|(_, intent)| intent.is_open()) => {
+                Detour::Promises(intents, upto)
+            }
+            Err(error) => return Err(error),
+        });
+        Err(self.core.unavailable("the validation is not complete"))
     }
 }
 
@@ -248,23 +285,42 @@ pub(crate) fn conclude(mut intents: Intents, read_ts: Timestamp) -> Result<(), K
     if intents.is_empty() { Ok(()) } else { Err(KvError::Intents(intents)) }
 }
 
-/// Looks for conflicting versions and intents in the spans of a validation.
+/// How far a validation has come in one step, without finding a conflict.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Checked {
+    All,
+    /// The reads are too long for one step (A1).
+    TooLong,
+}
+
+/// Looks for versions of other transactions in `(since, upto]`, and for their intents, in one step.
 pub(crate) fn conflicts(
     core: &Core,
     reader: &mut Reader,
     txn: TxnId,
-    reads: &Validation,
+    spans: &[Span],
+    since: Timestamp,
     upto: Timestamp,
-) -> Result<(), KvError> {
+) -> Result<Checked, KvError> {
+    let changed = core.changed_parts(txn, since, spans);
+    let spans = changed.as_deref().unwrap_or(spans);
+    let (intents_max, keys_max) = (core.settings.intents_max, core.settings.admission.step_keys_max());
+    if spans.len() > keys_max {
+        return Ok(Checked::TooLong);
+    }
+    let share = keys_max / spans.iter().filter(|span| !span.is_point()).count().max(1);
     let mut intents = Vec::new();
-    for span in &reads.spans {
-        let met = reader
-            .conflict_in(span, reads.read_ts, upto, Some(txn), core.settings.intents_max)
+    for span in spans {
+        let (met, rest) = reader
+            .conflict_in_part(span, since, upto, Some(txn), intents_max, share + 1)
             .map_err(|e| e.into_kv(core.id))?;
         note(met, &mut intents)?;
-        if intents.len() >= core.settings.intents_max {
+        if intents.len() >= intents_max {
             break;
         }
+        if rest.is_some_and(|rest| !rest.is_empty()) {
+            return Ok(Checked::TooLong);
+        }
     }
-    conclude(intents, reads.read_ts)
+    conclude(intents, since).map(|()| Checked::All)
 }

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use admission::Cost;
 use base::{Span, Timestamp};
 use proto::{GcRequest, KvError, Response};
 use storage::WriteBatch;
@@ -64,6 +65,10 @@ impl Write for GcPiece {
     fn footprint(&self) -> Footprint {
         // Above every read, so that no read waits for it.
         Footprint { bound: Timestamp::MAX, ..Footprint::default() }
+    }
+
+    fn cost(&self) -> Cost {
+        Cost { keys: 0, bytes: self.removals.byte_len() as u64 }
     }
 
     fn reads(&self) -> &[Span] {

@@ -2,10 +2,11 @@
 
 use base::{Key, RangeId};
 use bytes::Bytes;
-use proto::{GetRequest, KvError, Response};
+use proto::{GetRequest, KvError, ReadOptions, Response};
 use storage::{ReadAt, Reader};
 
 use crate::leaseholder::Core;
+use crate::promises::Promises;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
 
@@ -38,7 +39,7 @@ pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response
     }
     let reader = core.reader(view?);
     core.narrow(&mut at, &read);
-    let mut values = answer(reader, &keys, &at, &core.settings, core.id)?;
+    let mut values = answer_passing(reader, &keys, &read, &at, &core.settings, core.id).await?;
     if let Some(lock) = read.lock.filter(|lock| lock.purpose.is_claim()) {
         Box::pin(super::claim::claim(core, &read, lock, &keys, &values)).await?;
     } else if let Some(lock) = read.lock {
@@ -55,6 +56,24 @@ pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response
         }
     }
     Ok(Response::Get(values))
+}
+
+/// [`answer`], past the intents of open commits.
+pub(crate) async fn answer_passing(
+    reader: Reader,
+    keys: &[Key],
+    read: &ReadOptions,
+    at: &ReadAt,
+    settings: &Settings,
+    range: RangeId,
+) -> Result<Vec<Option<Bytes>>, KvError> {
+    let mut promises = Promises::default();
+    loop {
+        let answer = answer(promises.pass(reader.fork(), at.read_ts), keys, at, settings, range);
+        if !promises.allow_another(settings, read, &answer).await {
+            return answer;
+        }
+    }
 }
 
 /// The values of these keys, or all intents that block the read.

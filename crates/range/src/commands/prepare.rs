@@ -1,13 +1,14 @@
 //! Prepare: writes the intents of a commit that writes in several ranges. The prepare with the anchor key also writes
 //! the STAGING record.
 
-use base::{Span, Timestamp};
+use admission::Cost;
+use base::{Span, Timestamp, TxnId};
 use proto::{Intent, KvError, PrepareRequest, Response, TxnRecord};
 use storage::mvcc::bulk::put_intents;
 use storage::mvcc::write;
 
 use super::evaluation::{FirstLook, above};
-use super::{BULK_WRITES, Evaluation, WaitPolicy, WantedLocks, Write};
+use super::{BULK_WRITES, Evaluation, WaitPolicy, WantedLocks, Write, cost_of};
 use crate::chain::Release;
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
@@ -52,6 +53,14 @@ impl Write for PrepareRequest {
         }
     }
 
+    fn cost(&self) -> Cost {
+        cost_of(&self.writes)
+    }
+
+    fn writer(&self) -> Option<TxnId> {
+        Some(self.txn.id)
+    }
+
     fn reads(&self) -> &[Span] {
         &self.reads.spans
     }
@@ -63,6 +72,10 @@ impl Write for PrepareRequest {
     }
 
     fn release(&self) -> Option<Release> {
+        if self.number >= Intent::OPEN_NUMBERS {
+            // Other keys of this range may get their intents much later.
+            return None;
+        }
         // From now on the intents protect the keys instead of the locks.
         Some(Release::Here(self.txn.id))
     }

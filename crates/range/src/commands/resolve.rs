@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use admission::Cost;
 use base::{Key, Span, Timestamp, TxnId};
 use proto::{Decision, Intent, KvError, ResolveRequest, Response};
 use storage::Reader;
@@ -15,8 +16,6 @@ use crate::latch::{LatchSet, Mode};
 use crate::leaseholder::Core;
 use crate::read::Extent;
 
-/// Intents of one command.
-const INTENTS_PER_COMMAND: usize = 4_096;
 /// A command takes no more single keys once their values have this size.
 const BYTES_PER_COMMAND: usize = 1 << 20;
 
@@ -62,6 +61,7 @@ pub(crate) async fn execute(
     for request in requests.iter().filter(|request| request.number.is_none()) {
         core.decided.learn(request.txn, request.decision);
     }
+    let keys_max = core.settings.admission.step_keys_max();
     let (mut resolved, mut found) = (0, Resolutions { patient, ..Resolutions::default() });
     for &ResolveRequest { txn, ref spans, decision, number } in &requests {
         for span in spans {
@@ -69,15 +69,16 @@ pub(crate) async fn execute(
             core.wait_settled(core.in_flight.on_span(span, Timestamp::MAX)).await?;
             let mut rest = span.clone();
             while !rest.is_empty() {
-                let (keys, bytes) = find(core, &rest, txn)?;
+                let room = keys_max - found.keys;
+                let (keys, bytes) = find(core, &rest, txn, room)?;
                 rest.start = match keys.last() {
-                    Some(last) if keys.len() == INTENTS_PER_COMMAND => last.next(),
+                    Some(last) if keys.len() == room => last.next(),
                     _ => rest.end.clone(),
                 };
                 found.keys += keys.len();
                 found.bytes += bytes;
                 found.of.push(Resolution { txn, keys, number, decision });
-                if found.keys >= INTENTS_PER_COMMAND || found.bytes >= BYTES_PER_COMMAND {
+                if found.keys >= keys_max || found.bytes >= BYTES_PER_COMMAND {
                     let full =
                         std::mem::replace(&mut found, Resolutions { patient, ..Resolutions::default() });
                     resolved += resolve(core, full).await?;
@@ -108,7 +109,7 @@ async fn resolve(core: &Arc<Core>, found: Resolutions) -> Result<u64, KvError> {
 }
 
 /// The first keys of a span that have applied intents of this transaction. For a single key, also the size of its value.
-fn find(core: &Core, span: &Span, txn: TxnId) -> Result<(Vec<Key>, usize), KvError> {
+fn find(core: &Core, span: &Span, txn: TxnId, keys_max: usize) -> Result<(Vec<Key>, usize), KvError> {
     let read = || {
         let reader = Reader::new(core.engine.snapshot()?);
         if span.is_point() {
@@ -116,7 +117,7 @@ fn find(core: &Core, span: &Span, txn: TxnId) -> Result<(Vec<Key>, usize), KvErr
             let bytes = intent.map(|intent| intent.value.map_or(0, |value| value.len()));
             return Ok(bytes.map(|bytes| (vec![span.start.clone()], bytes)).unwrap_or_default());
         }
-        Ok((reader.keys_with_intents_of(txn, span, INTENTS_PER_COMMAND)?, 0))
+        Ok((reader.keys_with_intents_of(txn, span, keys_max)?, 0))
     };
     read().map_err(|e: storage::Error| e.into_kv(core.id))
 }
@@ -159,6 +160,10 @@ impl Write for Resolutions {
             }
         }
         footprint
+    }
+
+    fn cost(&self) -> Cost {
+        Cost { keys: self.keys, bytes: self.bytes as u64 }
     }
 
     fn is_upkeep(&self) -> bool {

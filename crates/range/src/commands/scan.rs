@@ -11,6 +11,7 @@ use storage::{Engine, ReadAt, Reader, Scanner};
 
 use self::parallel::Team;
 use crate::leaseholder::Core;
+use crate::promises::Promises;
 use crate::pushdown::Runner;
 use crate::read::{Extent, ReadSpec, read_at};
 use crate::settings::Settings;
@@ -54,8 +55,27 @@ impl Source {
     }
 }
 
-/// The rows of a span. If they are to be locked, also the key of each returned row.
+/// The rows of a span, past the intents of open commits. If they are to be locked, also the key of each returned row.
 pub(crate) async fn answer(
+    engine: &dyn Engine,
+    source: Source,
+    request: &ScanRequest,
+    at: ReadAt,
+    settings: &Settings,
+    range: RangeId,
+) -> Result<(ScanResponse, Option<Vec<Key>>), KvError> {
+    let mut promises = Promises::default();
+    loop {
+        let Source { reader, leaseholder } = source.fork();
+        let source = Source { reader: promises.pass(reader, at.read_ts), leaseholder };
+        let answer = read_once(engine, source, request, at, settings, range).await;
+        if !promises.allow_another(settings, &request.read, &answer).await {
+            return answer;
+        }
+    }
+}
+
+async fn read_once(
     engine: &dyn Engine,
     source: Source,
     request: &ScanRequest,

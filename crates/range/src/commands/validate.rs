@@ -2,11 +2,14 @@
 //! (T2).
 
 use proto::{KvError, Response, ValidateRequest};
+use storage::Reader;
 
-use super::evaluation::{Intents, conclude, note};
+use super::evaluation::{Checked, Intents, conclude, conflicts, note};
 use crate::leaseholder::Core;
 use crate::planted::{self, Bug};
+use crate::promises::Promises;
 use crate::read::{Extent, ReadSpec};
+use crate::watches::LongRead;
 
 pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Response, KvError> {
     let ValidateRequest { txn, spans, read_ts, commit_ts, .. } = request;
@@ -21,23 +24,41 @@ pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Res
         owner: Some(txn.id),
         oldest_ts: read_ts,
     };
-    let mut reader = core.reader(core.read_view(&spec).await?);
+    let reader = core.reader(core.read_view(&spec).await?);
+    let (read, mut promises) =
+        (LongRead { txn: txn.id, spans, since: read_ts, upto: commit_ts }, Promises::default());
+    loop {
+        let mut passing = promises.pass(reader.fork(), commit_ts);
+        let checked = check(core, &mut passing, &read).await;
+        match &checked {
+            Err(KvError::Intents(intents)) if promises.ask(&core.settings, intents, commit_ts).await => {}
+            _ => return checked.map(|()| Response::Done),
+        }
+    }
+}
+
+/// Checks reads of any length.
+async fn check(core: &Core, reader: &mut Reader, read: &LongRead) -> Result<(), KvError> {
+    let &LongRead { txn, ref spans, since, upto } = read;
+    if conflicts(core, reader, txn, spans, since, upto)? == Checked::All {
+        return Ok(());
+    }
+    // The watch is newer than the snapshot of the reader, so it has all changes that matter there.
+    let _watched = Box::pin(core.watch(read.clone())).await?;
+    let spans = core.changed_parts(txn, since, spans).unwrap_or_else(|| spans.clone());
     let (intents_max, keys_max) = (core.settings.intents_max, core.settings.scan_rows_per_turn as usize);
     let mut intents = Intents::new();
     for span in spans {
         let mut left = Some(span);
         while let Some(part) = left.take().filter(|_| intents.len() < intents_max) {
             let (met, rest) = reader
-                .conflict_in_part(&part, read_ts, commit_ts, Some(txn.id), intents_max, keys_max)
+                .conflict_in_part(&part, since, upto, Some(txn), intents_max, keys_max)
                 .map_err(|e| e.into_kv(core.id))?;
             note(met, &mut intents)?;
-            if rest.is_some() {
-                // There may be millions of rows, and other tasks of this node must run in between.
-                tokio::task::yield_now().await;
-            }
+            // There may be millions of rows, and other tasks of this node must run in between.
+            admission::yield_point().await;
             left = rest;
         }
     }
-    conclude(intents, read_ts)?;
-    Ok(Response::Done)
+    conclude(intents, since)
 }

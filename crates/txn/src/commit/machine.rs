@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use base::{Key, Span, Timestamp, invariant};
-use proto::{Decision, Evidence, KvError, Response, StageRecord, Staged, TxnRecord, TxnRef};
+use proto::{Decision, Evidence, KvError, Piece, Response, StageRecord, Staged, TxnRecord, TxnRef};
 
 use super::{Action, Command, Event, Form, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::error::Error;
@@ -16,6 +16,15 @@ use crate::push::PushError;
 const EXACT_MOVES_MAX: u32 = 2;
 /// Validations before the first write may take the time to the deadline, divided by this.
 const VALIDATION_DIVISOR: u32 = 5;
+/// The prepares that an open commit has in flight at once.
+const WINDOW_PREPARES: usize = 16;
+/// How long a prepare of an open commit is sent again while a key is locked. Longer than the holder of a lock waits for
+/// an intent, so that in a cycle the small transaction fails.
+const LOCKED_MAX: Duration = Duration::from_secs(3);
+/// After this many validations an open commit gives no more promises.
+const PROMISING_VALIDATIONS_MAX: u32 = 3;
+/// Neighbouring parts of an open commit are resolved together, up to this size.
+const RESOLUTION_BYTES: u64 = 1 << 20;
 /// Why an outcome is unknown that could be found out if the disk had free space.
 const UNKNOWN_ON_FULL_DISK: &str = "the disk became full before it was known";
 
@@ -143,6 +152,8 @@ enum State {
     Refreshing,
     /// Writing STAGING at the later c.
     Restaging,
+    /// Comparing c of an open commit with its promises.
+    Fixing,
     /// Writing COMMITTED to an open record. The client is told afterwards.
     Deciding,
     /// Writing ABORTED. The client is told afterwards (T11).
@@ -167,7 +178,10 @@ pub struct Machine {
     /// The record as far as this coordinator knows.
     record: Option<TxnRecord>,
     once: AtMostOnce,
-    prepared: Vec<Option<Timestamp>>,
+    /// The number of parts that are prepared, and their highest timestamp.
+    prepared: (usize, Timestamp),
+    /// When a part has first met a lock.
+    locked_since: BTreeMap<usize, Timestamp>,
     next_part: usize,
     window_bytes: u64,
     outstanding: BTreeSet<Sent>,
@@ -186,7 +200,6 @@ impl Machine {
     pub fn new(setup: Setup, plan: Plan) -> Machine {
         invariant!(!plan.parts.is_empty(), "a commit writes something");
         invariant!(plan.form != Form::OneRange || plan.parts.len() == 1, "one range, one part");
-        let parts = plan.parts.len();
         Machine {
             setup,
             plan,
@@ -198,7 +211,8 @@ impl Machine {
             stage: 1,
             record: None,
             once: AtMostOnce::new(Timestamp::ZERO),
-            prepared: vec![None; parts],
+            prepared: (0, Timestamp::ZERO),
+            locked_since: BTreeMap::new(),
             next_part: 0,
             window_bytes: 0,
             outstanding: BTreeSet::new(),
@@ -242,6 +256,7 @@ impl Machine {
                     self.on_pushed(sent, result);
                 }
             }
+            Event::Fixed(is_allowed) => self.on_fixed(is_allowed),
         }
         if self.state == State::Draining && self.outstanding.is_empty() {
             if let Some(clean) = self.clean.take() {
@@ -305,12 +320,12 @@ impl Machine {
                     if self.now > self.birth.add(self.setup.deadline / VALIDATION_DIVISOR) =>
                 {
                     base::sometimes!("a commit became an open one after a long validation");
-                    self.finish(Outcome::Replan(Replan::Open));
+                    self.finish(Outcome::Replan(Replan::Open { fresh_id: false }));
                 }
                 (Form::OneRange, _) => self.send_commit(true),
                 (Form::Staged, State::Validating) => self.start_preparing(),
                 (Form::Staged, _) => self.restage(),
-                (Form::Open, _) => self.decide(),
+                (Form::Open, _) => self.fix(),
             },
             Err(KvError::Intents(intents)) => self.push(Sent::Validate, intents),
             // A validation has no effect, so its outcome cannot be unknown.
@@ -350,6 +365,9 @@ impl Machine {
             // The commit took longer than the read lease that it depends on.
             (Judgement::Final, KvError::DeadlinePassed { .. }) if self.now <= self.deadline => {
                 self.finish(Outcome::Replan(Replan::Ranges { fresh_id: false }));
+            }
+            (Judgement::Final, KvError::DeadlinePassed { .. }) => {
+                self.finish(Outcome::Replan(Replan::Open { fresh_id: false }));
             }
             // Only with a planted bug: an unknown answer is never final.
             (Judgement::Final, KvError::Unknown(_)) => self.fail(self.conflict(None, None)),
@@ -394,7 +412,8 @@ impl Machine {
             let bytes = self.plan.parts[part].bytes;
             // The evidence needs all prepares, so they are sent at once. Open commits send one window at a time.
             let open = self.plan.form == Form::Open;
-            if open && self.window_bytes > 0 && self.window_bytes + bytes > self.setup.window_bytes_max {
+            let is_full = self.window_bytes > 0 && self.window_bytes + bytes > self.setup.window_bytes_max;
+            if open && (is_full || self.outstanding.len() >= WINDOW_PREPARES) {
                 return;
             }
             self.next_part += 1;
@@ -415,13 +434,14 @@ impl Machine {
                 if part == 0 && self.plan.form == Form::Staged && self.record.is_none() {
                     self.record = Some(self.staging(self.stage, self.commit_ts));
                 }
-                self.prepared[part] = Some(at);
+                self.prepared = (self.prepared.0 + 1, self.prepared.1.max(at));
                 self.current.remove(&Sent::Prepare(part));
                 return self.on_progress();
             }
             Ok(_) => KvError::Corrupt("unexpected response to a prepare".into()),
             Err(error) => error,
         };
+        let open = self.plan.form == Form::Open;
         match error {
             // Its own version: another node has already decided the transaction and resolved the intent.
             KvError::AlreadyCommitted(at)
@@ -438,9 +458,25 @@ impl Machine {
                 self.again(Sent::Prepare(part));
             }
             KvError::Intents(intents) => self.push(Sent::Prepare(part), intents),
-            KvError::RangeChanged { .. } => self.abort(Outcome::Replan(Replan::Ranges { fresh_id: true })),
+            // The shell divides the prepares of an open commit.
+            KvError::RangeChanged { .. } if !open => {
+                self.abort(Outcome::Replan(Replan::Ranges { fresh_id: true }));
+            }
+            KvError::LockNotAvailable { .. } if open && self.waits_for_lock(part) => {
+                self.again(Sent::Prepare(part))
+            }
+            // It is no conflict, and would be as late if it ran again.
+            KvError::DeadlinePassed { .. } if open => {
+                let (waited, why) =
+                    (self.setup.deadline, "the transaction is too large to commit in that time".into());
+                self.abort(Outcome::Failed(Error::Unavailable { waited, why }));
+            }
             KvError::DeadlinePassed { .. } if self.now <= self.deadline => {
                 self.abort(Outcome::Replan(Replan::Ranges { fresh_id: true }));
+            }
+            KvError::DeadlinePassed { .. } => {
+                base::sometimes!("a late commit became an open one");
+                self.abort(Outcome::Replan(Replan::Open { fresh_id: true }));
             }
             KvError::Unknown(why) => {
                 let waited = self.setup.deadline;
@@ -450,16 +486,19 @@ impl Machine {
         }
     }
 
+    fn waits_for_lock(&mut self, part: usize) -> bool {
+        self.now <= self.locked_since.entry(part).or_insert(self.now).add(LOCKED_MAX)
+    }
+
     fn on_progress(&mut self) {
         if self.state != State::Preparing {
             return;
         }
         self.fill_window();
-        let Some(highest) =
-            self.prepared.iter().copied().collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max())
-        else {
+        let (prepared, highest) = self.prepared;
+        if prepared < self.plan.parts.len() {
             return;
-        };
+        }
         invariant!(highest >= self.commit_ts, "T1: intents lie at or above the requested timestamp");
         let moved = highest > self.commit_ts && !planted::on(Bug::IgnorePrepareTs);
         match self.plan.form {
@@ -478,7 +517,7 @@ impl Machine {
                 } else if form == Form::Staged {
                     self.restage();
                 } else {
-                    self.decide();
+                    self.fix();
                 }
             }
         }
@@ -494,6 +533,28 @@ impl Machine {
     }
 
     /// An open commit: all intents are written, and all reads were validated at c.
+    fn fix(&mut self) {
+        self.state = State::Fixing;
+        self.moves += 1;
+        let is_last = !self.plan.reads || self.moves >= PROMISING_VALIDATIONS_MAX;
+        self.actions.push(Action::Fix { commit_ts: self.commit_ts, is_last });
+    }
+
+    fn on_fixed(&mut self, is_allowed: bool) {
+        invariant!(self.state == State::Fixing, "A6: promises are compared after a validation");
+        if is_allowed || planted::on(Bug::CommitBelowPromise) {
+            return self.decide();
+        }
+        self.commit_ts = self.now.max(self.commit_ts);
+        if !self.plan.reads {
+            return self.decide();
+        }
+        base::sometimes!("an open commit was validated again above its promises");
+        self.state = State::Refreshing;
+        self.send(Sent::Validate, Command::Validate { all: true, at: self.commit_ts });
+    }
+
+    /// An open commit: c lies above all promises, and no more are given (A6).
     fn decide(&mut self) {
         self.state = State::Deciding;
         self.send(
@@ -699,7 +760,22 @@ impl Machine {
 
     fn clean_up(&mut self, decision: Decision) {
         let sent = &self.plan.parts[..self.next_part];
-        let spans = sent.iter().map(|part| (part.piece, part.spans())).collect();
+        let (mut spans, mut joined_bytes) = (Vec::<(Piece, Vec<Span>)>::new(), u64::MAX);
+        for part in sent {
+            let is_wide = self.plan.form == Form::Open && part.listed.is_empty();
+            joined_bytes = joined_bytes.saturating_add(part.bytes);
+            match spans.last_mut() {
+                Some((piece, joined))
+                    if is_wide && *piece == part.piece && joined_bytes <= RESOLUTION_BYTES =>
+                {
+                    joined[0].end = part.last.next();
+                }
+                _ => {
+                    spans.push((part.piece, part.spans()));
+                    joined_bytes = if is_wide { part.bytes } else { u64::MAX };
+                }
+            }
+        }
         let bytes = sent.iter().map(|part| part.bytes).sum();
         self.clean = Some(Cleanup { txn: self.setup.txn.id, decision, spans, bytes });
     }

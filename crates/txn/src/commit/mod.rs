@@ -8,12 +8,15 @@
 //!                        some above c: refresh all at c' ─► STAGING' ─► answer ─► …
 //!                        conflict: ABORTED ─► answer ─► resolve                                   (T11)
 //!  open (very large)   STAGING(open) ─► Prepare 1..n, a window at a time ─► Validate all at c' ─► COMMITTED ─► answer
+//!                        a reader was promised a c above c': Validate all again, at a later c'     (A6)
 //! ```
 //!
 //! T9 in short: a commit command may be sent again unchanged, any number of times. A negative answer counts only when
 //! no earlier send can still be evaluated. Only then has the transaction failed.
 
 pub mod machine;
+mod prepares;
+pub(crate) mod promises;
 pub(crate) mod shell;
 #[cfg(test)]
 mod tests;
@@ -141,6 +144,8 @@ pub enum Event {
     Answer(Sent, Result<Response, KvError>),
     /// The intents in an answer were pushed.
     Pushed(Sent, Result<(), PushFailure>),
+    /// The answer to [`Action::Fix`]: whether the promises allow its timestamp. If not, they lie below the clock.
+    Fixed(bool),
 }
 
 /// A push that has failed.
@@ -167,6 +172,14 @@ pub enum Action {
         intents: Vec<(Key, proto::Intent)>,
         /// Whether this transaction holds intents or locks.
         holds: bool,
+    },
+    /// An open commit could be decided. If its promises allow this timestamp, or if `is_last`, give no more of them.
+    /// Otherwise hold them back for a while. Then report [`Event::Fixed`].
+    Fix {
+        /// All reads are validated at this timestamp.
+        commit_ts: Timestamp,
+        /// Whether the commit goes before its readers from now on.
+        is_last: bool,
     },
     /// Report the outcome to the client. This happens once.
     Answer(Outcome),
@@ -195,6 +208,9 @@ pub enum Replan {
         /// Intents or a record with the old id may exist, so the commit needs a new one.
         fresh_id: bool,
     },
-    /// The reads take too long to validate. [`Form::Open`] validates them once and has a later deadline.
-    Open,
+    /// The commit is late, or its reads take too long to validate. [`Form::Open`] has a later deadline.
+    Open {
+        /// As above.
+        fresh_id: bool,
+    },
 }

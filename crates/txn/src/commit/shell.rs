@@ -1,21 +1,24 @@
 //! The shell of a commit: plans it, and performs the actions of its [`Machine`] in a separate task.
 
+use std::collections::BTreeMap;
 use std::future::{Future, pending};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::trace::{self, Kind};
+use base::version::Version;
 use base::{Key, Span, Timestamp};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
-    CommitRequest, KvError, Piece, PrepareRequest, RecordRequest, Request, Response, TxnRecord,
+    CommitRequest, Intent, KvError, Piece, PrepareRequest, RecordRequest, Request, Response, TxnRecord,
     ValidateRequest, Validation, Write,
 };
 use tokio::sync::oneshot;
 
 use super::machine::{Setup, number};
+use super::prepares::{Division, ReadAhead};
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::buffer::OwnWrites;
 use crate::coordinator::Coordinator;
@@ -29,13 +32,16 @@ use crate::registry::Registration;
 use crate::transaction::{Committed, Transaction};
 
 /// Keys whose pieces are requested at once.
-const PLAN_KEYS: usize = 4096;
+const PLAN_KEYS: usize = 1024;
 /// The cost of a write in a command, beside its bytes.
 const WRITE_BYTES: u64 = 24;
 /// The size of all listed keys of a commit, with [`WRITE_BYTES`] for each. They become part of its record.
 const LISTED_BYTES_MAX: u64 = 8 << 10;
 /// A larger part lists no keys: single keys are resolved on a full disk too, so their values must be small.
 const LISTED_PART_BYTES_MAX: u64 = 64 << 10;
+/// A commit with the keys of more steps than this is open. Otherwise all its prepares would be sent at once, and readers
+/// would wait for them.
+const STAGED_STEPS_MAX: usize = 2;
 /// How often one commit is planned before it fails because the ranges of its keys keep changing.
 const PLANS_MAX: u32 = 8;
 
@@ -77,7 +83,9 @@ async fn run(mut txn: Transaction, answer: Answer) {
     // the versions of all transactions that were before it in the queue of a lock.
     let start_ts = coordinator.clock.last();
     for attempt in 0..PLANS_MAX {
-        let (plan, lease) = match plan(&coordinator, &mut txn, attempt > 0, openly).await {
+        let admission = &coordinator.settings.admission;
+        let planned = admission.paced(pin!(plan(&coordinator, &mut txn, attempt > 0, openly))).await;
+        let (plan, lease) = match planned {
             Ok(Some(planned)) => planned,
             Ok(None) => {
                 coordinator.metrics.read_only.inc();
@@ -86,17 +94,18 @@ async fn run(mut txn: Transaction, answer: Answer) {
             }
             Err(error) => return tell(&mut answer, Err(error)),
         };
-        match drive(&coordinator, &mut txn, start_ts, plan, lease, &mut answer).await {
-            Some(Replan::Open) => openly = true,
-            Some(Replan::Ranges { fresh_id }) => {
-                if fresh_id {
-                    // Locks are held under the old id. Validation protects the rows instead.
-                    txn.release_locks();
-                    txn.txn = coordinator.fresh_ref(txn.txn.age);
-                }
-                tokio::time::sleep(coordinator.pause(attempt)).await;
-            }
-            None => return,
+        let Some(replan) = drive(&coordinator, &mut txn, start_ts, plan, lease, &mut answer).await else {
+            return;
+        };
+        let (Replan::Open { fresh_id } | Replan::Ranges { fresh_id }) = replan;
+        if fresh_id {
+            // Locks are held under the old id. Validation protects the rows instead.
+            txn.release_locks();
+            txn.txn = coordinator.fresh_ref(txn.txn.age);
+        }
+        match replan {
+            Replan::Open { .. } => openly = true,
+            Replan::Ranges { .. } => tokio::time::sleep(coordinator.pause(attempt)).await,
         }
     }
     let waited = coordinator.settings.unavailable_max;
@@ -138,6 +147,10 @@ async fn drive(
     // commit may become a staged one after several moves.)
     let may_stage = form != Form::OneRange || !machine.plan().elsewhere.is_empty();
     let live = may_stage.then(|| coordinator.live.register(txn.txn.id));
+    let promiser = (form == Form::Open).then(|| coordinator.promises.open(txn.txn.id));
+    // Leaseholders ask for a promise only if the number of an intent says so.
+    let promises = promiser.is_some() && settings.version.is_active(Version::RELEASE_0_3);
+    let (mut ahead, mut divisions) = (ReadAhead::default(), BTreeMap::<Sent, Division>::new());
     let settle = || lease.iter().for_each(|lease| lease.settle());
     let mut pending: FuturesUnordered<Pending> = FuturesUnordered::new();
     let mut replan = None;
@@ -154,7 +167,12 @@ async fn drive(
         for action in machine.step(now, event) {
             match action {
                 Action::Send { sent, command, tries } => {
-                    match request(txn, start_ts, &machine, &lease, command) {
+                    match request(txn, start_ts, &machine, &lease, &mut ahead, command) {
+                        Ok(Request::Prepare(mut request)) if form == Form::Open => {
+                            request.number += if promises { Intent::OPEN_NUMBERS } else { 0 };
+                            let division = divisions.entry(sent).or_default().clone();
+                            pending.push(send_divided(coordinator.clone(), sent, request, tries, division));
+                        }
                         Ok(request) => {
                             let wanted = live
                                 .as_ref()
@@ -178,11 +196,26 @@ async fn drive(
                 }
                 Action::Push { sent, intents, holds } => {
                     let coordinator = coordinator.clone();
-                    let older_max = if holds { Duration::ZERO } else { coordinator.settings.wait_max };
+                    let older_max = match (holds, form) {
+                        (false, _) => settings.wait_max,
+                        // It would lose much work to a commit that is about to end.
+                        (true, Form::Open) => settings.wait_older_max,
+                        (true, _) => Duration::ZERO,
+                    };
                     let waiter = Waiter { txn: txn.txn.clone(), older_max };
                     pending.push(Box::pin(async move {
                         let pushed = coordinator.push(intents, &waiter).await;
                         Event::Pushed(sent, pushed.map_err(PushFailure))
+                    }));
+                }
+                Action::Fix { commit_ts, is_last } => {
+                    let wait =
+                        promiser.as_ref().and_then(|open| open.fix(&coordinator.clock, commit_ts, is_last));
+                    pending.push(Box::pin(async move {
+                        if let Some(wait) = wait {
+                            tokio::time::sleep(wait).await;
+                        }
+                        Event::Fixed(wait.is_none())
                     }));
                 }
                 Action::Answer(Outcome::Committed(at)) => {
@@ -273,6 +306,22 @@ fn send(
     })
 }
 
+/// [`send`] for a prepare of an open commit.
+fn send_divided(
+    coordinator: Arc<Coordinator>,
+    sent: Sent,
+    request: PrepareRequest,
+    tries: u32,
+    division: Division,
+) -> Pending {
+    Box::pin(async move {
+        if tries > 0 {
+            tokio::time::sleep(coordinator.pause(tries - 1)).await;
+        }
+        Event::Answer(sent, division.send(&coordinator, request).await)
+    })
+}
+
 /// Whether this request writes COMMITTED.
 fn writes_committed(request: &Request) -> bool {
     matches!(request, Request::Record(RecordRequest { new: Some(TxnRecord::Committed { .. }), .. }))
@@ -310,15 +359,16 @@ fn request(
     start_ts: Timestamp,
     machine: &Machine,
     lease: &Option<Arc<CommitLease>>,
+    ahead: &mut ReadAhead,
     command: Command,
 ) -> Result<Request, Error> {
     let txn_ref = txn.txn.clone();
     let read_ts = txn.read_ts().unwrap_or(txn.start_ts);
     let max_ts = lease.as_ref().map_or(Timestamp::MAX, |lease| lease.max_ts());
-    let part = |i: usize| -> Result<(Validation, Vec<Write>), Error> {
+    let mut part = |i: usize| -> Result<(Validation, Vec<Write>), Error> {
         let part = &machine.plan().parts[i];
         let reads = Validation { spans: part.reads.clone(), read_ts, guards: None };
-        Ok((reads, writes(txn, part)?))
+        Ok((reads, ahead.writes(&txn.buffer, &machine.plan().parts, i)?))
     };
     Ok(match command {
         Command::Validate { all, at } => {
@@ -363,16 +413,6 @@ fn request(
     })
 }
 
-fn writes(txn: &Transaction, part: &Part) -> Result<Vec<Write>, Error> {
-    let span = Span::new(part.first.clone(), part.last.next());
-    let mut cursor = txn.buffer.cursor(&span, false, txn.buffer.read_sequence(OwnWrites::All));
-    let mut writes = Vec::new();
-    while let Some((key, value)) = cursor.next()? {
-        writes.push(Write { key, value });
-    }
-    Ok(writes)
-}
-
 /// Finds out where the writes and reads lie, and chooses the protocol. Also returns the read lease that the commit
 /// depends on. `None`: there is nothing to write.
 async fn plan(
@@ -381,7 +421,10 @@ async fn plan(
     fresh: bool,
     openly: bool,
 ) -> Result<Option<(Plan, Option<Arc<CommitLease>>)>, Error> {
-    let mut planner = Planner { bytes_max: coordinator.settings.prepare_bytes_max, ..Planner::default() };
+    let settings = &coordinator.settings;
+    let keys_max =
+        if planted::on(Bug::UnslicedPrepare) { usize::MAX } else { settings.admission.slice_keys() };
+    let mut planner = Planner { keys_max, bytes_max: settings.prepare_bytes_max, ..Planner::default() };
     let mut cursor = txn.buffer.cursor(&Span::all(), false, txn.buffer.read_sequence(OwnWrites::All));
     let mut keys = Vec::new();
     let mut sizes = Vec::new();
@@ -400,20 +443,26 @@ async fn plan(
             for ((key, bytes), piece) in keys.drain(..).zip(sizes.drain(..)).zip(found) {
                 planner.add(key, bytes, piece);
             }
+            if more {
+                admission::yield_point().await;
+            }
         }
     }
     drop(cursor);
-    let Planner { mut parts, bytes, .. } = planner;
+    let Planner { mut parts, keys, bytes, .. } = planner;
     let Some(first) = parts.first() else { return Ok(None) };
     let last = parts.last().map_or_else(|| first.last.clone(), |part| part.last.clone());
-    let settings = &coordinator.settings;
+    let steps = keys.div_ceil(settings.admission.step_keys_max());
     let together = parts.iter().all(|part| part.piece == first.piece);
     let form = if openly {
         Form::Open
-    } else if together && bytes <= settings.commit_bytes_max {
+    } else if together && steps == 1 && bytes <= settings.commit_bytes_max {
         parts = vec![Part { last, bytes, listed: Vec::new(), ..parts.swap_remove(0) }];
         Form::OneRange
-    } else if parts.len() <= settings.evidence_count_max {
+    } else if parts.len() <= settings.evidence_count_max
+        && steps <= STAGED_STEPS_MAX
+        && bytes <= settings.prepare_window_bytes_max
+    {
         Form::Staged
     } else {
         Form::Open
@@ -436,16 +485,23 @@ async fn plan(
 #[derive(Default)]
 struct Planner {
     parts: Vec<Part>,
+    keys_max: usize,
     bytes_max: u64,
+    keys: usize,
+    /// Those of the last part.
+    part_keys: usize,
     bytes: u64,
     listed_bytes: u64,
 }
 
 impl Planner {
     fn add(&mut self, key: Key, bytes: u64, piece: Piece) {
+        self.keys += 1;
+        self.part_keys += 1;
         self.bytes += bytes;
+        let has_room = self.part_keys <= self.keys_max;
         match self.parts.last_mut() {
-            Some(part) if part.piece == piece && part.bytes + bytes <= self.bytes_max => {
+            Some(part) if has_room && part.piece == piece && part.bytes + bytes <= self.bytes_max => {
                 part.bytes += bytes;
                 let previous = std::mem::replace(&mut part.last, key);
                 // A list that was given up must not begin again: it would lack keys.
@@ -460,6 +516,7 @@ impl Planner {
                 }
             }
             _ => {
+                self.part_keys = 1;
                 let (listed, reads) = Default::default();
                 self.parts.push(Part { piece, first: key.clone(), last: key, listed, bytes, reads });
             }

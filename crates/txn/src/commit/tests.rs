@@ -157,15 +157,49 @@ fn open_commits_stage_first_and_keep_to_their_window() {
         let actions = m.step(at(12), Event::Answer(Sent::Prepare(part), Ok(Response::Prepared(at(10)))));
         let next = if part < 3 { vec![Sent::Prepare(part + 2)] } else { vec![] };
         match part {
-            4 => {
-                assert_eq!((sent(&actions), answer(&actions)), (vec![Sent::Record], None), "COMMITTED first")
-            }
+            4 => assert_eq!(actions, [Action::Fix { commit_ts: at(10), is_last: true }]),
             _ => assert_eq!(sent(&actions), next),
         }
     }
+    let actions = m.step(at(12), Event::Fixed(true));
+    assert_eq!((sent(&actions), answer(&actions)), (vec![Sent::Record], None), "COMMITTED first");
     let actions = m.step(at(13), Event::Answer(Sent::Record, Ok(Response::Done)));
     assert_eq!(answer(&actions), Some(&Outcome::Committed(at(10))));
     assert!(actions.contains(&Action::Done));
+}
+
+#[test]
+fn an_open_commit_moves_above_its_promises() {
+    let mut m = machine(Form::Open, 1, 20);
+    m.step(at(10), Event::Start);
+    m.step(at(11), Event::Answer(Sent::Record, Ok(Response::Done)));
+    m.step(at(12), Event::Answer(Sent::Prepare(0), Ok(Response::Prepared(at(10)))));
+    m.step(at(30), Event::Fixed(false));
+    let actions = m.step(at(31), Event::Answer(Sent::Record, Ok(Response::Done)));
+    assert_eq!(answer(&actions), Some(&Outcome::Committed(at(30))));
+}
+
+#[test]
+fn a_late_commit_is_no_conflict() {
+    let late = || Err(KvError::DeadlinePassed { deadline: at(110) });
+    let mut m = machine(Form::OneRange, 1, 0);
+    m.step(at(10), Event::Start);
+    let actions = m.step(at(200), Event::Answer(Sent::Commit, late()));
+    assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Open { fresh_id: false })));
+
+    for form in [Form::Staged, Form::Open] {
+        let mut m = machine(form, 2, 20);
+        m.step(at(10), Event::Start);
+        m.step(at(11), Event::Answer(Sent::Record, Ok(Response::Done)));
+        let actions = m.step(at(200), Event::Answer(Sent::Prepare(1), late()));
+        assert_eq!((sent(&actions), answer(&actions)), (vec![Sent::Record], None), "T11");
+        let actions = m.step(at(201), Event::Answer(Sent::Record, Ok(Response::Done)));
+        match (form, answer(&actions)) {
+            (Form::Staged, Some(Outcome::Replan(Replan::Open { fresh_id: true })))
+            | (Form::Open, Some(Outcome::Failed(Error::Unavailable { .. }))) => {}
+            other => panic!("{other:?}"),
+        }
+    }
 }
 
 #[test]
