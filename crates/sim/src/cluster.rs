@@ -55,6 +55,8 @@ pub struct Settings {
     pub upgrades: bool,
     /// Deadlines are so short that versions, transaction records and dropped data are removed during the run.
     pub collects: bool,
+    /// See [`Config::slice_keys`].
+    pub slice_keys: usize,
 }
 
 /// A machine with its disk and clock, and the process of its node.
@@ -429,6 +431,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         drain_wait: Duration::ZERO,
         process_bytes: None,
         scan_helpers: 1,
+        slice_keys: settings.slice_keys,
         drain_timeout: Duration::from_secs(10),
     }
 }

@@ -248,6 +248,7 @@ impl Engine for Slow {
     }
 
     fn stats(&self) -> EngineStats {
-        self.inner.stats()
+        // Admission control takes a slow data engine for one that falls behind.
+        EngineStats { is_stalled: self.pace.apply_ms.load(Ordering::Relaxed) > 0, ..self.inner.stats() }
     }
 }

@@ -45,6 +45,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     }),
     ("forget-missed-name", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetMissedName)),
     ("forget-search", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetSearch)),
+    ("commit-below-promise", "--workloads bulk", || txn(txn::planted::Bug::CommitBelowPromise)),
+    ("unsliced-prepare", "--workloads bulk", || txn(txn::planted::Bug::UnslicedPrepare)),
+    ("permit-held-while-waiting", "--workloads bulk", || range(range::planted::Bug::PermitHeldWhileWaiting)),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
         txn(txn::planted::Bug::ResolveUnrecorded)

@@ -3,6 +3,7 @@
 mod append;
 mod backfill;
 mod bank;
+mod bulk;
 mod counter;
 mod ddl;
 mod ddl_objects;
@@ -46,6 +47,7 @@ const KINDS: &[(&str, Make)] = &[
     ("append", || Box::new(append::Append::default())),
     ("backfill", || Box::new(backfill::Backfill::default())),
     ("bank", || Box::new(bank::Bank::default())),
+    ("bulk", || Box::new(bulk::Bulk::default())),
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),

@@ -25,6 +25,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     #[cfg(debug_assertions)]
     range::serving_checker::watch();
     storage::mvcc::check_whole_dead_spans();
+    admission::checker::watch();
     let rng = Rng::new(options.seed);
     let temp = tempfile::tempdir().map_err(|e| format!("cannot create a temporary directory: {e}"))?;
     let latency_max = Duration::from_millis([2, 10, 50][rng.below(3) as usize]);
@@ -48,7 +49,11 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let hibernate_after = Duration::from_millis([5_000, 5, 5_000, 50, 20][(options.seed % 5) as usize]);
     // The other runs have the deadlines of a real node.
     let collects = options.seed % 11 < 8 && !options.original;
-    let settings = Settings { dead_after, max_offset, hibernate_after, range_limits, upgrades, collects };
+    // With slices of eight keys, a commit of more than 64 is open.
+    let is_sliced = options.workloads.iter().any(|name| name == "bulk") || options.seed % 13 < 6;
+    let slice_keys = if is_sliced && !options.original { 8 } else { admission::SLICE_KEYS };
+    let settings =
+        Settings { slice_keys, dead_after, max_offset, hibernate_after, range_limits, upgrades, collects };
     let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));
@@ -86,6 +91,9 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         ticked?;
         #[cfg(debug_assertions)]
         if let Some(broken) = range::serving_checker::wrong() {
+            return Err(broken);
+        }
+        if let Some(broken) = admission::checker::wrong() {
             return Err(broken);
         }
         if now.as_nanos().is_multiple_of(invariants::LOOK_EVERY.as_nanos()) {
