@@ -161,9 +161,10 @@ where
 {
     async fn run(&mut self) -> Result<(), Closing> {
         self.sink.flush().await?;
+        let admission = self.gateway.node.coordinator.settings().admission.clone();
         loop {
             let frame = self.next_frame().await?;
-            self.handle(frame).await?;
+            admission.paced(std::pin::pin!(self.handle(frame))).await?;
             if self.sink.is_full() {
                 self.sink.flush().await?;
             }
@@ -372,6 +373,7 @@ where
     async fn copy_in(&mut self) -> Result<Result<Completion, Error>, Closing> {
         self.sink.flush().await?;
         loop {
+            admission::yield_point().await;
             let failed = match self.next_frame().await? {
                 Frame::CopyData(data) => match watched!(self, self.session.copy_data(data)) {
                     Ok(()) => continue,

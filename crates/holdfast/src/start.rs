@@ -341,6 +341,7 @@ async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) ->
         memory_bytes: settings.memory.query_bytes,
         process_bytes: settings.memory.process_bytes,
         scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
+        slice_keys: admission::SLICE_KEYS,
         temp_dir: dir.temporary(),
         gc_ttl: settings.gc_ttl,
         gc_interval: (settings.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),

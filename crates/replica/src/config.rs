@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use admission::Admission;
+
 /// The settings of replication.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Config {
     /// L, the length of a lease. A leader may serve reads for L after it sent the last message that a quorum
     /// acknowledged. A voter that acknowledged a message votes for no other node for L (T7a). L bounds the gap after a
@@ -36,6 +38,8 @@ pub struct Config {
     pub log_bytes_kept: u64,
     /// How many bytes of snapshots this node sends per second; 0 = no limit.
     pub snapshot_bytes_per_second: u64,
+    /// Snapshots are bulk work.
+    pub admission: Admission,
     /// How many keys have their newest version cached ([`storage::HeadCache`]).
     pub heads: usize,
     /// How long a request waits for this replica to become leaseholder before it fails.
@@ -65,6 +69,7 @@ impl Default for Config {
             log_bytes_flush: 128 << 20,
             log_bytes_kept: 1 << 30,
             snapshot_bytes_per_second: 0,
+            admission: Admission::default(),
             heads: 1 << 16,
             leaseholder_wait_max: Duration::from_secs(2),
             size_check_interval: Duration::from_secs(60),

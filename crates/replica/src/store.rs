@@ -286,7 +286,8 @@ impl Store {
         let engines = Engines { data: Arc::new(HeadCache::new(data, parts.config.heads)), log };
         let metrics = Metrics::register(&parts.metrics);
         let snapshot_rate =
-            SnapshotRate::new(parts.config.snapshot_bytes_per_second, metrics.snapshot_sent_bytes.clone());
+            SnapshotRate::new(parts.config.snapshot_bytes_per_second, metrics.snapshot_sent_bytes.clone())
+                .with_admission(parts.config.admission.clone());
         let shared = Arc::new(Shared {
             env: parts.env,
             node: parts.node,

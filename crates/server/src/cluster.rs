@@ -41,5 +41,6 @@ mod traced_requests;
 pub mod txn_status;
 pub mod upgrade;
 pub mod wait_peers;
+pub mod write_pressure;
 
 pub use identity::Identity;

@@ -60,6 +60,8 @@ pub struct Config {
     pub process_bytes: Option<u64>,
     /// The number of threads that help with long scans, beside those of the runtime.
     pub scan_helpers: usize,
+    /// The keys of one step of bulk work: [`admission::SLICE_KEYS`], except in tests.
+    pub slice_keys: usize,
     /// Directory for sorts and write buffers that do not fit in memory. Emptied at start.
     pub temp_dir: PathBuf,
     /// How long old versions are kept.

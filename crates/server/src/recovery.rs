@@ -141,14 +141,23 @@ impl Recovery {
             return 1;
         }
         let before = self.ago(self.recover_after);
+        // Pending open commits of other nodes. Their intents may be millions, and are not read.
+        let open: Arc<parking_lot::Mutex<Vec<base::TxnId>>> = Arc::default();
         let mut left = 0;
         for span in spans {
-            let live = self.coordinator.live().clone();
+            let (live, skipped) = (self.coordinator.live().clone(), open.clone());
             let read = move |reader: &Reader, span: &Span| {
-                reader.old_intents(span, before, PAGE, &|txn| live.is_live(txn))
+                reader.old_intents(span, before, PAGE, &|txn| {
+                    live.is_live(txn) || skipped.lock().contains(&txn)
+                })
             };
             let mut pages = Pages::new(self, span, read);
             while let Some(page) = pages.next(&mut left).await {
+                if let Some((_, last)) = page.last().filter(|(_, last)| last.is_open())
+                    && self.coordinator.is_pending(last).await
+                {
+                    open.lock().push(last.txn.id);
+                }
                 match self.coordinator.recover_intents(page).await {
                     Ok(recovered) => left -= recovered,
                     Err(error) => tracing::debug!(%error, "cannot recover old intents yet"),

@@ -126,7 +126,7 @@ impl<'e> Cx<'e> {
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.
     pub async fn yield_point(&self) -> Result<()> {
         self.state.session.cancel.check()?;
-        tokio::task::consume_budget().await;
+        admission::yield_point().await;
         Ok(())
     }
 }

@@ -493,7 +493,7 @@ impl<'a> Frame<'a> {
         let checked = self.session.shared.cancel.check();
         async move {
             checked?;
-            tokio::task::consume_budget().await;
+            admission::yield_point().await;
             Ok(())
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use admission::Admission;
 use base::metrics::Counter;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -14,6 +15,7 @@ pub(crate) struct SnapshotRate {
     /// When everything that was sent so far has used up its time.
     paid: Mutex<Instant>,
     sent_bytes: Counter,
+    admission: Admission,
     /// The snapshots that share the limit now.
     pub(crate) sending: SnapshotsSent,
 }
@@ -22,12 +24,20 @@ impl SnapshotRate {
     /// 0 means no limit.
     pub(crate) fn new(bytes_per_second: u64, sent_bytes: Counter) -> SnapshotRate {
         let (paid, sending) = (Mutex::new(Instant::now()), SnapshotsSent::default());
-        SnapshotRate { bytes_per_second, paid, sent_bytes, sending }
+        SnapshotRate { bytes_per_second, paid, sent_bytes, admission: Admission::default(), sending }
+    }
+
+    /// Snapshots also take turns with the other bulk work of the node, and share its rate of writes.
+    pub(crate) fn with_admission(self, admission: Admission) -> SnapshotRate {
+        SnapshotRate { admission, ..self }
     }
 
     /// Waits until this many more bytes may be sent.
     pub(super) async fn pay(&self, bytes: usize) {
         self.sent_bytes.add(bytes as u64);
+        self.admission.write(bytes as u64).await;
+        // Pieces are read on another thread, so the permit only delays the next one.
+        drop(self.admission.turn().await);
         if self.bytes_per_second == 0 {
             return;
         }

@@ -18,6 +18,7 @@ use super::inspection::Inspected;
 use super::range_status::RangeStatuses;
 use super::traced_requests;
 use super::txn_status::TxnStatus;
+use super::write_pressure::WritePressure;
 use crate::placement::mover::Mover;
 use crate::placement::survey;
 use crate::repair::Repair;
@@ -34,6 +35,8 @@ pub struct Handlers {
     pub gateways: OtherGateways,
     /// Moves replicas of ranges that this node leads.
     pub mover: Mover,
+    /// The engines of this node.
+    pub engines: storage::Engines,
     /// Checks and repairs replicas.
     pub repair: Repair,
     /// Whether this node stops, or is about to.
@@ -127,6 +130,8 @@ impl Handlers {
             }
             Call::Relay { to, message } => encode(&self.ranges.peers.relay(to, &message).await),
             Call::IsLive(txn) => encode(&self.txns.local_txn(&txn)),
+            Call::Promise(txn, above) => encode(&Box::pin(self.txns.local_promise(&txn, above)).await),
+            Call::WritePressure => encode(&WritePressure::of(&self.engines)),
             Call::Descriptors => encode(&store.descriptors().unwrap_or_default()),
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),

@@ -116,6 +116,10 @@ pub enum Call {
     },
     /// `table_locks::Answer`: closes, opens or lists the gates of table locks.
     TableLocks(table_locks::Message),
+    /// `bool`: asks an open commit that this node coordinates for the promise to commit above a timestamp.
+    Promise(TxnRef, Timestamp),
+    /// `WritePressure`: how far the engines of the node are behind its writes.
+    WritePressure,
 }
 
 impl Call {
@@ -155,6 +159,7 @@ impl Call {
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
             Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
+            Call::Promise(..) | Call::WritePressure => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
             Call::TableLocks(_) => Version::RELEASE_0_3,
             Call::Guarded { .. } => Version::RELEASE_0_3,

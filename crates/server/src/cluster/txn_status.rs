@@ -51,6 +51,14 @@ impl TxnStatus {
         Some(TxnState { silent: live.silent_for(txn.id)?, committed })
     }
 
+    /// [`txn::Coordinator::promise`], for a transaction that this node coordinates.
+    pub async fn local_promise(&self, txn: &TxnRef, above: Timestamp) -> bool {
+        let Some(sql) = self.sql.get().filter(|_| txn.process == self.peers.me().process) else {
+            return false;
+        };
+        sql.coordinator.promise(txn.id, above).await
+    }
+
     /// Returns the read lease of this node on a key. `None` if an earlier run of this process held the lease: its
     /// commands may still be in flight.
     pub async fn return_local_lease(&self, process: ProcessId, key: &Key) -> Option<Timestamp> {
@@ -82,6 +90,16 @@ impl range::Coordinators for TxnStatus {
         })
     }
 
+    fn promise(&self, txn: TxnRef, above: Timestamp) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            if self.peers.me().node == txn.coordinator {
+                return self.local_promise(&txn, above).await;
+            }
+            !self.peers.is_gone(txn.coordinator, txn.process)
+                && self.peers.look_up(txn.coordinator, &Call::Promise(txn, above)).await == Some(true)
+        })
+    }
+
     fn return_lease(&self, node: NodeId, process: ProcessId, key: Key) -> BoxFuture<'_, Option<Timestamp>> {
         Box::pin(async move {
             if self.peers.me().node == node {
@@ -98,10 +116,15 @@ impl txn::Peers for TxnStatus {
             if self.peers.is_gone(txn.coordinator, txn.process) {
                 return Liveness::Gone;
             }
-            match self.peers.look_up::<Option<TxnState>>(txn.coordinator, &Call::IsLive(txn)).await {
+            let node = txn.coordinator;
+            match self.peers.look_up::<Option<TxnState>>(node, &Call::IsLive(txn)).await {
                 Some(Some(state)) if state.committed => Liveness::Committed,
                 Some(Some(_)) => Liveness::Live,
-                _ => Liveness::Gone,
+                Some(None) => Liveness::Gone,
+                None => match self.peers.network().silent_for(node) {
+                    Some(away) => Liveness::Silent(away.max(Duration::from_nanos(1))),
+                    None => Liveness::Silent(Duration::ZERO),
+                },
             }
         })
     }

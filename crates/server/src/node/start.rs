@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use admission::Admission;
 use base::env::Env;
 use base::memory::Account;
 use base::metrics::Registry;
@@ -47,6 +48,7 @@ use crate::cluster::upgrade::Upgrade;
 use crate::cluster::wait_peers::WaitPeers;
 use crate::cluster::{
     Identity, deadlocks, identity, membership, old_copy, outage_log, rediscovery, replica_gc, replication,
+    write_pressure,
 };
 use crate::config::Config;
 use crate::listen::Port;
@@ -154,7 +156,9 @@ impl Listening {
             let Listening { env, config, health, sql_port, rpc_port, rpc_pending, http_addr, http, running } =
                 self;
             let (sql_addr, rpc_addr) = (sql_port.addr.clone(), rpc_port.addr.clone());
+            let workers = tokio::runtime::Handle::current().metrics().num_workers();
             let mut start = Start {
+                admission: Admission::new(workers, config.slice_keys, &health.metrics),
                 env,
                 config,
                 engines,
@@ -194,6 +198,7 @@ impl Listening {
 
 /// What all stages use.
 struct Start {
+    admission: Admission,
     env: Env,
     config: Config,
     engines: Engines,
@@ -241,6 +246,14 @@ struct Sql {
 impl Start {
     fn spawn(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.push(self.env.spawn(name, task));
+    }
+
+    /// Starts a task that is dropped when the node stops.
+    fn spawn_until_stop(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        let stop = self.stop();
+        self.spawn(name, async move {
+            stop.run_until_cancelled(task).await;
+        });
     }
 
     fn stop(&self) -> CancellationToken {
@@ -329,7 +342,10 @@ impl Start {
     async fn open_ranges(&mut self, member: &Member) -> Result<LocalRanges, StartError> {
         let Member { identity, processes: (earlier, _), history, clock, peers } = member;
         let txns = Arc::new(TxnStatus { peers: peers.clone(), sql: LocalSql::default() });
+        let admission = self.admission.clone();
+        self.spawn_until_stop("admission", async move { admission.watch_timers().await });
         let settings = range::Settings {
+            admission: self.admission.clone(),
             max_offset: self.config.max_offset,
             commit_deadline_max: self.config.commit_deadline_max,
             coordinators: txns.clone(),
@@ -355,6 +371,7 @@ impl Start {
             transport: Some(Arc::new(RaftTransport(peers.clone()))),
             config: replica::Config {
                 leaseholder_wait_max: LEASEHOLDER_WAIT_MAX,
+                admission: self.admission.clone(),
                 log_bytes_max,
                 log_bytes_flush: log_bytes_max.saturating_mul(8),
                 log_bytes_kept: log_bytes_max.saturating_mul(64),
@@ -373,6 +390,9 @@ impl Start {
             old_copy::quarantine(&store, network, history).await;
         }
         self.spawn("old-copy", old_copy::watch(store.clone(), network.clone(), history.clone(), self.stop()));
+        let pressure =
+            write_pressure::run(self.admission.clone(), self.engines.clone(), store.clone(), peers.clone());
+        self.spawn_until_stop("write-pressure", pressure);
         let overview = Overview::new(self.config.locality.clone(), self.config.dead_after);
         let status = RangeStatuses { peers: peers.clone(), store: store.clone(), overview: overview.clone() };
         let gateways = OtherGateways::new(status.clone());
@@ -387,6 +407,7 @@ impl Start {
         self.join_service.set_repair(repair.clone());
         self.running.calls.open(Handlers {
             stopping: self.stopping.clone(),
+            engines: self.engines.clone(),
             repair: repair.clone(),
             ranges: status.clone(),
             waits: waits.clone(),
@@ -473,6 +494,7 @@ impl Start {
             node: identity.node,
             process: *process,
             settings: txn::Settings {
+                admission: self.admission.clone(),
                 spill_dir: Some(config.temp_dir.join("txn")),
                 temp_room: txn::TempRoom::new(config.descriptors.temporary_files, move || {
                     disk.health() == Health::Ok
@@ -620,10 +642,11 @@ impl Start {
         self.spawn("dropped-tables", async move {
             stopping.run_until_cancelled(dropped.collect_garbage()).await;
         });
-        let (analyzing, stopping) = (node.clone(), stop.clone());
-        self.spawn("analyze", async move {
-            stopping.run_until_cancelled(analyzing.analyze_in_background()).await;
-        });
+        let (mut analyzing, admission) = (node.clone().analyze_in_background(), self.admission.clone());
+        self.spawn_until_stop(
+            "analyze",
+            async move { admission.paced(std::pin::Pin::new(&mut analyzing)).await },
+        );
         let (saving, stopping) = (node.clone(), stop.clone());
         self.spawn("counters", async move {
             stopping.run_until_cancelled(saving.save_counters_in_background()).await;

@@ -97,6 +97,7 @@ pub async fn start(
         drain_wait: Duration::ZERO,
         process_bytes: None,
         scan_helpers: 1,
+        slice_keys: admission::SLICE_KEYS,
         drain_timeout: Duration::from_secs(10),
     };
     adjust(&mut config);

@@ -1,0 +1,75 @@
+//! Tells admission control whether an engine that gets this node's writes falls behind (A5).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use admission::Admission;
+use base::NodeId;
+use parking_lot::Mutex;
+use replica::Store;
+use serde::{Deserialize, Serialize};
+use storage::Engines;
+
+use super::calls::Call;
+use super::peers::Peers;
+
+/// An engine has some debt after any burst of writes, and soon pays this much of it.
+const DEBT_BYTES_HARMLESS: u64 = 2 << 30;
+
+/// How far the engines of a node are behind its writes.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct WritePressure {
+    /// Whether an engine delays writes.
+    is_stalled: bool,
+    /// Bytes that wait for compaction.
+    debt_bytes: u64,
+}
+
+impl WritePressure {
+    /// That of these engines now.
+    pub fn of(engines: &Engines) -> WritePressure {
+        let (data, log) = (engines.data.stats(), engines.log.stats());
+        WritePressure {
+            is_stalled: data.is_stalled || log.is_stalled,
+            debt_bytes: data.pending_compaction_bytes,
+        }
+    }
+
+    fn is_high(&self, before: Option<&WritePressure>) -> bool {
+        let grows = before.is_some_and(|before| self.debt_bytes > before.debt_bytes);
+        self.is_stalled || (grows && self.debt_bytes > DEBT_BYTES_HARMLESS)
+    }
+}
+
+/// Watches this node, and the live ones that share a range with it. It sends nothing while there are no bulk writes.
+pub async fn run(admission: Admission, engines: Engines, store: Store, peers: Peers) {
+    let seen: Mutex<BTreeMap<NodeId, WritePressure>> = Mutex::default();
+    let (seen, engines, store, peers) = (&seen, &engines, &store, &peers);
+    let is_pressed = move || async move {
+        let ranges = store.descriptors().unwrap_or_default();
+        let sharing: BTreeSet<NodeId> =
+            ranges.iter().flat_map(|range| &range.replicas).map(|replica| replica.node).collect();
+        let others: Vec<NodeId> = peers.live().into_iter().filter(|node| sharing.contains(node)).collect();
+        let asking = others.into_iter().map(|node| async move {
+            Some((node, peers.look_up::<WritePressure>(node, &Call::WritePressure).await?))
+        });
+        let answers = futures::future::join_all(asking).await;
+        let mut now: BTreeMap<NodeId, WritePressure> = answers.into_iter().flatten().collect();
+        now.insert(peers.me().node, WritePressure::of(engines));
+        let before = std::mem::replace(&mut *seen.lock(), now.clone());
+        now.iter().any(|(node, pressure)| pressure.is_high(before.get(node)))
+    };
+    admission.watch_engines(is_pressed).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_stall_or_a_large_growing_debt_counts() {
+        let debt = |gibibytes: u64| WritePressure { is_stalled: false, debt_bytes: gibibytes << 30 };
+        assert!(WritePressure { is_stalled: true, ..debt(0) }.is_high(None));
+        assert!(debt(4).is_high(Some(&debt(3))));
+        assert!(!debt(4).is_high(Some(&debt(5))) && !debt(1).is_high(Some(&debt(0))));
+    }
+}
