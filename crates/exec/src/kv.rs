@@ -62,6 +62,14 @@ pub(crate) struct Txn {
     scan_lock: Option<LockOptions>,
     /// The session's previous transaction, whose locks are released in the background.
     after: Option<TxnId>,
+    /// The error 23505 for the client, if the last conflict is about a duplicate and no retry settles it (K2).
+    pub duplicate: Option<datum::Error>,
+    /// Locks are being freed after a rollback to a savepoint.
+    pub is_unlocking: bool,
+    /// The rows that scans without bounds have locked, see [`crate::dml::target_scan`].
+    pub scan_locks: usize,
+    /// It has read something that is not in the read set, so [`Txn::renew_if_unread`] does nothing.
+    pub has_unlisted_reads: bool,
 }
 
 impl Txn {
@@ -83,6 +91,10 @@ impl Txn {
             locks: false,
             scan_lock: None,
             after: None,
+            duplicate: None,
+            is_unlocking: false,
+            scan_locks: 0,
+            has_unlisted_reads: false,
         }
     }
 
@@ -195,6 +207,15 @@ impl Txn {
         self.note(begun)
     }
 
+    /// See [`Transaction::renew_if_unread`].
+    pub fn renew_if_unread(&mut self) -> Result<()> {
+        if self.has_unlisted_reads || self.snapshot.is_exported.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let renewed = self.inner.renew_if_unread();
+        self.note(renewed)
+    }
+
     /// See [`Transaction::mark_statement`].
     pub fn mark_statement(&mut self) -> StatementMark {
         self.inner.mark_statement()
@@ -269,6 +290,11 @@ impl Txn {
         self.inner.has_writes_in(span)
     }
 
+    /// See [`Transaction::has_written`].
+    pub fn has_written(&self, span: &Span) -> bool {
+        self.inner.has_written(span)
+    }
+
     /// See [`Transaction::set_counted`].
     pub fn set_counted(&mut self) {
         self.inner.set_counted();
@@ -320,6 +346,47 @@ impl Txn {
         let options = GetOptions { lock: Some(lock), own_writes: OwnWrites::All, ..GetOptions::default() };
         let got = self.inner.get_with(keys, options).await;
         self.note_locking(got, Some(lock))
+    }
+
+    /// See [`Transaction::claim`].
+    pub async fn claim(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+        row_of: txn::RowOf<'_>,
+    ) -> Result<Vec<Option<Bytes>>> {
+        self.keep();
+        self.duplicate = None;
+        let claiming: proto::BoxFuture<'_, _> = Box::pin(self.inner.claim(keys, lock, row_of));
+        let got = claiming.await;
+        self.note_locking(got, Some(lock))
+    }
+
+    /// See [`Transaction::taken_since`].
+    pub fn taken_since<'a>(&'a mut self, keys: &'a [Key]) -> proto::BoxFuture<'a, Option<usize>> {
+        Box::pin(self.inner.taken_since(keys))
+    }
+
+    /// See [`Transaction::reserve_claims`].
+    pub fn reserve_claims(&mut self, count: usize) -> bool {
+        self.inner.reserve_claims(count)
+    }
+
+    /// See [`Transaction::announce`].
+    pub async fn announce(
+        &mut self,
+        key: Key,
+        span: Span,
+        lock: LockOptions,
+    ) -> proto::BoxFuture<'static, Vec<Key>> {
+        self.keep();
+        Box::pin(self.inner.announce(key, span, lock).await)
+    }
+
+    /// See [`Transaction::wait_for_claims`].
+    pub async fn wait_for_claims(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
+        let waited = self.inner.wait_for_claims(keys, lock).await;
+        self.note_locking(waited, Some(lock))
     }
 
     /// Reads values that do not affect the transaction's outcome: they do not go into the read set.
@@ -410,6 +477,11 @@ impl Txn {
 
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.inner.rollback_to(savepoint);
+    }
+
+    /// See [`Transaction::unlock_since`].
+    pub fn unlock_since(&mut self, savepoint: Savepoint) {
+        self.is_unlocking |= self.inner.unlock_since(savepoint);
     }
 
     pub fn release(&mut self, savepoint: Savepoint) {

@@ -5,6 +5,8 @@ base::planted_bugs! {
     ReplayWithoutComparing,
     /// A replay gets new values from random, nextval and similar functions.
     ForgetTape,
+    /// K2: COMMIT of a doomed transaction succeeds.
+    DoomedCommits,
     /// Transactions that read a row and write it back do not queue.
     TakeNoTurns,
     /// Against K5: a writer neither looks for barriers nor validates that there is none.

@@ -100,6 +100,11 @@ impl ScanStream {
         !self.options.untracked
     }
 
+    /// Changes the lock for the next pages.
+    pub fn set_lock(&mut self, lock: Option<LockOptions>) {
+        self.options.lock = lock;
+    }
+
     /// The span that was not scanned yet.
     pub fn remaining(&self) -> Option<&Span> {
         self.left.as_ref()

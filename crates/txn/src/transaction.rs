@@ -293,6 +293,11 @@ impl Transaction {
         self.buffer.touches(span)
     }
 
+    /// Whether it may have written a key in the span. Then a scan of the span filters its rows at the gateway.
+    pub fn has_written(&self, span: &Span) -> bool {
+        self.buffer.touches(span)
+    }
+
     /// Says that [`Coordinator::update_row`] has committed a change for this transaction, and has counted it.
     pub fn set_counted(&mut self) {
         self.is_counted = true;

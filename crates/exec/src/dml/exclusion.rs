@@ -14,7 +14,8 @@ use base::{Key, Span};
 use catalog::{IndexLayout, TableDescriptor};
 use datum::builtin::range;
 use datum::error::sqlstate;
-use datum::{Datum, Error, Result};
+use datum::function::Function;
+use datum::{Datum, Error, Result, Type};
 use txn::{OwnWrites, ScanOptions};
 
 use super::{RowWriter, violation};
@@ -68,6 +69,57 @@ pub(crate) fn in_existing_rows(mut error: Error) -> Error {
     error
 }
 
+/// What an entry must be compared with.
+pub(super) struct Probe<'t> {
+    table: &'t TableDescriptor,
+    index: &'t IndexLayout,
+    own: Vec<Datum>,
+    /// The entries that are equal in the keys that are compared with `=`.
+    pub span: Span,
+    /// The other keys: position, type and operator.
+    tests: Vec<(usize, Type, &'static Function)>,
+}
+
+impl<'t> Probe<'t> {
+    /// `None` if the entry has a NULL, and so conflicts with nothing.
+    pub fn new(table: &'t TableDescriptor, index: &'t IndexLayout, entry: &Key) -> Result<Option<Probe<'t>>> {
+        let mut operators: Vec<&str> =
+            table.indexes[index.position].method.exclusion.iter().map(String::as_str).collect();
+        operators.sort_by_key(|symbol| *symbol != "=");
+        let own = decode(table, index, entry)?;
+        let (mut equal, mut tests) = (Vec::new(), Vec::new());
+        for (symbol, key) in operators.into_iter().zip(&index.layout.key) {
+            let (at, ty) = (key.ordinal as usize, key.ty);
+            match symbol {
+                _ if own[at].is_null() => return Ok(None),
+                "=" => equal.push(own[at].clone()),
+                _ => {
+                    let function = sql::exclusion_operator(symbol, ty);
+                    tests.push((
+                        at,
+                        ty,
+                        function.ok_or_else(|| corrupt("an exclusion operator does not exist"))?,
+                    ));
+                }
+            }
+        }
+        let span = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
+        Ok(Some(Probe { table, index, own, span, tests }))
+    }
+
+    /// Whether another entry of the span conflicts with this one.
+    pub fn conflicts_with(&self, key: &Key, cx: &Cx<'_>) -> Result<bool> {
+        let (other, eval) = (decode(self.table, self.index, key)?, cx.eval());
+        for (at, ty, function) in &self.tests {
+            let args = [self.own[*at].clone(), other[*at].clone()];
+            if function.call(&args, &[*ty, *ty], &eval)?.as_bool() != Some(true) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
 /// An entry that conflicts with this one. If the entry `is_new`, a stored one with the same key counts too.
 pub(crate) async fn conflict(
     table: &TableDescriptor,
@@ -76,27 +128,8 @@ pub(crate) async fn conflict(
     is_new: bool,
     cx: &mut Cx<'_>,
 ) -> Result<Option<Key>> {
-    let mut operators: Vec<&str> =
-        table.indexes[index.position].method.exclusion.iter().map(String::as_str).collect();
-    operators.sort_by_key(|symbol| *symbol != "=");
-    let own = decode(table, index, entry)?;
-    let (mut equal, mut tests) = (Vec::new(), Vec::new());
-    for (symbol, key) in operators.into_iter().zip(&index.layout.key) {
-        let (at, ty) = (key.ordinal as usize, key.ty);
-        match symbol {
-            _ if own[at].is_null() => return Ok(None),
-            "=" => equal.push(own[at].clone()),
-            _ => {
-                let function = sql::exclusion_operator(symbol, ty);
-                tests.push((
-                    at,
-                    ty,
-                    function.ok_or_else(|| corrupt("an exclusion operator does not exist"))?,
-                ));
-            }
-        }
-    }
-    let all = Span::prefix(Key::from(index.layout.encode_key_prefix(&equal)?));
+    let Some(probe) = Probe::new(table, index, entry)? else { return Ok(None) };
+    let (all, tests) = (probe.span.clone(), &probe.tests);
     let by_neighbours =
         matches!(tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"));
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
@@ -115,13 +148,7 @@ pub(crate) async fn conflict(
         let counted = crate::counters::ScanTarget::Index(table.indexes[index.position].oid);
         cx.counters().scanned(counted, 1, keys.len() as u64);
         for key in keys.iter().filter(|key| is_new || *key != entry) {
-            let (other, eval) = (decode(table, index, key)?, cx.eval());
-            let mut all_hold = true;
-            for (at, ty, function) in &tests {
-                let args = [own[*at].clone(), other[*at].clone()];
-                all_hold = all_hold && function.call(&args, &[*ty, *ty], &eval)?.as_bool() == Some(true);
-            }
-            if all_hold {
+            if probe.conflicts_with(key, cx)? {
                 return Ok(Some(key.clone()));
             }
         }

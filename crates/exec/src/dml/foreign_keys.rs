@@ -445,6 +445,11 @@ async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut
                 continue;
             }
             super::changed::require_same_tables(child.id, cx)?;
+            if let Some((entry, ScanTarget::Index(_))) =
+                target_key(&gone.table, &key.target_columns, &old, cx)?
+            {
+                erased(super::claims::lock_removed_target(entry, cx)).await?;
+            }
             let action = if new.is_some() { key.on_update } else { key.on_delete };
             let here = (&*gone.table, &key.target_columns[..]);
             let there = (&*child, &key.columns[..]);

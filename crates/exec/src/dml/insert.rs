@@ -7,9 +7,10 @@ use base::map::HashSet;
 use catalog::{IndexId, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Expr, Result};
+use proto::LockPurpose;
 use sql::plan::{OnConflict, RowLock};
 
-use super::RowWriter;
+use super::{RowWriter, claims};
 use crate::error::corrupt;
 use crate::operators::{BoxOperator, Cx, Next, OneByOne, Operator, eval_rows, scan::lock_options};
 
@@ -160,6 +161,7 @@ fn arbiter_keys(
 }
 
 /// The row that a proposed row conflicts with. For DO UPDATE it is locked; for DO NOTHING it is not read, and empty.
+/// If there is none, the keys are claimed.
 pub(super) async fn conflicting_row(
     writer: &RowWriter,
     row: &[Datum],
@@ -179,13 +181,12 @@ pub(super) async fn conflicting_row(
         candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
     }
     let keys: Vec<Key> = candidates.iter().map(|(key, _)| key.clone()).collect();
-    let found = match conflict {
-        OnConflict::Nothing(_) => cx.txn.get_now(&keys).await?,
-        OnConflict::Update { .. } => {
-            let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
-            cx.txn.get_now_locked(&keys, lock).await?
-        }
+    let indexes: Vec<Option<usize>> = candidates.iter().map(|(_, at)| *at).collect();
+    let purpose = match conflict {
+        OnConflict::Nothing(_) => LockPurpose::Claim,
+        OnConflict::Update { .. } => LockPurpose::ClaimOrLock,
     };
+    let found = claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?;
     for ((_, at), value) in candidates.iter().zip(&found) {
         let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
         cx.counters().looked_up(crate::counters::ScanTarget::index(table, index), 1, value.is_some().into());
@@ -199,12 +200,7 @@ pub(super) async fn conflicting_row(
     match candidates[hit].1 {
         None => writer.layout.primary.decoder(None).decode(keys[hit].as_bytes(), value, &mut old)?,
         Some(at) => {
-            // Read the row that the index entry refers to.
-            let index = &writer.layout.secondary[at];
-            let mut entry = Vec::new();
-            index.layout.decoder(None).decode(keys[hit].as_bytes(), value, &mut entry)?;
-            let key: Vec<Datum> = writer.layout.key_ordinals.iter().map(|o| entry[*o].clone()).collect();
-            let key = writer.layout.key_of(&key)?;
+            let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
             let value = cx.txn.get_now_locked(std::slice::from_ref(&key), lock).await?.pop().flatten();
             let value = value.ok_or_else(|| corrupt("an index entry refers to a row that does not exist"))?;

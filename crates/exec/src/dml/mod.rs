@@ -12,6 +12,7 @@
 pub(crate) mod by_row;
 mod cascade_order;
 pub(crate) mod changed;
+mod claims;
 pub(crate) mod delete;
 pub(crate) mod exclusion;
 pub(crate) mod foreign_keys;
@@ -22,6 +23,7 @@ mod referencing;
 pub(crate) mod routing;
 mod statement_end;
 pub(crate) mod target;
+pub(crate) mod target_scan;
 mod tree_target;
 mod tree_triggers;
 pub(crate) mod tree_writer;
@@ -87,12 +89,14 @@ pub(crate) fn build_target<'p>(
         PlanKind::Scan(plan) if plan.table.id == table.id && is_narrow(plan) => {
             (Box::new(scan::Scan::locking(plan, lock, LockWaitPolicy::Block)), TargetRows::Locked)
         }
+        PlanKind::Scan(plan) if plan.table.id == table.id => {
+            (Box::new(target_scan::TargetScan::new(plan, lock)), TargetRows::Locked)
+        }
         _ => (build(input), if gives_once(input) { TargetRows::Once } else { TargetRows::Joined }),
     }
 }
 
-/// Whether a scan has bounds. A change of a whole table locks no rows, because that would fill the lock table. A
-/// concurrent write causes a retry instead.
+/// Whether a scan has bounds. Without them it needs a limit on its locks: see [`target_scan`].
 fn is_narrow(plan: &Scan) -> bool {
     !plan.bounds.iter().any(KeyBounds::is_whole)
 }

@@ -3,6 +3,7 @@
 //! The entries of such rows end with the primary key, so rows with equal values share only a prefix. The check scans
 //! this prefix after the row is written, and fails if there are two entries. The scan is in the read set. So of two
 //! transactions that write the same values, only one can commit without seeing the other's entry.
+//! A check that is not deferred also announces its key, and waits for transactions that have announced the same.
 //!
 //! The checks of exclusion constraints ([`super::exclusion`]) run at the same times. Their keys are whole entries.
 
@@ -12,7 +13,7 @@ use base::{Key, Span};
 use catalog::{IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
 use datum::{Datum, Result};
 
-use super::{RowWriter, exclusion, violation};
+use super::{RowWriter, claims, exclusion, violation};
 use crate::error::out_of_memory;
 use crate::operators::{Cx, eval_rows, row_bytes};
 use crate::state::deferred::UniqueKeys;
@@ -81,8 +82,10 @@ pub(crate) async fn written(
         let (constraint, rules) = (descriptor.oid, descriptor.rules);
         let pending =
             UniqueKeys { table: table.clone(), index: index.id, constraint, rules, keys, _memory: memory };
-        if at_once || !rules.deferrable {
+        if at_once {
             check(&pending, cx).await?;
+        } else if !rules.deferrable {
+            check_waiting(&pending, cx).await?;
         } else {
             cx.state.triggers.unique.push(pending);
         }
@@ -97,7 +100,7 @@ pub(crate) async fn finish(cx: &mut Cx<'_>) -> Result<()> {
         if deferred.lock().defers(pending.constraint, pending.rules.initially_deferred) {
             deferred.lock().unique.push(Arc::new(pending));
         } else {
-            check(&pending, cx).await?;
+            super::erased(check_waiting(&pending, cx)).await?;
         }
     }
     Ok(())
@@ -113,33 +116,60 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
     Ok(())
 }
 
-/// Returns 23505 if one of the keys has several entries.
+/// Returns 23505 if one of the keys has several entries, or 23P01 for an exclusion constraint.
 async fn check(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
-    if pending.table.index(pending.index).is_some_and(|index| index.is_exclusion()) {
-        let layout = cx.layout(&pending.table)?;
-        let Some(index) = layout.index(pending.index) else { return Ok(()) };
-        for (key, _) in &pending.keys {
-            exclusion::check(&pending.table, index, key, cx).await?;
-        }
-        return Ok(());
-    }
+    let layout = cx.layout(&pending.table)?;
+    let Some(index) = layout.index(pending.index) else { return Ok(()) };
     for (key, row) in &pending.keys {
-        cx.yield_point().await?;
-        if cx.txn.scan_now(Span::prefix(key.clone())).await?.len() < 2 {
-            continue;
-        }
-        let layout = cx.layout(&pending.table)?;
-        let Some(index) = layout.index(pending.index) else { continue };
-        let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
-        return Err(violation::unique(
-            &pending.table,
-            &pending.table.indexes[index.position],
-            row,
-            &exprs,
-            cx,
-        ));
+        check_key(&pending.table, index, key, row, cx).await?;
     }
     Ok(())
+}
+
+/// The same, after waiting for uncommitted rows that conflict.
+async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
+    let (table, layout) = (&*pending.table, cx.layout(&pending.table)?);
+    let Some(index) = layout.index(pending.index) else { return Ok(()) };
+    let is_exclusion = table.indexes[index.position].is_exclusion();
+    for (key, row) in &pending.keys {
+        let probe = if is_exclusion { exclusion::Probe::new(table, index, key)? } else { None };
+        let span = probe.as_ref().map_or_else(|| Span::point(key.clone()), |probe| probe.span.clone());
+        // Beside the scan, so that it costs no round trip.
+        let announcing = claims::announce(key, span, cx).await;
+        let checking = super::erased(check_key(table, index, key, row, cx));
+        let (others, checked) = tokio::join!(biased; announcing, checking);
+        checked?;
+        let mut rivals = Vec::new();
+        for other in others {
+            if probe.as_ref().map_or(Ok(!is_exclusion), |probe| probe.conflicts_with(&other, cx))? {
+                rivals.push(other);
+            }
+        }
+        if !rivals.is_empty() {
+            super::erased(claims::wait_for_rivals(key, &rivals, cx)).await?;
+            super::erased(check_key(table, index, key, row, cx)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn check_key(
+    table: &TableDescriptor,
+    index: &IndexLayout,
+    key: &Key,
+    row: &[Datum],
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let descriptor = &table.indexes[index.position];
+    if descriptor.is_exclusion() {
+        return exclusion::check(table, index, key, cx).await;
+    }
+    cx.yield_point().await?;
+    if cx.txn.scan_now(Span::prefix(key.clone())).await?.len() < 2 {
+        return Ok(());
+    }
+    let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
+    Err(violation::unique(table, descriptor, row, &exprs, cx))
 }
 
 /// ON CONFLICT with NULLS NOT DISTINCT: the entries whose keys have NULLs and equal those of a row. Each comes with the

@@ -77,8 +77,10 @@ pub(super) async fn targets(
         keys.push(key);
         out.push(row);
     }
-    // A join returns few rows of many, so they are locked. A scan of a whole table takes no locks.
-    if joined && !keys.is_empty() {
+    // A join returns few rows of many, so it needs no limit on its locks.
+    if !joined {
+        super::target_scan::lock_rows(&keys, lock, cx).await?;
+    } else if !keys.is_empty() {
         let lock = lock_options(lock, LockWaitPolicy::Block, cx);
         cx.txn.get(&keys, Some(lock)).await?;
     }

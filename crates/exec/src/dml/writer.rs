@@ -10,6 +10,7 @@ use catalog::{IndexLayout, IndexState, TableDescriptor, TableLayout};
 use datum::{Datum, EvalContext, Expr, Result};
 use parking_lot::Mutex;
 
+use super::claims::{self, KeySource};
 use super::routing::PartitionConstraint;
 use super::tree_writer::TreeWriter;
 use super::{unique, violation};
@@ -61,6 +62,11 @@ impl RowWriter {
         let writer = RowWriter::new(table, cx)?;
         *writer.greatest.lock() = Some(Key::MIN);
         Ok(writer)
+    }
+
+    /// Whether it was made by [`RowWriter::filling`].
+    pub fn is_filling(&self) -> bool {
+        self.greatest.lock().is_some()
     }
 
     /// Whether another row may have this key.
@@ -220,11 +226,9 @@ impl RowWriter {
         uniques.retain(|unique| unique.0.is_some() || self.may_be_taken(key(unique)));
         if !uniques.is_empty() {
             let keys: Vec<Key> = uniques.iter().map(|unique| key(unique).clone()).collect();
-            let found = cx.txn.get_now(&keys).await?;
-            let taken = uniques.iter().zip(found).filter(|(_, value)| value.is_some());
-            if let Some((row, index)) = taken.map(|(&(index, row, _), _)| (row, index)).min() {
-                return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
-            }
+            let sources: Vec<KeySource> =
+                uniques.iter().map(|&(index, row, _)| KeySource { row, index }).collect();
+            claims::require_absent(self, &keys, &sources, rows, cx).await?;
         }
         if let Some((row, index)) = duplicate {
             return Err(cx.waiting(|cx| self.unique_violation(rows[row], index, cx)).await?);
@@ -236,7 +240,7 @@ impl RowWriter {
         for (key, value) in puts {
             cx.txn.put(key, value)?;
         }
-        let is_filling = self.greatest.lock().is_some();
+        let is_filling = self.is_filling();
         let change = if is_filling { RowChange::Copy } else { RowChange::Insert };
         cx.counters().changed(&self.layout.table, change, rows.len());
         if unique::is_needed(self.table()) {
@@ -364,11 +368,10 @@ impl RowWriter {
         }
         if !checks.is_empty() {
             let keys: Vec<Key> = checks.iter().map(|(key, ..)| key.clone()).collect();
-            let found = cx.txn.get_now(&keys).await?;
-            if let Some(at) = found.iter().position(Option::is_some) {
-                let (_, row, index) = checks[at];
-                return Err(cx.waiting(|cx| self.unique_violation(pairs[row].1, index, cx)).await?);
-            }
+            let sources: Vec<KeySource> =
+                checks.iter().map(|&(_, row, index)| KeySource { row, index }).collect();
+            let rows: Vec<&[Datum]> = pairs.iter().map(|(_, new)| *new).collect();
+            super::erased(claims::require_absent(self, &keys, &sources, &rows, cx)).await?;
             if checks.len() > 1 {
                 let mut seen: HashSet<&Key> = HashSet::default();
                 if let Some((_, row, index)) = checks.iter().find(|(key, ..)| !seen.insert(key)) {

@@ -16,7 +16,7 @@ use crate::planted::{self, Bug};
 /// How long to wait for a lock that no statement requested.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 fn options(strength: LockStrength) -> LockOptions {
-    LockOptions::new(strength, LockWait::Wait(WAIT_MAX))
+    LockOptions::new(strength, LockWait::Wait(WAIT_MAX)).with_purpose(proto::LockPurpose::Hold)
 }
 
 /// Whether the lock failed, so that the read can continue without it.

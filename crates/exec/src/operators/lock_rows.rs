@@ -84,7 +84,7 @@ fn locking<'p>(plan: &'p Plan, target: &LockTarget, wanted: u64, cx: &Cx<'_>) ->
             if !is_one_row(scan) && !all {
                 return None;
             }
-            let scan = scan::Scan::locking(scan, target.lock, target.wait);
+            let scan = scan::Scan::holding(scan, target.lock, target.wait);
             Some(Box::new(Monitor::new(plan, Box::new(scan))))
         }
         _ => None,
@@ -206,7 +206,7 @@ async fn lock(batch: Batch, targets: &[LockTarget], as_of: Timestamp, cx: &mut C
     let mut keep = vec![true; batch.len()];
     for target in targets {
         let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
-        let lock = lock_options(target.lock, target.wait, cx);
+        let lock = lock_options(target.lock, target.wait, cx).with_purpose(proto::LockPurpose::Hold);
         let mut keys: Vec<Key> = Vec::with_capacity(batch.len());
         let mut of_row = Vec::with_capacity(batch.len());
         for (row, keep) in batch.rows().zip(&keep) {

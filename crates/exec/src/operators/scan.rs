@@ -57,17 +57,30 @@ pub(crate) fn lock_options(lock: RowLock, wait: LockWaitPolicy, cx: &Cx<'_>) -> 
 pub(crate) struct Scan<'p> {
     plan: &'p plan::Scan,
     lock: Option<(RowLock, LockWaitPolicy)>,
+    /// The statement does not change the rows that it locks.
+    only_holds: bool,
     open: Option<Open>,
 }
 
 impl<'p> Scan<'p> {
     pub fn new(plan: &'p plan::Scan) -> Scan<'p> {
-        Scan { plan, lock: None, open: None }
+        Scan { plan, lock: None, only_holds: false, open: None }
     }
 
     /// A scan that locks the rows it finds, and returns their newest versions.
     pub fn locking(plan: &'p plan::Scan, lock: RowLock, wait: LockWaitPolicy) -> Scan<'p> {
-        Scan { plan, lock: Some((lock, wait)), open: None }
+        Scan { plan, lock: Some((lock, wait)), only_holds: false, open: None }
+    }
+
+    /// The same for SELECT: an INSERT of a duplicate does not wait for these locks.
+    pub fn holding(plan: &'p plan::Scan, lock: RowLock, wait: LockWaitPolicy) -> Scan<'p> {
+        Scan { only_holds: true, ..Scan::locking(plan, lock, wait) }
+    }
+
+    /// The next rows are not locked.
+    pub fn stop_locking(&mut self) {
+        self.lock = None;
+        self.open.iter_mut().for_each(|open| open.set_lock(None));
     }
 }
 
@@ -79,7 +92,10 @@ impl Operator for Scan<'_> {
         }
         Box::pin(async move {
             if self.open.is_none() {
-                self.open = Some(Open::new(self.plan, self.lock, cx).await?);
+                let open = self.open.insert(Open::new(self.plan, self.lock, cx).await?);
+                if self.only_holds || self.lock.is_none() {
+                    open.set_lock(open.lock.map(|lock| lock.with_purpose(proto::LockPurpose::Hold)));
+                }
             }
             match &mut self.open {
                 Some(open) => {
@@ -297,6 +313,16 @@ impl Open {
             uncounted: 0,
             layout,
         })
+    }
+
+    /// Replaces the lock of a scan that locks.
+    fn set_lock(&mut self, lock: Option<LockOptions>) {
+        self.lock = lock;
+        match (&mut self.fetcher, &mut self.source) {
+            (Some(fetcher), _) => fetcher.lock = lock,
+            (None, Source::Spans { stream: Some(stream), .. }) => stream.set_lock(lock),
+            (None, _) => {}
+        }
     }
 
     /// Whether nothing remains to be read.

@@ -46,7 +46,7 @@ impl Session {
         }
     }
 
-    fn bind_control(&mut self, prepared: &Prepared) -> Result<Option<Statement>> {
+    pub(super) fn bind_control(&mut self, prepared: &Prepared) -> Result<Option<Statement>> {
         let Some(parsed) = &prepared.parsed else { return Ok(None) };
         let session = self.statement_session();
         let context = session.bind_context(&[]);
@@ -230,6 +230,7 @@ impl Session {
 
     /// Commits the transaction block. After a conflict it is retried. After an error it is rolled back.
     pub(super) async fn commit_log(&mut self) -> Result<()> {
+        self.refuse_doomed_commit()?;
         let cancel = self.shared.cancel.clone();
         let timeout = self.shared.change_settings(|settings| settings.fast().statement_timeout);
         let deadline = timeout.map(|limit| Instant::now() + limit);
@@ -414,6 +415,7 @@ impl Session {
                     self.drop_tx();
                     self.fail_portals();
                 }
+                self.tx.iter_mut().for_each(Tx::unlock_since_savepoint);
                 let savepoint = self.tx.as_ref().and_then(|tx| tx.savepoints.last());
                 self.shared.advisory.rollback_to(savepoint.map_or(0, |frame| frame.advisory));
                 self.shared.table_locks.rollback_to(self.tx.as_ref().map_or(0, |tx| tx.savepoints.len()));

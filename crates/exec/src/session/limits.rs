@@ -20,13 +20,13 @@ impl Session {
         limit.map(|limit| Instant::now() + limit)
     }
 
-    /// Waits until the locks of an ended transaction are released: when the client gets the answer, others can take
+    /// Waits until the locks of an ended transaction or savepoint are released: when the client gets the answer, others can take
     /// them.
     pub(super) async fn wait_for_unlock(&mut self) {
         if self.shared.table_locks.is_releasing() {
             Box::pin(self.shared.table_locks.released()).await;
         }
-        if self.tx.is_none()
+        if self.tx.as_mut().is_none_or(|tx| std::mem::take(&mut tx.txn.is_unlocking))
             && let Some(txn) = self.shared.txn()
         {
             self.node.coordinator.unlocked(txn).await;

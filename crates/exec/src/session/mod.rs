@@ -23,6 +23,7 @@ mod ddl_locks;
 mod escalation;
 mod exported_snapshot;
 mod frame;
+mod fresh_snapshot;
 mod function_call;
 mod limits;
 mod listen;

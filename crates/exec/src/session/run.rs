@@ -140,6 +140,9 @@ impl Session {
         if self.log.replay_state != ReplayState::Complete
             && !matches!(kind, StatementKind::Commit | StatementKind::Rollback)
         {
+            if let Some(completion) = self.leave_doomed_savepoint(portal, kind)? {
+                return Ok(completion);
+            }
             Box::pin(self.catch_up(portal)).await?;
         }
         if kind.is_transaction_control() {
@@ -185,7 +188,9 @@ impl Session {
             self.shared.notices.lock().clear();
             recorder.restart();
             let cancel = self.shared.cancel.clone();
-            guard(&cancel, deadline, Box::pin(self.replay(failure, Some(&mut *portal)))).await?;
+            let duplicate = self.take_duplicate();
+            let replayed = guard(&cancel, deadline, Box::pin(self.replay(failure, Some(&mut *portal)))).await;
+            replayed.map_err(|error| self.doom(error, duplicate))?;
         }
     }
 
@@ -287,6 +292,9 @@ impl Session {
     ) -> Result<Option<Completion>> {
         if kind.needs_snapshot() {
             self.ensure_tx_for(kind).await?;
+            if portal.sees.is_none() {
+                self.renew_snapshot()?;
+            }
             if !self.log.contested.is_empty()
                 && matches!(kind, StatementKind::Ddl(_) | StatementKind::Utility("DO"))
             {

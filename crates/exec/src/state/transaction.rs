@@ -185,8 +185,10 @@ impl Tx {
     /// Adds the descriptors of these tables to the read set.
     pub fn add_table_reads(&mut self, tables: &[(DescriptorId, u64)]) {
         for (table, _) in tables {
-            // System tables never change.
-            if catalog::system::table_by_id(*table).is_none() && self.planned.insert(*table) {
+            // System tables never change, but their rows come from the catalog of the snapshot.
+            if catalog::system::table_by_id(*table).is_some() {
+                self.txn.has_unlisted_reads = true;
+            } else if self.planned.insert(*table) {
                 self.txn.add_read_with(stored_catalog::read_span(*table), &self.stored.version);
                 if let Some(parent) =
                     self.catalog.table_by_id(*table).filter(|table| !table.inheritance.children.is_empty())
@@ -264,6 +266,7 @@ impl Tx {
         self.open_objects.close_where(|object| object.depth > at);
         let Some(frame) = self.savepoints.last() else { return Ok(at) };
         self.txn.rollback_to(frame.savepoint);
+        self.txn.unlock_since(frame.savepoint);
         let catalog = frame.catalog.clone();
         *self.deferred.lock() = frame.deferred.clone();
         let mut settings = frame.settings.clone();
@@ -280,6 +283,13 @@ impl Tx {
         shared.counters.rollback_to(&frame.changes);
         self.restore_catalog(catalog);
         Ok(at)
+    }
+
+    /// After a statement has failed: frees the row locks that were taken since the last savepoint.
+    pub fn unlock_since_savepoint(&mut self) {
+        if let Some(frame) = self.savepoints.last() {
+            self.txn.unlock_since(frame.savepoint);
+        }
     }
 
     /// RELEASE SAVEPOINT. Returns the savepoint's position, counted from the first.

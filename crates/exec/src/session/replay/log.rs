@@ -124,6 +124,8 @@ pub(in crate::session) enum ReplayState {
 pub(in crate::session) struct Log {
     pub steps: Vec<Arc<Step>>,
     pub replay_state: ReplayState,
+    /// The names of its savepoints, if it is lost because of a duplicate key ([`super::doomed`]).
+    pub doomed: Option<Vec<String>>,
     /// The setting transaction_replay is on.
     pub wanted: bool,
     /// Why the transaction cannot be replayed.
@@ -161,6 +163,7 @@ impl Default for Log {
         Log {
             steps: Vec::new(),
             replay_state: ReplayState::Complete,
+            doomed: None,
             wanted: true,
             barred: None,
             block: Block::Implicit,

@@ -21,6 +21,7 @@
 
 mod copy;
 mod digest;
+mod doomed;
 mod log;
 mod recorder;
 
@@ -180,9 +181,7 @@ impl Session {
     pub(super) async fn catch_up(&mut self, next: &mut Portal) -> Result<()> {
         match self.log.replay_state {
             ReplayState::Complete => Ok(()),
-            ReplayState::Lost => {
-                Err(serialization_failure().detail("An earlier conflict has ended the transaction."))
-            }
+            ReplayState::Lost => Err(self.lost_error()),
             ReplayState::Behind => {
                 let stopped = serialization_failure().detail("A retry of the transaction was stopped.");
                 self.replay((stopped, None), Some(next)).await
@@ -328,11 +327,15 @@ impl Session {
 
     /// Drops the transaction: only ROLLBACK is possible.
     fn give_up(&mut self, outcome: Outcome) {
+        self.lose();
+        self.node.replays.ended(outcome);
+    }
+
+    fn lose(&mut self) {
         self.drop_tx();
         self.shared.table_locks.end_transaction();
         self.log.replay_state = ReplayState::Lost;
         self.log.steps = Vec::new();
-        self.node.replays.ended(outcome);
     }
 
     /// The keys that the current attempt has read, or the last attempt if its commit has consumed it.

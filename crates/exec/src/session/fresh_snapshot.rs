@@ -1,0 +1,28 @@
+//! While a transaction has read nothing, each of its statements takes a new snapshot.
+//!
+//! So a transaction that begins with SAVEPOINT, or with a wait of any kind, does not then read an old state.
+
+use datum::Result;
+use sql::statement::IsolationLevel;
+
+use super::Session;
+
+impl Session {
+    /// Before a statement of the client begins.
+    pub(super) fn renew_snapshot(&mut self) -> Result<()> {
+        let Some(tx) = &mut self.tx else { return Ok(()) };
+        let is_kept = match tx.statements {
+            // The first statement has just taken it.
+            0 => tx.savepoints.is_empty(),
+            // Applications that ask for these levels fix their snapshot with any query, even SELECT 1.
+            _ => {
+                matches!(self.isolation, Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable))
+            }
+        };
+        // A cursor reads later, at the snapshot of its DECLARE.
+        if is_kept || self.portals.values().any(|portal| portal.sees.is_some() || portal.has_begun()) {
+            return Ok(());
+        }
+        tx.txn.renew_if_unread()
+    }
+}
