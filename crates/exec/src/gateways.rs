@@ -33,6 +33,9 @@ pub trait Gateways: Send + Sync {
     /// Resets statement statistics at all other nodes. Returns those that have not answered.
     fn reset_statements(&self, filter: StatementKey) -> BoxFuture<'_, Vec<NodeId>>;
 
+    /// Makes all other nodes drop their cached values of the sequence with this counter. Waits for those that answer.
+    fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()>;
+
     /// The jobs of the other nodes, and those that the SQL layer of this node does not know.
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>>;
 

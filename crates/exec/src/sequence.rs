@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use txn::{Coordinator, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
+use crate::node::Node;
 
 /// The number of values that a node takes at once, unless the sequence has a larger CACHE. Values that are left when
 /// the node stops are lost, as after a crash of PostgreSQL.
@@ -87,8 +88,11 @@ impl Sequences {
         Some(value)
     }
 
-    /// Drops the cached values, because the sequence was changed or dropped.
-    pub fn forget(&self, sequence: DescriptorId) {
+    /// Drops the cached values, because the sequence was changed.
+    async fn forget(&self, sequence: DescriptorId) {
+        let Some(last_block) = self.last_blocks.lock().get(&sequence).cloned() else { return };
+        // A block that is being fetched may have been taken before the change.
+        let _fetched = last_block.lock().await;
         self.blocks.lock().remove(&sequence);
     }
 
@@ -144,7 +148,7 @@ impl Sequences {
                 })
             })
             .await;
-        self.forget(id);
+        self.forget(id).await;
         done.map_err(|error| from_txn(&error))
     }
 
@@ -184,6 +188,20 @@ impl Sequences {
         };
         let block = self.blocks.lock().get(&id).copied();
         Ok(seen(sequence, stored, block))
+    }
+}
+
+impl Node {
+    /// Drops the values that this node has cached for the sequence with this counter.
+    pub async fn forget_sequence_here(&self, counter: u32) {
+        self.sequences.forget(DescriptorId(counter)).await;
+    }
+
+    /// After a change of a sequence: makes the other nodes drop their cached values.
+    pub(crate) async fn forget_sequence_elsewhere(&self, counter: DescriptorId) {
+        if let Some(gateways) = self.gateways.get() {
+            gateways.forget_sequence(counter.0).await;
+        }
     }
 }
 

@@ -137,8 +137,9 @@ impl Ddl<'_> {
             require_within_bounds(&next, last)?;
             return self.restart_sequence(next, last).await;
         }
-        // The values that this node has cached follow the old definition.
+        // The values that the nodes have cached follow the old definition.
         self.node.sequences.give_back(sequence).await?;
+        self.node.forget_sequence_elsewhere(sequence.counter).await;
         if next.min > sequence.min || next.max < sequence.max {
             require_within_bounds(&next, self.node.sequences.state(sequence).await?.last)?;
         }

@@ -22,6 +22,7 @@ impl StatementSession {
             }
             AsyncOperation::Set(id, last, called) => {
                 self.node.sequences.set(id, SequenceState { last, called }).await?;
+                self.node.forget_sequence_elsewhere(id).await;
                 self.recorded.note_set(id, last, called);
                 Ok(())
             }

@@ -187,6 +187,12 @@ impl Handlers {
                 Some(sql) => encode(&sql.table_locks.answer(message).await),
                 None => encode(&table_locks::Answer::NoSessions),
             },
+            Call::ForgetSequence(counter) => {
+                if let Some(sql) = self.txns.sql.get() {
+                    sql.forget_sequence_here(counter).await;
+                }
+                encode(&true)
+            }
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

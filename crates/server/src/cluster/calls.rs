@@ -120,6 +120,8 @@ pub enum Call {
     Promise(TxnRef, Timestamp),
     /// `WritePressure`: how far the engines of the node are behind its writes.
     WritePressure,
+    /// `bool`: drops the cached values of the sequence with this counter. Always true.
+    ForgetSequence(u32),
 }
 
 impl Call {
@@ -160,6 +162,7 @@ impl Call {
             | Call::TracedRange { .. } => Version::PLACEMENT,
             Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
             Call::Promise(..) | Call::WritePressure => Version::RELEASE_0_3,
+            Call::ForgetSequence(_) => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
             Call::TableLocks(_) => Version::RELEASE_0_3,
             Call::Guarded { .. } => Version::RELEASE_0_3,

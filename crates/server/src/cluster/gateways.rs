@@ -93,6 +93,19 @@ impl exec::Gateways for OtherGateways {
         Box::pin(async move { self.0.peers.ask_all::<bool>(&call).await.missing })
     }
 
+    fn forget_sequence(&self, counter: u32) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let peers = &self.0.peers;
+            let (me, live) = (peers.me().node, peers.live());
+            let mut waited_for = Vec::new();
+            for node in peers.members().into_iter().filter(|node| *node != me) {
+                let telling = tokio::spawn(tell_of_sequence(Arc::downgrade(&self.0), node, counter));
+                waited_for.extend(live.contains(&node).then_some(telling));
+            }
+            drop(tokio::time::timeout(ANSWER_WITHIN, join_all(waited_for)).await);
+        })
+    }
+
     fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>> {
         Box::pin(inspection::jobs(&self.0.ranges))
     }
@@ -133,6 +146,21 @@ impl exec::Gateways for OtherGateways {
             if notices.enqueue(node, &notifications) {
                 tokio::spawn(deliver(Arc::downgrade(&self.0), node));
             }
+        }
+    }
+}
+
+/// Tells a node that a sequence has changed, until it answers or has been silent for [`GIVE_UP_AFTER`].
+async fn tell_of_sequence(gateways: Weak<Inner>, to: NodeId, counter: u32) {
+    let (call, since) = (Call::ForgetSequence(counter), Instant::now());
+    while let Some(peers) = gateways.upgrade().map(|gateways| gateways.peers.clone()) {
+        match tokio::time::timeout(ANSWER_WITHIN, peers.call_around::<bool>(to, &call)).await {
+            Ok(Ok(_) | Err(rpc::CallError::TooOld(_))) => return,
+            _ if since.elapsed() > GIVE_UP_AFTER => {
+                tracing::warn!(%to, counter, "a node does not answer; it may still return cached values of a sequence");
+                return;
+            }
+            _ => tokio::time::sleep(PAUSE).await,
         }
     }
 }
