@@ -48,6 +48,15 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("commit-below-promise", "--workloads bulk", || txn(txn::planted::Bug::CommitBelowPromise)),
     ("unsliced-prepare", "--workloads bulk", || txn(txn::planted::Bug::UnslicedPrepare)),
     ("permit-held-while-waiting", "--workloads bulk", || range(range::planted::Bug::PermitHeldWhileWaiting)),
+    ("writer-ignores-barrier", "--faults isolation --workloads table-lock", || {
+        exec(exec::planted::Bug::WriterIgnoresBarrier)
+    }),
+    ("commit-after-lift", "--faults isolation --workloads table-lock", || {
+        exec(exec::planted::Bug::CommitAfterLift)
+    }),
+    ("replan-drops-table-lock", "--faults hand-over --workloads table-lock", || {
+        exec(exec::planted::Bug::ReplanDropsTableLock)
+    }),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
         txn(txn::planted::Bug::ResolveUnrecorded)
@@ -70,6 +79,12 @@ fn range(bug: range::planted::Bug) {
 #[cfg(debug_assertions)]
 fn catalog(bug: catalog::planted::Bug) {
     std::mem::forget(catalog::planted::plant(bug));
+}
+
+/// Activates a bug of `exec` until the program ends.
+#[cfg(debug_assertions)]
+fn exec(bug: exec::planted::Bug) {
+    std::mem::forget(exec::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.

@@ -13,6 +13,7 @@ mod queue;
 mod register;
 mod sequence;
 mod set;
+mod table_lock;
 
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
@@ -56,6 +57,7 @@ const KINDS: &[(&str, Make)] = &[
     ("register", || Box::new(register::Register::default())),
     ("sequence", || Box::new(sequence::Sequence::default())),
     ("set", || Box::new(set::Set::default())),
+    ("table-lock", || Box::new(table_lock::TableLock::default())),
 ];
 
 /// The workloads of release 0.2.0, in their order then.
