@@ -32,3 +32,6 @@ pub use manager::{Barriers, LockStatus, Manager, Parts};
 pub use modes::{conflict, is_weak};
 pub use request::{Barrier, Owner, Request, RequestId};
 pub use session::{Noted, SessionLocks};
+
+#[cfg(test)]
+mod tests;

@@ -25,5 +25,6 @@ mod small_scope;
 mod spill;
 mod statements;
 mod statistics;
+mod table_locks;
 mod temporary;
 mod types;
