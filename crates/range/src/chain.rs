@@ -57,15 +57,13 @@ pub(crate) struct View {
     pub epoch: u64,
 }
 
-/// Which locks are released.
+/// The transaction is over: all locks that it took in this range are released, those that a split has moved away
+/// included.
+///
+/// A prepare releases none. The next holder could only wait for the intent, outside of the queue and of the graph of
+/// waits, whereas the Unlock after the commit wakes it with the commit timestamp.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Release {
-    /// The locks that the transaction holds in this range.
-    Here(TxnId),
-    /// All locks that the transaction took in this range, those that a split has moved away included: the transaction
-    /// is over.
-    Everywhere(TxnId),
-}
+pub(crate) struct Release(pub TxnId);
 
 /// What to do once the fate of an effect is known.
 #[derive(Default)]
@@ -163,8 +161,7 @@ impl Chain {
             }
             chain.in_flight.settle(&command, fate);
             match (fate, release) {
-                (Fate::Applied, Some(Release::Everywhere(txn))) => chain.locks.release_txn(txn),
-                (Fate::Applied, Some(Release::Here(txn))) => chain.locks.release_here(txn),
+                (Fate::Applied, Some(Release(txn))) => chain.locks.release_txn(txn),
                 (Fate::Unknown, _) => {
                     chain.in_flight.close();
                     chain.locks.close();

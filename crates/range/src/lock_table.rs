@@ -260,29 +260,20 @@ impl LockTable {
 
     /// Releases all locks of a transaction that is over, in ranges that were split off too.
     pub(crate) fn release_txn(&self, txn: TxnId) {
-        let elsewhere = self.release(txn, |inner| inner.elsewhere.remove(&txn));
-        for range in elsewhere.flatten().unwrap_or_default() {
-            self.handoffs.release(range, txn);
-        }
-    }
-
-    /// Releases all locks that a transaction holds in this range: its intents now protect the keys.
-    pub(crate) fn release_here(&self, txn: TxnId) {
-        self.release(txn, |_| ());
-    }
-
-    fn release<T>(&self, txn: TxnId, then: impl FnOnce(&mut Inner) -> T) -> Option<T> {
         self.rmw_queue.release(txn);
         if self.keys.load(Ordering::Acquire) == 0 {
-            return None;
+            return;
         }
         let mut inner = self.inner.lock();
         for key in inner.by_txn.remove(&txn).unwrap_or_default().keys {
             self.release_one(&mut inner, &key, txn);
         }
-        let out = then(&mut inner);
+        let elsewhere = inner.elsewhere.remove(&txn);
         self.count(&inner);
-        Some(out)
+        drop(inner);
+        for range in elsewhere.unwrap_or_default() {
+            self.handoffs.release(range, txn);
+        }
     }
 
     /// Whether a transaction holds or waits for a lock on one of these keys.

@@ -30,6 +30,9 @@ const COMMANDS_AT_ONCE: usize = 16;
 /// Transactions in one such command.
 const GATHERED_MAX: usize = 128;
 
+/// The number of small jobs that are not delayed after [`IntentResolver::hurry`].
+const HURRIED: usize = 8;
+
 /// Intents to resolve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cleanup {
@@ -47,6 +50,8 @@ pub(crate) struct IntentResolver {
     queue_max: usize,
     delay: Duration,
     queued: AtomicUsize,
+    /// The next jobs that are not delayed.
+    hurried: AtomicUsize,
     gathered: Mutex<Vec<Cleanup>>,
     slots: Semaphore,
     busy: Arc<AtomicUsize>,
@@ -74,6 +79,7 @@ impl IntentResolver {
             queue_max,
             delay,
             queued: AtomicUsize::new(0),
+            hurried: AtomicUsize::new(0),
             gathered: Mutex::default(),
             slots: Semaphore::new(LARGE_AT_ONCE),
             busy: Arc::default(),
@@ -98,6 +104,12 @@ impl IntentResolver {
         }
     }
 
+    /// A transaction of this node had to look up and resolve an intent that was only waiting for its clean-up. That costs
+    /// a log entry while it holds its locks. So rows are contended, and this node's next intents should not wait either.
+    pub fn hurry(&self) {
+        self.hurried.store(HURRIED, Ordering::Relaxed);
+    }
+
     /// Adds a job, unless the queue is full.
     pub fn take(coordinator: &Arc<Coordinator>, job: Cleanup) {
         let intent_resolver = &coordinator.intent_resolver;
@@ -106,12 +118,15 @@ impl IntentResolver {
             coordinator.metrics.cleanups_dropped.inc();
             return;
         }
+        let take_one = |left: usize| left.checked_sub(1);
+        let is_hurried =
+            intent_resolver.hurried.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take_one).is_ok();
         let large = if job.bytes > SMALL_BYTES {
             Some(job)
         } else {
             let mut gathered = intent_resolver.gathered.lock();
             gathered.push(job);
-            if gathered.len() > 1 {
+            if gathered.len() > 1 && !is_hurried {
                 // A task is already waiting, and will do this job too.
                 return;
             }
@@ -127,7 +142,9 @@ impl IntentResolver {
                 }
                 1
             } else {
-                tokio::time::sleep(intent_resolver.delay).await;
+                if !is_hurried {
+                    tokio::time::sleep(intent_resolver.delay).await;
+                }
                 let jobs = std::mem::take(&mut *intent_resolver.gathered.lock());
                 let count = jobs.len();
                 owned.resolve_together(jobs).await;

@@ -49,6 +49,12 @@ pub enum Liveness {
 pub trait Peers: Send + Sync + 'static {
     /// Asks the transaction's coordinator.
     fn liveness(&self, txn: TxnRef) -> BoxFuture<'_, Liveness>;
+
+    /// Waits at the transaction's coordinator for its end, at most `bound`. Returns whether it has ended. `None`: the
+    /// coordinator has not answered, or cannot be asked that.
+    fn ended(&self, _txn: TxnRef, _bound: Duration) -> BoxFuture<'_, Option<bool>> {
+        Box::pin(async { None })
+    }
 }
 
 /// A transaction that has met an intent.
@@ -166,7 +172,10 @@ impl Coordinator {
             return ended.then_some(()).ok_or_else(blocked);
         }
         match self.decide(owner.id, &intent.anchor, intent.birth).await? {
-            Verdict::Decided(decision) => self.resolve(owner.id, keys, decision, None).await,
+            Verdict::Decided(decision) => {
+                self.intent_resolver.hurry();
+                self.resolve(owner.id, keys, decision, None).await
+            }
             // An absent record says nothing about other intents of the transaction. So only the intents of this
             // prepare are removed.
             Verdict::Forgotten => self.resolve(owner.id, keys, Decision::Aborted, Some(intent.number)).await,
@@ -199,7 +208,15 @@ impl Coordinator {
         let start = tokio::time::Instant::now();
         let mut tries = 0;
         while start.elapsed() < bound {
-            tokio::time::sleep(self.pause(tries)).await;
+            let ended = match &self.peers {
+                Some(peers) => peers.ended(owner.clone(), bound.saturating_sub(start.elapsed())).await,
+                None => None,
+            };
+            match ended {
+                Some(true) => return true,
+                Some(false) => continue,
+                None => tokio::time::sleep(self.pause(tries)).await,
+            }
             tries += 1;
             if !self.is_pending(intent).await {
                 return true;

@@ -45,7 +45,7 @@ impl Write for CommitRequest {
     }
 
     fn release(&self) -> Option<Release> {
-        Some(Release::Everywhere(self.txn.id))
+        Some(Release(self.txn.id))
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {

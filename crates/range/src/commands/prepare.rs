@@ -9,7 +9,6 @@ use storage::mvcc::write;
 
 use super::evaluation::{FirstLook, above};
 use super::{BULK_WRITES, Evaluation, WaitPolicy, WantedLocks, Write, cost_of};
-use crate::chain::Release;
 use crate::in_flight::Footprint;
 use crate::latch::{LatchSet, Mode};
 
@@ -69,15 +68,6 @@ impl Write for PrepareRequest {
         let lock = |write: &'_ proto::Write| WantedLocks::strength(write.value.as_ref());
         let keys = self.writes.iter().map(|write| (&write.key, lock(write))).collect();
         Some(WantedLocks { txn: &self.txn, start_ts: self.start_ts, keys, policy: WaitPolicy::YoungerOnly })
-    }
-
-    fn release(&self) -> Option<Release> {
-        if self.number >= Intent::OPEN_NUMBERS {
-            // Other keys of this range may get their intents much later.
-            return None;
-        }
-        // From now on the intents protect the keys instead of the locks.
-        Some(Release::Here(self.txn.id))
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {

@@ -38,7 +38,7 @@ impl Write for UpdateRequest {
     }
 
     fn release(&self) -> Option<Release> {
-        Some(Release::Everywhere(self.txn.id))
+        Some(Release(self.txn.id))
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {

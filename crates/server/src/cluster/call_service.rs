@@ -132,6 +132,7 @@ impl Handlers {
             Call::IsLive(txn) => encode(&self.txns.local_txn(&txn)),
             Call::Promise(txn, above) => encode(&Box::pin(self.txns.local_promise(&txn, above)).await),
             Call::WritePressure => encode(&WritePressure::of(&self.engines)),
+            Call::AwaitEnd(txn, bound) => encode(&self.txns.local_end(&txn, bound).await),
             Call::Descriptors => encode(&store.descriptors().unwrap_or_default()),
             Call::Statuses(span) => encode(&self.ranges.local(&span).await.unwrap_or_default()),
             Call::Closed(closed) => encode(&store.learn_closed(&closed)),

@@ -103,6 +103,8 @@ pub enum Call {
     WaitReport(lock_waits::Question),
     /// `bool`: tells a wait at the node to end a cycle. Always true.
     WaitRuling(lock_waits::Ruling),
+    /// `bool`: whether a transaction that the node coordinates has ended. The answer waits for that, at most this long.
+    AwaitEnd(TxnRef, Duration),
     /// As [`Call::Range`] or [`Call::TracedRange`], for a request with guards.
     Guarded {
         /// The range.
@@ -160,7 +162,7 @@ impl Call {
             | Call::Repair(_)
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
-            Call::WaitReport(_) | Call::WaitRuling(_) => Version::RELEASE_0_3,
+            Call::WaitReport(_) | Call::WaitRuling(_) | Call::AwaitEnd(..) => Version::RELEASE_0_3,
             Call::Promise(..) | Call::WritePressure => Version::RELEASE_0_3,
             Call::ForgetSequence(_) => Version::RELEASE_0_3,
             Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,

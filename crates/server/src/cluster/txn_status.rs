@@ -16,6 +16,9 @@ use super::peers::Peers;
 /// that hangs.
 pub(super) const LOCKS_OUTLIVE: Duration = Duration::from_millis(1500);
 
+/// How long one call waits for the end of a transaction. Well below the timeout of [`Peers::look_up`].
+const AWAIT_MAX: Duration = Duration::from_millis(250);
+
 /// The SQL layer of this node, for the ranges below it and for the other nodes. Empty while the node starts, because the
 /// SQL layer needs the ranges first. Cheap to clone.
 #[derive(Clone, Default)]
@@ -57,6 +60,15 @@ impl TxnStatus {
             return false;
         };
         sql.coordinator.promise(txn.id, above).await
+    }
+
+    /// Waits at most `bound` for the end of a transaction that this node coordinates. Returns whether it is over.
+    pub async fn local_end(&self, txn: &TxnRef, bound: Duration) -> bool {
+        let sql = self.sql.get().filter(|_| txn.process == self.peers.me().process);
+        match sql.map(|sql| sql.coordinator.live().clone()) {
+            Some(live) => live.ended(txn.id, bound.min(AWAIT_MAX)).await,
+            None => true,
+        }
     }
 
     /// Returns the read lease of this node on a key. `None` if an earlier run of this process held the lease: its
@@ -111,6 +123,10 @@ impl range::Coordinators for TxnStatus {
 }
 
 impl txn::Peers for TxnStatus {
+    fn ended(&self, txn: TxnRef, bound: Duration) -> BoxFuture<'_, Option<bool>> {
+        Box::pin(async move { self.peers.look_up(txn.coordinator, &Call::AwaitEnd(txn, bound)).await })
+    }
+
     fn liveness(&self, txn: TxnRef) -> BoxFuture<'_, Liveness> {
         Box::pin(async move {
             if self.peers.is_gone(txn.coordinator, txn.process) {
