@@ -15,6 +15,9 @@ const BUGS: &[(&str, &str, fn())] = &[
         range(range::planted::Bug::DeadSpanMissesInFlight)
     }),
     ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
+    ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
+        std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
+    }),
     ("vote-within-lease", "--faults usurper --workloads on-call,ddl", || {
         replica::plant(replica::Bug::VoteWithinLease)
     }),

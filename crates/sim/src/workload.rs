@@ -7,6 +7,7 @@ mod bulk;
 mod counter;
 mod ddl;
 mod ddl_objects;
+mod deadlocks;
 mod history;
 mod on_call;
 mod queue;
@@ -52,6 +53,7 @@ const KINDS: &[(&str, Make)] = &[
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),
+    ("deadlocks", || Box::new(deadlocks::Deadlocks::default())),
     ("on-call", || Box::new(on_call::OnCall)),
     ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),

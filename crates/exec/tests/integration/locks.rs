@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::Key;
+use base::version::{ClusterVersion, Version};
+use exec::{Node, NodeParts};
 
 use crate::support::{Client, World};
 
@@ -150,8 +152,7 @@ async fn locks_end_with_their_process() {
     );
 }
 
-/// The session that closes a cycle of waits gets an error after deadlock_timeout. It is not retried, because it would
-/// get the same error.
+/// The session with the smaller deadlock_timeout gets the error. It is not retried, because it would get the same error.
 #[tokio::test]
 async fn a_deadlock_of_two_sessions_is_detected() {
     let world = World::new().await;
@@ -169,12 +170,23 @@ async fn a_deadlock_of_two_sessions_is_detected() {
     assert_eq!(waiting.await.unwrap(), "00000");
 }
 
-/// Sessions of two gateways wait for each other: one of them gets an error.
+/// Sessions of two gateways wait for each other below cluster version 6: one of them gets an error.
 #[tokio::test]
 async fn a_deadlock_across_two_gateways_is_detected() {
     let world = World::new().await;
     let second = world.gateway(2, 1).await;
-    let (mut a, mut b) = (world.client().await, world.client_of(&second).await);
+    let older = |node: &Node| {
+        Node::new(NodeParts {
+            coordinator: node.coordinator.clone(),
+            ranges: node.ranges.clone(),
+            env: node.env.clone(),
+            memory: node.memory.clone(),
+            metrics: base::metrics::Registry::default(),
+            config: node.config.clone(),
+            version: ClusterVersion::new(Version::PLACEMENT),
+        })
+    };
+    let (mut a, mut b) = (world.client_of(&older(&world.node)).await, world.client_of(&older(&second)).await);
     for (client, lock) in [(&mut a, 1), (&mut b, 2)] {
         client.rows("SET deadlock_timeout = '20ms'").await;
         client.rows(&format!("SELECT pg_advisory_lock({lock})")).await;
