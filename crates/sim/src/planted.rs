@@ -60,6 +60,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("replan-drops-table-lock", "--faults hand-over --workloads table-lock", || {
         exec(exec::planted::Bug::ReplanDropsTableLock)
     }),
+    ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
+    ("doomed-commits", "--workloads claims", || exec(exec::planted::Bug::DoomedCommits)),
+    ("late-unlock-frees", "--faults slow-disk --workloads claims", || {
+        range(range::planted::Bug::LateUnlockFrees)
+    }),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
         txn(txn::planted::Bug::ResolveUnrecorded)

@@ -4,6 +4,7 @@ mod append;
 mod backfill;
 mod bank;
 mod bulk;
+mod claims;
 mod counter;
 mod ddl;
 mod ddl_objects;
@@ -50,6 +51,7 @@ const KINDS: &[(&str, Make)] = &[
     ("backfill", || Box::new(backfill::Backfill::default())),
     ("bank", || Box::new(bank::Bank::default())),
     ("bulk", || Box::new(bulk::Bulk::default())),
+    ("claims", || Box::new(claims::Claims::default())),
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),

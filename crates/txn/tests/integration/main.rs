@@ -4,6 +4,7 @@
 mod support;
 
 mod as_of;
+mod claims;
 mod clock_step;
 mod leases;
 mod listed_keys;

@@ -1,0 +1,101 @@
+//! Claims of unique keys: what they cost, and what happens if they are lost.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use base::Key;
+use base::version::{ClusterVersion, Version};
+use bytes::Bytes;
+use proto::*;
+use range::{LocalKv, ManualClock};
+use txn::{Coordinator, Error, Settings, Transaction, TxnOptions};
+
+use crate::support::coordinator;
+
+struct Counting {
+    kv: LocalKv,
+    requests: AtomicUsize,
+}
+
+impl KvSender for Counting {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        self.requests.fetch_add(1, Ordering::Relaxed);
+        self.kv.send(request)
+    }
+}
+
+fn cluster(settings: Settings) -> (Arc<Counting>, Arc<Coordinator>) {
+    let clock = ManualClock::at(1_000_000_000).hybrid(Duration::ZERO);
+    let kv = LocalKv::new(clock.clone(), &[], range::Settings::default());
+    let sender = Arc::new(Counting { kv: kv.clone(), requests: AtomicUsize::new(0) });
+    (sender.clone(), coordinator(1, sender, Arc::new(kv), clock, settings, None))
+}
+
+fn key(name: &str) -> Key {
+    Key::from(name.as_bytes())
+}
+
+/// Claims keys, and inserts those that are absent.
+async fn insert(txn: &mut Transaction, names: &[&str]) -> Result<(), Error> {
+    let keys: Vec<Key> = names.iter().map(|name| key(name)).collect();
+    let lock = LockOptions::new(LockStrength::NoKeyUpdate, LockWait::Wait(Duration::from_secs(1)));
+    txn.begin_statement()?;
+    let found = txn.claim(&keys, lock.with_purpose(LockPurpose::Claim), &|_, _| None).await?;
+    let mut absent = keys.into_iter().zip(found).filter(|(_, value)| value.is_none());
+    absent.try_for_each(|(key, _)| txn.put(key, Bytes::from_static(b"row")))
+}
+
+fn begin(coordinator: &Arc<Coordinator>) -> Transaction {
+    coordinator.begin(TxnOptions::default()).expect("a clock")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_of_claims_is_one_request() {
+    let (sender, coordinator) = cluster(Settings { claims_max: 3, ..Settings::default() });
+    let mut txn = begin(&coordinator);
+    for (sent, names) in (1..).zip([&["a"][..], &["b", "c"], &["d", "e"]]) {
+        insert(&mut txn, names).await.unwrap();
+        assert_eq!(sender.requests.load(Ordering::Relaxed), sent);
+    }
+    let mut other = begin(&coordinator);
+    assert!(matches!(insert(&mut other, &["c"]).await, Err(Error::Locked { .. })));
+    assert_eq!(insert(&mut other, &["d"]).await, Ok(()), "beyond the limit nothing is claimed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_waits_holds_no_later_key() {
+    let (_, coordinator) = cluster(Settings::default());
+    let (mut first, mut second) = (begin(&coordinator), begin(&coordinator));
+    insert(&mut first, &["b"]).await.unwrap();
+    let (waited, went_on) = tokio::join!(insert(&mut second, &["c", "b"]), async {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        insert(&mut first, &["c"]).await
+    });
+    assert!(matches!(waited, Err(Error::Locked { .. })));
+    assert_eq!(went_on, Ok(()));
+}
+
+/// K1.
+#[tokio::test(start_paused = true)]
+async fn a_lost_claim_costs_a_conflict() {
+    let (sender, coordinator) = cluster(Settings::default());
+    let (mut first, mut second) = (begin(&coordinator), begin(&coordinator));
+    insert(&mut first, &["k"]).await.unwrap();
+    let lose = UnlockRequest { txn: first.id(), keys: vec![key("k")], committed: None };
+    sender.send(Request::Unlock(lose)).await.unwrap();
+    insert(&mut second, &["k"]).await.unwrap();
+    second.commit().await.unwrap();
+    assert!(matches!(first.commit().await, Err(Error::Conflict { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn during_an_upgrade_validation_alone_keeps_keys_unique() {
+    let version = ClusterVersion::new(Version::PLACEMENT);
+    let (_, coordinator) = cluster(Settings { version, ..Settings::default() });
+    let (mut first, mut second) = (begin(&coordinator), begin(&coordinator));
+    insert(&mut first, &["k"]).await.unwrap();
+    insert(&mut second, &["k"]).await.unwrap();
+    first.commit().await.unwrap();
+    assert!(matches!(second.commit().await, Err(Error::Conflict { .. })));
+}
