@@ -3,6 +3,8 @@
 //! All errors of the transaction layer become SQL errors here. A conflict is also kept, so that a retry can first wait
 //! for the other transaction.
 
+mod read_committed;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -199,10 +201,11 @@ impl Txn {
 
     /// A statement begins.
     pub fn begin_statement(&mut self) -> Result<()> {
-        if self.snapshot.is_exported.load(Ordering::Relaxed) {
+        let is_new = self.is_read_committed();
+        if self.snapshot.is_exported.load(Ordering::Relaxed) && !is_new {
             self.inner.fix_snapshot();
         }
-        self.fresh = self.inner.read_ts().is_none();
+        self.fresh = is_new || self.inner.read_ts().is_none();
         let begun = self.inner.begin_statement();
         self.note(begun)
     }
@@ -333,10 +336,12 @@ impl Txn {
         self.note(locked)
     }
 
-    /// Reads values, including the statement's own writes.
+    /// Reads values, including the statement's own writes. Under READ COMMITTED they are the latest ones.
     pub async fn get_now(&mut self, keys: &[Key]) -> Result<Vec<Option<Bytes>>> {
         let options = GetOptions { own_writes: OwnWrites::All, ..GetOptions::default() };
+        self.begin_check()?;
         let got = self.inner.get_with(keys, options).await;
+        self.inner.end_check();
         self.note(got)
     }
 
@@ -344,7 +349,9 @@ impl Txn {
     pub async fn get_now_locked(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>> {
         self.keep();
         let options = GetOptions { lock: Some(lock), own_writes: OwnWrites::All, ..GetOptions::default() };
+        self.begin_check()?;
         let got = self.inner.get_with(keys, options).await;
+        self.inner.end_check();
         self.note_locking(got, Some(lock))
     }
 
@@ -357,8 +364,10 @@ impl Txn {
     ) -> Result<Vec<Option<Bytes>>> {
         self.keep();
         self.duplicate = None;
+        self.begin_check()?;
         let claiming: proto::BoxFuture<'_, _> = Box::pin(self.inner.claim(keys, lock, row_of));
         let got = claiming.await;
+        self.inner.end_check();
         self.note_locking(got, Some(lock))
     }
 
@@ -385,7 +394,9 @@ impl Txn {
 
     /// See [`Transaction::wait_for_claims`].
     pub async fn wait_for_claims(&mut self, keys: &[Key], lock: LockOptions) -> Result<()> {
+        self.begin_check()?;
         let waited = self.inner.wait_for_claims(keys, lock).await;
+        self.inner.end_check();
         self.note_locking(waited, Some(lock))
     }
 

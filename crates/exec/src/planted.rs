@@ -15,4 +15,6 @@ base::planted_bugs! {
     CommitAfterLift,
     /// Against K7: a replay frees the table locks of its transaction.
     ReplanDropsTableLock,
+    /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
+    SkipRecheck,
 }

@@ -15,6 +15,7 @@ use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
 use datum::{Error, FormatSettings, Result};
 use parking_lot::Mutex;
+use sql::statement::IsolationLevel;
 
 use crate::audit::Classes;
 pub use identity::{Identity, Role};
@@ -67,6 +68,9 @@ const fn r(name: &'static str, default: &'static str, kind: Kind, description: &
 
 /// The version that is reported to clients.
 pub const SERVER_VERSION: &str = "15.8";
+/// The setting that says whether transactions run at the level that they ask for.
+pub(crate) const ISOLATION_LEVELS: &str = "isolation_levels";
+const DEFAULT_ISOLATION: &str = "default_transaction_isolation";
 const LEVELS: &[&str] = &["serializable", "repeatable read", "read committed", "read uncommitted"];
 const MESSAGE_LEVELS: &[&str] = &[
     "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error", "fatal", "panic",
@@ -149,6 +153,7 @@ pub static DEFINITIONS: &[Definition] = &[
     r("integer_datetimes", "on", Kind::Fixed, "Shows whether datetimes are integer based."),
     r("IntervalStyle", "postgres", Kind::Enum(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"]), "Sets the display format for interval values."),
     r("is_superuser", "on", Kind::Fixed, "Shows whether the current user is a superuser."),
+    s("isolation_levels", "serializable", Kind::Enum(&["serializable", "postgresql"]), "Whether all transactions run as SERIALIZABLE, or at PostgreSQL's levels with READ COMMITTED as the default."),
     s("jit", "off", Kind::Bool, "Accepted and ignored."),
     s("jit_above_cost", "100000", Kind::Real, "Accepted and ignored."),
     s("jit_inline_above_cost", "500000", Kind::Real, "Accepted and ignored."),
@@ -290,6 +295,8 @@ pub struct Fast {
     pub read_only: bool,
     /// default_transaction_use_follower_reads
     pub follower_reads: bool,
+    /// default_transaction_isolation, if isolation_levels is `postgresql`.
+    pub default_isolation: Option<IsolationLevel>,
     /// transaction_replay
     pub replay: bool,
     /// commit_wait
@@ -363,14 +370,22 @@ impl Settings {
             return Some(value.clone());
         }
         match definition(&key) {
-            Some(d) => Some(d.default.to_owned()),
+            Some(d) => Some(self.built_in_default(d).to_owned()),
             None => self.custom.lock().contains(&key).then(String::new),
         }
     }
 
     /// The value that RESET gives a setting.
     pub fn after_reset(&self, d: &Definition) -> &str {
-        self.defaults.get(d.name).map_or(d.default, String::as_str)
+        self.defaults.get(d.name).map_or_else(|| self.built_in_default(d), String::as_str)
+    }
+
+    fn built_in_default(&self, d: &Definition) -> &'static str {
+        if d.name == DEFAULT_ISOLATION && self.has_postgresql_levels() { "read committed" } else { d.default }
+    }
+
+    fn has_postgresql_levels(&self) -> bool {
+        self.get(ISOLATION_LEVELS).is_some_and(|levels| levels == "postgresql")
     }
 
     /// The settings that every statement uses.
@@ -388,6 +403,10 @@ impl Settings {
             work_mem: self.bytes("work_mem").unwrap_or(4 << 20),
             read_only: self.is_on("default_transaction_read_only"),
             follower_reads: self.is_on("default_transaction_use_follower_reads"),
+            default_isolation: self
+                .get(DEFAULT_ISOLATION)
+                .filter(|_| self.has_postgresql_levels())
+                .and_then(|level| isolation_level(&level)),
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
             enforce_privileges: self.is_on("enforce_privileges"),
@@ -463,6 +482,11 @@ impl Settings {
     /// The same for a setting that is only shown.
     pub fn show(&mut self, name: &str, value: &str) {
         Arc::make_mut(&mut self.defaults).insert(name.to_owned(), value.to_owned());
+    }
+
+    /// Makes a copy that is only shown have this value, whatever the session has set.
+    pub(crate) fn overrule(&mut self, name: &str, value: &str) {
+        Arc::make_mut(&mut self.values).insert(name.to_owned(), value.to_owned());
     }
 
     /// The roles of the session.
@@ -683,7 +707,7 @@ fn special(d: &'static Definition, value: &str) -> Result<String> {
             .hint("Give 00-TRACE-SPAN-FLAGS with 32, 16 and 2 hexadecimal digits in lower case.")),
         "transaction_isolation" => {
             let lower = value.trim().to_ascii_lowercase();
-            // Every isolation level runs as serializable, and is shown as such.
+            // The session knows the level that is in effect, and shows that one.
             if LEVELS.contains(&lower.as_str()) { Ok("serializable".into()) } else { Err(invalid(d, value)) }
         }
         "transaction_read_only" | "transaction_deferrable" => parse_bool(value)
@@ -715,6 +739,13 @@ fn date_style(d: &Definition, now: &str, value: &str) -> Result<String> {
         }
     }
     Ok(format!("{style}, {order}"))
+}
+
+/// The isolation level with this name.
+pub(crate) fn isolation_level(name: &str) -> Option<IsolationLevel> {
+    use IsolationLevel::{ReadCommitted, ReadUncommitted, RepeatableRead, Serializable};
+    let levels = [Serializable, RepeatableRead, ReadCommitted, ReadUncommitted];
+    levels.into_iter().find(|level| level.name().eq_ignore_ascii_case(name.trim()))
 }
 
 /// The Boolean values that PostgreSQL accepts in settings.

@@ -360,13 +360,15 @@ pub(crate) fn changed_concurrently() -> Error {
         datum::error::sqlstate::SERIALIZATION_FAILURE,
         "could not serialize access due to a concurrent change of the catalog",
     )
-    .hint("Retry the transaction from its first statement.")
+    .hint(crate::conflict::SERIALIZABLE_HINT)
 }
 
 /// Before COMMIT of a transaction with DDL: waits for others that commit DDL, and returns the newest version. It is in
 /// the read set, so the commit fails if it changes. Returns 55P03 if that takes longer than `wait`.
 pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result<u64> {
     let lock = LockOptions::new(LockStrength::Update, LockWait::Wait(wait));
+    // The snapshot must move with the lock.
+    txn.guard_all_reads();
     let (version, start) = ([keys::catalog_version()], tokio::time::Instant::now());
     loop {
         let error = match txn.get_now_locked(&version, lock).await {

@@ -10,6 +10,7 @@ pub(crate) mod commit;
 pub(crate) mod evaluation;
 pub(crate) mod gc;
 pub(crate) mod get;
+pub(crate) mod guards;
 pub(crate) mod lock;
 pub(crate) mod lock_free;
 pub(crate) mod merge;

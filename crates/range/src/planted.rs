@@ -65,6 +65,8 @@ base::planted_bugs! {
     MergeForgetsThresholds,
     /// K3: an Unlock for a savepoint also frees later grants.
     LateUnlockFrees,
+    /// RC4: a commit does not notice that its transaction has lost a lock.
+    IgnoreLostLock,
     /// Read leases: a key is written without taking back the leases on it.
     WriteUnderReadLease,
     /// A3: a command keeps its permit until it is applied.

@@ -61,8 +61,8 @@ impl Transaction {
         self.check_lockable()?;
         let upto = self.buffer.read_sequence(OwnWrites::All);
         let (known, known_at) = std::mem::take(&mut self.locks.claims.last);
-        // The snapshot can move only while they are in the read set.
-        let known = if self.read_ts() == Some(known_at) { known } else { Vec::new() };
+        // The snapshot can move only while they are in the read set. In a check they have their guards.
+        let known = if self.read_ts() == Some(known_at) || self.is_checking() { known } else { Vec::new() };
         let mut values: Vec<Option<Bytes>> = vec![None; keys.len()];
         let (mut ask, mut absent) = (Vec::with_capacity(keys.len()), Vec::new());
         for (i, key) in keys.iter().enumerate() {
@@ -98,7 +98,7 @@ impl Transaction {
         for (i, value) in ask.into_iter().zip(found) {
             match value {
                 None => absent.push(i),
-                Some(_) if locks_rows => self.add_read(Span::point(keys[i].clone())),
+                Some(_) if locks_rows => self.track_locked(&keys[i], lock.strength),
                 Some(_) => self.note_duplicate(&keys[i]),
             }
             values[i] = value;

@@ -13,6 +13,7 @@ pub(crate) struct Metrics {
     pub unknown: Counter,
     pub refreshes: Counter,
     pub refreshes_failed: Counter,
+    pub statement_restarts: Counter,
     pub pushes: Counter,
     pub promises: Counter,
     pub recovered_committed: Counter,
@@ -48,6 +49,11 @@ impl Metrics {
                 "txn_refresh_failure_total",
                 &[],
                 "Read timestamps that could not be moved, because a row in the read set had changed.",
+            ),
+            statement_restarts: registry.counter(
+                "txn_statement_restart_total",
+                &[],
+                "Statements that ran again at a new snapshot under READ COMMITTED.",
             ),
             pushes: registry.counter(
                 "txn_push_total",

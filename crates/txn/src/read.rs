@@ -14,15 +14,16 @@ use std::time::Duration;
 use base::{Key, Span, Timestamp};
 use bytes::Bytes;
 use proto::{
-    GetRequest, KvError, LockOptions, LockRequest, LockWait, ReadOptions, Reading, Request, Response,
-    ValidateRequest,
+    GetRequest, Guard, GuardKind, KvError, LockOptions, LockRequest, LockWait, ReadOptions, Reading, Request,
+    Response, ValidateRequest,
 };
 
 use crate::buffer::OwnWrites;
 use crate::error::Error;
 use crate::planted::{self, Bug};
 use crate::push::Waiter;
-use crate::read_set::is_successor;
+use crate::read_committed::ReadMode;
+use crate::read_set::{ReadSet, is_successor};
 use crate::transaction::{Snapshot, Transaction};
 
 /// Options of point reads.
@@ -35,6 +36,8 @@ pub struct GetOptions {
     /// The read does not go into the read set. For reads that do not influence the outcome of the transaction, and
     /// for those protected in another way (the catalog's version, see [`Transaction::add_read`]).
     pub untracked: bool,
+    /// A query reads this only to return it, or to compute from it. Under READ COMMITTED it then needs no guard.
+    pub plain: bool,
 }
 
 impl Transaction {
@@ -84,7 +87,8 @@ impl Transaction {
                 if !options.untracked {
                     // A load of consecutive numbers then adds one span, and not one for each row.
                     for run in ask.chunk_by(|a, b| is_successor(&keys[*a], &keys[*b])) {
-                        self.add_read(Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next()));
+                        let span = Span::new(keys[run[0]].clone(), keys[run[run.len() - 1]].next());
+                        self.track(span, (!options.plain).then_some(GuardKind::Unchanged));
                     }
                 }
             }
@@ -114,7 +118,7 @@ impl Transaction {
             for (i, value) in self.ask(keys, &ask, Some(lock)).await? {
                 match value {
                     Some(value) => {
-                        self.add_read(Span::point(keys[i].clone()));
+                        self.track_locked(&keys[i], lock.strength);
                         found.push((i, Some(value)));
                     }
                     // With SKIP LOCKED only the returned rows count as read.
@@ -131,7 +135,7 @@ impl Transaction {
             for (i, value) in self.ask(keys, &absent, None).await? {
                 match value {
                     None => {
-                        self.add_read(Span::point(keys[i].clone()));
+                        self.track_absent(&keys[i]);
                         found.push((i, None));
                     }
                     // The row was inserted in between.
@@ -265,7 +269,7 @@ impl Transaction {
 
     /// Whether read_ts can move.
     fn can_move(&self) -> bool {
-        !self.fixed && !self.stays
+        !self.fixed && !self.stays && !matches!(self.mode, ReadMode::Pinned)
     }
 
     /// Moves read_ts to now, if there is a snapshot and it can move. The transaction then sees all commits so far.
@@ -288,6 +292,7 @@ impl Transaction {
         if let Some(Snapshot { read_ts, limit }) = self.snapshot
             && self.can_move()
             && self.reads.is_empty()
+            && self.guards.is_empty()
         {
             let now = self.coordinator.clock.now()?;
             if self.reads_between(read_ts, now).is_empty() {
@@ -302,14 +307,19 @@ impl Transaction {
             return Ok(());
         }
         let spans = self.reads_between(read_ts, to);
-        for chunk in spans.chunks(self.coordinator.settings.validate_spans_max.max(1)) {
-            let request = ValidateRequest {
-                txn: self.txn.clone(),
-                spans: chunk.to_vec(),
-                read_ts,
-                commit_ts: to,
-                guards: None,
-            };
+        let (guards, chunk_max) =
+            (self.guards_to_refresh(), self.coordinator.settings.validate_spans_max.max(1));
+        let read = spans.chunks(chunk_max).map(|chunk| (chunk.to_vec(), None));
+        let guarded = guards.chunks(chunk_max).map(|chunk| {
+            let mut spans = ReadSet::new(usize::MAX);
+            chunk.iter().for_each(|guard| spans.add(guard.span.clone()));
+            // Each one was read or refreshed at read_ts.
+            let guards = chunk.iter().map(|guard| Guard { since: read_ts, ..guard.clone() });
+            (spans.spans().collect(), Some(guards.collect()))
+        });
+        let parts: Vec<(Vec<Span>, Option<Vec<Guard>>)> = read.chain(guarded).collect();
+        for (spans, guards) in parts {
+            let request = ValidateRequest { txn: self.txn.clone(), spans, read_ts, commit_ts: to, guards };
             let mut tries = Tries::start();
             loop {
                 match self.coordinator.send(Request::Validate(request.clone())).await {
@@ -341,6 +351,7 @@ impl Transaction {
             // A fixed snapshot lies in the past, so any replica that has caught up can serve it. But after an intent,
             // ask the leaseholder: other replicas learn later that it was resolved, or never.
             let stale_ok = self.fixed && lock.is_none() && !met_intents;
+            let begun = self.stays.then_some(read_ts).or(self.statement_began());
             let read = ReadOptions {
                 txn: Some(self.txn.clone()),
                 read_ts,
@@ -348,7 +359,7 @@ impl Transaction {
                 lock: lock.map(|lock| self.stated(lock)),
                 stale_ok,
                 turn: None,
-                begun: self.stays.then(|| Reading { clock: self.coordinator.clock.id(), ts: read_ts }),
+                begun: begun.map(|ts| Reading { clock: self.coordinator.clock.id(), ts }),
             };
             match self.coordinator.send(request(read)).await {
                 // The read may have ignored versions that are uncertain now.
@@ -361,7 +372,10 @@ impl Transaction {
                     }
                     // Move it up to now, so that a busy row does not need one move for each version.
                     self.coordinator.update_clock(at).await;
-                    let to = self.coordinator.clock.wait_now().await?.max(at);
+                    let now = self.coordinator.clock.wait_now().await?.max(at);
+                    // But few versions are uncertain for a READ COMMITTED statement, and a short move seldom fails.
+                    let is_short = begun.is_some() && lock.is_none() && !self.reads.is_empty();
+                    let to = if is_short { at } else { now };
                     Box::pin(self.refresh(to)).await?;
                 }
                 Err(KvError::Waited { at }) => {

@@ -10,7 +10,7 @@ use base::{Key, Span};
 use bytes::Bytes;
 use datum::program::ProgramRunner;
 use datum::{Batch, Program};
-use proto::{LockOptions, Request, Response, ScanRequest, ScanRows};
+use proto::{GuardKind, LockOptions, Request, Response, ScanRequest, ScanRows};
 
 use crate::buffer::{OwnWrites, Sequence};
 use crate::error::Error;
@@ -19,6 +19,8 @@ use crate::transaction::Transaction;
 
 /// See [`ScanOptions::first_rows`].
 const PAGE_GROWTH: u64 = 4;
+/// A command that writes can check the guard of a search that has passed so many rows.
+const SHORT_SEARCH_ROWS: u64 = 1024;
 
 /// Options of a scan.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +42,11 @@ pub struct ScanOptions {
     pub own_writes: OwnWrites,
     /// The scan does not go into the read set (see [`crate::GetOptions::untracked`]).
     pub untracked: bool,
+    /// See [`crate::GetOptions::plain`].
+    pub plain: bool,
+    /// In a check under READ COMMITTED: only writes of rows that pass this filter fail the commit. The default is that
+    /// of `program`.
+    pub unmatched: Option<Arc<Program>>,
 }
 
 /// One page.
@@ -176,7 +183,17 @@ impl ScanStream {
             ScanRows::Program(_) => return Err(unexpected("scan without a program")),
         };
         if !self.options.untracked {
-            txn.add_read(examined(&span, resume.as_ref(), reverse));
+            let guard = match self.options.unmatched.as_ref().or(self.options.program.as_ref()) {
+                _ if self.options.plain => None,
+                // A check locks the rows that it finds, so only new ones matter.
+                Some(program) if txn.is_checking() => Some(GuardKind::Unmatched(program.clone())),
+                _ => Some(GuardKind::Unchanged),
+            };
+            let examined = examined(&span, resume.as_ref(), reverse);
+            if matches!(guard, Some(GuardKind::Unmatched(_))) && self.last_examined > SHORT_SEARCH_ROWS {
+                txn.guards.note_long(&examined);
+            }
+            txn.track(examined, guard);
         }
         let got = match &rows {
             ScanRows::Raw(rows) => rows.len() as u64,

@@ -4,7 +4,7 @@
 //! set; otherwise all workers of a queue would conflict with each other. A row that has changed since it was read is
 //! left out like a locked one: it was locked a moment ago.
 
-use base::{Key, Span, Timestamp};
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use proto::{
     GetRequest, LockFreeRequest, LockOptions, LockStrength, LockWait, ReadOptions, Request, Response,
@@ -83,7 +83,7 @@ impl Transaction {
             locked.retain(|(_, value)| now.next().flatten().as_ref() == Some(value));
         }
         for (i, _) in locked {
-            self.add_read(Span::point(keys[i].clone()));
+            self.track_locked(&keys[i], strength);
             kept[i] = true;
         }
         Ok(kept)

@@ -7,16 +7,18 @@ use std::time::Duration;
 use base::memory::Account;
 use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
-use proto::{Piece, Response, TxnRef, UnlockRequest};
+use proto::{GuardKind, Piece, Response, TxnRef, UnlockRequest};
 
-use crate::buffer::{OwnWrites, Savepoint, StatementMark, WriteBuffer};
+use crate::buffer::{OwnWrites, Savepoint, WriteBuffer};
 use crate::claim::Claims;
 use crate::commit::shell;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
+use crate::guards::Guards;
 use crate::leased::{CommitLease, LeasedKey};
 use crate::lock_numbers::Numbering;
 use crate::planted::{self, Bug};
+use crate::read_committed::{ReadMode, StatementMark, Statements};
 use crate::read_set::ReadSet;
 use crate::registry::Registration;
 
@@ -63,9 +65,13 @@ pub struct Transaction {
     pub(crate) txn: TxnRef,
     pub(crate) start_ts: Timestamp,
     pub(crate) snapshot: Option<Snapshot>,
-    limit: Option<Timestamp>,
+    pub(crate) limit: Option<Timestamp>,
     /// See [`FirstAttempt::boot_time`].
-    boot_time: Option<u64>,
+    pub(crate) boot_time: Option<u64>,
+    pub(crate) mode: ReadMode,
+    /// Only under READ COMMITTED.
+    pub(crate) statements: Option<Box<Statements>>,
+    pub(crate) guards: Guards,
     pub(crate) fixed: bool,
     /// See [`TxnOptions::stay_at`].
     pub(crate) stays: bool,
@@ -111,6 +117,9 @@ impl Transaction {
             buffer: WriteBuffer::new(account, settings.write_buffer_bytes_max, coordinator.spill_dir.clone()),
             reads: ReadSet::new(settings.read_set_spans_max),
             leased: None,
+            mode: ReadMode::default(),
+            statements: None,
+            guards: Guards::default(),
             is_counted: false,
             locks: Locks::default(),
             coordinator,
@@ -153,31 +162,22 @@ impl Transaction {
         &self.coordinator
     }
 
-    /// Starts a statement. The first one takes the snapshot. Each statement sees the transaction's writes of earlier
-    /// statements, but not its own.
+    /// Starts a statement. The first one takes the snapshot; under READ COMMITTED each one does. Each statement sees the
+    /// transaction's writes of earlier statements, but not its own.
     ///
     /// # Errors
     /// If the node's clock has failed.
     pub fn begin_statement(&mut self) -> Result<(), Error> {
         self.buffer.begin_statement();
+        self.next_statement();
         self.locks.live.iter().for_each(Registration::beat);
         self.snapshot().map(drop)
     }
 
-    /// Marks the current statement, so that a cursor can later continue with what it sees now.
-    pub fn mark_statement(&mut self) -> StatementMark {
-        self.buffer.mark_statement()
-    }
-
     /// Continues a marked statement. It does not see writes made after it began.
     pub fn resume_statement(&mut self, mark: StatementMark) {
-        self.buffer.resume_statement(mark);
+        self.resume(mark);
         self.locks.live.iter().for_each(Registration::beat);
-    }
-
-    /// Continues a marked statement after statements inside of it, and removes the mark.
-    pub fn return_to(&mut self, mark: StatementMark) {
-        self.buffer.return_to(mark);
     }
 
     /// The number up to which such a read sees the transaction's writes.
@@ -230,7 +230,9 @@ impl Transaction {
     /// Discards the writes since the savepoint. The savepoint and the read set stay, and so do the locks
     /// ([`Transaction::unlock_since`]).
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        self.end_check();
         self.buffer.rollback_to(savepoint);
+        self.forget_guards_since(savepoint);
         if planted::on(Bug::SavepointForgetsReads) {
             self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
         }
@@ -244,9 +246,7 @@ impl Transaction {
 
     /// Adds a span to the read set that was read in another way, as of read_ts (a cached descriptor, for example).
     pub fn add_read(&mut self, span: Span) {
-        if !self.fixed {
-            self.reads.add(span);
-        }
+        self.track(span, Some(GuardKind::Unchanged));
     }
 
     /// The same for a span that changes only in transactions that also write `with`. While that key is leased, the
@@ -254,12 +254,23 @@ impl Transaction {
     pub fn add_read_with(&mut self, span: Span, with: &Arc<LeasedKey>) {
         if !self.fixed {
             self.leased.get_or_insert_with(|| (with.clone(), Vec::new())).1.push(span);
+            if self.is_read_committed() {
+                self.guards.leased_since.push(self.read_ts().unwrap_or(self.start_ts));
+            }
         }
+    }
+
+    pub(crate) fn leased_count(&self) -> usize {
+        self.leased.as_ref().map_or(0, |(_, spans)| spans.len())
     }
 
     /// The spans to validate, to be sure that no read has changed between these timestamps.
     pub(crate) fn reads_between(&self, from: Timestamp, to: Timestamp) -> Vec<Span> {
-        let leased = self.leased.iter().filter(|(key, _)| !key.covers(from, to));
+        if self.is_checking() {
+            return Vec::new();
+        }
+        // Under READ COMMITTED they may belong to earlier statements, and only the commit validates them.
+        let leased = self.leased.iter().filter(|(key, _)| !self.is_read_committed() && !key.covers(from, to));
         self.reads.spans().chain(leased.flat_map(|(_, spans)| spans).cloned()).collect()
     }
 
@@ -268,11 +279,13 @@ impl Transaction {
     pub(crate) fn commit_lease(&mut self, plainly: bool) -> Result<Option<CommitLease>, Error> {
         let Some((key, spans)) = &mut self.leased else { return Ok(None) };
         let read_ts = self.snapshot.map_or(self.start_ts, |snapshot| snapshot.read_ts);
+        let read_ts = self.guards.leased_since.iter().min().copied().unwrap_or(read_ts);
         // A transaction that writes the key itself would wait for its own lease.
         let writes = self.buffer.get(key.key(), self.buffer.read_sequence(OwnWrites::All))?.is_some();
         let lease = if plainly || writes { None } else { key.hold_for_commit(read_ts) };
         if lease.is_none() {
-            spans.drain(..).for_each(|span| self.reads.add(span));
+            let spans = std::mem::take(spans);
+            self.validate_leased(spans);
         }
         Ok(lease)
     }
@@ -308,11 +321,13 @@ impl Transaction {
     /// # Errors
     /// `Conflict`: nothing was written, run the transaction again. `Unknown`: the outcome cannot be known. After any
     /// other error nothing was written.
-    pub async fn commit(self) -> Result<Committed, Error> {
+    pub async fn commit(mut self) -> Result<Committed, Error> {
         if self.buffer.is_empty() {
             self.commit_read_only();
             return Ok(Committed { commit_ts: None });
         }
+        self.end_check();
+        self.seal_guards()?;
         shell::commit(self).await
     }
 
@@ -343,6 +358,7 @@ impl Transaction {
         let limit = *self.limit.get_or_insert_with(|| read_ts.add(clock.max_offset()));
         let snapshot = Snapshot { read_ts, limit: limit.max(read_ts) };
         self.snapshot = Some(snapshot);
+        self.note_snapshot(read_ts);
         Ok(snapshot)
     }
 

@@ -112,6 +112,12 @@ impl SessionLocks {
         }
     }
 
+    /// The number of calls with which this attempt of the transaction has changed the session's locks.
+    pub fn calls(&self) -> usize {
+        let held = self.held.lock();
+        held.calls.len() - held.again
+    }
+
     /// The position that a savepoint restores.
     pub fn mark(&self) -> usize {
         self.held.lock().transaction.len()

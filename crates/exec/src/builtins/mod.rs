@@ -136,7 +136,8 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn setting(&self, name: &str) -> Option<String> {
-        if name.eq_ignore_ascii_case(crate::state::read_only::SETTING) {
+        let modes = [crate::state::read_only::SETTING, crate::state::isolation::SETTING];
+        if modes.iter().any(|mode| name.eq_ignore_ascii_case(mode)) {
             return self.shared.shown_settings().get(name);
         }
         self.shared.change_settings(|settings| settings.get(name))

@@ -108,6 +108,9 @@ impl Ddl<'_> {
                     // A node of the first release refuses logins with a setting that it does not know.
                     self.node.require_version(Version::SECURITY, "a default for this setting")?;
                 }
+                if text.is_some() && setting.eq_ignore_ascii_case(crate::settings::ISOLATION_LEVELS) {
+                    self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;
+                }
                 next.values.retain(|(name, _)| !name.eq_ignore_ascii_case(setting));
                 if let Some(value) = text {
                     // Checks the value as SET does.

@@ -40,6 +40,13 @@ pub(super) async fn find(
     cx.txn.claim(keys, lock, &row_of).await
 }
 
+/// [`find`] for a caller that locks the row of an entry itself. A lock on the entry too would be a deadlock with a
+/// transaction that has locked the row to delete it.
+pub(super) async fn find_entries(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
+    let lock = options(RowLock::NoKeyUpdate, cx).with_purpose(LockPurpose::Claim);
+    cx.txn.claim(keys, lock, &|_, _| None).await
+}
+
 /// The key of the row that an entry of the index at this position in `layout.secondary` refers to.
 pub(super) fn row_of_entry(layout: &TableLayout, index: usize, key: &Key, value: &Bytes) -> Result<Key> {
     let mut entry = Vec::new();
@@ -95,7 +102,8 @@ pub(super) async fn wait_for_rivals(key: &Key, rivals: &[Key], cx: &mut Cx<'_>) 
         cx.txn.lock(std::slice::from_ref(key), lock).await?;
     }
     cx.txn.wait_for_claims(rivals, lock).await?;
-    cx.txn.catch_up().await
+    // Under READ COMMITTED the next check reads the latest commits anyway.
+    if cx.txn.is_relaxed() { Ok(()) } else { cx.txn.catch_up().await }
 }
 
 /// Locks an entry of a secondary index that a foreign key refers to, and that the transaction has removed. The check

@@ -10,12 +10,15 @@
 //! The scans are in the read set. So of two transactions whose rows conflict, only one can commit without seeing the
 //! other's entry. [`super::unique`] decides when the checks run.
 
+use std::sync::Arc;
+
 use base::{Key, Span};
 use catalog::{IndexLayout, TableDescriptor};
 use datum::builtin::range;
 use datum::error::sqlstate;
 use datum::function::Function;
-use datum::{Datum, Error, Result, Type};
+use datum::program::Output;
+use datum::{Datum, Error, Expr, Program, Result, Type};
 use txn::{OwnWrites, ScanOptions};
 
 use super::{RowWriter, violation};
@@ -107,6 +110,17 @@ impl<'t> Probe<'t> {
         Ok(Some(Probe { table, index, own, span, tests }))
     }
 
+    /// [`Probe::conflicts_with`] for a leaseholder, if it can evaluate that.
+    fn program(&self, cx: &Cx<'_>) -> Option<Arc<Program>> {
+        let test = |&(at, ty, function): &(usize, Type, &'static Function)| {
+            Expr::call(function, vec![Expr::Const(self.own[at].clone(), ty), Expr::Column(at as u32, ty)])
+        };
+        let filter = Expr::And(self.tests.iter().map(test).collect());
+        let is_sent = !self.tests.is_empty() && crate::pushdown::can_send(&filter, cx.node);
+        let (layout, output) = (self.index.layout.clone(), Output::Rows(Vec::new()));
+        is_sent.then(|| Arc::new(Program { layout, filter: Some(filter), output }))
+    }
+
     /// Whether another entry of the span conflicts with this one.
     pub fn conflicts_with(&self, key: &Key, cx: &Cx<'_>) -> Result<bool> {
         let (other, eval) = (decode(self.table, self.index, key)?, cx.eval());
@@ -142,9 +156,23 @@ pub(crate) async fn conflict(
     };
     while let Some((span, reverse, row_limit)) = scans.pop() {
         cx.yield_point().await?;
-        let options =
-            ScanOptions { reverse, row_limit, own_writes: OwnWrites::All, ..ScanOptions::default() };
-        let keys = cx.txn.scan_keys(span.clone(), options).await?;
+        // Under READ COMMITTED, new entries that do not conflict must not fail the commit.
+        let unmatched = cx.txn.is_relaxed().then(|| probe.program(cx)).flatten();
+        let options = ScanOptions {
+            reverse,
+            row_limit,
+            own_writes: OwnWrites::All,
+            unmatched,
+            ..ScanOptions::default()
+        };
+        cx.txn.begin_check()?;
+        let keys = cx.txn.scan_keys(span.clone(), options).await;
+        if let (true, Ok([before])) = (reverse, keys.as_deref()) {
+            // While it stays, no range that begins before it can reach this one.
+            cx.txn.add_read(Span::point(before.clone()));
+        }
+        cx.txn.end_check();
+        let keys = keys?;
         let counted = crate::counters::ScanTarget::Index(table.indexes[index.position].oid);
         cx.counters().scanned(counted, 1, keys.len() as u64);
         for key in keys.iter().filter(|key| is_new || *key != entry) {

@@ -3,7 +3,7 @@
 //! Every data modification calls [`inserted`], [`updated`] or [`deleted`]. Target rows in other tables are looked up
 //! at once, batch by batch. Checks that the rest of the statement may still satisfy (self references, NO ACTION) and
 //! actions on other rows (CASCADE, SET NULL, SET DEFAULT) wait for [`finish`] at the end of the statement. Deferred
-//! constraints wait for [`check_deferred`] at COMMIT. All these reads are in the read set, so no other transaction can
+//! constraints wait for [`check_deferred`] at COMMIT. The commit validates all these reads, so no other transaction can
 //! delete a target row meanwhile.
 
 use std::sync::Arc;
@@ -356,9 +356,13 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
         let found = find_targets(&keys, cx).await?;
         let mut rows = found.iter();
         for same in indexes.chunk_by(|a, b| a == b) {
-            cx.counters().looked_up(same[0], same.len(), rows.by_ref().take(same.len()).flatten().count());
+            cx.counters().looked_up(
+                same[0],
+                same.len(),
+                rows.by_ref().take(same.len()).filter(|is| **is).count(),
+            );
         }
-        if let Some(at) = found.iter().position(Option::is_none) {
+        if let Some(at) = found.iter().position(|is_present| !is_present) {
             let check = &chunk[at];
             if let Some(key) = foreign_key(&check.table, check.constraint) {
                 let target = target_of(key, cx)?;
@@ -378,18 +382,19 @@ async fn check_present(checks: &[Check], cx: &mut Cx<'_>) -> Result<()> {
 
 /// The maximum number of targets that a statement locks at once: a bulk load would fill the lock table.
 const LOCKED_TARGETS_MAX: usize = 64;
+/// A READ COMMITTED transaction, whose client does not expect conflicts, locks more at once until it has so many.
+const READ_COMMITTED_TARGETS_MAX: usize = 10_000;
 
-/// Reads the rows or index entries of these keys. If there are few of them, they are locked. Then a transaction that
-/// wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
-async fn find_targets(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<bytes::Bytes>>> {
+/// Whether the rows or index entries of these keys exist. If there are few of them, they are locked. Then a transaction
+/// that wants to delete one waits, and gets a foreign key error, instead of causing a conflict with this one.
+async fn find_targets(keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<bool>> {
     let mut distinct: Vec<&Key> = keys.iter().collect();
     distinct.sort_unstable();
     distinct.dedup();
-    if distinct.len() > LOCKED_TARGETS_MAX || cx.txn.tx().is_as_of {
-        return cx.txn.get_now(keys).await;
-    }
-    let lock = lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx);
-    cx.txn.get_now_locked(keys, lock).await
+    let are_few = distinct.len() <= LOCKED_TARGETS_MAX
+        || cx.txn.is_relaxed() && cx.txn.locked_rows() < READ_COMMITTED_TARGETS_MAX;
+    let lock = are_few.then(|| lock_options(RowLock::KeyShare, LockWaitPolicy::Block, cx));
+    cx.txn.are_present(keys, lock).await
 }
 
 fn target_of(key: &ForeignKeyDescriptor, cx: &Cx<'_>) -> Result<Arc<TableDescriptor>> {

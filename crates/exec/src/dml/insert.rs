@@ -176,6 +176,7 @@ pub(super) async fn conflicting_row(
         OnConflict::Nothing(index) => *index,
         OnConflict::Update { index, .. } => Some(*index),
     };
+    let mark = cx.txn.guard_mark();
     let mut candidates = cx.waiting(|cx| arbiter_keys(writer, row, arbiter, cx)).await?;
     if super::unique::is_needed(table) {
         candidates.extend(Box::pin(super::unique::equal_entries(&writer.layout, row, arbiter, cx)).await?);
@@ -186,12 +187,21 @@ pub(super) async fn conflicting_row(
         OnConflict::Nothing(_) => LockPurpose::Claim,
         OnConflict::Update { .. } => LockPurpose::ClaimOrLock,
     };
-    let found = claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?;
+    let locks_only_row =
+        cx.txn.is_relaxed() && purpose == LockPurpose::ClaimOrLock && !indexes.contains(&None);
+    let found = match locks_only_row {
+        true => super::erased(claims::find_entries(&keys, cx)).await?,
+        false => claims::find(&writer.layout, &keys, &indexes, purpose, cx).await?,
+    };
     for ((_, at), value) in candidates.iter().zip(&found) {
         let index = &table.indexes[at.map_or(0, |at| writer.layout.secondary[at].position)];
         cx.counters().looked_up(crate::counters::ScanTarget::index(table, index), 1, value.is_some().into());
     }
     let Some(hit) = found.iter().position(Option::is_some) else { return Ok(None) };
+    if locks_only_row || purpose == LockPurpose::Claim {
+        // No write depends on these keys.
+        cx.txn.forget_guards(mark);
+    }
     if let OnConflict::Nothing(_) = conflict {
         return Ok(Some(Vec::new()));
     }
@@ -203,8 +213,19 @@ pub(super) async fn conflicting_row(
             let key = claims::row_of_entry(&writer.layout, at, &keys[hit], value)?;
             let lock = lock_options(RowLock::NoKeyUpdate, sql::plan::LockWaitPolicy::Block, cx);
             let value = cx.txn.get_now_locked(std::slice::from_ref(&key), lock).await?.pop().flatten();
-            let value = value.ok_or_else(|| corrupt("an index entry refers to a row that does not exist"))?;
-            writer.layout.primary.decoder(None).decode(key.as_bytes(), &value, &mut old)?;
+            if let Some(value) = &value {
+                writer.layout.primary.decoder(None).decode(key.as_bytes(), value, &mut old)?;
+            } else if !locks_only_row {
+                return Err(corrupt("an index entry refers to a row that does not exist"));
+            }
+            let has_entry = |cx: &mut Cx<'_>| {
+                let entry = RowWriter::entry(&writer.layout.secondary[at], &old, &cx.eval())?;
+                Ok(entry.is_some_and(|entry| entry.key == keys[hit]))
+            };
+            // The row may have gone, or got another key, before it was locked.
+            if locks_only_row && (value.is_none() || !cx.waiting(has_entry).await?) {
+                return Err(cx.txn.conflict_at(key));
+            }
         }
     }
     Ok(Some(old))

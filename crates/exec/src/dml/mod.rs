@@ -19,6 +19,7 @@ pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;
 pub(crate) mod merge;
+mod newest_rows;
 mod referencing;
 pub(crate) mod routing;
 mod statement_end;
@@ -76,8 +77,18 @@ fn gives_once(plan: &Plan) -> bool {
     }
 }
 
-/// Builds the input of a statement that changes rows. If the plan scans the table directly, the scan locks the rows.
+/// Builds the input of a statement that changes rows. Under READ COMMITTED it locks them in any case.
 pub(crate) fn build_target<'p>(
+    plan: &'p Plan,
+    table: &'p std::sync::Arc<catalog::TableDescriptor>,
+    lock: RowLock,
+) -> (BoxOperator<'p>, TargetRows) {
+    let (input, found) = serializable_target(plan, table, lock);
+    (Box::new(newest_rows::AtLevel { input, unopened: Some((plan, table, lock)) }), found)
+}
+
+/// If the plan scans the table directly, the scan locks the rows.
+fn serializable_target<'p>(
     input: &'p Plan,
     table: &catalog::TableDescriptor,
     lock: RowLock,

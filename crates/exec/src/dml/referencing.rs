@@ -17,13 +17,15 @@ use datum::function::Comparison;
 use datum::program::Output;
 use datum::{ColumnType, Datum, Expr, Program, Result, Type};
 use proto::ScanRows;
-use sql::plan::{KeyBound, KeyBounds};
+use sql::plan::{KeyBound, KeyBounds, LockWaitPolicy, RowLock};
 use txn::{OwnWrites, ScanOptions};
 
 use super::tree_writer::TreeWriter;
 use crate::counters::ScanTarget;
 use crate::error::corrupt;
 use crate::operators::Cx;
+use crate::operators::recheck::LOCKED_ROWS_MAX;
+use crate::operators::scan::lock_options;
 
 /// A table, and its columns in a foreign key.
 pub(super) type Side<'a> = (&'a TableDescriptor, &'a [ColumnId]);
@@ -161,37 +163,74 @@ async fn stored_rows(
     let layout = cx.layout(table)?;
     let (spans, program, counted) = search(&layout, &wanted, cx)?;
     cx.counters().scanned(counted, 1, 0);
-    let (program, decoder, mut out) = (Arc::new(program), layout.primary.decoder(None), Vec::new());
-    for span in spans {
-        let options = ScanOptions {
-            program: Some(program.clone()),
-            row_limit: if max == usize::MAX { 0 } else { max as u64 },
-            own_writes: OwnWrites::All,
-            ..ScanOptions::default()
-        };
-        let mut stream = cx.txn.scan(span, options);
-        while let Some(page) = cx.txn.next_page(&mut stream).await? {
-            let ScanRows::Program(batch) = page else {
-                return Err(corrupt("a scan with a program returned raw rows"));
-            };
-            cx.counters().scanned(counted, 0, stream.last_examined());
-            cx.counters().fetched(counted, batch.len());
-            let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
-            let found = cx.txn.get_now(&keys).await?;
-            for (key, value) in keys.iter().zip(found) {
-                if let Some(value) = value {
-                    let mut row = Vec::with_capacity(table.columns.len());
-                    decoder.decode(key.as_bytes(), &value, &mut row)?;
-                    out.push(row);
-                }
-            }
-            if out.len() >= max {
-                return Ok(out);
-            }
-            cx.yield_point().await?;
-        }
+    let search = Search { layout: &layout, spans, program: Arc::new(program), counted, max };
+    let (mut keys, mut rows) = search.run(cx).await?;
+    let is_exact = |row: &Vec<Datum>| {
+        wanted.iter().all(|column| table.column_ordinal(column.id).is_some_and(|at| row[at] == column.value))
+    };
+    // Under READ COMMITTED a row may have gone, or got another key, before it was locked.
+    let mut is_stable = !cx.txn.is_relaxed() || rows.len() == keys.len() && rows.iter().all(is_exact);
+    while !is_stable {
+        let (again, now) = super::erased(search.run(cx)).await?;
+        is_stable = again == keys && now.len() == again.len();
+        (keys, rows) = (again, now);
     }
-    Ok(out)
+    Ok(rows)
+}
+
+/// A search for at most `max` referencing rows.
+struct Search<'a> {
+    layout: &'a TableLayout,
+    spans: Vec<Span>,
+    /// Returns their primary keys.
+    program: Arc<Program>,
+    counted: ScanTarget,
+    max: usize,
+}
+
+impl Search<'_> {
+    /// The keys that the scan finds, and those of their rows that exist.
+    async fn run(&self, cx: &mut Cx<'_>) -> Result<(Vec<Key>, Vec<Vec<Datum>>)> {
+        let Search { layout, counted, max, .. } = *self;
+        let (decoder, mut all, mut out) = (layout.primary.decoder(None), Vec::new(), Vec::new());
+        // An action changes the rows. A check only waits for a transaction that is deleting them.
+        let lock = if max == usize::MAX { RowLock::Update } else { RowLock::KeyShare };
+        let lock = lock_options(lock, LockWaitPolicy::Block, cx);
+        for span in &self.spans {
+            let options = ScanOptions {
+                program: Some(self.program.clone()),
+                row_limit: if max == usize::MAX { 0 } else { max as u64 },
+                own_writes: OwnWrites::All,
+                ..ScanOptions::default()
+            };
+            let mut stream = cx.txn.scan(span.clone(), options);
+            while let Some(page) = cx.txn.next_checked_page(&mut stream).await? {
+                let ScanRows::Program(batch) = page else {
+                    return Err(corrupt("a scan with a program returned raw rows"));
+                };
+                cx.counters().scanned(counted, 0, stream.last_examined());
+                cx.counters().fetched(counted, batch.len());
+                let keys = batch.rows().map(|row| layout.key_of(row)).collect::<Result<Vec<Key>>>()?;
+                let found = match cx.txn.is_relaxed() && cx.txn.locked_rows() <= LOCKED_ROWS_MAX {
+                    true => cx.txn.get_now_locked(&keys, lock).await?,
+                    false => cx.txn.get_now(&keys).await?,
+                };
+                for (key, value) in keys.iter().zip(found) {
+                    if let Some(value) = value {
+                        let mut row = Vec::with_capacity(layout.table.columns.len());
+                        decoder.decode(key.as_bytes(), &value, &mut row)?;
+                        out.push(row);
+                    }
+                }
+                all.extend(keys);
+                if out.len() >= max {
+                    return Ok((all, out));
+                }
+                cx.yield_point().await?;
+            }
+        }
+        Ok((all, out))
+    }
 }
 
 /// The spans to scan for rows with these values, the program that returns their primary keys, and what the scan counts as.

@@ -165,7 +165,7 @@ async fn check_key(
         return exclusion::check(table, index, key, cx).await;
     }
     cx.yield_point().await?;
-    if cx.txn.scan_now(Span::prefix(key.clone())).await?.len() < 2 {
+    if cx.txn.scan_checked(Span::prefix(key.clone())).await?.len() < 2 {
         return Ok(());
     }
     let exprs = eval_rows(cx, |eval| RowWriter::expression_values(index, row, eval)).await?;
@@ -190,7 +190,9 @@ pub(crate) async fn equal_entries(
                 out.extend(found.map(|key| (key, Some(at))));
                 continue;
             }
-            out.extend(cx.txn.scan_now(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))));
+            out.extend(
+                cx.txn.scan_checked(Span::prefix(key)).await?.into_iter().map(|(key, _)| (key, Some(at))),
+            );
         }
     }
     Ok(out)

@@ -77,6 +77,10 @@ pub(super) async fn targets(
         keys.push(key);
         out.push(row);
     }
+    if cx.txn.is_relaxed() {
+        // They are locked.
+        return Ok(out);
+    }
     // A join returns few rows of many, so it needs no limit on its locks.
     if !joined {
         super::target_scan::lock_rows(&keys, lock, cx).await?;

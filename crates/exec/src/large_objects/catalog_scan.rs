@@ -40,7 +40,7 @@ struct CatalogScan<'p> {
 impl CatalogScan<'_> {
     fn start(&mut self, oid: Option<u32>, cx: &mut Cx<'_>) {
         let span = self.part.span(cx.session().shared.database, oid);
-        self.scan = Some(cx.txn.scan(span, ScanOptions::default()));
+        self.scan = Some(cx.txn.scan(span, ScanOptions { plain: true, ..ScanOptions::default() }));
     }
 
     async fn next_stored(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {

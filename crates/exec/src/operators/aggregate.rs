@@ -269,7 +269,8 @@ impl<'p> PushedAggregate<'p> {
             cx.waiting(|cx| crate::bounds::spans(layout, self.bounds, filter.as_ref(), &cx.eval())).await?;
         cx.counters().scanned(self.target, u64::from(!spans.is_empty()), 0);
         for span in spans {
-            let options = ScanOptions { program: Some(self.program.clone()), ..ScanOptions::default() };
+            let options =
+                ScanOptions { program: Some(self.program.clone()), plain: true, ..ScanOptions::default() };
             let mut stream = cx.txn.scan(span, options);
             while let Some(page) = cx.txn.next_page(&mut stream).await? {
                 cx.counters().scanned(self.target, 0, stream.last_examined());

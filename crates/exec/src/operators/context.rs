@@ -42,6 +42,10 @@ pub(crate) struct StatementState {
     pub work_mem: u64,
     /// How many rows the caller needs. Operators that lock rows lock no more than that. A hint for one call.
     pub rows_wanted: u64,
+    /// READ COMMITTED: after a conflict the statement would run again, because no row has left it yet.
+    pub may_restart: bool,
+    /// READ COMMITTED: set while changed rows are evaluated again.
+    pub substitutes: Option<super::recheck::Substitutes>,
 }
 
 impl StatementState {
@@ -67,6 +71,8 @@ impl StatementState {
             profile: None,
             work_mem,
             rows_wanted: u64::MAX,
+            may_restart: false,
+            substitutes: None,
         }
     }
 }
@@ -179,7 +185,10 @@ impl Cx<'_> {
             AsyncOperation::LargeObject => crate::large_objects::call(self).await?,
             operation => {
                 self.session().perform(operation).await?;
-                if matches!(operation, AsyncOperation::Advisory(call) if call.takes()) {
+                // Under READ COMMITTED the next statement sees what the last holder has committed.
+                if matches!(operation, AsyncOperation::Advisory(call) if call.takes())
+                    && !self.txn.is_read_committed()
+                {
                     self.txn.catch_up().await?;
                 }
             }

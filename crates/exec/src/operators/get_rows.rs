@@ -31,7 +31,7 @@ fn is_lock_failure(error: &datum::Error) -> bool {
 pub(super) async fn get_rows(path: AccessPath, keys: &[Key], cx: &mut Cx<'_>) -> Result<Vec<Option<Bytes>>> {
     let node = cx.node;
     let plan = match cx.session().guard {
-        Guard::Nothing => return cx.txn.get(keys, None).await,
+        Guard::Nothing => return cx.txn.get_plain(keys).await,
         Guard::All => GuardPlan { rows: true, gate: false },
         Guard::Hot => {
             cx.txn.seen.note(path, keys);

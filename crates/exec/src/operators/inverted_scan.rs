@@ -169,7 +169,8 @@ impl Search<'_> {
 
     async fn read(&mut self, span: &base::Span, cx: &mut Cx<'_>) -> Result<RowKeys> {
         let row_limit = self.limit as u64 + 1;
-        let options = ScanOptions { row_limit, untracked: self.untracked, ..ScanOptions::default() };
+        let options =
+            ScanOptions { row_limit, untracked: self.untracked, plain: true, ..ScanOptions::default() };
         let mut stream = cx.txn.scan(span.clone(), options);
         let decoder = self.index.layout.decoder(None);
         let (mut found, mut entry, mut count) = (BTreeSet::new(), Vec::new(), 0);

@@ -8,7 +8,8 @@
 //! ```
 //!
 //! If a row has changed since it was read, the transaction's snapshot moves past the change, provided that everything
-//! it has read is unchanged there. Otherwise the statement conflicts and is retried.
+//! it has read is unchanged there. Otherwise the statement conflicts and is retried. READ COMMITTED [evaluates the row
+//! again](super::recheck) instead.
 
 use base::version::Version;
 use base::{Key, Timestamp};
@@ -19,6 +20,7 @@ use sql::plan::{LockTarget, LockWaitPolicy, Plan, PlanKind, Scan};
 
 use super::context::Monitor;
 use super::project::Project;
+use super::recheck::{KeyOf, LockNewest, LockedTable, Purpose, is_by_key};
 use super::scan::{self, lock_options};
 use super::{BoxOperator, Cx, Next, Operator, build};
 use crate::error::not_obtained_in;
@@ -55,6 +57,9 @@ async fn open<'p>(
     cx: &mut Cx<'_>,
 ) -> Result<Stage<'p>> {
     let skips = targets.iter().any(|target| target.wait == LockWaitPolicy::SkipLocked);
+    if !skips && cx.txn.is_relaxed() {
+        return newest_rows(plan, targets, wanted, cx).map(Stage::Direct);
+    }
     if let [target] = targets
         && !skips
         && let Some(input) = locking(plan, target, wanted, cx)
@@ -65,6 +70,33 @@ async fn open<'p>(
         cx.txn.catch_up_if_possible().await?;
     }
     Ok(Stage::Open { input: build(plan), rest: None, as_of: cx.txn.read_ts() })
+}
+
+/// The locked rows under READ COMMITTED.
+fn newest_rows<'p>(
+    plan: &'p Plan,
+    targets: &'p [LockTarget],
+    wanted: u64,
+    cx: &Cx<'_>,
+) -> Result<BoxOperator<'p>> {
+    let mut bottom = plan;
+    while let PlanKind::Project { input, .. } = &bottom.kind {
+        bottom = input;
+    }
+    if let ([target], PlanKind::Scan(scan)) = (targets, &bottom.kind)
+        && is_by_key(scan)
+        && let Some(input) = locking(plan, target, wanted, cx)
+    {
+        return Ok(input);
+    }
+    let mut tables = Vec::with_capacity(targets.len());
+    for target in targets {
+        let layout = (!target.table.is_tree()).then(|| cx.layout(&target.table)).transpose()?;
+        let key: KeyOf<'p> = Box::new(move |row, cx| row_key(row, target, layout.as_deref(), cx));
+        let lock = lock_options(target.lock, target.wait, cx).with_purpose(proto::LockPurpose::Hold);
+        tables.push(LockedTable { table: &target.table, lock, key });
+    }
+    Ok(Box::new(LockNewest::new(plan, tables, Purpose::Hold)))
 }
 
 /// Converts the input to an operator that locks the rows it reads. `None` unless it is a scan of the target table that
@@ -115,7 +147,14 @@ impl Operator for LockRows<'_> {
             }
             let (input, rest, as_of) = match &mut self.stage {
                 Stage::Unopened => return Ok(None),
-                Stage::Direct(input) => return input.next(cx).await,
+                Stage::Direct(input) => {
+                    if cx.txn.is_relaxed() {
+                        cx.state.rows_wanted = wanted;
+                    }
+                    let rows = input.next(cx).await;
+                    cx.state.rows_wanted = u64::MAX;
+                    return rows;
+                }
                 Stage::Open { input, rest, as_of } => (input, rest, as_of),
             };
             loop {

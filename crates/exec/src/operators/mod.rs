@@ -29,6 +29,7 @@ mod partitions;
 mod past_scan;
 pub(crate) mod project;
 mod project_set;
+pub(crate) mod recheck;
 mod recursive;
 mod routines;
 mod row_keys;

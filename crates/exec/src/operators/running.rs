@@ -23,6 +23,21 @@ impl Running {
         Running { root: None, query, reservation: memory.reservation(), begun: false }
     }
 
+    pub fn has_begun(&self) -> bool {
+        self.begun
+    }
+
+    /// Whether the query writes or locks.
+    pub fn writes(&self) -> bool {
+        self.query.writes
+    }
+
+    /// The query begins again at the next call.
+    pub fn rewind(&mut self) {
+        (self.root, self.begun) = (None, false);
+        self.reservation.clear();
+    }
+
     /// The next rows, or `None` at the end.
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         if !self.begun {

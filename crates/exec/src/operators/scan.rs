@@ -60,16 +60,18 @@ pub(crate) struct Scan<'p> {
     /// The statement does not change the rows that it locks.
     only_holds: bool,
     open: Option<Open>,
+    /// It has returned the rows of a [recheck](super::recheck).
+    is_substituted: bool,
 }
 
 impl<'p> Scan<'p> {
     pub fn new(plan: &'p plan::Scan) -> Scan<'p> {
-        Scan { plan, lock: None, only_holds: false, open: None }
+        Scan { plan, lock: None, only_holds: false, open: None, is_substituted: false }
     }
 
     /// A scan that locks the rows it finds, and returns their newest versions.
     pub fn locking(plan: &'p plan::Scan, lock: RowLock, wait: LockWaitPolicy) -> Scan<'p> {
-        Scan { plan, lock: Some((lock, wait)), only_holds: false, open: None }
+        Scan { plan, lock: Some((lock, wait)), only_holds: false, open: None, is_substituted: false }
     }
 
     /// The same for SELECT: an INSERT of a duplicate does not wait for these locks.
@@ -86,9 +88,13 @@ impl<'p> Scan<'p> {
 
 impl Operator for Scan<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
-        if self.open.as_ref().is_some_and(Open::is_finished) {
+        if self.is_substituted || self.open.as_ref().is_some_and(Open::is_finished) {
             // The future below has several kilobytes. A read by primary key gets here after its only batch.
             return Box::pin(std::future::ready(Ok(None)));
+        }
+        if cx.state.substitutes.as_ref().is_some_and(|substitutes| substitutes.replace(self.plan)) {
+            self.is_substituted = true;
+            return Box::pin(super::recheck::substituted(self.plan, cx));
         }
         Box::pin(async move {
             if self.open.is_none() {
@@ -404,6 +410,7 @@ impl Open {
                         program: self.program.clone(),
                         lock: self.lock.filter(|_| self.fetcher.is_none()),
                         untracked: self.untracked,
+                        plain: self.lock.is_none(),
                         ..ScanOptions::default()
                     };
                     *stream = Some(cx.txn.scan(span, options));
@@ -485,6 +492,7 @@ impl Fetcher {
     /// The existing rows of these keys, in the same order, with all columns.
     pub async fn fetch(&self, keys: &[Key], cx: &mut Cx<'_>) -> Result<Batch> {
         let values = match self.lock {
+            Some(lock) if cx.txn.is_relaxed() => Box::pin(cx.txn.lock_newest(keys, lock)).await?,
             Some(_) => cx.txn.get(keys, self.lock).await?,
             None if self.untracked => cx.txn.get_untracked(keys).await?,
             None => get_rows(self.path, keys, cx).await?,

@@ -50,6 +50,7 @@ impl Session {
         let wait = self.catalog_wait().max(VERSION_WAIT_MAX);
         let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
         let Some(tx) = &mut self.tx else { return Ok(()) };
+        tx.txn.guard_all_reads();
         self.log.contested = tx.contested_keys();
         guard(&cancel, deadline, tx.queue_at(&self.log.contested, wait)).await?;
         guard(&cancel, deadline, tx.lock_catalog(wait)).await?;
@@ -63,7 +64,6 @@ impl Session {
     }
 }
 
-/// Every isolation level runs as SERIALIZABLE.
-fn is_serializable(_tx: &crate::state::Tx) -> bool {
-    true
+fn is_serializable(tx: &crate::state::Tx) -> bool {
+    !tx.txn.is_read_committed()
 }

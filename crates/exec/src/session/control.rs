@@ -116,20 +116,15 @@ impl Session {
         self.set_modes(modes, read_at)
     }
 
-    /// Sets the modes of the current transaction, and the timestamp that it reads at. Every isolation level runs as
-    /// serializable.
+    /// Sets the modes of the current transaction, and the timestamp that it reads at.
     pub(super) fn set_modes(&mut self, modes: &TransactionModes, read_at: Option<Timestamp>) -> Result<()> {
         if let Some(name) = &modes.snapshot {
             self.import_snapshot(name)?;
         }
         let begun = self.tx.as_ref().is_some_and(|tx| tx.statements > 0);
-        if modes.isolation.is_some() && begun {
-            return Err(Error::new(
-                sqlstate::ACTIVE_SQL_TRANSACTION,
-                "SET TRANSACTION ISOLATION LEVEL must be called before any query",
-            ));
+        if let Some(level) = modes.isolation {
+            self.request_isolation(level)?;
         }
-        self.isolation = modes.isolation.or(self.isolation);
         if let Some(deferrable) = modes.deferrable {
             self.set_deferrable(deferrable)?;
         }
@@ -195,7 +190,7 @@ impl Session {
             );
         }
         let committed = commit && block != Block::Failed;
-        let deferrable = chain && self.is_deferrable();
+        let (deferrable, level) = (chain && self.is_deferrable(), self.shared.isolation());
         if committed {
             self.commit_log().await?;
         } else {
@@ -205,6 +200,7 @@ impl Session {
             self.enter_block();
             self.block = Block::Explicit;
             self.isolation = isolation;
+            self.shared.set_isolation(level);
             self.set_deferrable(deferrable)?;
             self.shared.set_read_only(read_only);
             // Under default_transaction_use_follower_reads the next transaction gets a new timestamp.
@@ -287,6 +283,7 @@ impl Session {
 
     /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the checks of barriers and DDL.
     async fn before_commit(&mut self) -> Result<()> {
+        self.next_snapshot().await?;
         if self.has_deferred() {
             // No part of the commit has been sent yet, so a time limit may still stop it.
             let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());

@@ -131,6 +131,7 @@ impl<'a> Frame<'a> {
             is_qualified: routine.has_standard_body,
             tables: call.trigger.map(|trigger| trigger.tables.clone()).unwrap_or_default(),
             may_commit: session.nesting.may_commit && saved.is_none(),
+            shares_snapshot: routine.volatility != Volatility::Volatile,
             semantics: call.semantics,
         };
         let outer = std::mem::replace(&mut session.nesting, nesting);
@@ -172,6 +173,9 @@ impl<'a> Frame<'a> {
         }
         if parsed.has_system_time() || parsed.has_past_source() {
             return Err(Error::unsupported("AS OF SYSTEM TIME in a function"));
+        }
+        if self.volatile {
+            self.session.next_snapshot().await?;
         }
         self.follow_catalog().await?;
         let bound = loop {
@@ -243,6 +247,9 @@ impl<'a> Frame<'a> {
         self.check_allowed(planned)?;
         self.yield_point().await?;
         self.begin_statement()?;
+        if self.volatile && self.session.parts()?.0.txn.is_read_committed() {
+            Box::pin(self.follow_snapshot(planned)).await?;
+        }
         self.session.lock_weakly_as_bound(&planned.bound).await?;
         let may_commit = self.session.nesting.may_commit;
         self.session.nesting.may_commit = may_commit && !self.is_in_subtransaction();
@@ -258,6 +265,23 @@ impl<'a> Frame<'a> {
             self.state = None;
         }
         opened
+    }
+
+    /// Under READ COMMITTED a statement takes its snapshot after it was bound. Loads the catalog of that time, and
+    /// returns 40001 if the binding is wrong in it.
+    async fn follow_snapshot(&mut self, planned: &PlannedStatement) -> Result<()> {
+        let (tx, _) = self.session.parts()?;
+        let before = tx.catalog.clone();
+        tx.follow_catalog().await?;
+        let Some(query) = planned.bound.query.as_ref().filter(|_| before.version != tx.catalog.version)
+        else {
+            return Ok(());
+        };
+        let changed: Vec<_> = before.changes_to(&tx.catalog).iter().map(|change| change.id).collect();
+        match query.depends_on.iter().find(|(id, _)| changed.contains(id)) {
+            Some((id, _)) => Err(tx.txn.conflict_at(catalog::keys::descriptor(*id))),
+            None => Ok(()),
+        }
     }
 
     /// Returns 0A000 or 42501 if the routine may not run a statement.
@@ -452,6 +476,7 @@ impl<'a> Frame<'a> {
         }
         (self.caller, self.state) = (None, None);
         let session = &mut *self.session;
+        let level = session.shared.isolation();
         let (read_only, cursors) =
             (session.shared.is_read_only(), session.portals.values().any(|p| p.hold == Hold::AtCommit));
         if commit {
@@ -468,6 +493,9 @@ impl<'a> Frame<'a> {
             session.rollback();
         }
         session.enter_block();
+        if chain {
+            session.shared.set_isolation(level);
+        }
         if chain && read_only {
             session.shared.set_read_only(true);
         }

@@ -10,13 +10,17 @@ use super::Session;
 impl Session {
     /// Before a statement of the client begins.
     pub(super) fn renew_snapshot(&mut self) -> Result<()> {
-        let Some(tx) = &mut self.tx else { return Ok(()) };
+        // READ COMMITTED takes a new one in any case.
+        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.is_read_committed()) else { return Ok(()) };
         let is_kept = match tx.statements {
             // The first statement has just taken it.
             0 => tx.savepoints.is_empty(),
             // Applications that ask for these levels fix their snapshot with any query, even SELECT 1.
             _ => {
-                matches!(self.isolation, Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable))
+                matches!(
+                    self.isolation.or(self.shared.default_isolation(&self.node)),
+                    Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable)
+                )
             }
         };
         // A cursor reads later, at the snapshot of its DECLARE.

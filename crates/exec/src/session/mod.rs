@@ -25,6 +25,7 @@ mod exported_snapshot;
 mod frame;
 mod fresh_snapshot;
 mod function_call;
+mod isolation;
 mod limits;
 mod listen;
 mod lock_table;
@@ -42,6 +43,7 @@ mod procedures;
 mod ranges;
 mod refresh;
 mod replay;
+mod restart;
 mod routine_settings;
 mod run;
 mod single_row;
@@ -92,7 +94,7 @@ pub struct Session {
     began: i64,
     /// The timestamp of AS OF SYSTEM TIME, if the transaction has one.
     read_at: Option<Timestamp>,
-    /// The isolation level that the transaction has asked for. It has no effect.
+    /// The isolation level that the transaction has asked for. [`SessionShared::isolation`] is the one in effect.
     isolation: Option<sql::statement::IsolationLevel>,
     /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
     suspended: Option<SuspendedTx>,

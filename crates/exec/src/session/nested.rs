@@ -27,6 +27,8 @@ pub(super) struct Nesting {
     pub is_qualified: bool,
     /// A procedure or DO block that starts now may commit and roll back.
     pub may_commit: bool,
+    /// The routine is not volatile: its statements see what its caller sees.
+    pub shares_snapshot: bool,
     /// The meaning of its statements.
     pub semantics: datum::semantics::Semantics,
 }

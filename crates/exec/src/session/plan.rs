@@ -29,7 +29,12 @@ impl Session {
             self.recorded = Arc::default();
         }
         loop {
-            match self.bind_prepared(prepared).await {
+            let renewed = if self.block == Block::Explicit { self.next_snapshot().await } else { Ok(()) };
+            let bound = match renewed {
+                Ok(()) => self.bind_prepared(prepared).await,
+                Err(error) => Err(error),
+            };
+            match bound {
                 Err(error) if is_retryable(&error) && self.block == Block::Explicit => {
                     Box::pin(self.replay_between_statements(error)).await?;
                 }

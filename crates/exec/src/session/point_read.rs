@@ -87,7 +87,7 @@ impl PointRead {
         // A NULL gives no key.
         let keys = crate::bounds::points(&self.layout.primary, &self.key, self.filter.as_ref(), &eval())?
             .unwrap_or_default();
-        let values = txn.get(&keys, None).await?;
+        let values = txn.get_plain(&keys).await?;
         counters.scanned(self.target, keys.len() as u64, values.iter().flatten().count() as u64);
         let ([key], [Some(value)]) = (keys.as_slice(), values.as_slice()) else { return Ok(None) };
         let mut row = Vec::with_capacity(self.layout.table.columns.len());

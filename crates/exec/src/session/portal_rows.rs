@@ -15,10 +15,15 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, Result};
 
 use super::portal::Bound;
-use crate::error::out_of_memory;
+use super::restart::{self, RowLimit};
 use crate::node::Node;
 use crate::operators::kept_rows::{KeptRows, PageCache};
-use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, batch_bytes, split};
+use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
+
+/// Under READ COMMITTED, a query can run again until its rows have this size.
+const BYTES_HELD: u64 = 1 << 20;
+/// The same for one that locks rows, and so is more likely to meet a conflict.
+const LOCKED_BYTES_HELD: u64 = 16 << 20;
 
 /// The rows of a portal, and the current position in them.
 pub(super) struct PortalRows {
@@ -29,7 +34,7 @@ pub(super) struct PortalRows {
     source: Option<Source>,
     /// Rows that are produced but not returned yet.
     ahead: VecDeque<Batch>,
-    /// The memory of `ahead`, if the statement ran to its end before the first row was returned.
+    /// The memory of `ahead`, if these rows were produced before the first one was returned.
     _memory: Option<Reservation>,
     /// All rows from position `kept_from` on, if the portal can move backward or is held.
     kept: Option<Arc<KeptRows>>,
@@ -290,6 +295,17 @@ impl PortalRows {
         // Operators that lock rows lock only as many as are wanted.
         state.rows_wanted = wanted;
         let mut cx = Cx::new(tx.reborrow(), state, node);
+        if !running.has_begun() && restart::is_possible(&cx) {
+            let bytes = if running.writes() { LOCKED_BYTES_HELD } else { BYTES_HELD };
+            let first =
+                Box::pin(restart::first_rows(running, RowLimit { rows: wanted, bytes }, &mut cx)).await?;
+            if first.is_complete {
+                cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
+                self.source = None;
+            }
+            (self.ahead, self._memory) = (first.rows, Some(first.memory));
+            return Ok(self.ahead.pop_front());
+        }
         let batch = running.next(&mut cx).await?;
         if batch.is_none() {
             cx.txn.tx().notifications.append(&mut cx.state.session.notifications.lock());
@@ -304,11 +320,10 @@ pub(super) async fn run_to_end(
     running: &mut Running,
     cx: &mut Cx<'_>,
 ) -> Result<(VecDeque<Batch>, Reservation)> {
-    let mut rows = VecDeque::new();
-    let mut memory = cx.state.memory.reservation();
-    while let Some(batch) = running.next(cx).await? {
-        memory.grow(batch_bytes(&batch)).map_err(out_of_memory)?;
-        rows.push_back(batch);
-    }
-    Ok((rows, memory))
+    let all = RowLimit { rows: u64::MAX, bytes: u64::MAX };
+    let all = match restart::is_possible(cx) {
+        true => Box::pin(restart::first_rows(running, all, cx)).await?,
+        false => restart::collect(running, all, cx).await?,
+    };
+    Ok((all.rows, all.memory))
 }

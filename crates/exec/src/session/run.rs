@@ -468,6 +468,7 @@ impl Session {
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
             self.shared.set_read_only(read_only || follower);
+            self.choose_isolation();
             self.begin_log();
             self.shared.begin_frame();
         }
@@ -494,6 +495,7 @@ impl Session {
             if let Some(tx) = &mut self.tx {
                 self.shared.set_txn(tx.txn.id());
                 tx.txn.follow(self.last.take());
+                tx.txn.set_read_committed(self.shared.is_read_committed());
             }
         }
         Ok(())
@@ -584,6 +586,7 @@ impl Session {
         );
         session.semantics = self.nesting.semantics;
         session.is_as_of = past.is_some();
+        session.shares_snapshot = self.nesting.shares_snapshot;
         session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
         session.may_export = self.shared.is_read_only()
             && self.tx.as_ref().is_some_and(|tx| tx.is_as_of || tx.has_only_read());

@@ -304,6 +304,10 @@ impl Session {
         self.check_outside_block(statement)?;
         self.ensure_tx().await?;
         let _recording = self.record_run(statement);
+        // These two only copy what a query returns.
+        if !matches!(statement, Statement::CreateTableAs(_) | Statement::Refresh(_)) {
+            self.parts()?.0.txn.guard_all_reads();
+        }
         let state = self.statement_state(params)?;
         let Some(tx) = &mut self.tx else { return Err(Error::internal("DDL without a transaction")) };
         Ok(crate::ddl::Ddl { node: &self.node, shared: &self.shared, tx, state, _recording })
@@ -330,16 +334,29 @@ impl Session {
         if name.eq_ignore_ascii_case(read_only::SETTING) {
             return self.set_mode(text.as_deref());
         }
+        if name.eq_ignore_ascii_case(crate::state::isolation::SETTING)
+            && self.shared.default_isolation(&self.node).is_some()
+            && let Some(level) = text.as_deref().and_then(crate::settings::isolation_level)
+        {
+            return self.request_isolation(level);
+        }
         if self.tx.is_none() && crate::state::identity::depends_on_catalog(name) {
             // SET begins no transaction, so the node's catalog may be old.
             self.node.catalog_for_privileges().await?;
         }
-        self.statement_session().set(name, text.as_deref(), local)
+        self.statement_session().set(name, text.as_deref(), local)?;
+        if name.eq_ignore_ascii_case(crate::settings::ISOLATION_LEVELS) {
+            self.choose_isolation();
+        }
+        Ok(())
     }
 
     fn show(&self, name: &str) -> Result<String> {
         match name {
             sql::statement::REQUESTED_ISOLATION => match self.isolation {
+                _ if self.shared.default_isolation(&self.node).is_some() => {
+                    Ok(self.shared.isolation().name().to_owned())
+                }
                 Some(level) => Ok(level.name().to_owned()),
                 None => self.show("default_transaction_isolation"),
             },

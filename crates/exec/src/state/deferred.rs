@@ -91,9 +91,37 @@ pub(crate) struct Deferred {
     all: Option<bool>,
     /// SET CONSTRAINTS by name, with the OIDs of the constraints.
     named: HashMap<DescriptorId, bool>,
+    /// The number of SET CONSTRAINTS so far.
+    settings: u64,
+}
+
+/// How many checks of each kind were waiting at some moment.
+#[derive(Clone, Copy)]
+pub(crate) struct DeferredMark {
+    lengths: [usize; 4],
+    settings: u64,
 }
 
 impl Deferred {
+    pub fn mark(&self) -> DeferredMark {
+        let lengths = [self.checks.len(), self.unreferenced.len(), self.unique.len(), self.triggers.len()];
+        DeferredMark { lengths, settings: self.settings }
+    }
+
+    /// Whether [`Deferred::return_to`] would restore the state at the mark.
+    pub fn has_only_grown(&self, mark: DeferredMark) -> bool {
+        self.settings == mark.settings
+    }
+
+    /// Drops the checks that were added since the mark.
+    pub fn return_to(&mut self, mark: DeferredMark) {
+        let [checks, unreferenced, unique, triggers] = mark.lengths;
+        self.checks.truncate(checks);
+        self.unreferenced.truncate(unreferenced);
+        self.unique.truncate(unique);
+        self.triggers.truncate(triggers);
+    }
+
     pub fn is_empty(&self) -> bool {
         self.checks.is_empty()
             && self.unreferenced.is_empty()
@@ -103,6 +131,7 @@ impl Deferred {
 
     /// SET CONSTRAINTS.
     pub fn set(&mut self, constraints: Option<Vec<DescriptorId>>, deferred: bool) {
+        self.settings += 1;
         match constraints {
             None => {
                 self.all = Some(deferred);

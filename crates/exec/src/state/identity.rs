@@ -63,6 +63,7 @@ impl StatementSession {
                 )));
             }
             (super::read_only::SETTING, _) => return self.set_mode(value),
+            (super::isolation::SETTING, _) => return self.set_isolation(value, local),
             ("role", Some(name)) => {
                 Identity { role: role_to_set(catalog, &self.rights, session.id, name)?, session }
             }
@@ -81,6 +82,7 @@ impl StatementSession {
             }
             _ => {
                 check_setting(&self.rights, self.node.config.secure, name, value)?;
+                super::isolation::check_version(&self.node, name, value)?;
                 return self.shared.set(name, value, local).map(|_| ());
             }
         };

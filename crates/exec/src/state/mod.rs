@@ -14,6 +14,7 @@ pub(crate) mod deferred;
 mod fixed_role;
 pub(crate) mod identity;
 mod invocation;
+pub(crate) mod isolation;
 mod listed_statement;
 mod measurements;
 pub(crate) mod open_objects;

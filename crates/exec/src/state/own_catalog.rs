@@ -117,9 +117,15 @@ impl Tx {
         self.own.changes.descriptors.len() > self.own.changes.private.len()
     }
 
-    /// Whether the snapshot has moved since the catalog was read.
+    /// A number that grows with each change of the catalog by this transaction.
+    pub fn catalog_writes(&self) -> u64 {
+        self.own.last_local
+    }
+
+    /// Whether the snapshot has moved on since the catalog was read. Under READ COMMITTED, that of a cursor or of an
+    /// outer statement may be older.
     pub fn has_moved(&self) -> bool {
-        self.own.base_ts != self.txn.read_ts()
+        self.own.base_ts < self.txn.read_ts()
     }
 
     /// Before a statement is bound: if the snapshot has moved since the catalog was read, loads the catalog again, and

@@ -92,6 +92,8 @@ pub struct SessionShared {
     temporary: OnceLock<DescriptorId>,
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
+    /// See [`SessionShared::isolation`].
+    pub(super) isolation: Mutex<sql::statement::IsolationLevel>,
     pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
@@ -146,6 +148,7 @@ impl SessionShared {
             txn: Mutex::default(),
             temporary: OnceLock::new(),
             read_only: AtomicBool::new(false),
+            isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
             transaction_ids: Mutex::default(),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),

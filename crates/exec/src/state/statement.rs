@@ -88,6 +88,8 @@ pub(crate) struct StatementSession {
     pub new_feature: Mutex<Option<String>>,
     /// The transaction reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
+    /// The statement runs in a function that is not volatile, at the snapshot of its caller.
+    pub shares_snapshot: bool,
     /// An earlier statement of the transaction has written.
     pub has_written: bool,
     /// The read timestamp of the transaction, if there is one.
@@ -138,6 +140,7 @@ impl StatementSession {
             semantics: Semantics::Current,
             new_feature: Mutex::default(),
             is_as_of: false,
+            shares_snapshot: false,
             has_written: false,
             snapshot: None,
             may_export: false,

@@ -178,6 +178,8 @@ impl Tx {
     pub fn add_plan_reads(&mut self, query: &Query) {
         match query.writes {
             true => self.add_written_table_reads(&query.depends_on),
+            // No write depends on it.
+            false if self.txn.is_relaxed() => {}
             false => self.add_table_reads(&query.depends_on),
         }
     }

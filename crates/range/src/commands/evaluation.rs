@@ -244,10 +244,13 @@ impl<'a> Evaluation<'a> {
         }
         let mut passing = self.promises.cover(upto).then(|| self.promises.pass(self.reader.fork(), upto));
         let reader = passing.as_mut().unwrap_or(&mut self.reader);
-        let (spans, since) = (&reads.spans, reads.read_ts);
-        self.detour = Some(match conflicts(self.core, reader, txn, spans, since, upto) {
-            Ok(Checked::All) => return Ok(()),
-            Ok(Checked::TooLong) => Detour::Watch(LongRead { txn, spans: spans.clone(), since, upto }),
+        let checked = match &reads.guards {
+            None => too_long(self.core, reader, txn, &reads.spans, reads.read_ts, upto),
+            Some(guards) => super::guards::check_at_once(self.core, reader, txn, guards, upto),
+        };
+        self.detour = Some(match checked {
+            Ok(None) => return Ok(()),
+            Ok(Some(read)) => Detour::Watch(read),
             Err(KvError::Intents(intents)) if intents.iter().any(|(_, intent)| intent.is_open()) => {
                 Detour::Promises(intents, upto)
             }
@@ -291,6 +294,19 @@ pub(crate) enum Checked {
     All,
     /// The reads are too long for one step (A1).
     TooLong,
+}
+
+/// [`conflicts`], which returns the read if it is too long for one step.
+pub(crate) fn too_long(
+    core: &Core,
+    reader: &mut Reader,
+    txn: TxnId,
+    spans: &[Span],
+    since: Timestamp,
+    upto: Timestamp,
+) -> Result<Option<LongRead>, KvError> {
+    let is_long = conflicts(core, reader, txn, spans, since, upto)? == Checked::TooLong;
+    Ok(is_long.then(|| LongRead { txn, spans: spans.to_vec(), since, upto }))
 }
 
 /// Looks for versions of other transactions in `(since, upto]`, and for their intents, in one step.

@@ -12,7 +12,7 @@ use crate::read::{Extent, ReadSpec};
 use crate::watches::LongRead;
 
 pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Response, KvError> {
-    let ValidateRequest { txn, spans, read_ts, commit_ts, .. } = request;
+    let ValidateRequest { txn, spans, read_ts, commit_ts, guards } = request;
     if planted::on(Bug::SkipValidation) {
         return Ok(Response::Done);
     }
@@ -29,7 +29,12 @@ pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Res
         (LongRead { txn: txn.id, spans, since: read_ts, upto: commit_ts }, Promises::default());
     loop {
         let mut passing = promises.pass(reader.fork(), commit_ts);
-        let checked = check(core, &mut passing, &read).await;
+        let checked = match &guards {
+            None => check(core, &mut passing, &read).await,
+            Some(guards) => {
+                Box::pin(super::guards::check_in_turns(core, &mut passing, txn.id, guards, commit_ts)).await
+            }
+        };
         match &checked {
             Err(KvError::Intents(intents)) if promises.ask(&core.settings, intents, commit_ts).await => {}
             _ => return checked.map(|()| Response::Done),
@@ -38,7 +43,7 @@ pub(crate) async fn execute(core: &Core, request: ValidateRequest) -> Result<Res
 }
 
 /// Checks reads of any length.
-async fn check(core: &Core, reader: &mut Reader, read: &LongRead) -> Result<(), KvError> {
+pub(super) async fn check(core: &Core, reader: &mut Reader, read: &LongRead) -> Result<(), KvError> {
     let &LongRead { txn, ref spans, since, upto } = read;
     if conflicts(core, reader, txn, spans, since, upto)? == Checked::All {
         return Ok(());

@@ -63,6 +63,18 @@ pub struct Savepoint(Sequence);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StatementMark(Sequence);
 
+impl Savepoint {
+    pub(crate) fn sequence(self) -> Sequence {
+        self.0
+    }
+}
+
+impl StatementMark {
+    pub(crate) fn sequence(self) -> Sequence {
+        self.0
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Version {
     pub seq: Sequence,

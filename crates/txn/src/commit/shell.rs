@@ -363,17 +363,16 @@ fn request(
     command: Command,
 ) -> Result<Request, Error> {
     let txn_ref = txn.txn.clone();
-    let read_ts = txn.read_ts().unwrap_or(txn.start_ts);
     let max_ts = lease.as_ref().map_or(Timestamp::MAX, |lease| lease.max_ts());
     let mut part = |i: usize| -> Result<(Validation, Vec<Write>), Error> {
         let part = &machine.plan().parts[i];
-        let reads = Validation { spans: part.reads.clone(), read_ts, guards: None };
-        Ok((reads, ahead.writes(&txn.buffer, &machine.plan().parts, i)?))
+        Ok((txn.validation(part.reads.clone()), ahead.writes(&txn.buffer, &machine.plan().parts, i)?))
     };
     Ok(match command {
         Command::Validate { all, at } => {
             let spans = if all { txn.reads.spans().collect() } else { machine.plan().elsewhere.clone() };
-            Request::Validate(ValidateRequest { txn: txn_ref, spans, read_ts, commit_ts: at, guards: None })
+            let Validation { spans, read_ts, guards } = txn.validation(spans);
+            Request::Validate(ValidateRequest { txn: txn_ref, spans, read_ts, commit_ts: at, guards })
         }
         Command::Commit { at, exact, deadline } => {
             let (reads, writes) = part(0)?;
@@ -474,7 +473,8 @@ async fn plan(
     // A lease that has expired once may expire again, and an open commit takes longer than any lease.
     let lease = txn.commit_lease(fresh || form == Form::Open)?.map(Arc::new);
     if form != Form::Open
-        && let Err(error) = place_reads(coordinator, &txn.reads, &mut parts, &mut elsewhere, fresh).await
+        && let Err(error) =
+            place_reads(coordinator, &txn.reads, &txn.guards.long, &mut parts, &mut elsewhere, fresh).await
     {
         lease.iter().for_each(|lease| lease.settle());
         return Err(error);
@@ -524,10 +524,12 @@ impl Planner {
     }
 }
 
-/// Assigns each read span in a piece with writes to the first part there. The others are validated separately.
+/// Assigns each read span in a piece with writes to the first part there. The others are validated separately,
+/// and so are those with a `long` guard, which is too much for one command (A1).
 async fn place_reads(
     coordinator: &Coordinator,
     reads: &ReadSet,
+    long: &[Span],
     parts: &mut [Part],
     elsewhere: &mut Vec<Span>,
     fresh: bool,
@@ -548,6 +550,7 @@ async fn place_reads(
                 [a, b] if a == b && span.end < Key::MAX => Some(*a),
                 _ => None,
             };
+            let within = within.filter(|_| long.iter().all(|long| long.intersect(span).is_none()));
             let home = within.and_then(|piece| parts.iter_mut().find(|part| part.piece == piece));
             match home {
                 Some(part) => part.reads.push(span.clone()),

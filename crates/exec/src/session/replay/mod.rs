@@ -73,7 +73,12 @@ fn is_outside(error: &Error) -> bool {
 impl Session {
     /// Which rows a statement locks before it returns them.
     pub(super) fn guard(&self) -> Guard {
-        if self.shared.is_read_only() || !self.log.wanted || self.log.stay_at.is_some() {
+        // Under READ COMMITTED, a row that was only shown causes no conflict.
+        if self.shared.is_read_only()
+            || !self.log.wanted
+            || self.log.stay_at.is_some()
+            || self.shared.is_read_committed()
+        {
             Guard::Nothing
         } else if self.log.runs >= PESSIMISTIC_AFTER {
             Guard::All
@@ -209,7 +214,7 @@ impl Session {
             return Err(self.node.with_cycle(error, conflict.and(self.shared.txn())).await);
         }
         // If it has only read so far and its results differ at a newer snapshot, it can continue at this one.
-        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read());
+        let only_read = self.tx.as_ref().filter(|tx| tx.has_only_read() && !tx.txn.is_read_committed());
         let mut shown_at = only_read.map(|tx| tx.txn.read_ts());
         if self.log.stay_at.take().is_some() {
             shown_at = None;
@@ -363,6 +368,7 @@ impl Session {
             sqlstate::DEADLOCK_DETECTED if unrequested => serialization_failure(),
             _ => error,
         };
+        let error = self.error_at_level(error, conflict);
         match conflict {
             Some(conflict) => explain(error, conflict, catalog, self.shared.settings().format()),
             None => error,
@@ -373,10 +379,11 @@ impl Session {
     pub(in crate::session) fn explained(&mut self, error: Error) -> Error {
         match self.with_conflict(error) {
             (error, Some(conflict)) if is_retryable(&error) => {
+                let error = self.error_at_level(error, &Some(conflict.clone()));
                 let catalog = self.session_catalog();
                 explain(error, &conflict, &catalog, self.shared.settings().format())
             }
-            (error, _) => error,
+            (error, _) => self.error_at_level(error, &None),
         }
     }
 

@@ -1,0 +1,70 @@
+//! Chooses the isolation level of a session's transaction.
+
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use sql::statement::IsolationLevel;
+
+use super::Session;
+use crate::conflict::RETRY_HINT;
+use crate::error::from_txn;
+use crate::state::isolation::too_late;
+
+impl Session {
+    /// SET TRANSACTION ISOLATION LEVEL, and the same in BEGIN.
+    pub(super) fn request_isolation(&mut self, level: IsolationLevel) -> Result<()> {
+        if self.has_run_a_query() {
+            let is_honoured = self.shared.default_isolation(&self.node).is_some();
+            return if is_honoured && level == self.shared.isolation() { Ok(()) } else { Err(too_late()) };
+        }
+        self.isolation = Some(level);
+        self.choose_isolation();
+        Ok(())
+    }
+
+    /// Sets the level from the request and the settings, unless it is too late for that.
+    pub(super) fn choose_isolation(&mut self) {
+        if self.has_run_a_query() {
+            return;
+        }
+        let honoured =
+            self.shared.default_isolation(&self.node).map(|default| self.isolation.unwrap_or(default));
+        self.shared.set_isolation(honoured.unwrap_or(IsolationLevel::Serializable));
+        self.pass_isolation();
+    }
+
+    /// Gives the level to the transaction, if it has begun.
+    pub(super) fn pass_isolation(&mut self) {
+        if let Some(tx) = &mut self.tx {
+            tx.txn.set_read_committed(self.shared.is_read_committed());
+        }
+    }
+
+    fn has_run_a_query(&self) -> bool {
+        self.tx.as_ref().is_some_and(|tx| tx.statements > 0 || self.nesting.depth > 0)
+    }
+
+    /// Under READ COMMITTED, between two statements: takes a new snapshot, and the catalog of that time.
+    pub(super) async fn next_snapshot(&mut self) -> Result<()> {
+        let Some(tx) = self.tx.as_mut().filter(|tx| tx.txn.is_read_committed()) else { return Ok(()) };
+        tx.txn.begin_statement()?;
+        Box::pin(tx.follow_catalog()).await
+    }
+
+    /// The error of a conflict as PostgreSQL has it at the transaction's level.
+    pub(super) fn error_at_level(&self, mut error: Error, conflict: &Option<txn::Error>) -> Error {
+        if self.shared.isolation() == IsolationLevel::Serializable || error.fields().is_raised {
+            return error;
+        }
+        if let Some(deadlock @ txn::Error::Deadlock { .. }) = conflict {
+            return from_txn(deadlock);
+        }
+        if error.code() == sqlstate::SERIALIZATION_FAILURE {
+            let fields = error.fields_mut();
+            fields.hint = Some(RETRY_HINT.to_owned());
+            if conflict.is_some() {
+                fields.message = "could not serialize access due to concurrent update".to_owned();
+            }
+        }
+        error
+    }
+}

@@ -1,0 +1,181 @@
+//! READ COMMITTED: after a conflict, one statement runs again at a new snapshot. It keeps its locks, so the rows that it
+//! has met cannot change again.
+//!
+//! That is possible until it has handed out a row. So its first rows are collected here. A later conflict goes to the
+//! statement that has called it, or ends in a [replay](super::replay) of the transaction.
+
+use std::collections::VecDeque;
+
+use base::map::HashMap;
+use base::memory::Reservation;
+use datum::{Batch, Result};
+
+use super::portal::{Portal, Progress};
+use crate::counters::SavedChanges;
+use crate::error::{is_retryable, out_of_memory};
+use crate::operators::{Cx, Running, batch_bytes};
+use crate::state::deferred::DeferredMark;
+
+/// Each restart follows a commit of another transaction. This only ends a statement that never gets its turn.
+const RESTARTS_MAX: u32 = 1000;
+
+/// Where to stop collecting rows.
+#[derive(Clone, Copy)]
+pub(super) struct RowLimit {
+    pub rows: u64,
+    pub bytes: u64,
+}
+
+/// The first rows of a query.
+pub(super) struct FirstRows {
+    pub rows: VecDeque<Batch>,
+    pub memory: Reservation,
+    /// The query has ended.
+    pub is_complete: bool,
+}
+
+/// Whether a query that has not begun could run again. That of a stable function has its caller's snapshot.
+pub(super) fn is_possible(cx: &Cx<'_>) -> bool {
+    cx.txn.is_relaxed() && !cx.session().shares_snapshot
+}
+
+/// Begins a query, and collects its rows up to the limit. After a conflict it begins again, if that is possible.
+pub(super) async fn first_rows(running: &mut Running, limit: RowLimit, cx: &mut Cx<'_>) -> Result<FirstRows> {
+    let start = Start::note(running, cx);
+    let mut restarts = 0;
+    cx.state.may_restart = true;
+    let rows = loop {
+        match collect(running, limit, cx).await {
+            Err(error)
+                if is_retryable(&error)
+                    && restarts < RESTARTS_MAX
+                    && start.can_return(cx)
+                    && cx.txn.drop_conflict() =>
+            {
+                restarts += 1;
+                running.rewind();
+                start.return_to(cx)?;
+            }
+            rows => break rows,
+        }
+    };
+    cx.state.may_restart = false;
+    cx.txn.end_restarts(start.point);
+    rows
+}
+
+/// Collects the rows of a query up to the limit.
+pub(super) async fn collect(running: &mut Running, limit: RowLimit, cx: &mut Cx<'_>) -> Result<FirstRows> {
+    let mut first =
+        FirstRows { rows: VecDeque::new(), memory: cx.state.memory.reservation(), is_complete: false };
+    let (mut rows, mut bytes) = (0, 0);
+    while rows < limit.rows && bytes < limit.bytes {
+        cx.state.rows_wanted = if limit.rows == u64::MAX { u64::MAX } else { limit.rows - rows };
+        let Some(batch) = running.next(cx).await? else {
+            first.is_complete = true;
+            break;
+        };
+        let size = batch_bytes(&batch);
+        first.memory.grow(size).map_err(out_of_memory)?;
+        (rows, bytes) = (rows + batch.len() as u64, bytes + size);
+        first.rows.push_back(batch);
+    }
+    Ok(first)
+}
+
+/// What a statement and its routines can change, as it was before the statement.
+struct Start {
+    point: txn::RestartPoint,
+    /// Changes of the catalog and calls for advisory locks of the session, which a restart does not undo.
+    lasting: (u64, usize),
+    savepoints: usize,
+    deferred: DeferredMark,
+    notifications: usize,
+    notices: usize,
+    /// All recorded values are its own, so it can get the same ones again.
+    may_rewind: bool,
+    /// `None` if it cannot write.
+    changes: Option<SavedChanges>,
+    /// The names of the cursors, with their positions.
+    cursors: Vec<(String, Option<u64>)>,
+}
+
+impl Start {
+    fn note(running: &Running, cx: &mut Cx<'_>) -> Start {
+        let shared = &cx.state.session.shared;
+        let may_call = cx.state.session.catalog.snapshot.has_routines();
+        let changes = (may_call || running.writes()).then(|| shared.counters.savepoint());
+        let notices = shared.notices.lock().len();
+        let may_rewind = !cx.state.calls.is_nested() && cx.state.session.recorded.bytes() == 0;
+        let cursors =
+            portals(cx).map(|all| all.iter().map(|(name, it)| (name.clone(), position(it))).collect());
+        let (point, lasting) = (cx.txn.restart_point(), lasting(cx));
+        let tx = cx.txn.tx();
+        let deferred = tx.deferred.lock().mark();
+        Start {
+            point,
+            lasting,
+            savepoints: tx.savepoints.len(),
+            deferred,
+            notifications: tx.notifications.len(),
+            notices,
+            may_rewind,
+            changes,
+            cursors: cursors.unwrap_or_default(),
+        }
+    }
+
+    /// Whether all that the statement has done can be undone.
+    fn can_return(&self, cx: &mut Cx<'_>) -> bool {
+        let are_cursors_unmoved = portals(cx).is_none_or(|all| {
+            self.cursors.iter().all(|(name, was)| all.get(name).is_some_and(|now| position(now) == *was))
+        });
+        are_cursors_unmoved
+            && self.lasting == lasting(cx)
+            && cx.session().deferred.lock().has_only_grown(self.deferred)
+    }
+
+    fn return_to(&self, cx: &mut Cx<'_>) -> Result<()> {
+        if let Some(all) = portals(cx) {
+            all.retain(|name, _| self.cursors.iter().any(|(known, _)| known == name));
+        }
+        let session = cx.session().clone();
+        let tx = cx.txn.tx();
+        // A conflict leaves the blocks of routines without ending their subtransactions.
+        while let Some(name) = tx.savepoints.get(self.savepoints).map(|frame| frame.name.clone()) {
+            tx.release(&name, &session.shared)?;
+        }
+        tx.deferred.lock().return_to(self.deferred);
+        tx.notifications.truncate(self.notifications);
+        session.notifications.lock().clear();
+        session.shared.notices.lock().truncate(self.notices);
+        self.changes.iter().for_each(|changes| session.shared.counters.rollback_to(changes));
+        if self.may_rewind {
+            session.recorded.rewind();
+        } else {
+            session.row_done();
+        }
+        session.take_operation();
+        cx.state.ctes.clear();
+        cx.state.triggers = Default::default();
+        cx.state.substitutes = None;
+        (cx.state.calls.wrote, cx.state.affected) = (false, 0);
+        cx.txn.restart_statement(&self.point)
+    }
+}
+
+fn lasting(cx: &mut Cx<'_>) -> (u64, usize) {
+    (cx.txn.tx().catalog_writes(), cx.state.session.shared.advisory.calls())
+}
+
+fn portals<'a>(cx: &'a mut Cx<'_>) -> Option<&'a mut HashMap<String, Portal>> {
+    cx.txn.portals()?.downcast_mut()
+}
+
+/// `None` unless the portal has rows.
+fn position(portal: &Portal) -> Option<u64> {
+    match &portal.progress {
+        Progress::Open(rows) => Some(rows.passed()),
+        _ => None,
+    }
+}

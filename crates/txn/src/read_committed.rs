@@ -1,0 +1,346 @@
+//! READ COMMITTED: a snapshot and a read set for each statement. docs/internals/read-committed.md has the invariants.
+//!
+//! ```text
+//!   read               at                 a refresh validates it    the commit validates it
+//!   plain              the statement's    yes                       no
+//!   any other          the statement's    yes                       by a guard
+//!   within a check     now                no                        by a guard
+//! ```
+//! The fields `snapshot` and `reads` of a [`Transaction`] are those of its current statement. Those of cursors and of
+//! outer statements wait in [`Statements`].
+
+use std::collections::BTreeMap;
+
+use base::{Key, Span, Timestamp};
+use bytes::Bytes;
+use proto::{GetRequest, GuardKind, LockOptions, LockStrength, Request, Response};
+
+use crate::buffer;
+use crate::error::Error;
+use crate::read_set::ReadSet;
+use crate::transaction::{Snapshot, Transaction};
+
+/// What a statement sees, kept for later.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StatementMark {
+    writes: buffer::StatementMark,
+    /// The number of its snapshot, under READ COMMITTED.
+    statement: Option<u64>,
+}
+
+/// The state to which a statement returns before it runs again.
+#[derive(Debug)]
+pub struct RestartPoint {
+    sees: buffer::StatementMark,
+    savepoint: buffer::Savepoint,
+}
+
+/// The statements of a READ COMMITTED transaction that have begun, and may continue.
+#[derive(Default)]
+pub(crate) struct Statements {
+    current: Statement,
+    last_number: u64,
+    suspended: BTreeMap<u64, (Statement, View, ReadSet)>,
+}
+
+#[derive(Default)]
+struct Statement {
+    number: u64,
+    /// Its first read_ts: it must see what was acknowledged before (RC1).
+    began: Option<Timestamp>,
+    /// The number of marks that refer to it.
+    marks: u32,
+    /// See [`Transaction::guard_all_reads`].
+    guards_all: bool,
+}
+
+/// A snapshot, with what is needed to keep its uncertainty interval right.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct View {
+    snapshot: Option<Snapshot>,
+    limit: Option<Timestamp>,
+    boot_time: Option<u64>,
+}
+
+/// How reads treat the snapshot.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum ReadMode {
+    /// It moves if the earlier reads allow that.
+    #[default]
+    Refreshing,
+    /// It does not move: a read that needs that fails with a conflict.
+    Pinned,
+    /// It is set aside for one that moves freely.
+    Latest {
+        own: View,
+        /// Whether the absence of a row is guarded.
+        is_check: bool,
+    },
+}
+
+impl Transaction {
+    /// Chooses the isolation level. Call it before the transaction reads or writes. READ COMMITTED needs cluster
+    /// version 6. A transaction that reads the past keeps its one snapshot.
+    pub fn set_read_committed(&mut self, is_wanted: bool) {
+        let is_wanted = is_wanted && !self.fixed && !self.stays;
+        if is_wanted == self.is_read_committed() {
+            return;
+        }
+        let began = self.read_ts();
+        let current = Statement { began, ..Statement::default() };
+        self.statements = is_wanted.then(|| Box::new(Statements { current, ..Statements::default() }));
+        // Binding a statement may have added some.
+        let since = began.filter(|_| is_wanted);
+        self.guards.leased_since = since.map_or_else(Vec::new, |since| vec![since; self.leased_count()]);
+    }
+
+    /// Whether each statement has a snapshot of its own.
+    pub fn is_read_committed(&self) -> bool {
+        self.statements.is_some()
+    }
+
+    /// The current statement reads as under SERIALIZABLE: at one snapshot, and the commit validates all of its reads.
+    pub fn guard_all_reads(&mut self) {
+        if let Some(statements) = &mut self.statements {
+            statements.current.guards_all = true;
+        }
+    }
+
+    /// Whether the current statement follows the rules of READ COMMITTED.
+    pub fn is_relaxed(&self) -> bool {
+        self.statements.as_ref().is_some_and(|statements| !statements.current.guards_all)
+    }
+
+    /// Marks the current statement, so that a cursor can later continue with what it sees now.
+    pub fn mark_statement(&mut self) -> StatementMark {
+        let statement = self.statements.as_mut().map(|statements| {
+            statements.current.marks += 1;
+            statements.current.number
+        });
+        StatementMark { writes: self.buffer.mark_statement(), statement }
+    }
+
+    /// Continues a marked statement after statements inside of it, and removes the mark.
+    pub fn return_to(&mut self, mark: StatementMark) {
+        self.buffer.return_to(mark.writes);
+        self.switch_to(mark.statement);
+        if let Some(statements) = &mut self.statements
+            && mark.statement == Some(statements.current.number)
+        {
+            statements.current.marks = statements.current.marks.saturating_sub(1);
+        }
+    }
+
+    pub(crate) fn resume(&mut self, mark: StatementMark) {
+        self.buffer.resume_statement(mark.writes);
+        self.switch_to(mark.statement);
+    }
+
+    /// Under READ COMMITTED: the next read takes a new snapshot.
+    pub(crate) fn next_statement(&mut self) {
+        self.end_check();
+        let Some(statements) = &mut self.statements else { return };
+        statements.last_number += 1;
+        let next = Statement { number: statements.last_number, ..Statement::default() };
+        self.replace_statement(
+            next,
+            View::default(),
+            ReadSet::new(self.coordinator.settings.read_set_spans_max),
+        );
+    }
+
+    fn switch_to(&mut self, number: Option<u64>) {
+        self.end_check();
+        let found =
+            number.zip(self.statements.as_mut()).and_then(|(number, all)| all.suspended.remove(&number));
+        if let Some((statement, view, reads)) = found {
+            self.replace_statement(statement, view, reads);
+        }
+    }
+
+    fn replace_statement(&mut self, next: Statement, view: View, reads: ReadSet) {
+        let (view, reads) = (self.replace_view(view), std::mem::replace(&mut self.reads, reads));
+        let Some(statements) = &mut self.statements else { return };
+        let last = std::mem::replace(&mut statements.current, next);
+        if last.marks > 0 {
+            statements.suspended.insert(last.number, (last, view, reads));
+        }
+    }
+
+    fn replace_view(&mut self, view: View) -> View {
+        let last = View { snapshot: self.snapshot, limit: self.limit, boot_time: self.boot_time };
+        (self.snapshot, self.limit, self.boot_time) = (view.snapshot, view.limit, view.boot_time);
+        last
+    }
+
+    /// A snapshot was taken.
+    pub(crate) fn note_snapshot(&mut self, read_ts: Timestamp) {
+        if let Some(statements) = &mut self.statements {
+            statements.current.began.get_or_insert(read_ts);
+        }
+    }
+
+    /// When the statement began, if leaseholders are to ignore versions that they know to be newer.
+    pub(crate) fn statement_began(&self) -> Option<Timestamp> {
+        self.statements.as_ref().filter(|_| !self.is_checking())?.current.began
+    }
+
+    /// Until [`Transaction::end_check`], a READ COMMITTED transaction reads the latest commits, as the check of a
+    /// constraint must. Each of these reads is guarded from its own timestamp. Checks do not nest.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub fn begin_check(&mut self) -> Result<(), Error> {
+        if self.is_relaxed() { self.read_latest(true) } else { Ok(()) }
+    }
+
+    pub(crate) fn read_latest(&mut self, is_check: bool) -> Result<(), Error> {
+        self.end_check();
+        self.snapshot()?;
+        self.mode = ReadMode::Latest { own: self.replace_view(View::default()), is_check };
+        self.snapshot().map(drop).inspect_err(|_| self.end_check())
+    }
+
+    /// Returns to the statement's snapshot.
+    pub fn end_check(&mut self) {
+        if let ReadMode::Latest { own, .. } = std::mem::take(&mut self.mode) {
+            self.replace_view(own);
+        }
+    }
+
+    pub(crate) fn is_checking(&self) -> bool {
+        matches!(self.mode, ReadMode::Latest { .. })
+    }
+
+    /// Records a read, with the guard that it needs under READ COMMITTED.
+    pub(crate) fn track(&mut self, span: Span, guard: Option<GuardKind>) {
+        if self.fixed {
+            return;
+        }
+        if self.is_read_committed() {
+            let guard = if self.is_relaxed() { guard } else { Some(GuardKind::Unchanged) };
+            if let Some(kind) = guard {
+                self.guard(span.clone(), kind);
+            }
+        }
+        if !self.is_checking() {
+            self.reads.add(span);
+        }
+    }
+
+    /// Records the read of a row that has just been locked.
+    pub(crate) fn track_locked(&mut self, key: &Key, strength: LockStrength) {
+        // Others may change such a row, but not its key.
+        let kind = if strength == LockStrength::KeyShare { GuardKind::Present } else { GuardKind::Unchanged };
+        self.track(Span::point(key.clone()), Some(kind));
+        if self.is_relaxed() {
+            self.guard_lock(key);
+        }
+    }
+
+    /// Records that a locking read has found no row. Only a check depends on that.
+    pub(crate) fn track_absent(&mut self, key: &Key) {
+        let is_check = matches!(self.mode, ReadMode::Latest { is_check: true, .. });
+        self.track(Span::point(key.clone()), is_check.then_some(GuardKind::Unchanged));
+    }
+
+    /// Under READ COMMITTED: locks rows, and reads their newest versions. The statement keeps its snapshot (RC1).
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn lock_newest(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
+        match self.lock_in_snapshot(keys, lock).await? {
+            Some(values) => Ok(values),
+            None => Box::pin(self.lock_latest(keys, lock)).await,
+        }
+    }
+
+    /// The same for rows that the statement has read. Returns only those that differ from its snapshot.
+    ///
+    /// # Errors
+    /// As [`Transaction::get`].
+    pub async fn lock_and_compare(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Vec<(Key, Option<Bytes>)>, Error> {
+        if keys.is_empty() || self.lock_in_snapshot(keys, lock).await?.is_some() {
+            return Ok(Vec::new());
+        }
+        let newest = Box::pin(self.lock_latest(keys, lock)).await?;
+        let seen = Box::pin(self.read_exactly(keys, None)).await?;
+        let (mut changed, upto) = (Vec::new(), self.buffer.read_sequence(buffer::OwnWrites::BeforeStatement));
+        for ((key, newest), seen) in keys.iter().zip(newest).zip(seen) {
+            if newest != seen && self.buffer.get(key, upto)?.is_none() {
+                changed.push((key.clone(), newest));
+            }
+        }
+        Ok(changed)
+    }
+
+    /// `None` if one of the rows has a version above the snapshot.
+    async fn lock_in_snapshot(
+        &mut self,
+        keys: &[Key],
+        lock: LockOptions,
+    ) -> Result<Option<Vec<Option<Bytes>>>, Error> {
+        self.mode = ReadMode::Pinned;
+        let got = self.get(keys, Some(lock)).await;
+        self.end_check();
+        match got {
+            Err(Error::Conflict { .. }) => Ok(None),
+            got => got.map(Some),
+        }
+    }
+
+    async fn lock_latest(&mut self, keys: &[Key], lock: LockOptions) -> Result<Vec<Option<Bytes>>, Error> {
+        self.read_latest(false)?;
+        let got = self.get(keys, Some(lock)).await;
+        self.end_check();
+        got
+    }
+
+    /// The stored values at read_ts, without an uncertainty interval. The read is not recorded.
+    pub(crate) async fn read_exactly(
+        &mut self,
+        keys: &[Key],
+        lock: Option<LockOptions>,
+    ) -> Result<Vec<Option<Bytes>>, Error> {
+        match self.read(lock, true, |read| Request::Get(GetRequest { keys: keys.to_vec(), read })).await? {
+            Response::Get(found) if found.len() == keys.len() => Ok(found),
+            _ => Err(crate::read::unexpected("get")),
+        }
+    }
+
+    /// Call this before the current statement writes. End it with [`Transaction::end_restarts`].
+    pub fn restart_point(&mut self) -> RestartPoint {
+        RestartPoint { sees: self.buffer.mark_statement(), savepoint: self.buffer.savepoint() }
+    }
+
+    /// Discards the writes and reads of the current statement, and moves its snapshot to now. It keeps its locks, and
+    /// the end of its uncertainty interval.
+    ///
+    /// # Errors
+    /// If the node's clock has failed.
+    pub fn restart_statement(&mut self, point: &RestartPoint) -> Result<(), Error> {
+        self.end_check();
+        self.buffer.rollback_to(point.savepoint);
+        self.buffer.resume_statement(point.sees);
+        self.forget_guards_since(point.savepoint);
+        self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
+        self.snapshot = None;
+        self.coordinator.metrics.statement_restarts.inc();
+        base::sometimes!("a statement ran again under READ COMMITTED");
+        self.snapshot().map(drop)
+    }
+
+    /// The statement will not run again.
+    pub fn end_restarts(&mut self, point: RestartPoint) {
+        self.buffer.release(point.savepoint);
+        self.buffer.unpin(point.sees.sequence());
+    }
+}
