@@ -5,6 +5,7 @@
 //!   lease covers after it was replaced: its successors write above that.
 //! - No write is applied that was accepted at or below a timestamp at which another transaction had read the key (T1,
 //!   T7).
+//! - A leaseholder grants no lock at or below a timestamp that an earlier one has served (RC5).
 //!
 //! Without debug assertions, which no release has, all of this does nothing.
 
@@ -36,6 +37,8 @@ mod history {
     pub struct ServingHistory {
         /// The leaseholders of each range in order, with the lowest timestamp that each has written at.
         leaders: HashMap<RangeId, Vec<(Weak<Chain>, Timestamp)>>,
+        /// For each range, the highest timestamp that was served, and by whom.
+        highest: HashMap<RangeId, (Timestamp, Weak<Chain>)>,
         points: HashMap<Key, Vec<(Timestamp, Option<TxnId>)>>,
         spans: VecDeque<(Span, Timestamp, Option<TxnId>)>,
         pub wrong: Option<String>,
@@ -63,10 +66,31 @@ mod history {
         }
 
         pub fn serves(&mut self, range: RangeId, chain: &Arc<Chain>, read_ts: Timestamp) {
+            let highest = self.highest.entry(range).or_default();
+            if read_ts > highest.0 {
+                *highest = (read_ts, Arc::downgrade(chain));
+            }
+            self.covers(range, chain, read_ts);
+        }
+
+        pub fn covers(&mut self, range: RangeId, chain: &Arc<Chain>, read_ts: Timestamp) {
             let leaders = self.leaders(range, &Arc::downgrade(chain));
             if let Some((_, at)) = leaders[1..].iter().find(|(_, written)| *written <= read_ts) {
                 let wrong = format!(
                     "{range} is read at {read_ts}, but a later leaseholder has written at {at} (T7a)"
+                );
+                self.wrong.get_or_insert(wrong);
+            }
+        }
+
+        pub fn grants(&mut self, range: RangeId, chain: &Arc<Chain>, now: Timestamp) {
+            let Some((served, by)) = self.highest.get(&range).filter(|(served, _)| *served >= now).cloned()
+            else {
+                return;
+            };
+            if self.leaders(range, &Arc::downgrade(chain)).iter().all(|(leader, _)| !leader.ptr_eq(&by)) {
+                let wrong = format!(
+                    "{range} grants a lock at {now}, but an earlier leaseholder served {served} (RC5)"
                 );
                 self.wrong.get_or_insert(wrong);
             }
@@ -123,11 +147,25 @@ pub fn wrong() -> Option<String> {
     history::with(|seen| seen.wrong.clone()).flatten()
 }
 
+/// This incarnation grants a read lease. It does not count for RC5: a transfer of the leadership takes it back.
+#[inline]
+pub(crate) fn leases(_range: RangeId, _chain: &Arc<Chain>, _until: Timestamp) {
+    #[cfg(debug_assertions)]
+    history::with(|seen| seen.covers(_range, _chain, _until));
+}
+
 /// This incarnation serves a read under its lease.
 #[inline]
 pub(crate) fn serves(_range: RangeId, _chain: &Arc<Chain>, _read_ts: Timestamp) {
     #[cfg(debug_assertions)]
     history::with(|seen| seen.serves(_range, _chain, _read_ts));
+}
+
+/// This incarnation grants a lock while its clock shows `now`.
+#[inline]
+pub(crate) fn grants(_range: RangeId, _chain: &Arc<Chain>, _now: Timestamp) {
+    #[cfg(debug_assertions)]
+    history::with(|seen| seen.grants(_range, _chain, _now));
 }
 
 /// Keys or spans were read.

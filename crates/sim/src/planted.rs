@@ -65,6 +65,11 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("late-unlock-frees", "--faults slow-disk --workloads claims", || {
         range(range::planted::Bug::LateUnlockFrees)
     }),
+    ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
+    ("ignore-lost-lock", "--faults kill --workloads levels", || range(range::planted::Bug::IgnoreLostLock)),
+    ("grant-below-mark", "--faults kill,clock-jump --workloads levels", || {
+        replica::plant(replica::Bug::GrantBelowMark)
+    }),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
         txn(txn::planted::Bug::ResolveUnrecorded)

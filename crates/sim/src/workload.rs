@@ -10,6 +10,7 @@ mod ddl;
 mod ddl_objects;
 mod deadlocks;
 mod history;
+mod levels;
 mod on_call;
 mod queue;
 mod register;
@@ -56,6 +57,7 @@ const KINDS: &[(&str, Make)] = &[
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),
     ("deadlocks", || Box::new(deadlocks::Deadlocks::default())),
+    ("levels", || Box::new(levels::Levels::default())),
     ("on-call", || Box::new(on_call::OnCall)),
     ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),

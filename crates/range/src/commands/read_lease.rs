@@ -29,7 +29,7 @@ pub(crate) async fn execute(core: &Core, request: ReadLeaseRequest) -> Result<Re
         core.chain.check()?;
         return Ok(Response::ReadLease(None));
     }
-    serving_checker::serves(core.id, &core.chain, until);
+    serving_checker::leases(core.id, &core.chain, until);
     core.settle_span(Extent::Keys(key)).await?;
     let lease = match core.reader(snapshot).newest(request.key.as_bytes()) {
         Ok(None) => Some(ReadLease { value: None, since: Timestamp::ZERO, until }),

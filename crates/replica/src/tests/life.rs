@@ -163,6 +163,24 @@ async fn writes_wait_until_the_physical_clock_has_passed_the_mark() {
     store.shutdown().await;
 }
 
+/// RC5. Returns whether the first locking read of an incarnation has waited for its low-water mark.
+async fn locks_wait_for_the_mark(bugs: Bugs) -> bool {
+    let store = Setup { bugs, ..Setup::default() }.open(&Disks::default()).await;
+    let begun = tokio::time::Instant::now();
+    let proto::Request::Get(mut locking) = get("k") else { panic!("not a read") };
+    locking.read.lock = Some(proto::LockOptions::new(proto::LockStrength::Update, proto::LockWait::NoWait));
+    store.send(R1, proto::Request::Get(locking)).await.unwrap();
+    let waited = begun.elapsed();
+    store.shutdown().await;
+    waited >= MAX_OFFSET
+}
+
+#[tokio::test(start_paused = true)]
+async fn locks_are_granted_above_the_mark() {
+    assert!(locks_wait_for_the_mark(Bugs::default()).await);
+    assert!(!locks_wait_for_the_mark(Bugs::planted(Bug::GrantBelowMark)).await);
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_ended_incarnation_serves_nothing() {
     let store = Setup::default().open(&Disks::default()).await;
