@@ -4,7 +4,8 @@
 //! `-- time passes: 10 s` advances the clocks.
 //!
 //! Sessions of several clients are in `testdata/conflicts`. Lines that begin with a client's name are its statements; the
-//! other lines are the output. Client `c` does not wait for the table locks of the others.
+//! other lines are the output. Client `c` does not wait for the table locks of the others. Client `u` claims no
+//! keys, so only validation protects them.
 //!
 //! `cargo xtask golden exec` rewrites the files whose output does not come from PostgreSQL. For the others it writes the
 //! output beside each file as `.new`, for comparison.
@@ -151,7 +152,7 @@ async fn tell(story: &str) -> String {
     let mut told = String::new();
     for line in story.lines() {
         let Some((name, sql)) =
-            line.split_once(": ").filter(|(name, _)| ["setup", "a", "b", "c"].contains(name))
+            line.split_once(": ").filter(|(name, _)| ["setup", "a", "b", "c", "u"].contains(name))
         else {
             if line.starts_with('#') || line.is_empty() {
                 told.push_str(line);
@@ -160,7 +161,11 @@ async fn tell(story: &str) -> String {
             continue;
         };
         if !clients.contains_key(name) {
-            let client = if name == "c" { world.distant_client().await } else { world.client().await };
+            let client = match name {
+                "c" => world.distant_client().await,
+                "u" => world.unclaiming_client().await,
+                _ => world.client().await,
+            };
             clients.insert(name.to_owned(), client);
         }
         let client = clients.get_mut(name).unwrap();

@@ -92,7 +92,7 @@ impl World {
         let dir = tempfile::tempdir().unwrap();
         let mut config = NodeConfig { temp_dir: dir.path().to_owned(), ..NodeConfig::default() };
         change(&mut config);
-        let node = make_node(&kv, between(&kv), clock.clone(), 1, 1, config);
+        let node = make_node(&kv, between(&kv), clock.clone(), 1, 1, config, txn::Settings::default());
         gateways.lock().insert((NodeId(1), ProcessId(1)), Arc::downgrade(&node));
         node.bootstrap().await.unwrap();
         node.set_sole_gateway(true);
@@ -123,9 +123,27 @@ impl World {
 
     /// Another gateway over the same ranges: this run of that node's process.
     pub async fn gateway(&self, node: u64, process: u64) -> Arc<Node> {
+        self.gateway_with(node, process, txn::Settings::default()).await
+    }
+
+    /// A client that claims no keys, as if its claims were always lost.
+    pub async fn unclaiming_client(&self) -> Client {
+        let settings = txn::Settings { claims_max: 0, ..txn::Settings::default() };
+        self.client_of(&self.gateway_with(8, 1, settings).await).await
+    }
+
+    async fn gateway_with(&self, node: u64, process: u64, settings: txn::Settings) -> Arc<Node> {
         let sender = Arc::new(self.kv.clone());
         let name = (NodeId(node), ProcessId(process));
-        let node = make_node(&self.kv, sender, self.clock.clone(), node, process, self.node.config.clone());
+        let node = make_node(
+            &self.kv,
+            sender,
+            self.clock.clone(),
+            node,
+            process,
+            self.node.config.clone(),
+            settings,
+        );
         self.node.set_sole_gateway(false);
         self.gateways.lock().insert(name, Arc::downgrade(&node));
         node.bootstrap().await.unwrap();
@@ -211,6 +229,7 @@ fn make_node(
     node: u64,
     process: u64,
     config: NodeConfig,
+    settings: txn::Settings,
 ) -> Arc<Node> {
     let env = Env::new(clock, 7 + node + process, Blocking::Inline);
     let metrics = base::metrics::Registry::default();
@@ -222,7 +241,7 @@ fn make_node(
         env: env.clone(),
         node: NodeId(node),
         process: ProcessId(process),
-        settings: txn::Settings::default(),
+        settings,
         registry: metrics.clone(),
         memory: memory.clone(),
         peers: None,
