@@ -24,7 +24,9 @@ impl Session {
         let is_ddl = !matches!(statement, S::Analyze(_) | S::Vacuum { .. } | S::Cluster(_));
         let tx = self.tx.as_mut().filter(|tx| is_ddl && !tx.is_as_of)?;
         let copies_tables = matches!(statement, S::CreateTable(_));
-        Some(tx.record_lookups(Some(Reliance { copies_tables, is_serializable: is_serializable(tx) })))
+        Some(
+            tx.record_lookups(Some(Reliance { copies_tables, is_serializable: !tx.txn.is_read_committed() })),
+        )
     }
 
     /// After a DDL statement: see [`Tx::claim_names`](crate::state::Tx::claim_names).
@@ -56,14 +58,10 @@ impl Session {
         guard(&cancel, deadline, tx.lock_catalog(wait)).await?;
         let session = self.statement_session();
         let (tx, _) = self.parts()?;
-        if !is_serializable(tx) { Ok(()) } else { tx.check_catalog_queries(&session) }
+        if tx.txn.is_read_committed() { Ok(()) } else { tx.check_catalog_queries(&session) }
     }
 
     fn catalog_wait(&self) -> Duration {
         self.shared.change_settings(|settings| settings.fast().lock_timeout).unwrap_or(LOCK_WAIT_MAX)
     }
-}
-
-fn is_serializable(tx: &crate::state::Tx) -> bool {
-    !tx.txn.is_read_committed()
 }

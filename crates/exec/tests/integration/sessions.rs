@@ -214,15 +214,13 @@ async fn ddl_and_dml_are_serializable() {
     a.run("INSERT INTO t VALUES (1, 1)").await;
     // The new index does not contain the row that is not committed yet.
     world.distant_client().await.run("CREATE INDEX ON t (v)").await;
-    assert_eq!(a.code("COMMIT").await, "40001");
-    a.run("INSERT INTO t VALUES (2, 2)").await;
-    assert_eq!(b.one("SELECT id FROM t WHERE v = 2").await, "2");
-    // Two transactions create the same table: one of them fails.
+    // So the transaction is replayed, and writes the entry.
+    assert_eq!(a.code("COMMIT").await, "00000");
+    assert_eq!(b.one("SELECT id FROM t WHERE v = 1").await, "1");
+    // Two transactions create the same table: the second one waits, and fails.
     a.run("BEGIN").await;
     a.run("CREATE TABLE twice (x int)").await;
-    assert_eq!(b.code("CREATE TABLE twice (y int)").await, "00000");
-    assert_eq!(a.code("COMMIT").await, "40001");
-    assert_eq!(a.code("CREATE TABLE twice (x int)").await, "42P07");
+    assert_eq!(tokio::join!(b.code("CREATE TABLE twice (y int)"), a.code("COMMIT")), ("42P07", "00000"));
 }
 
 #[tokio::test]
