@@ -1,0 +1,148 @@
+"""`isolation_levels = 'postgresql'`: the setting, and READ COMMITTED beside other sessions.
+
+The expectations of the schedules are PostgreSQL 15's own (`schedule.py` records them). The schedules run without replay,
+so a commit that fails shows.
+"""
+
+import concurrent.futures
+import pathlib
+import random
+
+import psycopg
+import pytest
+
+from schedule import play
+
+SCHEDULES = sorted((pathlib.Path(__file__).parent / "read_committed").glob("*.steps"))
+
+
+@pytest.fixture
+def levels(database):
+    """The URL of a database with PostgreSQL's isolation levels."""
+    with psycopg.connect(database, autocommit=True) as c:
+        c.execute(
+            f"ALTER DATABASE \"{c.info.dbname}\" SET isolation_levels = 'postgresql'"
+        )
+    return database
+
+
+def value(connection, query):
+    return connection.execute(query).fetchone()[0]
+
+
+@pytest.mark.parametrize("schedule", SCHEDULES, ids=[path.stem for path in SCHEDULES])
+def test_schedule(levels, schedule):
+    assert (
+        play(levels, schedule.read_text()) == schedule.with_suffix(".out").read_text()
+    )
+
+
+def test_show_tells_the_level_in_effect(database):
+    with psycopg.connect(database, autocommit=True) as c:
+
+        def level_after(begin):
+            c.execute(begin)
+            shown = value(c, "SHOW transaction_isolation")
+            assert value(c, "SELECT current_setting('transaction_isolation')") == shown
+            c.execute("ROLLBACK")
+            return shown
+
+        assert level_after("BEGIN ISOLATION LEVEL READ COMMITTED") == "serializable"
+        assert (
+            level_after("BEGIN; SET LOCAL isolation_levels = 'postgresql'")
+            == "read committed"
+        )
+        assert value(c, "SHOW default_transaction_isolation") == "serializable"
+        c.execute("SET isolation_levels = 'postgresql'")
+        assert value(c, "SHOW default_transaction_isolation") == "read committed"
+        assert level_after("BEGIN") == "read committed"
+        assert level_after("BEGIN ISOLATION LEVEL REPEATABLE READ") == "repeatable read"
+        assert (
+            level_after("BEGIN; SET transaction_isolation = 'serializable'")
+            == "serializable"
+        )
+        assert (
+            level_after("BEGIN ISOLATION LEVEL SERIALIZABLE; COMMIT AND CHAIN")
+            == "serializable"
+        )
+        c.execute("BEGIN; SELECT 1; SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        with pytest.raises(psycopg.errors.ActiveSqlTransaction):
+            c.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+
+
+@pytest.mark.parametrize(
+    ("level", "message", "names_setting"),
+    [
+        ("SERIALIZABLE", "read/write dependencies", True),
+        ("REPEATABLE READ", "concurrent update", False),
+    ],
+)
+def test_stronger_levels_fail_beside_read_committed(
+    levels, level, message, names_setting
+):
+    with (
+        psycopg.connect(levels, autocommit=True) as a,
+        psycopg.connect(levels, autocommit=True) as b,
+    ):
+        a.execute(
+            "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)"
+        )
+        a.execute(f"BEGIN ISOLATION LEVEL {level}; SELECT sum(v) FROM t")
+        b.execute("BEGIN; UPDATE t SET v = 1; COMMIT")
+        with pytest.raises(
+            psycopg.errors.SerializationFailure, match=message
+        ) as failure:
+            a.execute("UPDATE t SET v = v + 1; COMMIT")
+        assert (
+            "isolation_levels" in (failure.value.diag.message_hint or "")
+        ) == names_setting
+
+
+def test_an_update_of_the_parent_does_not_fail_a_serializable_child(database):
+    with (
+        psycopg.connect(database, autocommit=True) as a,
+        psycopg.connect(database, autocommit=True) as b,
+    ):
+        a.execute(
+            "CREATE TABLE p (id int PRIMARY KEY, n int); CREATE TABLE c (p int REFERENCES p)"
+        )
+        a.execute("INSERT INTO p VALUES (1, 0)")
+        a.execute("SET transaction_replay = off")
+        a.execute("BEGIN; INSERT INTO c VALUES (1)")
+        b.execute("UPDATE p SET n = 1 WHERE id = 1")
+        a.execute("INSERT INTO c VALUES (1); COMMIT")
+        assert value(b, "SELECT count(*) FROM c") == 2
+
+
+def test_contention_causes_no_errors(levels):
+    clients, rounds = 6, 12
+    with psycopg.connect(levels, autocommit=True) as c:
+        c.execute(
+            "CREATE TABLE tally (id int PRIMARY KEY, k int UNIQUE, n int); CREATE TABLE ticket (n int)"
+        )
+        c.execute("INSERT INTO tally VALUES (1, 1, 0)")
+        increments = [
+            "UPDATE tally SET n = n + 1",
+            "UPDATE tally SET n = n + 1 WHERE id = 1",
+            "UPDATE tally SET n = n + 1 WHERE k = 1",
+            "UPDATE tally SET n = n + v.one FROM (VALUES (1), (2)) v (one) WHERE id = v.one",
+            "INSERT INTO tally VALUES (2, 1, 0) ON CONFLICT (k) DO UPDATE SET n = tally.n + 1",
+            "MERGE INTO tally USING (VALUES (1)) v (id) ON tally.id = v.id WHEN MATCHED THEN UPDATE SET n = n + 1",
+        ]
+
+        def client(seed):
+            chance = random.Random(seed)
+            with psycopg.connect(levels, autocommit=True) as session:
+                session.execute("SET transaction_replay = off")
+                for _ in range(rounds):
+                    with session.transaction():
+                        session.execute("SELECT count(*) FROM ticket")
+                        session.execute(chance.choice(increments))
+                        session.execute(
+                            "INSERT INTO ticket SELECT count(*) FROM ticket"
+                        )
+
+        with concurrent.futures.ThreadPoolExecutor(clients) as pool:
+            list(pool.map(client, range(clients)))
+        assert value(c, "SELECT n FROM tally") == clients * rounds
+        assert value(c, "SELECT count(DISTINCT n) FROM ticket") == clients * rounds
