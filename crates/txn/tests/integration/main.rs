@@ -11,6 +11,7 @@ mod listed_keys;
 mod load;
 mod long_validation;
 mod lost_answers;
+mod open_commits;
 mod patience;
 mod pushdown;
 mod small_scope;
