@@ -18,7 +18,8 @@ OBJECTS = """
 """
 CLEAN = """
     DROP SCHEMA IF EXISTS s#, renamed# CASCADE;
-    DROP TABLE IF EXISTS t#, n#, u# CASCADE;
+    DROP TABLE IF EXISTS t#, u# CASCADE;
+    DROP TABLE IF EXISTS n#;
     DROP VIEW IF EXISTS v#;
     DROP FUNCTION IF EXISTS f#(int), g#(e#) CASCADE;
     DROP TYPE IF EXISTS e# CASCADE;
@@ -104,7 +105,7 @@ def sessions(database):
 @pytest.mark.parametrize("first", STATEMENTS.values(), ids=STATEMENTS)
 def test_the_result_is_that_of_a_serial_order(sessions, first):
     a, b, watcher = sessions
-    # A replay would hide a wrong order behind a right one, but never a missed conflict. Without it the test is shorter.
+    # The lookups alone must find each conflict.
     a.execute("SET transaction_replay = off")
     is_blocked = f"SELECT pg_blocking_pids({b.info.backend_pid}) <> '{{}}'"
     assert run(watcher, OBJECTS) is None

@@ -164,7 +164,7 @@ def test_tenants_with_equal_tables_migrate_at_once(database):
             "CREATE VIEW open AS SELECT id FROM orders WHERE s = 'new'; CREATE INDEX ON orders (s)",
             "ALTER TABLE orders ADD note text; ALTER TYPE state ADD VALUE 'paid'",
             "ALTER TABLE orders RENAME TO sales; ANALYZE sales",
-            "DROP TABLE sales CASCADE",
+            "DROP TABLE sales CASCADE; DROP TYPE state",
         ):
             with session.transaction():
                 session.execute(step)

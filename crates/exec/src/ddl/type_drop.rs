@@ -8,7 +8,7 @@ use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
 use super::Ddl;
-use super::type_users::{texts_name, type_id};
+use super::type_users::{texts, texts_name, type_id};
 
 /// An object that depends on a type.
 enum Dependent {
@@ -203,7 +203,16 @@ impl Ddl<'_> {
         };
         let search = self.catalog().search(ty.id);
         let tables = self.catalog().tables(self.database()).filter(|table| texts_name(table, ty.name));
-        let tables: Vec<Arc<TableDescriptor>> = tables.cloned().collect();
+        // The text may mean a type of the same name in another schema.
+        let uses_it = |table: &&Arc<TableDescriptor>| {
+            let mut conditions = table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref());
+            let mut copy = TableDescriptor::clone(table);
+            texts(&mut copy)
+                .into_iter()
+                .any(|text| has_it(crate::expressions::over_table(text, table, ty.catalog)))
+                || conditions.any(|text| has_it(sql::bind_when(text, table, ty.catalog)))
+        };
+        let tables: Vec<Arc<TableDescriptor>> = tables.filter(uses_it).cloned().collect();
         drop(search);
         for table in tables {
             let names = |text: &String| has_it(crate::expressions::over_table(text, &table, ty.catalog));

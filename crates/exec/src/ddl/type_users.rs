@@ -211,7 +211,8 @@ impl Ddl<'_> {
         let types: Vec<_> = old.types(before.database).collect();
         drop(searches);
         for table in tables.into_iter().filter(|table| table.id != id) {
-            let contains = changed.contains(&table.id);
+            // Its text may mean a type of the same name in another schema.
+            let (contains, search) = (changed.contains(&table.id), old.search(id));
             let Some(current) = self.catalog().table_by_id(table.id).cloned() else { continue };
             let was: Vec<String> = texts(&mut (**table).clone()).into_iter().map(std::mem::take).collect();
             let (mut new, mut is_new) = ((*current).clone(), contains);
@@ -229,6 +230,7 @@ impl Ddl<'_> {
                     (*text, is_new) = (sql::when_text(&expr, table), true);
                 }
             }
+            drop(search);
             if is_new {
                 self.put_table(new)?;
             }
@@ -276,7 +278,7 @@ fn composite_of(catalog: &Snapshot, id: DescriptorId) -> Option<&'static Composi
 }
 
 /// The stored expressions of a table.
-fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
+pub(super) fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
     let mut out: Vec<&mut String> = table.checks.iter_mut().map(|check| &mut check.expr).collect();
     for column in &mut table.columns {
         out.extend(&mut column.default);

@@ -215,7 +215,8 @@ mod tests {
     #[test]
     fn a_barrier_survives_encoding() {
         let share = barrier(20_000, 255, Mode::Share);
-        let stored = b"\x02cb\0\0\x4e\x20\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x07\0\0\0\xff\0\0\0\0\0\0\0\x09";
+        let stored =
+            b"\x02cb\0\0\x4e\x20\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x07\0\0\0\xff\0\0\0\0\0\0\0\x09";
         assert_eq!(key(&share).as_bytes(), stored);
         assert_eq!(decode(&key(&share), &[FORMAT, 1]), Some(share));
         // The class of the key does not fit the mode 0.
