@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
@@ -14,7 +15,7 @@ use crate::session::{Failure, Outcome, Rows, Session};
 
 const PRIORITIES: u64 = 4;
 /// The most jobs that one transaction adds. It takes twice as many, so the queue is mostly almost empty.
-const GROUP_MAX: u64 = 12;
+const GROUP_MAX: u64 = 8;
 
 /// The workload that drains a queue.
 #[derive(Default)]
@@ -56,6 +57,8 @@ impl Queue {
                 "SELECT priority, id FROM jobs ORDER BY {order} LIMIT {limit} FOR UPDATE SKIP LOCKED"
             );
             let locked = session.ask(&sql).await?;
+            // Meanwhile other workers skip these jobs.
+            tokio::time::sleep(Duration::from_millis(rng.below(200))).await;
             if !locked.is_empty() {
                 let keys: Vec<String> = locked.iter().map(|row| format!("({})", row.join(", "))).collect();
                 let sql =
