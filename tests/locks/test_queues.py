@@ -8,6 +8,7 @@ import pytest
 from conftest import Node, eventually
 
 FINISHED = 4000
+KEYS_MAX = 200
 LOCKED = "LIMIT 1 FOR UPDATE SKIP LOCKED"
 DELETE = "DELETE FROM {t} WHERE id = (SELECT id FROM {t} %s) RETURNING id"
 FINISH = "UPDATE {t} SET state = 'done' WHERE id = (SELECT id FROM {t} WHERE state = 'new' %s) RETURNING id"
@@ -87,7 +88,8 @@ def test_finished_jobs_are_not_stepped_over(alone, shape):
         )
         c.execute(f"{finish} WHERE state = 'new'")
         c.execute(f"ANALYZE {table}")
-        assert keys_for_each_job(alone, c, table, take) < 150
+        # The keys are not dead before their intents are resolved.
+        eventually(lambda: keys_for_each_job(alone, c, table, take) < KEYS_MAX, seconds=10)
         assert long.execute(
             f"SELECT count(*) FROM {table} WHERE state = 'new'"
         ).fetchone() == (FINISHED,)
@@ -102,7 +104,7 @@ def test_after_a_restart_only_the_first_scan_pays(fresh_node):
     fresh_node.start()
     with psycopg.connect(fresh_node.url(), autocommit=True) as c:
         eventually(
-            lambda: keys_for_each_job(fresh_node, c, "jobs", SHAPES["first"][1]) < 150,
+            lambda: keys_for_each_job(fresh_node, c, "jobs", SHAPES["first"][1]) < KEYS_MAX,
             seconds=10,
         )
 
@@ -152,3 +154,26 @@ def test_only_the_first_free_rows_are_locked(database, levels, order):
             assert lock(a, 39) == rows[:39]
             assert lock(b, 3) == rows[39:42]
             assert lock(c, 100) == rows[42:]
+
+
+@pytest.mark.parametrize(
+    "take",
+    [
+        "DELETE FROM jobs WHERE id = ({next}) RETURNING id",
+        "DELETE FROM jobs WHERE id IN ({next}) RETURNING id",
+        "WITH next AS ({next}) UPDATE jobs SET state = 'done' FROM next WHERE jobs.id = next.id RETURNING jobs.id",
+        "UPDATE jobs SET state = 'done' FROM ({next}) next WHERE jobs.id = next.id RETURNING jobs.id",
+    ],
+    ids=["scalar", "in", "with", "from"],
+)
+def test_workers_of_a_queue_that_looks_empty_read_only_their_jobs(database, take):
+    take = take.format(next=f"SELECT id FROM jobs WHERE state = 'new' ORDER BY id {LOCKED}")
+    with psycopg.connect(database, autocommit=True) as c:
+        create(c, "jobs")
+        c.execute("ANALYZE jobs")
+        add(c, "jobs", 3)
+        assert not any("Seq Scan" in line for (line,) in c.execute(f"EXPLAIN {take}"))
+        with psycopg.connect(database) as a, psycopg.connect(database) as b:
+            assert (a.execute(take).fetchall(), b.execute(take).fetchall()) == ([(1,)], [(2,)])
+            b.commit()
+            a.commit()

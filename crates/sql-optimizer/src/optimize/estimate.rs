@@ -44,7 +44,9 @@ impl Planner<'_> {
                 .sum::<f64>()
                 .max(1.0);
         }
-        self.catalog.statistics(table.id).map_or(ROWS_UNKNOWN, |s| s.rows.max(1.0))
+        // A queue that was empty when it was analyzed may be full a moment later.
+        let rows_min = if self.queues.contains(&table.id) { ROWS_UNKNOWN } else { 1.0 };
+        self.catalog.statistics(table.id).map_or(ROWS_UNKNOWN, |s| s.rows.max(rows_min))
     }
 
     /// Number of distinct values of a base column, if it is known.

@@ -5,7 +5,7 @@ use datum::function::Comparison;
 use datum::{Error, Expr, Result, Type, key_bound};
 
 use super::access::{self, Path, ScanRequest};
-use super::estimate::join_cost;
+use super::estimate::{ROWS_UNKNOWN, join_cost};
 use super::lower::{ColumnSet, Lowering, Subplan, positions, with_exprs};
 use super::lower_order::Request;
 use super::rescan::stored_rows;
@@ -24,6 +24,9 @@ const FIRST_ROW: f64 = 5.0;
 const WORST_CASE: f64 = 16.0;
 /// Cost of a lookup in a table with partitions or children.
 const TREE_LOOKUP: f64 = 7.0;
+/// A scan of a queue for the jobs that SKIP LOCKED has chosen conflicts with all other workers. So it counts as this
+/// many scans.
+const QUEUE_SCAN: f64 = 100.0;
 /// Tables with fewer rows than this are read once, and joined by nested loops.
 const RANGE_JOIN_ROWS: f64 = 200.0;
 
@@ -399,6 +402,9 @@ impl Lowering<'_, '_> {
 fn scan_cost(lowering: &Lowering<'_, '_>, rel: &Rel) -> f64 {
     match rel {
         Rel::Filter { input, .. } => scan_cost(lowering, input),
+        Rel::Scan { table, skips_locked: false, .. } if lowering.planner.queues.contains(&table.id) => {
+            lowering.planner.table_rows(table).max(ROWS_UNKNOWN) * QUEUE_SCAN
+        }
         Rel::Scan { table, .. } => lowering.planner.table_rows(table),
         _ => 0.0,
     }

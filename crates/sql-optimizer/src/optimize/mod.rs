@@ -70,6 +70,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) next_cte: usize,
     /// The statement has had a [`Rel::Barrier`], so filters may hide rows.
     pub(crate) has_barriers: bool,
+    /// The tables that the statement reads with SKIP LOCKED.
+    queues: HashSet<catalog::DescriptorId>,
     /// The columns of the partitions and children that scans may read.
     members: tree_scan::Members,
 }
@@ -100,6 +102,9 @@ impl Planner<'_> {
     }
 
     fn count_uses(&mut self, rel: &Rel) {
+        if let Rel::Scan { table, skips_locked: true, .. } = rel {
+            self.queues.insert(table.id);
+        }
         with_stack(|| {
             for expr in rel.exprs() {
                 expr.walk(&mut |e| {
@@ -148,6 +153,7 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         cte_rows: Vec::new(),
         next_cte: 0,
         has_barriers: false,
+        queues: HashSet::default(),
         members: HashMap::default(),
     };
     let eval = EvalContext::of(session);
