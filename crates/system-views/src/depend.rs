@@ -252,6 +252,10 @@ impl Edges<'_> {
             self.push(from, Object(1255, trigger.function, 0), NORMAL);
         }
         self.push(from, Object(CLASS, table.id, 0), AUTO);
+        if let Some(whole) = table.inheritance.parent_of(trigger.oid) {
+            self.push(from, Object(super::triggers::TRIGGER_CLASS, whole, 0), PARTITION);
+            self.push(from, Object(CLASS, table.id, 0), OF_PARTITION);
+        }
         if let Some(constraint) = trigger.constraint {
             constraint.from.into_iter().for_each(|other| self.push(from, Object(CLASS, other, 0), AUTO));
             self.push(Object(CONSTRAINT, constraint.oid, 0), from, INTERNAL);
