@@ -30,6 +30,7 @@ def test_a_transaction_that_saw_the_key_absent_gets_23505_and_cannot_go_on(pair,
     with pytest.raises(errors.UniqueViolation):
         b.execute(ADD)
     b.execute("ROLLBACK TO s")
+    b.execute("DEALLOCATE ALL")
     b.execute("RELEASE s")
     with pytest.raises(errors.SerializationFailure):
         b.execute(last)

@@ -69,6 +69,12 @@ impl Session {
         Ok(Some(Completion::Done(tag.to_owned())))
     }
 
+    /// Whether a doomed transaction runs this statement as usual. psycopg sends DEALLOCATE as a part of its ROLLBACK TO.
+    pub(super) fn runs_although_doomed(&self, kind: Option<StatementKind>) -> bool {
+        self.log.doomed.is_some()
+            && matches!(kind, Some(StatementKind::Session("DEALLOCATE" | "DEALLOCATE ALL")))
+    }
+
     /// The error for a statement of a transaction that is lost.
     pub(super) fn lost_error(&self) -> Error {
         serialization_failure().detail(match self.log.doomed {

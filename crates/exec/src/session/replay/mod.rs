@@ -186,6 +186,7 @@ impl Session {
     pub(super) async fn catch_up(&mut self, next: &mut Portal) -> Result<()> {
         match self.log.replay_state {
             ReplayState::Complete => Ok(()),
+            ReplayState::Lost if self.runs_although_doomed(next.kind()) => Ok(()),
             ReplayState::Lost => Err(self.lost_error()),
             ReplayState::Behind => {
                 let stopped = serialization_failure().detail("A retry of the transaction was stopped.");
