@@ -10,6 +10,7 @@ use proto::{
 };
 use storage::ReadError;
 
+use super::get::ASCENDING_MIN;
 use crate::leaseholder::Core;
 use crate::lock_table::LockOutcome;
 
@@ -78,7 +79,9 @@ impl Claimant<'_> {
         let mut reader = core.newest_reader(read, txn.id, keys, ahead).await?;
         let mut newer: Option<(Timestamp, &Key)> = None;
         let (mut intents, mut lost) = (Vec::new(), Vec::new());
-        for (key, value) in keys.iter().zip(values) {
+        let is_load = keys.len() >= ASCENDING_MIN && keys.is_sorted();
+        let vacant = if is_load { reader.count_vacant(keys).map_err(|e| e.into_kv(core.id))? } else { 0 };
+        for (key, value) in keys.iter().zip(values).skip(vacant) {
             // Whether another version changes the answer.
             let matters = |other: &Option<Bytes>| locks_rows || value.is_none() || other.is_none();
             let is_taken = match reader.newest(key.as_bytes()) {

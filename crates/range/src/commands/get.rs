@@ -13,7 +13,7 @@ use crate::settings::Settings;
 /// An answer to Get may be this many times as large as one page of a scan, since it cannot be resumed.
 const ANSWER_FACTOR: u64 = 16;
 /// For this many ascending keys, one seek first finds out whether they are all new, as in a bulk load.
-const ASCENDING_MIN: usize = 32;
+pub(super) const ASCENDING_MIN: usize = 32;
 
 pub(crate) async fn execute(core: &Core, request: GetRequest) -> Result<Response, KvError> {
     let GetRequest { keys, read } = request;
