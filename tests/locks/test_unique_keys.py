@@ -38,6 +38,18 @@ def test_a_transaction_that_saw_the_key_absent_gets_23505_and_cannot_go_on(pair,
     assert b.execute("SELECT name FROM tags").fetchall() == [("red",)]
 
 
+@pytest.mark.parametrize("setting, begin", [("", "ISOLATION LEVEL SERIALIZABLE"), ("serializable", "")])
+def test_a_client_that_asks_for_serializable_gets_40001_at_the_insert(pair, setting, begin):
+    a, b = pair
+    if setting:
+        b.execute(f"SET default_transaction_isolation = {setting}")
+    b.execute(f"BEGIN {begin}")
+    assert b.execute(FIND).fetchall() == []
+    a.execute(ADD)
+    with pytest.raises(errors.SerializationFailure):
+        b.execute(ADD)
+
+
 def test_a_transaction_that_did_not_see_the_key_goes_on_after_23505(pair):
     a, b = pair
     b.execute("BEGIN")

@@ -210,6 +210,11 @@ impl Txn {
         self.note(begun)
     }
 
+    /// Whether its read set is empty.
+    pub fn is_unread(&self) -> bool {
+        self.inner.read_set().is_empty()
+    }
+
     /// See [`Transaction::renew_if_unread`].
     pub fn renew_if_unread(&mut self) -> Result<()> {
         if self.has_unlisted_reads || self.snapshot.is_exported.load(Ordering::Relaxed) {

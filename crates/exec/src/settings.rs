@@ -384,6 +384,12 @@ impl Settings {
         if d.name == DEFAULT_ISOLATION && self.has_postgresql_levels() { "read committed" } else { d.default }
     }
 
+    /// default_transaction_isolation, unless it has its built-in default.
+    pub(crate) fn asked_isolation(&self) -> Option<IsolationLevel> {
+        let level = self.values.get(DEFAULT_ISOLATION).or_else(|| self.defaults.get(DEFAULT_ISOLATION))?;
+        isolation_level(level)
+    }
+
     fn has_postgresql_levels(&self) -> bool {
         self.get(ISOLATION_LEVELS).is_some_and(|levels| levels == "postgresql")
     }

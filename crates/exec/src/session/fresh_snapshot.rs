@@ -11,22 +11,22 @@ impl Session {
     /// Before a statement of the client begins.
     pub(super) fn renew_snapshot(&mut self) -> Result<()> {
         // READ COMMITTED takes a new one in any case.
-        let Some(tx) = self.tx.as_mut().filter(|tx| !tx.txn.is_read_committed()) else { return Ok(()) };
+        let Some(tx) = self.tx.as_ref().filter(|tx| tx.txn.is_unread() && !tx.txn.is_read_committed()) else {
+            return Ok(());
+        };
         let is_kept = match tx.statements {
             // The first statement has just taken it.
             0 => tx.savepoints.is_empty(),
             // Applications that ask for these levels fix their snapshot with any query, even SELECT 1.
-            _ => {
-                matches!(
-                    self.isolation.or(self.shared.default_isolation(&self.node)),
-                    Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable)
-                )
-            }
+            _ => matches!(
+                self.asked_isolation(),
+                Some(IsolationLevel::RepeatableRead | IsolationLevel::Serializable)
+            ),
         };
         // A cursor reads later, at the snapshot of its DECLARE.
         if is_kept || self.portals.values().any(|portal| portal.sees.is_some() || portal.has_begun()) {
             return Ok(());
         }
-        tx.txn.renew_if_unread()
+        self.tx.as_mut().map_or(Ok(()), |tx| tx.txn.renew_if_unread())
     }
 }

@@ -39,6 +39,11 @@ impl Session {
         }
     }
 
+    /// The level that the client has asked for, in the transaction or by a setting, whether or not it is in effect.
+    pub(super) fn asked_isolation(&self) -> Option<IsolationLevel> {
+        self.isolation.or_else(|| self.shared.change_settings(|settings| settings.asked_isolation()))
+    }
+
     fn has_run_a_query(&self) -> bool {
         self.tx.as_ref().is_some_and(|tx| tx.statements > 0 || self.nesting.depth > 0)
     }

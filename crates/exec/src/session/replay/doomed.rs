@@ -6,6 +6,7 @@
 //! "Absent, then present" has no serial order. But 23505 is true, and is what applications expect of this INSERT.
 
 use datum::{Error, Result};
+use sql::statement::IsolationLevel;
 use sql::{Statement, StatementKind};
 
 use super::ReplayState;
@@ -34,7 +35,9 @@ impl Session {
 
     /// The error for the client after a replay has failed with `error`.
     pub(in crate::session) fn doom(&mut self, error: Error, duplicate: Option<Box<Duplicate>>) -> Error {
-        let Some(duplicate) = duplicate.filter(|_| is_retryable(&error)) else { return error };
+        // PostgreSQL reports 40001 at SERIALIZABLE too, and clients that ask for that level retry it.
+        let is_told = is_retryable(&error) && self.asked_isolation() != Some(IsolationLevel::Serializable);
+        let Some(duplicate) = duplicate.filter(|_| is_told) else { return error };
         base::sometimes!("a transaction was doomed by a duplicate key");
         if self.log.replay_state == ReplayState::Complete {
             // It could not be replayed at all.
