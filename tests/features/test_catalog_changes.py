@@ -1,9 +1,11 @@
 """What one node creates, replaces or drops holds on another node for the next statement."""
 
+from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import psycopg
 import pytest
+from conftest import eventually
 
 
 class Case(NamedTuple):
@@ -131,16 +133,34 @@ RACES = {
 }
 
 
+def race(url, first, second, statement):
+    """Runs a statement in `second`, and commits `first` when that has ended or waits.
+
+    Returns whether it has waited, its error, and the error of the commit.
+    """
+    is_blocked = f"SELECT pg_blocking_pids({second.info.backend_pid}) <> '{{}}'"
+    with psycopg.connect(url, autocommit=True) as watcher, ThreadPoolExecutor(2) as pool:
+        running = pool.submit(second.execute, statement)
+        eventually(lambda: running.done() or answer(watcher, is_blocked))
+        waited = not running.done()
+        refusal = pool.submit(first.commit).exception()
+        return waited, running.exception(), refusal
+
+
 @pytest.mark.parametrize("name", RACES)
 def test_an_open_transaction_does_not_commit_past_a_change(urls, name):
     setup, write, change, violations = RACES[name]
     with psycopg.connect(urls[1], autocommit=True) as changer, psycopg.connect(urls[2]) as writer:
         changer.execute(setup)
         writer.execute(write)
-        changer.execute(change)
-        with pytest.raises(psycopg.errors.SerializationFailure):
-            writer.commit()
-        assert answer(changer, violations) == 0
+        waited, error, refusal = race(urls[0], writer, changer, change)
+        if waited:
+            # The row comes first. A new trigger does not concern it.
+            assert refusal is None and (isinstance(error, psycopg.IntegrityError) or name == "trigger")
+        else:
+            # The write is retried with the new function, or refused.
+            assert error is None and (refusal is None or refusal.sqlstate == "40001")
+            assert answer(changer, violations) == 0
 
 
 @pytest.mark.parametrize("name", [name for name in RACES if "trigger" not in name and name != "function"])
@@ -149,7 +169,9 @@ def test_an_open_change_does_not_commit_past_a_write(urls, name):
     with psycopg.connect(urls[1]) as changer, psycopg.connect(urls[2], autocommit=True) as writer:
         writer.execute(setup)
         changer.execute(change)
-        writer.execute(write)
-        with pytest.raises(psycopg.errors.SerializationFailure):
-            changer.commit()
-        assert answer(writer, violations) == 1
+        waited, error, refusal = race(urls[0], changer, writer, write)
+        if waited:
+            assert refusal is None and isinstance(error, psycopg.IntegrityError)
+        else:
+            assert error is None and isinstance(refusal, psycopg.errors.SerializationFailure)
+        assert answer(writer, violations) == (0 if waited else 1)
