@@ -27,6 +27,8 @@ use crate::operators::{Cx, eval_rows};
 
 /// Entries that one request of a scan reads.
 const PAGE_ROWS: u64 = 1000;
+/// Under READ COMMITTED, the entries before a range that are read. A change of the farthest one fails the commit.
+const PREDECESSORS: u64 = 64;
 
 /// The key of a row's entry; `None` if the predicate excludes the row.
 pub(crate) async fn entry_key(index: &IndexLayout, row: &[Datum], cx: &mut Cx<'_>) -> Result<Option<Key>> {
@@ -147,10 +149,11 @@ pub(crate) async fn conflict(
     let by_neighbours =
         matches!(tests[..], [(_, ty, function)] if range::is_range(ty) && function.operator == Some("&&"));
     // Each scan is a span, its direction and its limit. The entry itself is the first one at or after its key.
+    let predecessors = if cx.txn.is_relaxed() { PREDECESSORS } else { 1 };
     let mut scans = match by_neighbours {
         true => vec![
             (Span::new(entry.clone(), all.end.clone()), false, 2),
-            (Span::new(all.start.clone(), entry.clone()), true, 1),
+            (Span::new(all.start.clone(), entry.clone()), true, predecessors),
         ],
         false => vec![(all, false, if tests.is_empty() { 2 } else { PAGE_ROWS })],
     };
@@ -167,7 +170,9 @@ pub(crate) async fn conflict(
         };
         cx.txn.begin_check()?;
         let keys = cx.txn.scan_keys(span.clone(), options).await;
-        if let (true, Ok([before])) = (reverse, keys.as_deref()) {
+        if let (true, Ok(found @ [.., before])) = (reverse, keys.as_deref())
+            && found.len() as u64 == row_limit
+        {
             // While it stays, no range that begins before it can reach this one.
             cx.txn.add_read(Span::point(before.clone()));
         }

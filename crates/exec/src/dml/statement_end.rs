@@ -17,6 +17,8 @@ pub(crate) struct Triggers {
     pub is_acting: bool,
     /// Keys of deferrable unique constraints.
     pub unique: Vec<UniqueKeys>,
+    /// Under READ COMMITTED: the keys that ON CONFLICT has scanned for, for the row that is written next.
+    pub arbiters: Vec<Key>,
     /// AFTER triggers.
     pub queue: Queue,
     /// If several parts of the statement may write: the keys of the rows that it has changed row by row.

@@ -3,7 +3,8 @@
 //! The entries of such rows end with the primary key, so rows with equal values share only a prefix. The check scans
 //! this prefix after the row is written, and fails if there are two entries. The scan is in the read set. So of two
 //! transactions that write the same values, only one can commit without seeing the other's entry.
-//! A check that is not deferred also announces its key, and waits for transactions that have announced the same.
+//! A check also announces its key, and waits for transactions that have announced the same. A deferred one does so only
+//! under READ COMMITTED.
 //!
 //! The checks of exclusion constraints ([`super::exclusion`]) run at the same times. Their keys are whole entries.
 
@@ -11,7 +12,8 @@ use std::sync::Arc;
 
 use base::{Key, Span};
 use catalog::{IndexId, IndexLayout, KeyRules, TableDescriptor, TableLayout};
-use datum::{Datum, Result};
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
 
 use super::{RowWriter, claims, exclusion, violation};
 use crate::error::out_of_memory;
@@ -63,6 +65,7 @@ pub(crate) async fn written(
     cx: &mut Cx<'_>,
 ) -> Result<()> {
     let table = &layout.table;
+    let arbiters = std::mem::take(&mut cx.state.triggers.arbiters);
     for index in &layout.secondary {
         let (mut keys, mut memory) = (Vec::new(), cx.state.memory.reservation());
         for &(old, new) in &rows {
@@ -85,12 +88,23 @@ pub(crate) async fn written(
         if at_once {
             check(&pending, cx).await?;
         } else if !rules.deferrable {
-            check_waiting(&pending, cx).await?;
+            let arbiter = pending.keys.iter().find(|(key, _)| arbiters.contains(key));
+            match (check_waiting(&pending, cx).await, arbiter) {
+                // The other row has committed since ON CONFLICT looked. The next run of the statement finds it.
+                (Err(error), Some((key, _))) if is_violation(&error) => {
+                    return Err(cx.txn.conflict_at(key.clone()));
+                }
+                (checked, _) => checked?,
+            }
         } else {
             cx.state.triggers.unique.push(pending);
         }
     }
     Ok(())
+}
+
+fn is_violation(error: &Error) -> bool {
+    [sqlstate::UNIQUE_VIOLATION, sqlstate::EXCLUSION_VIOLATION].contains(&error.code())
 }
 
 /// At the end of a statement: checks deferrable keys, or passes them on to COMMIT.
@@ -111,7 +125,10 @@ pub(crate) async fn check_deferred(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Res
     let now = cx.session().catalog.snapshot.table_by_id(pending.table.id);
     if now.is_some_and(|now| now.storage_id == pending.table.storage_id && now.index(pending.index).is_some())
     {
-        check(pending, cx).await?;
+        match cx.txn.is_relaxed() {
+            true => super::erased(check_waiting(pending, cx)).await?,
+            false => check(pending, cx).await?,
+        }
     }
     Ok(())
 }
@@ -134,11 +151,17 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
     for (key, row) in &pending.keys {
         let probe = if is_exclusion { exclusion::Probe::new(table, index, key)? } else { None };
         let span = probe.as_ref().map_or_else(|| Span::point(key.clone()), |probe| probe.span.clone());
-        // Beside the scan, so that it costs no round trip.
         let announcing = claims::announce(key, span, cx).await;
-        let checking = super::erased(check_key(table, index, key, row, cx));
-        let (others, checked) = tokio::join!(biased; announcing, checking);
-        checked?;
+        let is_relaxed = cx.txn.is_relaxed();
+        let others = if is_relaxed {
+            // Before the scan, which would miss a rival that commits between the two.
+            announcing.await
+        } else {
+            // Beside the scan, so that it costs no round trip.
+            let checking = super::erased(check_key(table, index, key, row, cx));
+            let (others, checked) = tokio::join!(biased; announcing, checking);
+            checked.map(|()| others)?
+        };
         let mut rivals = Vec::new();
         for other in others {
             if probe.as_ref().map_or(Ok(!is_exclusion), |probe| probe.conflicts_with(&other, cx))? {
@@ -147,6 +170,8 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
         }
         if !rivals.is_empty() {
             super::erased(claims::wait_for_rivals(key, &rivals, cx)).await?;
+        }
+        if is_relaxed || !rivals.is_empty() {
             super::erased(check_key(table, index, key, row, cx)).await?;
         }
     }
@@ -181,10 +206,14 @@ pub(crate) async fn equal_entries(
     cx: &mut Cx<'_>,
 ) -> Result<Vec<(Key, Option<usize>)>> {
     let mut out = Vec::new();
+    cx.state.triggers.arbiters.clear();
     for (at, index) in layout.secondary.iter().enumerate() {
         if arbiter.is_none_or(|wanted| wanted == index.id)
             && let Some(key) = prefix(&layout.table, index, row, cx).await?
         {
+            if cx.txn.is_relaxed() {
+                cx.state.triggers.arbiters.push(key.clone());
+            }
             if layout.table.indexes[index.position].is_exclusion() {
                 let found = exclusion::conflict(&layout.table, index, &key, true, cx).await?;
                 out.extend(found.map(|key| (key, Some(at))));
