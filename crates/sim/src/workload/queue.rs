@@ -105,10 +105,12 @@ impl Workload for Queue {
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
-            match session.rng.below(10) {
+            match session.rng.below(12) {
                 0..4 => self.add(session).await,
-                4..9 => self.take(session).await,
-                _ => Queue::compare(session).await,
+                4..8 => self.take(session).await,
+                8 => Queue::compare(session).await,
+                // Such a scan does not wait for the writes in flight, so it looks for dead spans beside them.
+                _ => session.ask("SELECT count(*) FROM jobs AS OF SYSTEM TIME '-100ms'").await.map(drop),
             }
         })
     }
