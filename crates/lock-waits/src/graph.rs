@@ -190,7 +190,11 @@ impl Graph {
         candidates.sort_by_key(|edge| (Reverse(self.rank(edge.from)), edge.to));
         candidates.into_iter().find_map(|first| {
             let back = path(edges, first.to, |edge| edge.to == first.from)?;
-            Some([first].into_iter().chain(back).collect())
+            let mut cycle: Vec<Edge> = [first].into_iter().chain(back).collect();
+            // Any of them would do. PostgreSQL takes the last one, as seen from the session that finds the cycle.
+            let last = cycle.iter().rposition(|edge| edge.blocker.hindrance == Hindrance::Queued)?;
+            cycle.rotate_left(last);
+            Some(cycle)
         })
     }
 
