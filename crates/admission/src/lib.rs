@@ -27,7 +27,7 @@ use base::metrics::Registry;
 
 pub use paced::yield_point;
 pub use permits::Permit;
-use permits::Permits;
+use permits::{Permits, Queue};
 use write_rate::WriteRate;
 
 /// The keys of one slice of bulk work: a few milliseconds, even if each one needs a seek.
@@ -86,8 +86,12 @@ impl Admission {
 
     /// Waits for a permit for one step. Drop it before the next `await` (A3).
     pub async fn turn(&self) -> Permit {
+        self.turn_in(Queue::Steps).await
+    }
+
+    async fn turn_in(&self, queue: Queue) -> Permit {
         match &self.pacing {
-            Some((permits, _)) if !paced::is_polled() => permits.take().await,
+            Some((permits, _)) if !paced::is_polled() => permits.take(queue).await,
             // Paced work pays for all that it does.
             _ => Permit::unpaced(),
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::permits::Queue;
 use crate::{Admission, Permit};
 
 /// Work is small until it has computed for this long.
@@ -99,7 +100,7 @@ impl Admission {
             if let Some(output) = running.await {
                 return output;
             }
-            permit = Some(Box::pin(self.turn()).await);
+            permit = Some(Box::pin(self.turn_in(Queue::PacedWork)).await);
         }
     }
 }

@@ -6,6 +6,9 @@
 //!
 //! The yield lets the runtime poll its sockets and timers, and run all other tasks, between two steps of one permit.
 //!
+//! There are two queues, which take turns. A commit has many commands in its queue, and a statement would otherwise wait
+//! for all of them before each of its slices.
+//!
 //! A semaphore would not do. It hands a permit to a future that its owner may not poll for long, for example in a
 //! suspended cursor. Here such a call expires.
 
@@ -51,13 +54,23 @@ struct State {
     limit: usize,
     held: usize,
     next_ticket: u64,
-    queued: BTreeMap<u64, Option<Waker>>,
+    /// By [`Queue`].
+    queued: [BTreeMap<u64, Option<Waker>>; 2],
+    /// The queue whose turn it is.
+    next_queue: usize,
     called: BTreeMap<u64, Instant>,
     late_until: Option<Instant>,
     rests_until: Option<Instant>,
     /// The time of steps for which the permits have not rested yet.
     owed: Duration,
     is_watched: bool,
+}
+
+/// What waits for a permit.
+#[derive(Clone, Copy)]
+pub(crate) enum Queue {
+    Steps,
+    PacedWork,
 }
 
 /// Allows one step of bulk work.
@@ -71,6 +84,7 @@ pub struct Permit {
 /// A place in the queue.
 struct Ticket<'a> {
     permits: &'a Permits,
+    queue: usize,
     number: u64,
 }
 
@@ -96,10 +110,10 @@ impl Permits {
         }
     }
 
-    pub async fn take(self: &Arc<Self>) -> Permit {
+    pub async fn take(self: &Arc<Self>, queue: Queue) -> Permit {
         let asked = Instant::now();
-        let ticket = self.enqueue();
-        poll_fn(|cx| match self.state.lock().queued.get_mut(&ticket.number) {
+        let ticket = self.enqueue(queue as usize);
+        poll_fn(|cx| match self.state.lock().queued[ticket.queue].get_mut(&ticket.number) {
             Some(waker) => {
                 *waker = Some(cx.waker().clone());
                 Poll::Pending
@@ -115,16 +129,16 @@ impl Permits {
         Permit { of: Some((self.clone(), now)), earlier: Duration::ZERO }
     }
 
-    fn enqueue(&self) -> Ticket<'_> {
+    fn enqueue(&self, queue: usize) -> Ticket<'_> {
         let mut state = self.state.lock();
         let number = state.next_ticket;
         state.next_ticket += 1;
-        state.queued.insert(number, None);
+        state.queued[queue].insert(number, None);
         state.call();
         if !std::mem::replace(&mut state.is_watched, true) {
             self.wanted.notify_one();
         }
-        Ticket { permits: self, number }
+        Ticket { permits: self, queue, number }
     }
 
     /// An idle node has no timer.
@@ -157,7 +171,8 @@ impl Permits {
         self.limit.set(state.limit as i64);
         state.called.retain(|_, at| now - *at < CALL_EXPIRES);
         state.call();
-        let has_work = !state.queued.is_empty() || !state.called.is_empty() || state.held > 0;
+        let has_work =
+            state.queued.iter().any(|queue| !queue.is_empty()) || !state.called.is_empty() || state.held > 0;
         let had_work = seen.replace(state.next_ticket) != Some(state.next_ticket);
         state.is_watched = has_work || had_work || state.late_until.is_some();
         state.is_watched
@@ -170,11 +185,19 @@ impl State {
         self.owed >= TICK * self.limit as u32
     }
 
-    /// Calls the first in the queue, as far as permits are free.
+    fn pop(&mut self) -> Option<(u64, Option<Waker>)> {
+        let queue =
+            if self.queued[self.next_queue].is_empty() { 1 - self.next_queue } else { self.next_queue };
+        let first = self.queued[queue].pop_first()?;
+        self.next_queue = 1 - queue;
+        Some(first)
+    }
+
+    /// Calls the first in the queues, as far as permits are free.
     fn call(&mut self) {
         while !self.is_resting()
             && self.held + self.called.len() < self.limit
-            && let Some((number, waker)) = self.queued.pop_first()
+            && let Some((number, waker)) = self.pop()
         {
             self.called.insert(number, Instant::now());
             waker.into_iter().for_each(Waker::wake);
@@ -205,7 +228,7 @@ impl Drop for Permit {
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.permits.state.lock();
-        state.queued.remove(&self.number);
+        state.queued[self.queue].remove(&self.number);
         state.called.remove(&self.number);
         state.call();
     }

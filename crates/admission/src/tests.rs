@@ -45,6 +45,20 @@ async fn permits_are_given_in_the_order_of_arrival() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn paced_work_does_not_wait_for_all_commands_of_a_commit() {
+    let (admission, _) = watched(1);
+    let first = admission.turn().await;
+    let mut command = pin!(admission.turn());
+    assert!(poll!(&mut command).is_pending());
+    let mut statement = pin!(admission.turn_in(Queue::PacedWork));
+    assert!(poll!(&mut statement).is_pending());
+    let began = Instant::now();
+    drop(first);
+    drop(statement.await);
+    assert_eq!(began.elapsed(), ms(0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn work_that_is_not_polled_keeps_no_permit() {
     let (admission, _) = watched(1);
     let mut suspended = pin!(admission.turn());
