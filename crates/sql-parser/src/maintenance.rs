@@ -41,20 +41,24 @@ impl Parser<'_> {
         Ok(Statement::Lock { tables, mode, nowait })
     }
 
-    /// `(option, …)`; whether ANALYZE is among them.
-    pub(super) fn vacuum_options(&mut self) -> Result<bool> {
-        let is_analyze = |(name, value): &(Name, Option<String>)| {
-            matches!(name.text.as_str(), "analyze" | "analyse")
-                && !matches!(value.as_deref(), Some("off" | "false" | "0"))
+    /// `(option, …)`; whether ANALYZE and SKIP_LOCKED are among them.
+    pub(super) fn vacuum_options(&mut self) -> Result<(bool, bool)> {
+        let options = self.utility_options()?;
+        let has = |option: &str| {
+            options.iter().any(|(name, value)| {
+                name.text.as_str() == option && !matches!(value.as_deref(), Some("off" | "false" | "0"))
+            })
         };
-        Ok(self.utility_options()?.iter().any(is_analyze))
+        Ok((has("analyze") || has("analyse"), has("skip_locked")))
     }
 
-    pub(super) fn vacuum_tables(&mut self) -> Result<Vec<MaintainedTable>> {
+    pub(super) fn vacuum_tables(&mut self, skip_locked: bool) -> Result<Vec<MaintainedTable>> {
         if self.is_at_end() {
             return Ok(Vec::new());
         }
-        self.list(|p| Ok(MaintainedTable { name: p.relation_name()?.0, columns: p.opt_name_list()? }))
+        self.list(|p| {
+            Ok(MaintainedTable { name: p.relation_name()?.0, columns: p.opt_name_list()?, skip_locked })
+        })
     }
 
     pub(super) fn reindex(&mut self) -> Result<Statement> {

@@ -117,18 +117,18 @@ impl Parser<'_> {
             K::GRANT | K::REVOKE => self.grant(),
             K::ANALYZE | K::ANALYSE => {
                 self.next();
-                self.vacuum_options()?;
+                let (_, skip_locked) = self.vacuum_options()?;
                 self.eat(K::VERBOSE);
-                Ok(Statement::Analyze(self.vacuum_tables()?))
+                Ok(Statement::Analyze(self.vacuum_tables(skip_locked)?))
             }
             K::VACUUM => {
                 self.next();
-                let mut analyze = self.vacuum_options()?;
+                let (mut analyze, skip_locked) = self.vacuum_options()?;
                 self.eat(K::FULL);
                 self.eat(K::FREEZE);
                 self.eat(K::VERBOSE);
                 analyze |= self.eat(K::ANALYZE) || self.eat(K::ANALYSE);
-                Ok(Statement::Vacuum { tables: self.vacuum_tables()?, analyze })
+                Ok(Statement::Vacuum { tables: self.vacuum_tables(skip_locked)?, analyze })
             }
             K::CHECKPOINT => {
                 self.next();

@@ -96,7 +96,7 @@ impl LockList<'_> {
             S::Comment { object: CommentObject::Table(table, _), .. } => {
                 self.one(table.id, ShareUpdateExclusive)
             }
-            S::Analyze(named) | S::Vacuum { tables: named, .. } => {
+            S::Analyze(named) | S::Vacuum { tables: named, .. } if !named.skip_locked => {
                 for table in named.tables.iter().flatten().filter(|table| is_own(table.id)) {
                     self.one(table.id, ShareUpdateExclusive);
                 }

@@ -9,6 +9,8 @@ pub struct MaintainedTable {
     pub name: QName,
     /// The columns that are listed after it.
     pub columns: Vec<Name>,
+    /// The statement has the option SKIP_LOCKED.
+    pub skip_locked: bool,
 }
 
 /// REINDEX.

@@ -11,6 +11,8 @@ pub struct Maintained {
     pub tables: Option<Vec<Arc<TableDescriptor>>>,
     /// The names of those that are not tables.
     pub skipped: Vec<String>,
+    /// SKIP_LOCKED: it must not wait for a table. The work needs no lock, so it takes none and skips nothing.
+    pub skip_locked: bool,
 }
 
 /// REINDEX.

@@ -63,7 +63,7 @@ impl Binder<'_> {
     /// The relations of ANALYZE and VACUUM.
     pub(crate) fn maintained(&mut self, named: &[ast::MaintainedTable]) -> Result<Maintained> {
         let (mut tables, mut skipped) = (Vec::new(), Vec::new());
-        for ast::MaintainedTable { name, columns } in named {
+        for ast::MaintainedTable { name, columns, .. } in named {
             let Relation::Table(table) = self.any_relation(name)? else {
                 skipped.push(last(name).to_owned());
                 continue;
@@ -86,7 +86,8 @@ impl Binder<'_> {
                 tables.push(table);
             }
         }
-        Ok(Maintained { tables: (!named.is_empty()).then_some(tables), skipped })
+        let skip_locked = named.iter().any(|table| table.skip_locked);
+        Ok(Maintained { tables: (!named.is_empty()).then_some(tables), skipped, skip_locked })
     }
 
     pub(crate) fn reindex(&mut self, reindex: &ast::Reindex) -> Result<Reindex> {
