@@ -121,6 +121,32 @@ def test_prepared_statements_and_copy_wait(urls):
                 statement()
 
 
+def test_a_prepared_write_after_a_wait_commits_at_read_committed(urls):
+    with connect(urls[1]) as holder, connect(urls[2]) as writer, ThreadPoolExecutor() as pool:
+        holder.execute("CREATE TABLE t (id int); CREATE TABLE seen (id int)")
+        writer.execute("SET isolation_levels = 'postgresql'")
+        writer.execute("INSERT INTO t VALUES (%s)", [1], prepare=True)
+        writer.execute("BEGIN; SELECT count(*) FROM seen")
+        holder.execute("INSERT INTO seen VALUES (1)")
+        holder.execute("BEGIN; LOCK TABLE t")
+        writing = pool.submit(writer.execute, "INSERT INTO t VALUES (%s)", [2], prepare=True)
+        await_blocked(holder, writer, holder)
+        holder.execute("COMMIT")
+        writing.result()
+        writer.execute("COMMIT")
+        assert holder.execute("SELECT count(*) FROM t").fetchone() == (2,)
+
+
+def test_skip_locked_maintenance_does_not_wait(urls):
+    with connect(urls[1]) as holder, connect(urls[2]) as other:
+        holder.execute("CREATE TABLE t (id int)")
+        holder.execute("BEGIN; LOCK TABLE t")
+        other.execute("SET lock_timeout = '20ms'")
+        assert other.execute("VACUUM (SKIP_LOCKED, ANALYZE) t").statusmessage == "VACUUM"
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            other.execute("VACUUM t")
+
+
 def test_a_view_locks_only_what_its_owner_may_lock(urls):
     with connect(urls[1]) as session:
         session.execute(

@@ -250,7 +250,6 @@ impl<'a> Frame<'a> {
         if self.volatile && self.session.parts()?.0.txn.is_read_committed() {
             Box::pin(self.follow_snapshot(planned)).await?;
         }
-        self.session.lock_weakly_as_bound(&planned.bound).await?;
         let may_commit = self.session.nesting.may_commit;
         self.session.nesting.may_commit = may_commit && !self.is_in_subtransaction();
         let mut null = NullSink;

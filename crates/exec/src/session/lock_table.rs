@@ -111,8 +111,8 @@ impl Session {
         if table_locks::is_weak(mode) {
             let owner = locker.shared.table_locks.owner();
             let weak = WeakLocks::of_tables(relations, mode, &locker.tx.catalog, owner);
-            if let Some(noted) = locker.begin_weak(&weak) {
-                locker.finish_weak(&weak, noted, wait).await?;
+            if let Some(noted) = locker.begin_weak(&weak, true) {
+                locker.finish_weak(&weak, noted, wait, true).await?;
             }
         } else {
             let locks: Vec<_> = relations.iter().map(|id| (*id, mode)).collect();

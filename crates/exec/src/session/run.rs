@@ -344,6 +344,7 @@ impl Session {
     ) -> Result<Option<Completion>> {
         self.check_writable(kind, &bound)?;
         bound.check_privileges()?;
+        self.lock_weakly_to_run(&bound).await?;
         self.expect_writes(kind);
         if self.has_one_attempt() {
             erased(self.lock_before_scan(&bound)).await?;

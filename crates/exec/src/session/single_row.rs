@@ -96,6 +96,7 @@ impl Session {
             return Ok(None);
         }
         bound.check_privileges()?;
+        self.lock_weakly_to_run(&bound).await?;
         let mut state = self.statement_state(portal.params.clone())?;
         let Some(tx) = &mut self.tx else { return Ok(None) };
         let mut cx = Cx::new(tx, &mut state, &self.node);

@@ -23,18 +23,24 @@ impl Session {
     /// Takes the weak locks of a statement that is bound for the present catalog. Returns whether the catalog has
     /// changed during a wait: then the statement must be bound again.
     pub(super) async fn lock_weakly(&mut self, bound: &Bound) -> Result<bool> {
-        match self.begin_weak_locks(bound) {
+        match self.begin_weak_locks(bound, false) {
             None => Ok(false),
-            Some(noted) => Box::pin(self.finish_weak_locks(bound, noted)).await,
+            Some(noted) => Box::pin(self.finish_weak_locks(bound, noted, false)).await,
         }
     }
 
-    /// The same for a statement of a routine, which cannot be bound again here. Returns 40001 if its tables have
-    /// changed: the retry keeps the locks.
-    pub(super) async fn lock_weakly_as_bound(&mut self, bound: &Bound) -> Result<()> {
-        let Some(noted) = self.begin_weak_locks(bound) else { return Ok(()) };
+    /// Before a statement runs: adds its guards (K5), and takes the weak locks that it lacks, as a cached plan of a
+    /// routine does. Returns 40001 if its tables change during a wait: the retry keeps the locks.
+    pub(super) async fn lock_weakly_to_run(&mut self, bound: &Bound) -> Result<()> {
+        match self.begin_weak_locks(bound, true) {
+            None => Ok(()),
+            Some(noted) => Box::pin(self.finish_as_bound(bound, noted)).await,
+        }
+    }
+
+    async fn finish_as_bound(&mut self, bound: &Bound, noted: Noted) -> Result<()> {
         let before = self.parts()?.0.catalog.clone();
-        if !Box::pin(self.finish_weak_locks(bound, noted)).await? {
+        if !self.finish_weak_locks(bound, noted, true).await? {
             return Ok(());
         }
         let now = &self.parts()?.0.catalog;
@@ -44,15 +50,13 @@ impl Session {
                 || bound.plan().is_some_and(|query| query.depends_on.iter().any(|(used, _)| *used == id))
         };
         match before.changes_to(now).iter().any(|change| is_used(change.id)) {
-            true => {
-                Err(serialization_failure()
-                    .detail("A table has changed while a routine waited for its lock."))
-            }
+            true => Err(serialization_failure()
+                .detail("A table has changed while the statement waited for its lock.")),
             false => Ok(()),
         }
     }
 
-    fn begin_weak_locks(&mut self, bound: &Bound) -> Option<Noted> {
+    fn begin_weak_locks(&mut self, bound: &Bound, runs: bool) -> Option<Noted> {
         let tx = self.tx.as_mut().filter(|tx| !tx.is_as_of && self.block != Block::Failed)?;
         let owner = self.shared.table_locks.owner();
         let weak = bound.weak_locks.get_or_init(|| match (&bound.statement, bound.plan()) {
@@ -63,15 +67,15 @@ impl Session {
             },
             _ => WeakLocks::default(),
         });
-        Locker { node: &self.node, shared: &self.shared, tx }.begin_weak(weak)
+        Locker { node: &self.node, shared: &self.shared, tx }.begin_weak(weak, runs)
     }
 
-    async fn finish_weak_locks(&mut self, bound: &Bound, noted: Noted) -> Result<bool> {
+    async fn finish_weak_locks(&mut self, bound: &Bound, noted: Noted, runs: bool) -> Result<bool> {
         let Some(weak) = bound.weak_locks.get() else { return Ok(false) };
         let (before, cancel, deadline) =
             (self.versions(), self.shared.cancel.clone(), self.statement_deadline());
         let mut locker = self.locker()?;
-        let locking = locker.finish_weak(weak, noted, Wait::Block);
+        let locking = locker.finish_weak(weak, noted, Wait::Block, runs);
         if cancel.is_running() {
             locking.await?;
         } else {

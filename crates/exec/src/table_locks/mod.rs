@@ -93,8 +93,9 @@ impl Locker<'_> {
     }
 
     /// Takes the weak locks of a statement, as far as that needs no waiting. If it returns something,
-    /// [`Locker::finish_weak`] must follow.
-    pub fn begin_weak(&mut self, weak: &WeakLocks) -> Option<Noted> {
+    /// [`Locker::finish_weak`] must follow. `runs`: the statement is about to run. Only then it adds its guards,
+    /// because its snapshot may be a later one than at its binding.
+    pub fn begin_weak(&mut self, weak: &WeakLocks, runs: bool) -> Option<Noted> {
         if weak.locks.is_empty() || self.tx.is_as_of {
             return None;
         }
@@ -102,7 +103,7 @@ impl Locker<'_> {
         if noted != Noted::Held {
             return Some(noted);
         }
-        if weak.guards.is_empty() || self.shared.is_read_only() {
+        if weak.guards.is_empty() || !runs || self.shared.is_read_only() {
             return None;
         }
         let known = &self.node.barriers;
@@ -119,7 +120,13 @@ impl Locker<'_> {
     }
 
     /// Waits for the rest of a statement's weak locks. The snapshot and the catalog may move.
-    pub async fn finish_weak(&mut self, weak: &WeakLocks, noted: Noted, wait: Wait) -> Result<()> {
+    pub async fn finish_weak(
+        &mut self,
+        weak: &WeakLocks,
+        noted: Noted,
+        wait: Wait,
+        runs: bool,
+    ) -> Result<()> {
         let (options, is_read_only) = (self.options(wait, Fence::Never), self.shared.is_read_only());
         if noted == Noted::Blocked {
             let _span = base::trace::span(base::trace::Kind::LockWait);
@@ -129,7 +136,7 @@ impl Locker<'_> {
             self.catch_up_if_valid().await?;
             self.tx.follow_catalog().await?;
         }
-        if !is_read_only {
+        if runs && !is_read_only {
             self.guard(&weak.locks, options).await?;
         }
         Ok(())
