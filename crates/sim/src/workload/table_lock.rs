@@ -3,7 +3,7 @@
 //!
 //! The holders do not read the table, so nothing but the lock keeps the others out.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::time::Duration;
 
 use base::env::Rng;
@@ -15,11 +15,17 @@ use crate::session::{Failure, Outcome, Rows, Session};
 
 const MODES: [&str; 4] = ["SHARE", "SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"];
 /// Long enough for other nodes to take the holder's node for dead.
-const LONG_HOLD: Duration = Duration::from_secs(4);
+const LONG_HOLD: Duration = Duration::from_secs(12);
+/// Long enough for a node that was cut off to return.
+const RETURN: Duration = Duration::from_secs(10);
 
 /// The workload that uses LOCK TABLE as a mutex.
 #[derive(Default)]
 pub struct TableLock {
+    /// Whether a lock is held for long most of the time. Then few transactions run, but many faults meet a holder.
+    is_slow: OnceCell<bool>,
+    /// A client is in such a transaction.
+    is_held_long: Cell<bool>,
     /// Orders what the clients have seen.
     events: Cell<u64>,
     /// From the answer to LOCK TABLE until COMMIT was sent, for those that committed.
@@ -58,7 +64,11 @@ impl TableLock {
             if writes {
                 session.ask("SELECT count(*) FROM lock_tally").await?;
             }
-            sleep(if rng.below(8) == 0 { LONG_HOLD } else { Duration::from_millis(rng.below(80)) }).await;
+            if *self.is_slow.get_or_init(|| rng.below(3) > 0) && !self.is_held_long.replace(true) {
+                self.hold_long(from).await;
+                self.is_held_long.set(false);
+            }
+            sleep(Duration::from_millis(rng.below(80))).await;
             if writes {
                 // If another client has changed the row meanwhile, the transaction is replayed.
                 session.ask("UPDATE lock_tally SET n = n + 1 WHERE k = 0").await?;
@@ -72,6 +82,14 @@ impl TableLock {
             self.holders.borrow_mut().push(held);
         }
         Ok(())
+    }
+
+    /// If a writer gets in, the holder's node is cut off. The holder then tries to commit when it has returned.
+    async fn hold_long(&self, from: u64) {
+        sleep(LONG_HOLD).await;
+        if self.writes.borrow().iter().any(|write| write.from > from) {
+            sleep(RETURN).await;
+        }
     }
 
     async fn write(&self, session: &Session) -> Result<(), Failure> {
@@ -103,8 +121,11 @@ impl Workload for TableLock {
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             let other = match session.rng.below(24) {
-                0..5 => return self.hold(session).await,
-                5..12 => return self.write(session).await,
+                // A second holder lifts the barrier of the first, which would hide what the writers do.
+                0..5 if !self.is_held_long.get() || session.rng.below(8) == 0 => {
+                    return self.hold(session).await;
+                }
+                0..12 => return self.write(session).await,
                 12 => "ALTER TABLE locked ADD COLUMN IF NOT EXISTS extra int",
                 13 => "ALTER TABLE locked DROP COLUMN IF EXISTS extra",
                 14..16 => "SELECT * FROM locked",
