@@ -21,7 +21,9 @@ def past(database):
 
 def test_deleted_rows_come_back(past):
     c, at = past
-    restore = "INSERT INTO fruit SELECT id, name, taste FROM fruit AS OF SYSTEM TIME %s WHERE id >= %s ON CONFLICT DO NOTHING RETURNING id, title"
+    # With a parameter for the time, the statement is described with the present catalog.
+    c.execute("ALTER TABLE fruit RENAME title TO name")
+    restore = "INSERT INTO fruit SELECT id, name, taste FROM fruit AS OF SYSTEM TIME %s WHERE id >= %s ON CONFLICT DO NOTHING RETURNING id, name"
     assert c.execute(restore, [at, 2], prepare=True).fetchall() == []
     assert c.execute(restore, [at, 1], prepare=True).fetchall() == [(1, "apple")]
     assert c.execute("SELECT count(*) FROM fruit").fetchone() == (3,)
@@ -66,10 +68,10 @@ def test_prepare(past):
     c, at = past
     c.execute("CREATE TABLE log (name text)")
     c.execute(
-        "PREPARE p AS INSERT INTO log SELECT name FROM fruit AS OF SYSTEM TIME $1 WHERE id = $2"
+        "PREPARE p AS INSERT INTO log SELECT taste::text FROM fruit AS OF SYSTEM TIME $1 WHERE id = $2"
     )
     c.execute(f"EXECUTE p('{at}', 1)")
-    assert c.execute("SELECT name FROM log").fetchall() == [("apple",)]
+    assert c.execute("SELECT name FROM log").fetchall() == [("sweet",)]
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,7 @@ STATEMENTS = {
     "into": ["SELECT * INTO copied FROM items"],
     "refresh": ["REFRESH MATERIALIZED VIEW total"],
     "index": ["CREATE INDEX CONCURRENTLY ON items (n)"],
-    "rewrite": ["ALTER TABLE items ALTER n TYPE bigint"],
+    "rewrite": ["ALTER TABLE items ALTER id TYPE bigint"],
     "validate": [
         "ALTER TABLE items ADD CONSTRAINT c CHECK (n >= 0) NOT VALID",
         "ALTER TABLE items VALIDATE CONSTRAINT c",
