@@ -127,7 +127,7 @@ async fn reading_removed_rows_is_an_error() {
 #[tokio::test]
 async fn rows_that_are_gone_are_not_missed_silently() {
     let world = World::with(|config| config.commit_max = MINUTE).await;
-    let (mut old, mut other) = (world.client().await, world.client().await);
+    let (mut old, mut other) = (world.client().await, world.distant_client().await);
     old.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
     old.run("BEGIN").await;
     assert_eq!(old.one("SELECT count(*) FROM t").await, "1");

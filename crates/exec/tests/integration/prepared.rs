@@ -241,7 +241,7 @@ async fn rows_written_before_a_change_satisfy_it_at_commit() {
     let mut wrong = String::new();
     for change in group.changes.iter().filter(|change| !change.contains("GENERATED")) {
         let world = begin(&group).await;
-        let (mut keeper, mut changer) = (world.client().await, world.client().await);
+        let (mut keeper, mut changer) = (world.client().await, world.distant_client().await);
         keeper.prepare(&group).await;
         keeper.rows("BEGIN").await;
         let early = keeper.execute("s1", &["12", "8", "x"]).await;
