@@ -21,6 +21,14 @@ def test_hermitage(database):
     assert (passed, failed, total) == (16, 0, 16), out
 
 
+def test_hermitage_at_read_committed_permits_what_postgresql_does(database, monkeypatch):
+    monkeypatch.setenv("PGOPTIONS", "-c isolation_levels=postgresql")
+    _, out = run(shared("suites", "hermitage"), database, "--level", "read committed")
+    verdicts = dict(re.findall(r"^(\S+) +\d/\d/1 +\S+ (prevented|allowed);", out, re.MULTILINE))
+    assert len(verdicts) == 15 and "refused with" not in out, out
+    assert [name for name, verdict in verdicts.items() if verdict == "prevented"] == ["G0", "G1a", "G1b", "G1c", "OTV"], out
+
+
 # The suite as it is, but each of its two rows lies in a range of its own. An error of the split ends it.
 APART = """
 import os, runpy, sys
