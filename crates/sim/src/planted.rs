@@ -46,8 +46,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("unknown-is-failed", "--faults isolation --workloads append", || {
         txn(txn::planted::Bug::UnknownIsFailed)
     }),
-    ("forget-missed-name", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetMissedName)),
-    ("forget-search", "--workloads ddl-objects", || catalog(catalog::planted::Bug::ForgetSearch)),
+    ("forget-missed-name", "--faults hand-over --workloads ddl-objects", || {
+        catalog(catalog::planted::Bug::ForgetMissedName)
+    }),
+    ("forget-search", "--faults hand-over --workloads ddl-objects", || {
+        catalog(catalog::planted::Bug::ForgetSearch)
+    }),
     ("commit-below-promise", "--workloads bulk", || txn(txn::planted::Bug::CommitBelowPromise)),
     ("unsliced-prepare", "--workloads bulk", || txn(txn::planted::Bug::UnslicedPrepare)),
     ("permit-held-while-waiting", "--workloads bulk", || range(range::planted::Bug::PermitHeldWhileWaiting)),

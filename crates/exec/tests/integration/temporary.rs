@@ -102,7 +102,7 @@ async fn other_nodes_remove_temporary_tables_of_a_lost_node() {
     assert_eq!(left(&other).await, "0 0");
 }
 
-/// A transaction with DDL fails if another one changes the catalog meanwhile. Temporary tables do not count.
+/// Temporary tables conflict neither with each other nor with other DDL.
 #[tokio::test]
 async fn concurrent_transactions_create_temporary_tables() {
     let world = World::new().await;
