@@ -36,9 +36,7 @@ def is_free(session, mode):
 
 def await_blocked(watcher, waiter, holder):
     blockers = ("SELECT pg_blocking_pids(%s)", [waiter.info.backend_pid])
-    eventually(
-        lambda: watcher.execute(*blockers).fetchone() == ([holder.info.backend_pid],)
-    )
+    eventually(lambda: watcher.execute(*blockers).fetchone() == ([holder.info.backend_pid],))
 
 
 def test_modes_conflict_across_nodes(urls):
@@ -47,18 +45,11 @@ def test_modes_conflict_across_nodes(urls):
         for held, expected in CONFLICTS.items():
             with holder.transaction():
                 holder.execute(f"LOCK TABLE t IN {held} MODE")
-                assert (
-                    "".join("." if is_free(other, mode) else "X" for mode in CONFLICTS)
-                    == expected
-                ), held
+                assert "".join("." if is_free(other, mode) else "X" for mode in CONFLICTS) == expected, held
 
 
 def test_each_node_shows_holders_and_waiters(urls):
-    with (
-        connect(urls[1]) as holder,
-        connect(urls[2]) as waiter,
-        ThreadPoolExecutor() as pool,
-    ):
+    with connect(urls[1]) as holder, connect(urls[2]) as waiter, ThreadPoolExecutor() as pool:
         holder.execute("CREATE TABLE t (id int)")
         holder.execute("BEGIN; INSERT INTO t VALUES (1)")
         waiting = pool.submit(waiter.execute, "BEGIN; LOCK TABLE t IN SHARE MODE")
@@ -78,11 +69,7 @@ def test_each_node_shows_holders_and_waiters(urls):
 
 
 def test_parse_waits_and_describes_the_new_columns(urls):
-    with (
-        connect(urls[1]) as ddl,
-        connect(urls[2]) as reader,
-        ThreadPoolExecutor() as pool,
-    ):
+    with connect(urls[1]) as ddl, connect(urls[2]) as reader, ThreadPoolExecutor() as pool:
         ddl.execute("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
         ddl.execute("BEGIN; LOCK TABLE t; ALTER TABLE t ADD v int DEFAULT 7")
         cancelled = pool.submit(reader.execute, "SELECT * FROM t WHERE id = %s", [1])
@@ -105,11 +92,7 @@ def test_prepared_statements_and_copy_wait(urls):
         other.execute("SELECT v FROM t WHERE id = %s", [1], prepare=True)
 
     def upsert():
-        other.execute(
-            "INSERT INTO t VALUES (%s, 0) ON CONFLICT (id) DO UPDATE SET v = 1",
-            [1],
-            prepare=True,
-        )
+        other.execute("INSERT INTO t VALUES (%s, 0) ON CONFLICT (id) DO UPDATE SET v = 1", [1], prepare=True)
 
     with connect(urls[1]) as holder, connect(urls[2]) as other:
         holder.execute("CREATE TABLE t (id int PRIMARY KEY, v int)")
@@ -149,17 +132,10 @@ def test_skip_locked_maintenance_does_not_wait(urls):
 
 def test_a_view_locks_only_what_its_owner_may_lock(urls):
     with connect(urls[1]) as session:
-        session.execute(
-            "CREATE TABLE t (id int); CREATE ROLE ann; GRANT SELECT ON t TO ann"
-        )
-        session.execute(
-            "CREATE VIEW v AS SELECT * FROM t; ALTER VIEW v OWNER TO ann; SET ROLE ann"
-        )
+        session.execute("CREATE TABLE t (id int); CREATE ROLE ann; GRANT SELECT ON t TO ann")
+        session.execute("CREATE VIEW v AS SELECT * FROM t; ALTER VIEW v OWNER TO ann; SET ROLE ann")
         session.execute("BEGIN; LOCK TABLE v IN ACCESS SHARE MODE; COMMIT")
-        with (
-            pytest.raises(psycopg.errors.InsufficientPrivilege, match="table t"),
-            session.transaction(),
-        ):
+        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="table t"), session.transaction():
             session.execute("LOCK TABLE v")
 
 
@@ -178,9 +154,7 @@ def nodes(tmp_path):
     assert [line for node in cluster.nodes for line in node.panics()] == []
 
 
-def test_a_lock_outlasts_a_restart_of_another_node_but_not_the_silence_of_its_own(
-    nodes,
-):
+def test_a_lock_outlasts_a_restart_of_another_node_but_not_the_silence_of_its_own(nodes):
     with connect(nodes[2].url()) as holder:
         holder.execute("BEGIN; LOCK TABLE t")
         assert nodes[1].stop() == 0
