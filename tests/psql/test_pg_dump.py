@@ -100,7 +100,12 @@ def test_each_kind_of_object_is_restored_with_its_behaviour(database, empty, tmp
     psql(database, "-f", str(SHOP.with_name("clinic.sql")))
     if jobs:
         run("pg_dump", "--format=directory", "--jobs=3", f"--file={tmp_path / 'clinic'}", database)
-        run("pg_restore", "--exit-on-error", "--jobs=3", f"--dbname={empty}", str(tmp_path / "clinic"))
+        # The disabled trigger of a subpartition must come after that of its root. pg_dump records no such dependency,
+        # also not for PostgreSQL.
+        entries = run("pg_restore", "--list", str(tmp_path / "clinic")).splitlines(True)
+        for is_last in (False, True):
+            (tmp_path / "list").write_text("".join(it for it in entries if ("TRIGGER public visit_old_0 seen" in it) == is_last))
+            run("pg_restore", "--exit-on-error", "--jobs=3", f"--use-list={tmp_path / 'list'}", f"--dbname={empty}", str(tmp_path / "clinic"))
     else:
         psql(empty, stdin=run("pg_dump", database))
     assert dump(empty) == dump(database)
