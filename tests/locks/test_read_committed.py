@@ -10,7 +10,9 @@ import random
 
 import psycopg
 import pytest
+from psycopg.rows import dict_row
 
+from conftest import Cluster, holdfast
 from schedule import play
 
 SCHEDULES = sorted((pathlib.Path(__file__).parent / "read_committed").glob("*.steps"))
@@ -146,3 +148,45 @@ def test_contention_causes_no_errors(levels):
             list(pool.map(client, range(clients)))
         assert value(c, "SELECT n FROM tally") == clients * rounds
         assert value(c, "SELECT count(DISTINCT n) FROM ticket") == clients * rounds
+
+
+@pytest.fixture
+def mortal(tmp_path):
+    """Three nodes of the test's own."""
+    cluster = Cluster(tmp_path, 3)
+    yield cluster.nodes
+    cluster.close()
+    for node in cluster.nodes:
+        if node.process.poll() is None:
+            node.kill()
+
+
+def test_a_lock_that_died_with_its_leaseholder_fails_the_commit(mortal):
+    with psycopg.connect(mortal[0].url(), autocommit=True, row_factory=dict_row) as c:
+        c.execute(
+            "CREATE TABLE mutex (id int PRIMARY KEY); CREATE TABLE ticket (n int); INSERT INTO mutex VALUES (1)"
+        )
+        leader = c.execute("SHOW RANGES FROM TABLE mutex").fetchone()["leaseholder"]
+    listed = map(
+        str.split,
+        holdfast("node", "ls", "--rpc-addr", mortal[0].rpc_addr)[1].splitlines(),
+    )
+    address = next(words[-1] for words in listed if words[0] == str(leader))
+    leaseholder, first, second = sorted(
+        mortal, key=lambda node: node.rpc_addr != address
+    )
+    with (
+        psycopg.connect(first.url(), autocommit=True) as a,
+        psycopg.connect(second.url(), autocommit=True) as b,
+    ):
+        take = "BEGIN; SELECT FROM mutex FOR UPDATE; INSERT INTO ticket SELECT count(*) FROM ticket"
+        for session in (a, b):
+            session.execute(
+                "SET isolation_levels = 'postgresql'; SET transaction_replay = off"
+            )
+        a.execute(take)
+        leaseholder.kill()
+        b.execute(f"{take}; COMMIT")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            a.execute("COMMIT")
+        assert b.execute("SELECT n FROM ticket").fetchall() == [(0,)]
