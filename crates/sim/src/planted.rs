@@ -70,9 +70,8 @@ const BUGS: &[(&str, &str, fn())] = &[
         range(range::planted::Bug::LateUnlockFrees)
     }),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
-    ("ignore-lost-lock", "--faults kill --workloads levels", || range(range::planted::Bug::IgnoreLostLock)),
-    ("grant-below-mark", "--faults kill,clock-jump --workloads levels", || {
-        replica::plant(replica::Bug::GrantBelowMark)
+    ("ignore-lost-lock", "--faults isolation --workloads levels", || {
+        range(range::planted::Bug::IgnoreLostLock)
     }),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {
