@@ -44,10 +44,12 @@ impl Claims {
         let (rng, id) = (&session.rng, self.next_id.replace(self.next_id.get() + 1));
         let ticket = self.wanted.get() + rng.below(2);
         let (won, is_doomed) = (Cell::new(None), Cell::new(false));
+        // A slow client keeps its claim for longer than a failover takes, and does not read the ticket itself.
+        let is_slow = rng.below(6) == 0;
         let work = async || {
             session.ask(&format!("INSERT INTO receipts VALUES ({id})")).await?;
             let find = format!("SELECT owner FROM tickets WHERE number = {ticket}");
-            let was_absent = rng.below(2) == 0 && session.ask(&find).await?.is_empty();
+            let was_absent = !is_slow && rng.below(2) == 0 && session.ask(&find).await?.is_empty();
             session.ask("SAVEPOINT s").await?;
             let action = if rng.below(4) == 0 { "ON CONFLICT DO NOTHING" } else { "" };
             let insert = format!("INSERT INTO tickets VALUES ({id}, {ticket}) {action} RETURNING owner");
@@ -58,8 +60,8 @@ impl Claims {
                 }
                 rows => rows?,
             };
-            // Sometimes for longer than a failover takes.
-            sleep(Duration::from_millis(rng.below(if rng.below(4) == 0 { 2000 } else { 50 }))).await;
+            sleep(Duration::from_millis(if is_slow && !rows.is_empty() { 3000 } else { rng.below(50) }))
+                .await;
             if rng.below(4) == 0 {
                 session.ask("ROLLBACK TO s").await?;
             } else if !rows.is_empty() {
