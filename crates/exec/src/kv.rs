@@ -298,11 +298,6 @@ impl Txn {
         self.inner.has_writes_in(span)
     }
 
-    /// See [`Transaction::has_written`].
-    pub fn has_written(&self, span: &Span) -> bool {
-        self.inner.has_written(span)
-    }
-
     /// See [`Transaction::set_counted`].
     pub fn set_counted(&mut self) {
         self.inner.set_counted();

@@ -14,6 +14,7 @@ use catalog::{DescriptorId, SequenceDescriptor, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result, Type};
 use parking_lot::Mutex;
+use proto::BoxFuture;
 use txn::{Coordinator, TxnOptions};
 
 use crate::error::{corrupt, from_txn};
@@ -193,8 +194,8 @@ impl Sequences {
 
 impl Node {
     /// Drops the values that this node has cached for the sequence with this counter.
-    pub async fn forget_sequence_here(&self, counter: u32) {
-        self.sequences.forget(DescriptorId(counter)).await;
+    pub fn forget_sequence_here(&self, counter: u32) -> BoxFuture<'_, ()> {
+        Box::pin(self.sequences.forget(DescriptorId(counter)))
     }
 
     /// After a change of a sequence: makes the other nodes drop their cached values.

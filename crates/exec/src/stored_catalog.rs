@@ -375,7 +375,7 @@ pub(crate) async fn lock_version_within(txn: &mut Txn, wait: Duration) -> Result
             Ok(mut found) => return read_version(found.pop()),
             Err(error) => error,
         };
-        // A commit gives up its lock when it writes its intent. A large one then takes longer than a reader waits.
+        // The intent of a large commit may stay for longer than a reader waits.
         if !txn.was_blocked_at(&version[0]) || start.elapsed() > wait {
             return Err(error);
         }

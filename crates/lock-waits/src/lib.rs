@@ -23,7 +23,7 @@ pub use graph::{Blocked, Graph};
 pub use lock::{Lock, Mode, Object};
 pub use mailbox::{Mailbox, Verdict};
 pub use report::{Answers, Blocker, Extent, Hindrance, Owner, Party, Question, Report, Ruling, Wait};
-pub use waits::{Alias, Holders, Peers, RowWaits, SessionWait, Sessions, Waits};
+pub use waits::{Holders, Peers, RowWaits, SessionWait, Sessions, Waits};
 
 #[cfg(test)]
 mod tests;

@@ -83,8 +83,6 @@ struct Inner {
     next: u64,
     /// By process id and id.
     waits: BTreeMap<(i32, u64), Entry>,
-    /// Transactions that work for a session.
-    aliases: BTreeMap<u64, (TxnId, i32)>,
 }
 
 struct Entry {
@@ -155,15 +153,6 @@ impl Waits {
         SessionWait { waits: self.clone(), key, mailbox }
     }
 
-    /// The row locks and waits of a transaction count as those of this session, until the result is dropped.
-    pub fn act_for(self: &Arc<Self>, txn: TxnId, pid: i32) -> Alias {
-        let mut inner = self.inner.lock();
-        inner.next += 1;
-        let id = inner.next;
-        inner.aliases.insert(id, (txn, pid));
-        Alias { waits: self.clone(), id }
-    }
-
     /// The `wait_event` of a session with this transaction, if it waits at this node.
     pub fn wait_event(&self, pid: i32, txn: Option<TxnId>) -> Option<&'static str> {
         let inner = self.inner.lock();
@@ -181,11 +170,13 @@ impl Waits {
         };
         let mut report = Report::default();
         // The kinds of locks call `begin` with their own mutex locked, so they are asked without this one.
-        let (own, aliases): (Vec<_>, Vec<_>) = {
-            let inner = self.inner.lock();
-            let own = inner.waits.iter().map(|(key, entry)| (*key, entry.age, entry.lock.clone()));
-            (own.collect(), inner.aliases.values().copied().collect())
-        };
+        let own: Vec<_> = self
+            .inner
+            .lock()
+            .waits
+            .iter()
+            .map(|(key, entry)| (*key, entry.age, entry.lock.clone()))
+            .collect();
         for (pid, lock) in &question.sessions {
             if own.binary_search_by_key(pid, |((pid, _), ..)| *pid).is_err() {
                 report.blockers.push((*pid, lock.clone(), blockers(*pid, lock)));
@@ -203,10 +194,6 @@ impl Waits {
         }
         report.waits.extend(self.rows.get().into_iter().flat_map(|rows| rows.report(question.victim)));
         report.owners = self.sessions.get().and_then(Weak::upgrade).map(|it| it.owners()).unwrap_or_default();
-        for (txn, pid) in aliases {
-            let owner = report.owners.iter().find(|owner| owner.pid == pid).copied();
-            report.owners.extend(owner.map(|owner| Owner { txn: Some(txn), ..owner }));
-        }
         report
     }
 
@@ -281,12 +268,9 @@ impl Waits {
 
     /// When each wait that could be in an unknown cycle began, or last got other blockers.
     pub(crate) fn changes(&self) -> Vec<Instant> {
-        let inner = self.inner.lock();
-        let mut changes: Vec<Instant> = inner.waits.values().map(|entry| entry.since).collect();
-        let has_aliases = !inner.aliases.is_empty();
-        drop(inner);
+        let mut changes: Vec<Instant> = self.inner.lock().waits.values().map(|entry| entry.since).collect();
         // The leaseholders of one node refuse cycles among their own waits.
-        if has_aliases || !changes.is_empty() || self.peers.get().is_some_and(|peers| !peers.is_alone()) {
+        if !changes.is_empty() || self.peers.get().is_some_and(|peers| !peers.is_alone()) {
             changes.extend(self.rows.get().into_iter().flat_map(|rows| rows.changes()));
         }
         changes
@@ -310,17 +294,5 @@ impl SessionWait {
 impl Drop for SessionWait {
     fn drop(&mut self) {
         self.waits.inner.lock().waits.remove(&self.key);
-    }
-}
-
-/// See [`Waits::act_for`].
-pub struct Alias {
-    waits: Arc<Waits>,
-    id: u64,
-}
-
-impl Drop for Alias {
-    fn drop(&mut self) {
-        self.waits.inner.lock().aliases.remove(&self.id);
     }
 }

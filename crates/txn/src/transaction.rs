@@ -301,13 +301,8 @@ impl Transaction {
         !self.buffer.is_empty()
     }
 
-    /// The same for the keys of a span.
+    /// Whether it may have written a key in the span.
     pub fn has_writes_in(&self, span: &Span) -> bool {
-        self.buffer.touches(span)
-    }
-
-    /// Whether it may have written a key in the span. Then a scan of the span filters its rows at the gateway.
-    pub fn has_written(&self, span: &Span) -> bool {
         self.buffer.touches(span)
     }
 
