@@ -16,9 +16,9 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The only interface between the SQL layer and the KV layer.
 ///
-/// *Operations*: one request, one response. Reads ([`Request::is_read`]) may lie in several ranges: the sender splits
-/// them, and joins the answers in key order. All other requests must lie in one piece ([`Partition`]). If they do
-/// not, the error is `RangeChanged`, and nothing was written.
+/// *Operations*: one request, one response. Reads ([`Request::is_read`]) and [`Request::Lock`] may lie in several
+/// ranges: the sender splits them, and joins the answers in key order. All other requests must lie in one piece
+/// ([`Partition`]). If they do not, the error is `RangeChanged`, and nothing was written.
 /// *Guarantees*: the sender never returns `NotLeader`, and for reads never `RangeChanged`.
 /// *Not guaranteed*: the order of requests. A lost answer (`Unknown`) does not mean that the request was lost.
 pub trait KvSender: Send + Sync + 'static {

@@ -257,8 +257,8 @@ impl LocalKv {
 impl KvSender for LocalKv {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         Box::pin(async move {
-            if request.is_read() {
-                return cut::send_read(self, request).await;
+            if request.is_read() || matches!(request, Request::Lock(_)) {
+                return cut::send(self, request).await;
             }
             match request.route_key().cloned() {
                 Some(key) => self.send_one(&key, request).await,

@@ -1,22 +1,25 @@
-//! Splits reads by range and joins the answers, as `router` does.
+//! Splits reads and lock requests by range and joins the answers, as `router` does.
 
 use base::Span;
 use datum::Batch;
-use proto::{GetRequest, KvError, Request, Response, ScanRequest, ScanResponse, ScanRows, ValidateRequest};
+use proto::{
+    GetRequest, KvError, LockRequest, Request, Response, ScanRequest, ScanResponse, ScanRows, ValidateRequest,
+};
 
 use super::LocalKv;
 
-/// How often a read is split again when ranges change in between.
+/// How often a request is split again when ranges change in between.
 const CUTS_MAX: u32 = 16;
 
-pub(super) async fn send_read(kv: &LocalKv, request: Request) -> Result<Response, KvError> {
+pub(super) async fn send(kv: &LocalKv, request: Request) -> Result<Response, KvError> {
     let mut answer = Err(KvError::RangeChanged { newer: Vec::new() });
     for _ in 0..CUTS_MAX {
         answer = match &request {
             Request::Get(get) => send_get(kv, get).await,
             Request::Scan(scan) => send_scan(kv, scan).await,
             Request::Validate(validate) => send_validate(kv, validate).await,
-            _ => return Err(KvError::Corrupt("this request is not a read".into())),
+            Request::Lock(lock) => send_lock(kv, lock).await,
+            _ => return Err(KvError::Corrupt("this request cannot be split".into())),
         };
         if !matches!(answer, Err(KvError::RangeChanged { .. })) {
             return answer;
@@ -44,6 +47,15 @@ async fn send_get(kv: &LocalKv, request: &GetRequest) -> Result<Response, KvErro
         }
     }
     Ok(Response::Get(values))
+}
+
+async fn send_lock(kv: &LocalKv, request: &LockRequest) -> Result<Response, KvError> {
+    for (key, positions) in kv.group(&request.keys) {
+        let keys = positions.iter().map(|at| request.keys[*at].clone()).collect();
+        let part = LockRequest { txn: request.txn.clone(), keys, lock: request.lock };
+        kv.send_one(&key, Request::Lock(part)).await?;
+    }
+    Ok(Response::Done)
 }
 
 async fn send_validate(kv: &LocalKv, request: &ValidateRequest) -> Result<Response, KvError> {
