@@ -41,8 +41,8 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Returns `false` if the committed rows prove nothing: this transaction has added the constraint, or has written
-    /// rows.
+    /// Returns `false` if the committed rows prove nothing: this transaction has added the constraint or has written
+    /// rows, or a row violates it.
     async fn check_in_snapshot(
         &mut self,
         table: &Arc<TableDescriptor>,
@@ -65,14 +65,9 @@ impl Ddl<'_> {
             return Ok(false);
         }
         match self.check_in(&mut past, table, name).await {
-            Err(error) if error.code().starts_with(VIOLATION) => {
-                // The row may have been repaired before this statement, through a node whose clock is ahead.
-                let coordinator = &self.node.coordinator;
-                coordinator.wait_out(read_ts).await;
-                let later = ReadsAt::AsOf(read_ts.add(coordinator.clock().max_offset()));
-                let mut past = Tx::begin(&self.node.catalog, &self.state.memory, None, later).await?;
-                self.check_in(&mut past, table, name).await.map(|()| true)
-            }
+            // The row may have been repaired before this statement, through a node whose clock is ahead. Only a read
+            // of the transaction has the uncertainty interval that shows this.
+            Err(error) if error.code().starts_with(VIOLATION) => Ok(false),
             checked => checked.map(|()| true),
         }
     }
