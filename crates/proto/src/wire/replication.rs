@@ -408,7 +408,7 @@ mod tests {
         Box::new(Split { left: side(1, b"a", b"m"), right: side(2, b"m", b"z") })
     }
 
-    fn entries() -> Vec<Entry> {
+    fn entries(is_hold: bool) -> Vec<Entry> {
         let id = LogId { term: 3, index: 7 };
         let membership =
             Membership { configs: vec![nodes(&[1]), nodes(&[1, 2, 3])], nodes: nodes(&[1, 2, 3, 4]) };
@@ -441,7 +441,7 @@ mod tests {
                 strength,
                 numbers: LockNumbers { first: 2, last: 9 },
                 since: Some(Timestamp::new(7, 1)),
-                is_hold: true,
+                is_hold,
             },
         });
         let transfer = TransferState { mark: Timestamp::new(1 << 60, 3), locks: locks.into() };
@@ -455,7 +455,7 @@ mod tests {
 
     #[test]
     fn entries_are_decoded_as_they_were() {
-        for entry in entries() {
+        for entry in entries(true) {
             let bytes = entry.encode();
             assert_eq!(Entry::decode(&bytes), Ok(entry.clone()));
             assert_eq!(Entry::decode_shared(bytes.into()), Ok(entry));
@@ -478,7 +478,7 @@ mod tests {
 
     #[test]
     fn unknown_versions_and_kinds_are_refused() {
-        let mut bytes = entries()[0].encode();
+        let mut bytes = entries(true)[0].encode();
         bytes[0] = 5;
         let refused = WireError::UnknownVersion { what: "log entry", version: 5, known: 4 };
         assert_eq!(Entry::decode(&bytes), Err(refused.clone()));
@@ -501,7 +501,8 @@ mod tests {
 
     #[test]
     fn a_damaged_entry_never_panics_and_is_never_decoded_as_the_original() {
-        for entry in entries() {
+        // A true boolean stays true with another bit set.
+        for entry in entries(false) {
             let bytes = entry.encode();
             for cut in 0..bytes.len() {
                 // A shorter message may be valid (a list that ends early), but it is never equal to the original.

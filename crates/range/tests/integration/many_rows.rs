@@ -266,16 +266,21 @@ async fn other_tasks_run_during_a_pass_over_invisible_or_large_rows() {
         ("large", 20, 10, Some(&large[..])),
     ];
     for (name, rows, at, value) in cases {
-        let w = world_with(&[], Settings { scan_rows_per_turn: 100, ..settings() });
-        let mut batch = WriteBatch::new();
-        for row in 0..rows {
-            write::put_version(&mut batch, format!("b{row:04}").as_bytes(), ts(at), TxnId(1), value);
-        }
-        w.kv.engine().write(&batch).unwrap();
+        // A second pass would seek over the deleted rows.
+        let filled = || {
+            let w = world_with(&[], Settings { scan_rows_per_turn: 100, ..settings() });
+            let mut batch = WriteBatch::new();
+            for row in 0..rows {
+                write::put_version(&mut batch, format!("b{row:04}").as_bytes(), ts(at), TxnId(1), value);
+            }
+            w.kv.engine().write(&batch).unwrap();
+            w
+        };
         for reverse in [false, true] {
             let request = ScanRequest { reverse, ..scan("a..c", READ_TS) };
-            assert!(yields(w.send(Request::Scan(request))).await >= 19, "scan of {name} rows");
+            assert!(yields(filled().send(Request::Scan(request))).await >= 19, "scan of {name} rows");
         }
+        let w = filled();
         assert!(yields(w.validate(9, &["a..c"], 20, READ_TS)).await >= 19, "validation of {name} rows");
         let request = proto::GcRequest { span: span("a..c"), threshold: ts(5) };
         assert!(yields(w.send(Request::Gc(request))).await >= 19, "collection of {name} rows");
