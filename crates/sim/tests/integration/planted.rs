@@ -7,7 +7,8 @@ fn is_found(bug: &str, seeds: u64, rest: &[&str]) {
     let succeeds = |seed: u64| {
         let seed = seed.to_string();
         let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
-        command.args(["--seed", &seed, "--plant", bug]).args(rest);
+        // New workloads must not change what these few seeds do.
+        command.args(["--original", "--seed", &seed, "--plant", bug]).args(rest);
         let done = command.output().expect("the simulator");
         assert_ne!(done.status.code(), Some(2), "{}", String::from_utf8_lossy(&done.stderr));
         done.status.success()
