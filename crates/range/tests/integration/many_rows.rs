@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use admission::Admission;
 use base::env::{Blocking, Env, Rng, os::OsClock};
 use base::{Span, TxnId};
 use datum::aggregate::AggregateCall;
@@ -263,12 +264,13 @@ async fn other_tasks_run_during_a_pass_over_invisible_or_large_rows() {
     let cases = [
         ("deleted", 2000, 10, None),
         ("newer", 2000, 99, Some(&b"v"[..])),
-        ("large", 20, 10, Some(&large[..])),
+        ("large", 300, 10, Some(&large[..])),
     ];
     for (name, rows, at, value) in cases {
         // A second pass would seek over the deleted rows.
-        let filled = || {
-            let w = world_with(&[], Settings { scan_rows_per_turn: 100, ..settings() });
+        let filled = |slice: usize| {
+            let admission = Admission::unpaced(slice);
+            let w = world_with(&[], Settings { scan_rows_per_turn: slice as _, admission, ..settings() });
             let mut batch = WriteBatch::new();
             for row in 0..rows {
                 write::put_version(&mut batch, format!("b{row:04}").as_bytes(), ts(at), TxnId(1), value);
@@ -278,12 +280,13 @@ async fn other_tasks_run_during_a_pass_over_invisible_or_large_rows() {
         };
         for reverse in [false, true] {
             let request = ScanRequest { reverse, ..scan("a..c", READ_TS) };
-            assert!(yields(filled().send(Request::Scan(request))).await >= 19, "scan of {name} rows");
+            assert!(yields(filled(100).send(Request::Scan(request))).await >= 19, "scan of {name} rows");
         }
-        let w = filled();
-        assert!(yields(w.validate(9, &["a..c"], 20, READ_TS)).await >= 19, "validation of {name} rows");
+        // A validation yields after 128 slices at the latest. A slice has four small rows, or a large one.
+        let count = yields(filled(4).validate(9, &["a..c"], 20, READ_TS)).await;
+        assert!(count >= 2, "validation of {name} rows: {count}");
         let request = proto::GcRequest { span: span("a..c"), threshold: ts(5) };
-        assert!(yields(w.send(Request::Gc(request))).await >= 19, "collection of {name} rows");
+        assert!(yields(filled(100).send(Request::Gc(request))).await >= 19, "collection of {name} rows");
     }
 }
 
