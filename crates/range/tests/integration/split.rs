@@ -231,7 +231,7 @@ async fn a_waiter_for_a_lock_goes_on_waiting_at_the_new_range() {
     let waiting = async {
         let mut redirected = 0;
         // As in a router: after `RangeChanged` nothing was done.
-        while let Err(error) = w.send(lock(2, "x", long)).await {
+        while let Err(error) = w.kv.range(&key("x")).execute(lock(2, "x", long)).await {
             assert!(matches!(error, KvError::RangeChanged { .. }), "{error:?}");
             redirected += 1;
             tokio::task::yield_now().await;
