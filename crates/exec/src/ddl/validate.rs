@@ -11,6 +11,7 @@ use datum::Result;
 
 use super::Ddl;
 use super::constraints::wrong_constraint;
+use crate::error::from_txn;
 use crate::operators::{Calls, StatementState};
 use crate::state::{ReadsAt, Tx};
 
@@ -41,8 +42,8 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Returns `false` if the committed rows prove nothing: this transaction has added the constraint or has written
-    /// rows, or a row violates it.
+    /// Returns `false` if the committed rows prove nothing: this transaction has added the constraint, or has written
+    /// rows.
     async fn check_in_snapshot(
         &mut self,
         table: &Arc<TableDescriptor>,
@@ -65,9 +66,14 @@ impl Ddl<'_> {
             return Ok(false);
         }
         match self.check_in(&mut past, table, name).await {
-            // The row may have been repaired before this statement, through a node whose clock is ahead. Only a read
-            // of the transaction has the uncertainty interval that shows this.
-            Err(error) if error.code().starts_with(VIOLATION) => Ok(false),
+            Err(error) if error.code().starts_with(VIOLATION) => {
+                // The row may have been repaired before this statement, through a node whose clock is ahead.
+                let clock = self.node.coordinator.clock();
+                tokio::time::sleep(clock.max_offset()).await;
+                let later = ReadsAt::AsOf(clock.wait_now().await.map_err(|error| from_txn(&error.into()))?);
+                let mut past = Tx::begin(&self.node.catalog, &self.state.memory, None, later).await?;
+                self.check_in(&mut past, table, name).await.map(|()| true)
+            }
             checked => checked.map(|()| true),
         }
     }
