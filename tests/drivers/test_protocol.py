@@ -92,3 +92,9 @@ def test_listen_takes_effect_at_the_commit(database):
         c.execute("BEGIN; UNLISTEN own; ROLLBACK; NOTIFY own")
         c.execute("NOTIFY own; UNLISTEN own")
         assert got == ["own", "own"]
+
+
+def test_functions_that_return_void_do_not_return_null(database):
+    with psycopg.connect(database, autocommit=True) as c:
+        calls = "pg_notify('c', 'x'), setseed(0), pg_sleep(0), pg_advisory_unlock_all(), pg_stat_clear_snapshot()"
+        assert c.execute(f"SELECT {calls}").fetchone() == ("",) * 5

@@ -3,7 +3,7 @@
 
 use datum::{Datum, Result, Type};
 
-use super::{Call, SessionFunction, function};
+use super::{Call, SessionFunction, function, void};
 
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[SessionFunction] = &[
@@ -14,8 +14,8 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_jit_available", |_| Ok(Datum::Bool(false))),
     function("pg_reload_conf", |_| Ok(Datum::Bool(true))),
     function("pg_safe_snapshot_blocking_pids", |_| Ok(Datum::array(Type::Int4, Vec::new()))),
-    function("pg_stat_clear_snapshot", |_| Ok(Datum::text(""))),
-    function("pg_stat_force_next_flush", |_| Ok(Datum::text(""))),
+    function("pg_stat_clear_snapshot", |_| Ok(void())),
+    function("pg_stat_force_next_flush", |_| Ok(void())),
     function("pg_stat_get_autovacuum_count", |_| Ok(Datum::Int8(0))),
     function("pg_stat_get_blocks_fetched", |_| Ok(Datum::Int8(0))),
     function("pg_stat_get_blocks_hit", |_| Ok(Datum::Int8(0))),

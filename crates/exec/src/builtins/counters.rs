@@ -3,7 +3,7 @@
 use datum::{Datum, Result};
 use system_views::{Counter, CounterReport};
 
-use super::{Call, SessionFunction, function};
+use super::{Call, SessionFunction, function, void};
 use crate::counters::DATABASES;
 use crate::state::Measurement;
 
@@ -60,10 +60,6 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("pg_stat_reset", |call| call.session.reset_counters(None).map(|()| void())),
     function("pg_stat_reset_single_table_counters", reset_relation),
 ];
-
-fn void() -> Datum {
-    Datum::text("")
-}
 
 fn read(call: &Call<'_>, scope: u32, value: impl FnOnce(&CounterReport) -> Datum) -> Result<Datum> {
     let measurement = Measurement::Counters(scope);

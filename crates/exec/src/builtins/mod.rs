@@ -102,6 +102,11 @@ impl<'a> Call<'a> {
     }
 }
 
+/// The result of a function that returns `void`. It is not NULL.
+fn void() -> Datum {
+    Datum::text("")
+}
+
 fn unsupported(name: &str) -> Error {
     Error::unsupported(format!("function {name}()"))
 }

@@ -4,7 +4,7 @@ use base::version::Version;
 use datum::{Datum, Error, Result, Type};
 use proto::SessionSignal;
 
-use super::{Call, SessionFunction, function};
+use super::{Call, SessionFunction, function, void};
 use crate::state::Measurement;
 
 /// The functions of this file.
@@ -56,7 +56,7 @@ fn start_time(call: &Call<'_>) -> Result<Datum> {
 
 fn pg_notify(call: &Call<'_>) -> Result<Datum> {
     call.session.notify(call.text(0), call.text(1));
-    Ok(Datum::Null)
+    Ok(void())
 }
 
 /// Each session has its own queue. This is the fullest one of the node.

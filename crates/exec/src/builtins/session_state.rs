@@ -9,7 +9,7 @@ use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use system_views::VirtualContext;
 
-use super::{Call, SessionFunction, function, unsupported};
+use super::{Call, SessionFunction, function, unsupported, void};
 use crate::state::seeded_random::SeededRandom;
 
 /// The functions of this file.
@@ -38,8 +38,7 @@ fn setseed(call: &Call<'_>) -> Result<Datum> {
         *call.session.shared.seeded.lock() = Some(SeededRandom::new(seed));
         seed
     });
-    // The text of a void value.
-    Ok(Datum::text(""))
+    Ok(void())
 }
 
 /// The result of a function on which PostgreSQL builds a view: those columns of the view that the function has.
