@@ -113,6 +113,8 @@ def test_a_replay_at_commit_keeps_writers_out_and_readers_in(database, session):
         session.execute("SELECT pg_advisory_xact_lock(1)")
         assert other.execute(STRONG_LOCKS).fetchall() == []
         other.execute("UPDATE items SET n = 5 WHERE id = 1")
+        # After a later statement, it cannot commit before that change.
+        session.execute("SELECT 1")
         with psycopg.connect(database) as open_writer:
             # The replay waits for this one only for a while.
             open_writer.execute("UPDATE items SET n = 7 WHERE id = 2")

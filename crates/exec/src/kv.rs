@@ -499,6 +499,15 @@ impl Txn {
         self.inner.release(savepoint);
     }
 
+    /// See [`Transaction::note_pause`].
+    pub fn note_pause(&mut self) {
+        self.inner.note_pause();
+    }
+
+    pub fn forget_pause(&mut self) {
+        self.inner.forget_pause();
+    }
+
     /// See [`Transaction::commit_read_only`].
     pub fn commit_read_only(self) {
         self.inner.commit_read_only();

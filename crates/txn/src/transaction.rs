@@ -83,6 +83,8 @@ pub struct Transaction {
     /// See [`Transaction::set_counted`].
     is_counted: bool,
     pub(crate) locks: Locks,
+    /// See [`Transaction::note_pause`].
+    pub(crate) paused_at: Option<Timestamp>,
 }
 
 /// The snapshot that a transaction reads.
@@ -122,6 +124,7 @@ impl Transaction {
             guards: Guards::default(),
             is_counted: false,
             locks: Locks::default(),
+            paused_at: None,
             coordinator,
         }
     }
@@ -168,6 +171,7 @@ impl Transaction {
     /// # Errors
     /// If the node's clock has failed.
     pub fn begin_statement(&mut self) -> Result<(), Error> {
+        self.forget_pause();
         self.buffer.begin_statement();
         self.next_statement();
         self.locks.live.iter().for_each(Registration::beat);
@@ -176,8 +180,22 @@ impl Transaction {
 
     /// Continues a marked statement. It does not see writes made after it began.
     pub fn resume_statement(&mut self, mark: StatementMark) {
+        self.forget_pause();
         self.resume(mark);
         self.locks.live.iter().for_each(Registration::beat);
+    }
+
+    /// A statement has ended, and the client could commit now. If it does that next, and a read has changed only
+    /// meanwhile, the transaction may commit at the present time.
+    pub fn note_pause(&mut self) {
+        if self.has_writes() && !self.is_read_committed() {
+            self.paused_at = self.coordinator.clock.now().ok();
+        }
+    }
+
+    /// The transaction has more to do than to commit.
+    pub fn forget_pause(&mut self) {
+        self.paused_at = None;
     }
 
     /// The number up to which such a read sees the transaction's writes.
@@ -288,6 +306,13 @@ impl Transaction {
             self.validate_leased(spans);
         }
         Ok(lease)
+    }
+
+    /// Whether the key of [`Transaction::add_read_with`] is known to have kept its value from the snapshot until now.
+    pub(crate) async fn is_leased_key_unchanged(&mut self) -> bool {
+        let Some((key, _)) = &self.leased else { return true };
+        let (Some(read_ts), Ok(now)) = (self.read_ts(), self.coordinator.clock.now()) else { return false };
+        key.read_at(now).await.is_some() && key.covers(read_ts, now)
     }
 
     /// The spans that were read so far.

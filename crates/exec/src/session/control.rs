@@ -283,6 +283,9 @@ impl Session {
 
     /// Deferred checks, cursors WITH HOLD, ON COMMIT of temporary tables, and the checks of barriers and DDL.
     async fn before_commit(&mut self) -> Result<()> {
+        if let Some(tx) = &mut self.tx {
+            tx.txn.forget_pause();
+        }
         self.next_snapshot().await?;
         if self.has_deferred() {
             // No part of the commit has been sent yet, so a time limit may still stop it.

@@ -101,6 +101,9 @@ impl Session {
         let result = result.map_err(|error| self.explained(error));
         if !matches!(result, Ok(Completion::CopyIn)) {
             self.shared.cancel.end();
+            if let Some(tx) = self.tx.as_mut().filter(|_| self.block == Block::Explicit) {
+                tx.txn.note_pause();
+            }
         }
         self.flush_notices(&mut recorder);
         let after = clock.monotonic();

@@ -15,7 +15,7 @@ use crate::push::PushError;
 /// How often a commit at an exact timestamp is moved before it writes intents instead.
 const EXACT_MOVES_MAX: u32 = 2;
 /// Validations before the first write may take the time to the deadline, divided by this.
-const VALIDATION_DIVISOR: u32 = 5;
+pub(super) const VALIDATION_DIVISOR: u32 = 5;
 /// The prepares that an open commit has in flight at once.
 const WINDOW_PREPARES: usize = 16;
 /// How long a prepare of an open commit is sent again while a key is locked. Longer than the holder of a lock waits for
@@ -35,6 +35,10 @@ pub struct Setup {
     pub txn: TxnRef,
     /// The snapshot of its reads.
     pub read_ts: Timestamp,
+    /// The clock after its last statement, if a conflict may lead to [`Replan::Earlier`].
+    pub paused_at: Option<Timestamp>,
+    /// The first c, if that is not the present.
+    pub begins_at: Option<Timestamp>,
     /// Whether it holds locks.
     pub holds_locks: bool,
     /// The time from c to the deadline of its commands.
@@ -270,10 +274,10 @@ impl Machine {
 
     fn start(&mut self) {
         invariant!(self.state == State::New, "a commit starts once");
-        // c is the current HLC, above every timestamp that the gateway has seen.
-        self.birth = self.now;
-        self.commit_ts = self.now;
-        self.deadline = self.now.add(self.setup.deadline);
+        // Mostly c is the current HLC, above every timestamp that the gateway has seen.
+        self.birth = self.setup.begins_at.unwrap_or(self.now);
+        self.commit_ts = self.birth;
+        self.deadline = self.birth.add(self.setup.deadline);
         self.once = AtMostOnce::new(self.deadline.add(self.setup.max_offset));
         let late = self.plan.form == Form::Staged && planted::on(Bug::StageUnvalidated);
         match self.plan.form {
@@ -328,6 +332,9 @@ impl Machine {
                 (Form::Open, _) => self.fix(),
             },
             Err(KvError::Intents(intents)) => self.push(Sent::Validate, intents),
+            Err(KvError::Conflict { at, .. }) if self.may_precede(at) => {
+                self.finish(Outcome::Replan(Replan::Earlier));
+            }
             // A validation has no effect, so its outcome cannot be unknown.
             Err(KvError::Unknown(why)) => {
                 let range = base::RangeId(0);
@@ -335,6 +342,12 @@ impl Machine {
             }
             Err(error) => self.again_or_fail(Sent::Validate, error),
         }
+    }
+
+    /// Whether a write at this timestamp has followed the last statement, and this commit has written nothing yet.
+    fn may_precede(&self, write: Timestamp) -> bool {
+        let is_unwritten = self.next_part == 0 && self.plan.form != Form::Open;
+        is_unwritten && self.setup.paused_at.is_some_and(|at| at < write)
     }
 
     // -- one range -----------------------------------------------------------------------------------------
@@ -385,6 +398,9 @@ impl Machine {
             .current_command(Sent::Commit)
             .is_some_and(|command| matches!(command, Command::Commit { exact: true, .. }));
         let to = self.now.max(at.next());
+        if !exact && self.may_precede(at) {
+            return self.finish(Outcome::Replan(Replan::Earlier));
+        }
         if !exact || at == Timestamp::MAX {
             return self.fail(self.conflict(Some(key), None));
         }

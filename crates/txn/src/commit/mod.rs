@@ -213,4 +213,7 @@ pub enum Replan {
         /// As above.
         fresh_id: bool,
     },
+    /// A read has changed only after the last statement. The commit may begin as if the client had sent COMMIT right
+    /// after that. The ranges cannot tell this from a commit whose messages are late, so T1 to T13 hold as for any other.
+    Earlier,
 }

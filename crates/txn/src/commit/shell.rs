@@ -17,7 +17,7 @@ use proto::{
 };
 use tokio::sync::oneshot;
 
-use super::machine::{Setup, number};
+use super::machine::{Setup, VALIDATION_DIVISOR, number};
 use super::prepares::{Division, ReadAhead};
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::buffer::OwnWrites;
@@ -78,10 +78,14 @@ async fn run(mut txn: Transaction, answer: Answer) {
     let coordinator = txn.coordinator.clone();
     coordinator.metrics.spills.add(txn.buffer.spills());
     let mut answer = Some(answer);
-    let mut openly = false;
+    let (mut openly, mut begins_at) = (false, None);
+    // The deadline counts from there, so an earlier pause leaves too little time.
+    let now = coordinator.clock.last().max(Timestamp::new(coordinator.clock.physical(), 0));
+    let earliest = now.sub(coordinator.settings.commit_deadline / VALIDATION_DIVISOR);
+    txn.paused_at = txn.paused_at.filter(|at| *at >= earliest && txn.read_ts() < Some(*at));
     // T9: every send of every plan writes above this. From the start of the transaction, the leaseholder would read
     // the versions of all transactions that were before it in the queue of a lock.
-    let start_ts = coordinator.clock.last();
+    let start_ts = txn.paused_at.map_or_else(|| coordinator.clock.last(), |at| at.prev());
     for attempt in 0..PLANS_MAX {
         let admission = &coordinator.settings.admission;
         let planned = admission.paced(pin!(plan(&coordinator, &mut txn, attempt > 0, openly))).await;
@@ -94,11 +98,12 @@ async fn run(mut txn: Transaction, answer: Answer) {
             }
             Err(error) => return tell(&mut answer, Err(error)),
         };
-        let Some(replan) = drive(&coordinator, &mut txn, start_ts, plan, lease, &mut answer).await else {
+        let Some(replan) =
+            drive(&coordinator, &mut txn, (start_ts, begins_at), plan, lease, &mut answer).await
+        else {
             return;
         };
-        let (Replan::Open { fresh_id } | Replan::Ranges { fresh_id }) = replan;
-        if fresh_id {
+        if let Replan::Open { fresh_id: true } | Replan::Ranges { fresh_id: true } = replan {
             // Locks are held under the old id. Validation protects the rows instead.
             txn.release_locks();
             txn.txn = coordinator.fresh_ref(txn.txn.age);
@@ -106,6 +111,14 @@ async fn run(mut txn: Transaction, answer: Answer) {
         match replan {
             Replan::Open { .. } => openly = true,
             Replan::Ranges { .. } => tokio::time::sleep(coordinator.pause(attempt)).await,
+            Replan::Earlier => {
+                let paused_at = txn.paused_at.take();
+                // No commit goes before a change of the catalog: DDL and barriers count from when they were acknowledged.
+                if txn.is_leased_key_unchanged().await {
+                    base::sometimes!("a commit began again before the write that it conflicted with");
+                    begins_at = paused_at;
+                }
+            }
         }
     }
     let waited = coordinator.settings.unavailable_max;
@@ -123,7 +136,7 @@ fn tell(answer: &mut Option<Answer>, result: Result<Committed, Error>) {
 async fn drive(
     coordinator: &Arc<Coordinator>,
     txn: &mut Transaction,
-    start_ts: Timestamp,
+    (start_ts, begins_at): (Timestamp, Option<Timestamp>),
     plan: Plan,
     lease: Option<Arc<CommitLease>>,
     answer: &mut Option<Answer>,
@@ -136,6 +149,8 @@ async fn drive(
     let setup = Setup {
         txn: txn.txn.clone(),
         read_ts,
+        paused_at: txn.paused_at,
+        begins_at,
         holds_locks: txn.holds_locks(),
         deadline: if form == Form::Open { settings.commit_deadline_open } else { settings.commit_deadline },
         max_offset: coordinator.clock.max_offset(),

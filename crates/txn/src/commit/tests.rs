@@ -13,9 +13,24 @@ fn at(n: u64) -> Timestamp {
 }
 
 fn machine(form: Form, parts: usize, window_bytes_max: u64) -> Machine {
+    let (setup, plan) = inputs(form, parts, window_bytes_max);
+    Machine::new(setup, plan)
+}
+
+/// A commit whose last statement has ended at 6, and which has begun at 10.
+fn paused(form: Form, parts: usize, elsewhere: Vec<Span>) -> Machine {
+    let (setup, plan) = inputs(form, parts, 0);
+    let mut machine = Machine::new(Setup { paused_at: Some(at(6)), ..setup }, Plan { elsewhere, ..plan });
+    machine.step(at(10), Event::Start);
+    machine
+}
+
+fn inputs(form: Form, parts: usize, window_bytes_max: u64) -> (Setup, Plan) {
     let setup = Setup {
         txn: TxnRef { id: TxnId(1), age: at(1), coordinator: NodeId(1), process: ProcessId(1) },
         read_ts: at(5),
+        paused_at: None,
+        begins_at: None,
         holds_locks: false,
         deadline: Duration::from_nanos(100),
         max_offset: Duration::from_nanos(10),
@@ -28,7 +43,7 @@ fn machine(form: Form, parts: usize, window_bytes_max: u64) -> Machine {
         Part { piece: Piece(i as u64), first: key.clone(), last: key, listed, bytes: 10, reads }
     };
     let parts = (0..parts).map(part).collect();
-    Machine::new(setup, Plan { form, parts, elsewhere: Vec::new(), reads: false })
+    (setup, Plan { form, parts, elsewhere: Vec::new(), reads: false })
 }
 
 fn sent(actions: &[Action]) -> Vec<Sent> {
@@ -50,6 +65,42 @@ fn answer(actions: &[Action]) -> Option<&Outcome> {
 
 fn conflict() -> KvError {
     KvError::Conflict { key: Key::from(vec![1]), at: at(7) }
+}
+
+#[test]
+fn a_commit_begins_once_more_before_a_write_that_followed_its_last_statement() {
+    for (mut m, sent) in [
+        (paused(Form::OneRange, 1, Vec::new()), Sent::Commit),
+        (paused(Form::Staged, 2, vec![Span::all()]), Sent::Validate),
+    ] {
+        let actions = m.step(at(11), Event::Answer(sent, Err(conflict())));
+        assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Earlier)));
+    }
+    let (setup, plan) = inputs(Form::OneRange, 1, 0);
+    let actions = Machine::new(Setup { begins_at: Some(at(6)), ..setup }, plan).step(at(12), Event::Start);
+    let command = Command::Commit { at: at(6), exact: false, deadline: at(106) };
+    assert_eq!(actions, [Action::Send { sent: Sent::Commit, command, tries: 0 }]);
+}
+
+#[test]
+fn a_commit_does_not_begin_again_in_vain_or_with_a_write_in_flight() {
+    let mut m = paused(Form::OneRange, 1, Vec::new());
+    let earlier = KvError::Conflict { key: Key::from(vec![1]), at: at(6) };
+    let actions = m.step(at(11), Event::Answer(Sent::Commit, Err(earlier)));
+    assert!(matches!(answer(&actions), Some(Outcome::Failed(Error::Conflict { .. }))), "{actions:?}");
+
+    let mut m = paused(Form::OneRange, 1, Vec::new());
+    m.step(at(11), Event::Answer(Sent::Commit, Err(KvError::Unknown("lost".into()))));
+    let command = Command::Commit { at: at(10), exact: false, deadline: at(110) };
+    let actions = m.step(at(12), Event::Answer(Sent::Commit, Err(conflict())));
+    assert_eq!(actions, [Action::Send { sent: Sent::Commit, command, tries: 2 }], "T9");
+
+    let mut m = paused(Form::Staged, 2, Vec::new());
+    assert_eq!(
+        sent(&m.step(at(11), Event::Answer(Sent::Prepare(1), Err(conflict())))),
+        [Sent::Record],
+        "T11"
+    );
 }
 
 #[test]
