@@ -5,6 +5,7 @@ mod backfill;
 mod bank;
 mod bulk;
 mod claims;
+mod count;
 mod counter;
 mod ddl;
 mod ddl_objects;

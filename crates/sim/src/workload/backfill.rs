@@ -6,8 +6,9 @@ use std::cell::Cell;
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
+use super::count::Count;
 use super::{Workload, number};
-use crate::session::{Failure, Outcome, Rows, Session};
+use crate::session::{Failure, Rows, Session};
 
 /// Enough for a scan to lock the table after its first conflict.
 const ROWS: u64 = 1_000;
@@ -22,16 +23,10 @@ const SUMS: &str =
 /// The workload that changes a table with long statements while clients write it.
 #[derive(Default)]
 pub struct Backfill {
-    /// The increments that were acknowledged, and those whose outcome is unknown.
-    done: Cell<u64>,
-    unknown: Cell<u64>,
+    increments: Count,
     /// The long statements that have finished, and those that were told to try again.
     finished: Cell<u64>,
     defeated: Cell<u64>,
-}
-
-fn add(cell: &Cell<u64>, more: u64) {
-    cell.set(cell.get() + more);
 }
 
 fn check_index(rows: &Rows) -> Result<(), Failure> {
@@ -44,14 +39,6 @@ fn check_index(rows: &Rows) -> Result<(), Failure> {
 }
 
 impl Backfill {
-    fn count(&self, answer: &Result<Rows, Failure>, increments: u64) {
-        match Outcome::of(answer) {
-            Outcome::Done => add(&self.done, increments),
-            Outcome::Unknown => add(&self.unknown, increments),
-            Outcome::Refused => {}
-        }
-    }
-
     async fn long_statement(&self, session: &Session) -> Result<(), Failure> {
         let rng = &session.rng;
         let update = format!("UPDATE filled SET n = n + 1 WHERE k % {STRIDE} = {}", rng.below(STRIDE));
@@ -63,14 +50,15 @@ impl Backfill {
             4 => (format!("BEGIN; {update}; COMMIT"), ROWS / STRIDE),
             _ => (update, ROWS / STRIDE),
         };
-        let answer = session.ask(&sql).await;
-        self.count(&answer, increments);
+        let answer = self.increments.add_by(increments, session, &sql).await;
         match &answer {
-            Ok(_) => add(&self.finished, 1),
-            Err(Failure::Code(code)) if code == SERIALIZATION_FAILURE => add(&self.defeated, 1),
+            Ok(()) => self.finished.update(|count| count + 1),
+            Err(Failure::Code(code)) if code == SERIALIZATION_FAILURE => {
+                self.defeated.update(|count| count + 1)
+            }
             Err(_) => {}
         }
-        answer.map(drop)
+        answer
     }
 }
 
@@ -90,18 +78,16 @@ impl Workload for Backfill {
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             let increment = format!("UPDATE filled SET n = n + 1 WHERE k = {}", 1 + session.rng.below(ROWS));
-            let answer = match session.rng.below(100) {
-                0..3 => return self.long_statement(session).await,
-                3 => return check_index(&session.ask(SUMS).await?),
+            match session.rng.below(100) {
+                0..3 => self.long_statement(session).await,
+                3 => check_index(&session.ask(SUMS).await?),
                 4..30 => {
                     session.ask("BEGIN").await?;
                     session.ask(&increment).await?;
-                    session.ask("COMMIT").await
+                    self.increments.add_by(1, session, "COMMIT").await
                 }
-                _ => session.ask(&increment).await,
-            };
-            self.count(&answer, 1);
-            answer.map(drop)
+                _ => self.increments.add_by(1, session, &increment).await,
+            }
         })
     }
 
@@ -120,11 +106,9 @@ impl Workload for Backfill {
         check_index(&answers[1]).map_err(text)?;
         let (sum, copied): (u64, u64) =
             (number(&answers[1]).map_err(text)?, number(&answers[2]).map_err(text)?);
-        let (done, unknown) = (self.done.get(), self.unknown.get());
-        if !(done..=done + unknown).contains(&sum) || copied > sum {
-            return Err(format!(
-                "the sum is {sum}, and was {copied}, after {done} acknowledged and {unknown} unknown increments"
-            ));
+        self.increments.check("increments", self.increments.least(), sum)?;
+        if copied > sum {
+            return Err(format!("the sum is {sum}, and was {copied} before"));
         }
         // A fault can use up the time for retries of each client once.
         let (finished, defeated) = (self.finished.get(), self.defeated.get());

@@ -4,13 +4,14 @@
 //! Each row has the same `round` in any snapshot, and a snapshot never changes. No tick is lost, although large
 //! statements write each row back.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
+use super::count::Count;
 use super::{Workload, number};
-use crate::session::{Failure, Outcome, Rows, Session};
+use crate::session::{Failure, Rows, Session};
 
 const ROWS: u64 = 80;
 const TOTALS: &str = "min(round), max(round), count(*), sum(ticks)";
@@ -24,50 +25,20 @@ pub struct Bulk {
     seen: RefCell<Vec<(String, u64)>>,
 }
 
-/// The limits of a counter in the database.
-#[derive(Default)]
-struct Count {
-    acknowledged: Cell<u64>,
-    /// With increments in flight, and those whose outcome is unknown.
-    possible: Cell<u64>,
-}
-
-impl Count {
-    async fn increment(&self, session: &Session, sql: &str) -> Result<(), Failure> {
-        self.possible.update(|count| count + 1);
-        let end = session.ask(sql).await;
-        match Outcome::of(&end) {
-            Outcome::Done => self.acknowledged.update(|count| count + 1),
-            Outcome::Refused => self.possible.update(|count| count - 1),
-            Outcome::Unknown => {}
-        }
-        end.map(drop)
-    }
-
-    /// Checks a value that was read by a statement that began when `least` were acknowledged.
-    fn check(&self, what: &str, least: u64, found: u64) -> Result<(), Failure> {
-        let most = self.possible.get();
-        if (least..=most).contains(&found) {
-            return Ok(());
-        }
-        Err(Failure::Wrong(format!("there are {found} {what}, and there must be {least} to {most}")))
-    }
-}
-
 impl Bulk {
     async fn read_one(&self, session: &Session) -> Result<(), Failure> {
-        let (least, id) = (self.rounds.acknowledged.get(), session.rng.below(ROWS));
+        let (least, id) = (self.rounds.least(), session.rng.below(ROWS));
         let rows = session
             .ask(&format!("SELECT round, cluster_logical_timestamp() FROM wide WHERE id = {id}"))
             .await?;
         let round = number(&rows)?;
         self.seen.borrow_mut().push((rows[0][1].clone(), round));
-        self.rounds.check("rounds", least, round)
+        self.rounds.check("rounds", least, round).map_err(Failure::Wrong)
     }
 
     async fn read_all(&self, session: &Session, sql: &str) -> Result<(), Failure> {
-        let least = (self.rounds.acknowledged.get(), self.ticks.acknowledged.get());
-        self.check_totals(least, &session.ask(sql).await?)
+        let least = (self.rounds.least(), self.ticks.least());
+        self.check_totals(least, &session.ask(sql).await?).map_err(Failure::Wrong)
     }
 
     async fn read_again(&self, session: &Session) -> Result<(), Failure> {
@@ -82,14 +53,14 @@ impl Bulk {
         }
     }
 
-    fn check_totals(&self, (rounds, ticks): (u64, u64), rows: &Rows) -> Result<(), Failure> {
+    fn check_totals(&self, (rounds, ticks): (u64, u64), rows: &Rows) -> Result<(), String> {
         let totals: Vec<u64> = rows.iter().flatten().filter_map(|text| text.parse().ok()).collect();
         match totals[..] {
             [min, max, ROWS, sum] if min == max => {
                 self.rounds.check("rounds", rounds, min)?;
                 self.ticks.check("ticks", ticks, sum)
             }
-            _ => Err(Failure::Wrong(format!("a snapshot has {TOTALS} = {rows:?}"))),
+            _ => Err(format!("a snapshot has {TOTALS} = {rows:?}")),
         }
     }
 }
@@ -110,11 +81,11 @@ impl Workload for Bulk {
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             match session.rng.below(24) {
-                0..2 => self.rounds.increment(session, "UPDATE wide SET round = round + 1").await,
+                0..2 => self.rounds.add_by(1, session, "UPDATE wide SET round = round + 1").await,
                 2 => {
                     let sql =
                         format!("UPDATE wide SET ticks = ticks + 1 WHERE id = {}", session.rng.below(ROWS));
-                    self.ticks.increment(session, &sql).await
+                    self.ticks.add_by(1, session, &sql).await
                 }
                 3 => {
                     let sql = format!("INSERT INTO wide_totals SELECT {TOTALS} FROM wide RETURNING *");
@@ -136,7 +107,7 @@ impl Workload for Bulk {
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
-        let least = (self.rounds.acknowledged.get(), self.ticks.acknowledged.get());
-        self.check_totals(least, &answers[1]).map_err(|wrong| format!("{wrong:?}"))
+        let least = (self.rounds.least(), self.ticks.least());
+        self.check_totals(least, &answers[1])
     }
 }

@@ -4,13 +4,12 @@
 //! wait for rows and tables without a time limit. A cycle that is not found keeps its locks even after its clients have
 //! given up, and then the final statements never succeed.
 
-use std::cell::Cell;
-
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
+use super::count::Count;
 use super::{Workload, number};
-use crate::session::{Failure, Outcome, Rows, Session};
+use crate::session::{Failure, Rows, Session};
 use crate::time;
 
 const ROWS: u64 = 6;
@@ -19,8 +18,7 @@ const STRENGTHS: [&str; 5] = ["UPDATE", "UPDATE", "NO KEY UPDATE", "SHARE", "KEY
 /// The workload that takes locks of all kinds, and checks that exactly the deadlocks are ended.
 #[derive(Default)]
 pub struct Deadlocks {
-    /// The increments that were acknowledged, and those with an unknown outcome.
-    increments: Cell<(u64, u64)>,
+    increments: Count,
 }
 
 impl Workload for Deadlocks {
@@ -75,13 +73,7 @@ impl Workload for Deadlocks {
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
         let sum: u64 = number(&answers[ROWS as usize]).map_err(|failure| format!("{failure:?}"))?;
-        let (done, unknown) = self.increments.get();
-        match (done..=done + unknown).contains(&sum) {
-            true => Ok(()),
-            false => {
-                Err(format!("the sum is {sum} after {done} acknowledged and {unknown} unknown increments"))
-            }
-        }
+        self.increments.check("increments", self.increments.least(), sum)
     }
 }
 
@@ -101,14 +93,7 @@ impl Deadlocks {
             };
             sql += "; SELECT pg_sleep(0.02); ";
         }
-        let result = session.ask(&(sql + "COMMIT")).await;
-        let (done, unknown) = self.increments.get();
-        match Outcome::of(&result) {
-            Outcome::Done => self.increments.set((done + increments, unknown)),
-            Outcome::Unknown => self.increments.set((done, unknown + increments)),
-            Outcome::Refused => {}
-        }
-        result.map(drop)
+        self.increments.add_by(increments, session, &(sql + "COMMIT")).await
     }
 }
 

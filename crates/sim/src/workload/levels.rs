@@ -12,6 +12,7 @@ use base::env::Rng;
 use futures::future::LocalBoxFuture;
 use tokio::time::sleep;
 
+use super::count::Count;
 use super::{Workload, number};
 use crate::session::{Failure, Outcome, Rows, Session};
 
@@ -27,10 +28,7 @@ const VIOLATIONS: &str = "\
 #[derive(Default)]
 pub struct Levels {
     last_id: Cell<u64>,
-    /// The number of acknowledged increments.
-    done: Cell<u64>,
-    /// The number of increments that were begun, except for failed ones.
-    possible: Cell<u64>,
+    increments: Count,
 }
 
 /// Makes the transaction that has just begun READ COMMITTED. It is refused before cluster version 6.
@@ -79,21 +77,14 @@ impl Levels {
             1 => "UPDATE tallies SET n = n + 1 WHERE id IN (0, 1)",
             _ => "UPDATE tallies SET n = n + 1 FROM (VALUES (0), (1)) v (id) WHERE tallies.id = v.id",
         };
-        self.possible.set(self.possible.get() + 1);
-        let (outcome, result) = at_any_level(session, sql).await;
-        match outcome {
-            Outcome::Done => self.done.set(self.done.get() + 1),
-            Outcome::Refused => self.possible.set(self.possible.get() - 1),
-            Outcome::Unknown => {}
-        }
-        result
+        self.increments.add(1, at_any_level(session, sql)).await
     }
 
     fn check_tally(&self, rows: &Rows, least: u64) -> Result<(), String> {
-        let (values, most) = (&rows[0], self.possible.get());
-        match values[0].parse::<u64>() {
-            Ok(n) if values[0] == values[1] && (least..=most).contains(&n) => Ok(()),
-            _ => Err(format!("the tallies are {values:?} after {least} to {most} increments")),
+        let values = &rows[0];
+        match values[0].parse() {
+            Ok(n) if values[0] == values[1] => self.increments.check("increments", least, n),
+            _ => Err(format!("the tallies are {values:?}")),
         }
     }
 
@@ -103,7 +94,7 @@ impl Levels {
             read_committed(session).await?;
             check_violations(&session.ask(VIOLATIONS).await?).map_err(Failure::Wrong)?;
             sleep(Duration::from_millis(session.rng.below(100))).await;
-            let least = self.done.get();
+            let least = self.increments.least();
             self.check_tally(&session.ask(TALLY).await?, least).map_err(Failure::Wrong)
         };
         session.transact(work).await.1
@@ -166,7 +157,7 @@ impl Workload for Levels {
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
-        self.check_tally(&answers[1], self.done.get())?;
+        self.check_tally(&answers[1], self.increments.least())?;
         check_violations(&answers[2])
     }
 }
