@@ -162,12 +162,17 @@ impl Call {
             | Call::Repair(_)
             | Call::Inspect(_)
             | Call::TracedRange { .. } => Version::PLACEMENT,
-            Call::WaitReport(_) | Call::WaitRuling(_) | Call::AwaitEnd(..) => Version::RELEASE_0_3,
-            Call::Promise(..) | Call::WritePressure => Version::RELEASE_0_3,
-            Call::ForgetSequence(_) => Version::RELEASE_0_3,
-            Call::Followers(_) | Call::IsStopping | Call::Measure(_) => Version::RELEASE_0_3,
-            Call::TableLocks(_) => Version::RELEASE_0_3,
-            Call::Guarded { .. } => Version::RELEASE_0_3,
+            Call::WaitReport(_)
+            | Call::WaitRuling(_)
+            | Call::AwaitEnd(..)
+            | Call::Promise(..)
+            | Call::WritePressure
+            | Call::ForgetSequence(_)
+            | Call::Followers(_)
+            | Call::IsStopping
+            | Call::Measure(_)
+            | Call::TableLocks(_)
+            | Call::Guarded { .. } => Version::RELEASE_0_3,
         }
     }
 }
