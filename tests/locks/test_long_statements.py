@@ -147,7 +147,7 @@ def test_short_statements_lock_no_table(fresh_node):
 
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(work, range(6)))
-    assert fresh_node.metrics()['holdfast_sql_guard_total{what="table"}'] == 0
+    assert fresh_node.metrics()["holdfast_sql_locking_runs_total"] == 0
 
 
 def test_ddl_without_the_privilege_does_not_queue(secure_node):

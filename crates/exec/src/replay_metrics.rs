@@ -61,7 +61,11 @@ impl ReplayCounters {
             failed: outcome("failed"),
             guards: guard("rows"),
             gates: guard("gate"),
-            tables: guard("table"),
+            tables: registry.counter(
+                "sql_locking_runs_total",
+                &[],
+                "Runs of transactions that locked the tables that they scan, after a conflict.",
+            ),
         }
     }
 
