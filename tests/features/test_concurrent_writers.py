@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from conftest import holdfast, psql
+from conftest import eventually, holdfast, psql
 from psycopg import errors
 
 SESSIONS, ROUNDS = 6, 10
@@ -159,24 +159,27 @@ def test_a_materialized_view_always_shows_one_snapshot(trio, urls):
     assert_indexes_equal_tables(trio)
 
 
-# A table, and an INSERT that writes its row only if it does not see the row of the same statement with another id.
-SKEWS = {
-    "exclusion": ("CREATE TABLE t (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&))",
-                  "INSERT INTO t VALUES ({0}, int4range({0}, 9)) ON CONFLICT DO NOTHING"),
-    "gin": ("CREATE TABLE t (id int PRIMARY KEY, tags int[]); CREATE INDEX ON t USING gin (tags)",
-            "INSERT INTO t SELECT {0}, ARRAY[7] WHERE NOT EXISTS (SELECT FROM t WHERE tags @> ARRAY[7])"),
-}
-
-
-@pytest.mark.parametrize("name", SKEWS)
-def test_a_search_of_an_index_conflicts_with_a_new_entry(urls, name):
-    setup, insert = SKEWS[name]
-    psql(urls[0], "-c", setup)
+def test_a_search_of_an_index_conflicts_with_a_new_entry(urls):
+    psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY, tags int[]); CREATE INDEX ON t USING gin (tags)")
+    insert = "INSERT INTO t SELECT {0}, ARRAY[7] WHERE NOT EXISTS (SELECT FROM t WHERE tags @> ARRAY[7])"
     with psycopg.connect(urls[1]) as first, psycopg.connect(urls[2]) as second:
         assert first.execute(insert.format(1)).rowcount == second.execute(insert.format(2)).rowcount == 1
         first.commit()
         with pytest.raises(errors.SerializationFailure):
             second.commit()
+    assert row(urls[0], "SELECT array_agg(id) FROM t") == ([1],)
+
+
+def test_an_exclusion_constraint_waits_for_a_new_entry_of_another_node(urls):
+    psql(urls[0], "-c", "CREATE TABLE t (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&))")
+    insert = "INSERT INTO t VALUES ({0}, int4range({0}, 9)) ON CONFLICT DO NOTHING"
+    with ThreadPoolExecutor(1) as pool, psycopg.connect(urls[2]) as second, psycopg.connect(urls[1]) as first:
+        assert first.execute(insert.format(1)).rowcount == 1
+        blockers = f"SELECT pg_blocking_pids({second.info.backend_pid})"
+        waiting = pool.submit(second.execute, insert.format(2))
+        eventually(lambda: row(urls[0], blockers) == ([first.info.backend_pid],))
+        first.commit()
+        assert waiting.result().rowcount == 0
     assert row(urls[0], "SELECT array_agg(id) FROM t") == ([1],)
 
 

@@ -26,6 +26,8 @@ def test_sizes_count_unflushed_rows_through_each_node(urls):
     sizes = "SELECT pg_relation_size('t'), pg_indexes_size('t'), pg_total_relation_size('small'), relpages FROM pg_class WHERE relname = 't'"
     for url in urls:
         with connect(url) as session:
+            # The INSERT leaves intents, which are larger than versions.
+            eventually(lambda: column(session, "SELECT pg_indexes_size('t')")[0] < 400_000)
             rows, indexes, small, pages = session.execute(sizes).fetchone()
             assert 2_000_000 < rows < 2_400_000 and 80_000 < indexes < 400_000 and 0 < small < 200
             assert abs(pages - rows / 8192) < 30
