@@ -11,7 +11,7 @@
 //! of a session releases its locks at once.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use base::env::Env;
@@ -39,6 +39,8 @@ const LOCKS_MAX: usize = 200_000;
 const ATTEMPTS_OF_WAITERS: u32 = 5;
 /// Attempts to drop a claim, over about a minute. After them it stays until the lock is next used or the process ends.
 const ATTEMPTS_MAX: u32 = 10;
+/// The pause between two attempts to remove the claims of earlier runs.
+const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 
 /// The advisory locks of a process.
 pub(crate) struct Manager {
@@ -180,12 +182,27 @@ impl Manager {
         Arc::new(Manager { claims, env, inner: Mutex::default() })
     }
 
-    /// Removes the claims of earlier runs of this process.
+    /// Removes the claims of earlier runs of this process. While a disk is full, that goes on in the background: the node
+    /// must serve, so that a client can free space.
     ///
     /// # Errors
-    /// If they cannot be read or written.
-    pub async fn sweep(&self) -> Result<()> {
-        self.claims.sweep().await.map_err(|error| from_txn(&error))
+    /// If they cannot be read or written for another reason.
+    pub async fn sweep(self: &Arc<Self>) -> Result<()> {
+        match self.claims.sweep().await {
+            Err(txn::Error::DiskFull) => {
+                self.env.spawn("advisory-sweep", Manager::sweep_later(Arc::downgrade(self)));
+                Ok(())
+            }
+            swept => swept.map_err(|error| from_txn(&error)),
+        }
+    }
+
+    async fn sweep_later(manager: Weak<Manager>) {
+        while let Some(claims) = manager.upgrade().map(|manager| manager.claims.clone())
+            && claims.sweep().await.is_err()
+        {
+            tokio::time::sleep(SWEEP_PAUSE).await;
+        }
     }
 
     /// Requests a lock that the session does not hold in this mode.
