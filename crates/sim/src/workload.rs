@@ -99,3 +99,21 @@ fn number<T: std::str::FromStr>(rows: &Rows) -> Result<T, Failure> {
     text.and_then(|text| text.parse().ok())
         .ok_or_else(|| Failure::Wrong(format!("expected a number, not {rows:?}")))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::KINDS;
+
+    #[test]
+    fn no_two_workloads_have_a_table_of_the_same_name() {
+        let mut names = BTreeSet::new();
+        for sql in KINDS.iter().flat_map(|(_, make)| make().tables()) {
+            if let Some(rest) = sql.strip_prefix("CREATE TABLE IF NOT EXISTS ") {
+                assert!(names.insert(rest.split(' ').next().map(str::to_owned)), "{sql}");
+            }
+        }
+        assert!(names.len() >= KINDS.len());
+    }
+}

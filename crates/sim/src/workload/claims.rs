@@ -48,11 +48,12 @@ impl Claims {
         let is_slow = rng.below(6) == 0;
         let work = async || {
             session.ask(&format!("INSERT INTO receipts VALUES ({id})")).await?;
-            let find = format!("SELECT owner FROM tickets WHERE number = {ticket}");
+            let find = format!("SELECT owner FROM claimed_tickets WHERE number = {ticket}");
             let was_absent = !is_slow && rng.below(2) == 0 && session.ask(&find).await?.is_empty();
             session.ask("SAVEPOINT s").await?;
             let action = if rng.below(4) == 0 { "ON CONFLICT DO NOTHING" } else { "" };
-            let insert = format!("INSERT INTO tickets VALUES ({id}, {ticket}) {action} RETURNING owner");
+            let insert =
+                format!("INSERT INTO claimed_tickets VALUES ({id}, {ticket}) {action} RETURNING owner");
             let rows = match session.ask(&insert).await {
                 Err(Failure::Code(code)) if code == "23505" => {
                     is_doomed.set(was_absent);
@@ -102,8 +103,9 @@ impl Workload for Claims {
             "CREATE TABLE IF NOT EXISTS turnstile (id int PRIMARY KEY)".to_owned(),
             "INSERT INTO turnstile VALUES (1) ON CONFLICT DO NOTHING".to_owned(),
             "CREATE TABLE IF NOT EXISTS receipts (id int PRIMARY KEY)".to_owned(),
-            "CREATE TABLE IF NOT EXISTS tickets (owner int PRIMARY KEY, number int UNIQUE)".to_owned(),
-            "ALTER TABLE tickets SPLIT AT VALUES (50)".to_owned(),
+            "CREATE TABLE IF NOT EXISTS claimed_tickets (owner int PRIMARY KEY, number int UNIQUE)"
+                .to_owned(),
+            "ALTER TABLE claimed_tickets SPLIT AT VALUES (50)".to_owned(),
         ]
     }
 
@@ -114,7 +116,7 @@ impl Workload for Claims {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE tickets SPLIT AT VALUES ({})", rng.below(300))
+        format!("ALTER TABLE claimed_tickets SPLIT AT VALUES ({})", rng.below(300))
     }
 
     fn final_statements(&self) -> Vec<String> {
@@ -122,7 +124,7 @@ impl Workload for Claims {
             "UPDATE turnstile SET id = id".to_owned(),
             "SELECT id FROM receipts ORDER BY id".to_owned(),
             // From the rows: the index cannot show a duplicate.
-            "SELECT owner, number FROM tickets WHERE owner >= 0 ORDER BY owner".to_owned(),
+            "SELECT owner, number FROM claimed_tickets WHERE owner >= 0 ORDER BY owner".to_owned(),
         ]
     }
 

@@ -20,7 +20,7 @@ const KEYS: u64 = 4;
 const TALLY: &str = "SELECT min(n), max(n) FROM tallies";
 /// Each row describes a broken constraint.
 const VIOLATIONS: &str = "\
-    SELECT 'ticket ' || n || ' was given twice' FROM tickets GROUP BY n HAVING count(*) > 1 \
+    SELECT 'ticket ' || n || ' was given twice' FROM mutex_tickets GROUP BY n HAVING count(*) > 1 \
     UNION ALL SELECT 'child ' || id || ' has no parent' FROM kids WHERE parent NOT IN (SELECT id FROM folks) \
     UNION ALL SELECT 'name ' || name || ' is not unique' FROM (SELECT name + n * 0 AS name FROM labels) l GROUP BY name HAVING count(*) > 1";
 
@@ -63,10 +63,10 @@ impl Levels {
             read_committed(session).await?;
             session.ask("SET LOCAL lock_timeout = '100ms'").await?;
             session.ask("SELECT id FROM mutexes WHERE id = 0 FOR UPDATE").await?;
-            let last: u64 = number(&session.ask("SELECT coalesce(max(n), 0) FROM tickets").await?)?;
+            let last: u64 = number(&session.ask("SELECT coalesce(max(n), 0) FROM mutex_tickets").await?)?;
             // Longer than a change of the leaseholder, which loses the lock.
             sleep(Duration::from_millis(if session.rng.below(2) == 0 { 3000 } else { 0 })).await;
-            session.ask(&format!("INSERT INTO tickets VALUES ({}, {})", self.next_id(), last + 1)).await
+            session.ask(&format!("INSERT INTO mutex_tickets VALUES ({}, {})", self.next_id(), last + 1)).await
         };
         session.transact(work).await.1.map(drop)
     }
@@ -121,14 +121,14 @@ impl Workload for Levels {
     fn tables(&self) -> Vec<String> {
         [
             "CREATE TABLE IF NOT EXISTS mutexes (id int PRIMARY KEY)",
-            "CREATE TABLE IF NOT EXISTS tickets (id int PRIMARY KEY, n int)",
+            "CREATE TABLE IF NOT EXISTS mutex_tickets (id int PRIMARY KEY, n int)",
             "CREATE TABLE IF NOT EXISTS tallies (id int PRIMARY KEY, n int)",
             "CREATE TABLE IF NOT EXISTS folks (id int PRIMARY KEY, n int)",
             "CREATE TABLE IF NOT EXISTS kids (id int PRIMARY KEY, parent int REFERENCES folks ON DELETE CASCADE)",
             "CREATE TABLE IF NOT EXISTS labels (id int PRIMARY KEY, name int UNIQUE, n int)",
             "INSERT INTO mutexes VALUES (0) ON CONFLICT DO NOTHING",
             "INSERT INTO tallies VALUES (0, 0), (1, 0) ON CONFLICT DO NOTHING",
-            "ALTER TABLE tickets SPLIT AT VALUES (0)",
+            "ALTER TABLE mutex_tickets SPLIT AT VALUES (0)",
             "ALTER TABLE tallies SPLIT AT VALUES (1)",
             "ALTER TABLE kids SPLIT AT VALUES (0)",
         ]
