@@ -57,6 +57,12 @@ pub fn for_tests(name: &str) -> Result<PathBuf> {
     Ok(target_dir()?.join("debug").join(name))
 }
 
+/// Builds the simulator for long searches; its path.
+pub fn optimised_sim() -> Result<PathBuf> {
+    run(cargo().args(["build", "--profile", "sim", "--package", "sim"]))?;
+    Ok(target_dir()?.join("sim/sim"))
+}
+
 /// Where cargo puts what it builds.
 pub fn target_dir() -> Result<PathBuf> {
     let text = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;

@@ -47,6 +47,8 @@ cargo xtask COMMAND
                 see how many seeds it takes to find each known mistake
   sim --seed N [--events] [--log FILTER] [--faults A,B] [--workloads A,B] [--plant NAME]
                 one of them in detail
+  sim --optimised …
+                any of these with a simulator that takes longer to build, and runs faster
   chaos [--release | --binary PATH] [--minutes N] [--faults kill,pause,…] [--seed N]
                 three real nodes under load, and a fault every ten seconds; --help lists them
   bench [--release | --binary PATH] [--workloads A,B] [--clients N,M] [--nodes 3] [--tls]

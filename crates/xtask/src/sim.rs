@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
 
-use crate::binary::for_tests;
+use crate::binary::{for_tests, optimised_sim};
 use crate::shell::{output, root, run as run_command};
 
 /// How many worlds a planted bug may take to be found, if nothing else is said.
@@ -18,13 +18,14 @@ struct Options {
     seeds: Option<u64>,
     from: u64,
     planted: bool,
+    optimised: bool,
     rest: Vec<String>,
 }
 
 /// `sim --seed N [--events] [--log FILTER] …`, `sim --seeds N [--from M] …`, or `sim --planted [--seeds N]`.
 pub fn run(args: &[String]) -> Result<()> {
     let options = parse(args)?;
-    let binary = for_tests("sim")?;
+    let binary = if options.optimised { optimised_sim() } else { for_tests("sim") }?;
     match options.seeds {
         _ if options.planted => search(&binary, &options),
         None => run_command(Command::new(binary).args(&options.rest)),
@@ -38,7 +39,7 @@ pub fn run_seeds(seeds: Range<u64>) -> Result<()> {
 }
 
 fn parse(args: &[String]) -> Result<Options> {
-    let mut options = Options { seeds: None, from: 0, planted: false, rest: Vec::new() };
+    let mut options = Options { seeds: None, from: 0, planted: false, optimised: false, rest: Vec::new() };
     let mut words = args.iter();
     while let Some(word) = words.next() {
         let mut number = || {
@@ -48,6 +49,7 @@ fn parse(args: &[String]) -> Result<Options> {
         match word.as_str() {
             "--seeds" => options.seeds = Some(number()?),
             "--from" => options.from = number()?,
+            "--optimised" => options.optimised = true,
             "--planted" => options.planted = true,
             _ => options.rest.push(word.clone()),
         }
