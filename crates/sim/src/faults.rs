@@ -9,6 +9,7 @@ mod blackout;
 mod broken_disk;
 pub mod clock_jump;
 mod departure;
+mod fast_leader;
 mod full_disk;
 mod held;
 mod isolation;
@@ -94,7 +95,11 @@ const KINDS: &[(&str, Draw)] = &[
     ("unruly", unruly::draw),
     ("set-back", set_back::draw),
     ("torn-log", torn_log::draw),
+    (FAST_LEADER, fast_leader::draw),
 ];
+
+/// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
+const FAST_LEADER: &str = "fast-leader";
 
 /// Draws the parameters of faults.
 pub struct Dice {
@@ -148,7 +153,7 @@ impl Plan {
             return Err(format!("unknown fault `{unknown}`; the faults are {}", known.join(", ")));
         }
         let drawn = |name: &str| match only {
-            [] => dice.rng.below(3) == 0,
+            [] => name != FAST_LEADER && dice.rng.below(3) == 0,
             _ => only.iter().any(|wanted| wanted == name),
         };
         let there = KINDS.iter().filter(|(name, _)| without.iter().all(|other| other != name));

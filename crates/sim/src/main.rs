@@ -54,6 +54,9 @@ struct Options {
     /// Use only these workloads, such as `bank,ddl`. By default, the seed chooses one or two.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
+    /// The nodes' `--max-offset`, in milliseconds. Clocks differ by up to two fifths of it. By default, the seed chooses.
+    #[arg(long, value_name = "MS")]
+    max_offset: Option<u64>,
     /// Choose workloads and settings as release 0.2.0 did, so that an older seed keeps its meaning.
     #[arg(long)]
     original: bool,

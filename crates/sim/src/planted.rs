@@ -21,7 +21,7 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("vote-within-lease", "--faults usurper --workloads on-call,ddl", || {
         replica::plant(replica::Bug::VoteWithinLease)
     }),
-    ("forget-low-water-mark", "--faults kill,clock-jump --workloads ddl", || {
+    ("forget-low-water-mark", "--faults isolation,clock-jump --workloads register,counter", || {
         replica::plant(replica::Bug::ForgetLowWaterMark)
     }),
     ("serve-after-hand-over", "--faults hand-over,held --workloads register,bank", || {
@@ -72,6 +72,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
     ("ignore-lost-lock", "--faults isolation --workloads levels", || {
         range(range::planted::Bug::IgnoreLostLock)
+    }),
+    ("grant-below-mark", "--faults fast-leader --workloads on-call --max-offset 4000", || {
+        replica::plant(replica::Bug::GrantBelowMark)
     }),
     ("recover-carelessly", "", || txn(txn::planted::Bug::RecoverCarelessly)),
     ("resolve-unrecorded", "--faults kill,held,one-way --workloads append,set", || {

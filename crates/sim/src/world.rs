@@ -36,7 +36,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let dead_after = Duration::from_secs([3, 300][rng.below(2) as usize]);
     // If clocks may differ by more than the time of a failover, the run tests whether a new leader respects earlier
     // reads (T7).
-    let max_offset = Duration::from_millis(if options.seed % 3 == 2 { 2_500 } else { 250 });
+    let max_offset =
+        Duration::from_millis(options.max_offset.unwrap_or(if options.seed % 3 == 2 { 2_500 } else { 250 }));
     // In half of the runs, ranges are split by size or load all the time. In all runs, they are merged soon.
     let (bytes, requests) = match options.seed % 4 {
         0 => (20_000, 0),

@@ -11,8 +11,13 @@ use crate::net::Host;
 /// A random offset of a clock from true time, in nanoseconds. A node stops if its clock differs from the others by more
 /// than 0.4 of `--max-offset`, so each clock stays within less than half of that.
 pub fn ahead(rng: &Rng, max_offset: Duration) -> i64 {
-    let ahead_max = max_offset.as_nanos() as i64 / 1_000 * 192;
+    let ahead_max = ahead_max(max_offset);
     rng.below(2 * ahead_max as u64) as i64 - ahead_max
+}
+
+/// The limit of [`ahead`] in both directions.
+pub fn ahead_max(max_offset: Duration) -> i64 {
+    max_offset.as_nanos() as i64 / 1_000 * 192
 }
 
 struct ClockJump {
