@@ -6,9 +6,10 @@ import threading
 import sqlalchemy as sa
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
-WORKERS = 32
-ROWS = 10
-ROUNDS = 15
+# A client that is silent for 200 ms loses its turn. With many more threads, one waits that long for the lock of the interpreter.
+WORKERS = 9
+ROWS = 3
+ROUNDS = 50
 
 
 class Base(DeclarativeBase):

@@ -17,10 +17,6 @@ const QUICK_FOLDERS: &[&str] = &["docs", "drivers", "locks", "psql/test_psql.py"
 /// These run again where each connection leads to another of three nodes.
 const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];
 
-/// Its clients get no conflict only if each waits less than two seconds for a row. Three nodes on two cores are fast enough
-/// for that only when they are optimised.
-const NEEDS_SPEED: &str = "programs/test_sqlalchemy.py::test_workers_are_told_of_no_conflict";
-
 /// `test`, `test --long`, or `test CRATE [ARGS]`.
 pub fn run_tests(args: &[String]) -> Result<()> {
     match args {
@@ -57,9 +53,7 @@ fn quick(stages: &mut Stages) -> Result<(), Stop> {
 fn long(stages: &mut Stages) -> Result<(), Stop> {
     let holdfast = with_rust_tests(stages, "default")?;
     stages.check("all tests of the binary", || run(&mut parallel(&holdfast, 1)?));
-    stages.check("clients on three nodes", || {
-        run(parallel(&holdfast, 3)?.args(CLIENT_FOLDERS).args(["--deselect", NEEDS_SPEED]))
-    });
+    stages.check("clients on three nodes", || run(parallel(&holdfast, 3)?.args(CLIENT_FOLDERS)));
 
     let release = stages.require("release build", || Binary::Release.build())?;
     stages.check("clients on the release", || run(parallel(&release, 3)?.args(CLIENT_FOLDERS).arg("crash")));
