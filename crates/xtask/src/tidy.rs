@@ -35,6 +35,8 @@ const LAYERS: &[(&str, u32)] = &[
     ("admission", 2),
     ("security", 2),
     ("datum", 2),
+    ("external-storage", 2),
+    ("s3-client", 3),
     ("import", 3),
     ("catalog", 3),
     ("proto", 3),
@@ -42,6 +44,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("storage", 4),
     ("rpc", 4),
     ("sql-parser", 4),
+    ("backup-files", 4),
     ("sql-optimizer", 5),
     ("storage-rocks", 5),
     ("range", 5),
@@ -50,6 +53,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("txn", 6),
     ("sql", 6),
     ("system-views", 7),
+    ("jobs", 7),
     ("exec", 8),
     ("gateway", 9),
     ("server", 10),
@@ -92,6 +96,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("rocksdb", &["storage-rocks"]),
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
+    ("object_store", &["s3-client"]),
     ("icu_collator", &["collation"]),
 ];
 

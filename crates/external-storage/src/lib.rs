@@ -1,0 +1,1 @@
+//! Places outside of the cluster.
