@@ -1,4 +1,5 @@
-//! Encryption and authentication: certificates, TLS for all ports, SCRAM, and the rules of `pg_hba.conf`.
+//! Encryption and authentication: certificates, TLS for all ports, SCRAM, the rules of `pg_hba.conf`, and the ciphers of
+//! stored data ([`sealing`]).
 //!
 //! ```text
 //!   issue ──► files of a certificate directory ──► Security ──► Tls ──► net: the rpc port and the HTTP port
@@ -19,6 +20,7 @@ mod pending;
 mod reload;
 mod saslprep;
 pub mod scram;
+pub mod sealing;
 mod throttle;
 mod tls;
 pub mod token;
