@@ -4,6 +4,7 @@ use base::NodeId;
 use datum::Error;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
 
+use crate::advisory::{Announcement, Usage};
 use crate::blocking::BusySession;
 use crate::counters::{CounterFilter, NodeCounters};
 use crate::jobs::Job;
@@ -50,6 +51,9 @@ pub trait Gateways: Send + Sync {
 
     /// The locks of all other nodes, and the row locks of this one.
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;
+
+    /// Calls [`crate::Node::hear_advisory_requests`] at all other nodes that can be reached. Returns their answers.
+    fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>>;
 }
 
 /// What several nodes have answered.

@@ -10,6 +10,7 @@ use proto::{LockStrength, RowLockStatus};
 use serde::{Deserialize, Serialize};
 use system_views::{Lock, LockTarget};
 
+use crate::advisory::{Announcement, Usage};
 use crate::blocking::BusySession;
 use crate::gateways::Gathered;
 use crate::node::Node;
@@ -29,6 +30,11 @@ impl Node {
     /// See [`NodeLocks::advisory_waits`].
     pub fn advisory_waits_here(&self) -> Vec<(i32, i64)> {
         self.advisory.all().into_iter().filter_map(|lock| Some((lock.pid, lock.waits_since?))).collect()
+    }
+
+    /// Notes which sessions of another node wait for an advisory lock, so that they get their turn.
+    pub fn hear_advisory_requests(&self, announcement: Announcement) -> Usage {
+        self.advisory.hear(announcement)
     }
 
     async fn busy_sessions(&self) -> Gathered<Vec<BusySession>> {

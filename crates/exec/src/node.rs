@@ -213,7 +213,7 @@ impl Node {
         let digest_key = DigestKey(parts.env.rng().next_u128());
         let started = to_postgres(parts.env.clock().wall());
         let claims = Claims::new(parts.coordinator.clone());
-        let advisory = Manager::new(claims, parts.env.clone());
+        let advisory = Manager::new(claims, parts.env.clone(), parts.version.clone());
         let waits = lock_waits::Waits::new(parts.coordinator.node(), parts.env.clone(), registry);
         waits.add_holders(Arc::<Manager>::downgrade(&advisory));
         let catalog = StoredCatalog::new(&parts.coordinator, &parts.env);

@@ -8,14 +8,17 @@
 //!
 //! A session gets a lock when no other session holds a conflicting lock or has requested one earlier, and the claim
 //! covers it. Everything except changing the claim happens under one mutex, without waiting. So a rollback or the end
-//! of a session releases its locks at once.
+//! of a session releases its locks at once. [`turns`] puts the requests of other nodes into the order.
+
+mod turns;
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base::env::Env;
 use base::map::HashMap;
+use base::version::ClusterVersion;
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::{Blocker, Extent, Hindrance, Holders, Lock, Party};
@@ -23,9 +26,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
+use self::turns::Contest;
+pub use self::turns::{Announcement, Usage};
 use super::deadlock::{Cycle, Edge};
 use super::{Claims, LockKey, Mode};
 use crate::error::from_txn;
+use crate::gateways::Gateways;
 
 /// How long a claim is kept after its last use, so that the next session of this process gets the lock quickly.
 const LINGER: Duration = Duration::from_millis(50);
@@ -46,6 +52,8 @@ const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Manager {
     claims: Claims,
     env: Env,
+    version: ClusterVersion,
+    gateways: OnceLock<Weak<dyn Gateways>>,
     inner: Mutex<Inner>,
 }
 
@@ -55,6 +63,7 @@ struct Inner {
     /// The lock that each waiting session waits for.
     waiting: HashMap<i32, LockKey>,
     held: usize,
+    /// The last ticket that this process has given out or heard of.
     next: u64,
 }
 
@@ -68,6 +77,9 @@ struct Entry {
     unsure: bool,
     /// Wakes the task that changes the claim, if it runs.
     settling: Option<Arc<Notify>>,
+    /// Until then, requests that the claim covers do not wait for other nodes.
+    turn_ends: Option<Instant>,
+    contest: Option<Contest>,
 }
 
 /// A session's lock in one mode.
@@ -79,11 +91,14 @@ struct Holder {
 }
 
 struct Waiter {
+    /// Its ticket: about the time of the request, and later than all that its process knew then.
     id: u64,
     pid: i32,
     mode: Mode,
     /// Does not wait for other sessions (`pg_try_…`).
     no_wait: bool,
+    /// K11: does not wait behind requests at other nodes.
+    overtakes: bool,
     since: Instant,
     /// Microseconds since 2000-01-01 UTC, for pg_locks.
     began: i64,
@@ -99,7 +114,19 @@ pub(crate) struct LockRow {
     pub waits_since: Option<i64>,
 }
 
+impl Waiter {
+    /// Whether it is a `pg_try_…` that has waited long enough for other nodes.
+    fn is_overdue(&self) -> bool {
+        self.no_wait && self.since.elapsed() >= GRACE
+    }
+}
+
 impl Entry {
+    /// The strongest mode that a session holds.
+    fn held(&self) -> Option<Mode> {
+        self.holders.iter().map(|held| held.mode).max()
+    }
+
     /// Whether another session holds a conflicting lock.
     fn is_held_against(&self, pid: i32, mode: Mode) -> bool {
         self.holders.iter().any(|held| held.pid != pid && held.mode.conflicts(mode))
@@ -114,15 +141,21 @@ impl Entry {
 
     /// The mode that the claim must have for the holders, and for the waiters that only need the claim.
     fn needed(&self) -> Option<Mode> {
-        let held = self.holders.iter().map(|held| held.mode);
         let ready = self.waiters.iter().enumerate().filter(|(i, waiter)| {
-            !self.is_held_against(waiter.pid, waiter.mode) && !self.is_behind(*i, waiter.pid, waiter.mode)
+            !self.is_held_against(waiter.pid, waiter.mode)
+                && !self.is_behind(*i, waiter.pid, waiter.mode)
+                && !self.is_behind_rival(waiter)
         });
-        held.chain(ready.map(|(_, waiter)| waiter.mode)).max()
+        ready.map(|(_, waiter)| waiter.mode).max().max(self.held())
     }
 
     fn is_settled(&self) -> bool {
         !self.unsure && self.needed() == self.claim
+    }
+
+    /// Whether a settled entry can be removed.
+    fn is_unused(&self) -> bool {
+        self.claim.is_none() && self.waiters.is_empty() && self.contest.is_none()
     }
 }
 
@@ -130,13 +163,16 @@ impl Inner {
     /// Grants all locks that can be granted.
     fn grant(&mut self, key: LockKey) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
+        if let Some(contest) = &entry.contest {
+            contest.changed.notify_one();
+        }
         let mut i = 0;
         while let Some(waiter) = entry.waiters.get(i) {
             let (pid, mode, no_wait) = (waiter.pid, waiter.mode, waiter.no_wait);
             let blocked = entry.is_held_against(pid, mode) || entry.is_behind(i, pid, mode);
             let answer = match (blocked, entry.claim >= Some(mode)) {
                 (true, _) if no_wait => false,
-                (false, true) => true,
+                (false, true) if !entry.is_behind_rival(waiter) => true,
                 _ => {
                     i += 1;
                     continue;
@@ -151,6 +187,28 @@ impl Inner {
             // The waiters behind this one may be able to continue.
             i = 0;
         }
+    }
+
+    /// Sends this answer to some of the waiters, and removes them. Returns whether there were any.
+    fn refuse(
+        &mut self,
+        key: LockKey,
+        which: impl Fn(&Entry, &Waiter) -> bool,
+        answer: &Result<bool>,
+    ) -> bool {
+        let Some(entry) = self.entries.get_mut(&key) else { return false };
+        let places = 0..entry.waiters.len();
+        let refused: Vec<usize> = places.filter(|at| which(entry, &entry.waiters[*at])).collect();
+        if refused.is_empty() {
+            return false;
+        }
+        for waiter in refused.into_iter().rev().filter_map(|at| entry.waiters.remove(at)) {
+            self.waiting.remove(&waiter.pid);
+            // The session may have stopped waiting.
+            let _stopped = waiter.answer.send(answer.clone());
+        }
+        self.grant(key);
+        true
     }
 
     /// The locks that waiting sessions hold.
@@ -178,8 +236,8 @@ impl Inner {
 
 impl Manager {
     /// A manager without locks.
-    pub fn new(claims: Claims, env: Env) -> Arc<Manager> {
-        Arc::new(Manager { claims, env, inner: Mutex::default() })
+    pub fn new(claims: Claims, env: Env, version: ClusterVersion) -> Arc<Manager> {
+        Arc::new(Manager { claims, env, version, gateways: OnceLock::new(), inner: Mutex::default() })
     }
 
     /// Removes the claims of earlier runs of this process. While a disk is full, that goes on in the background: the node
@@ -222,10 +280,11 @@ impl Manager {
             return Err(Error::new(sqlstate::OUT_OF_MEMORY, "out of shared memory")
                 .detail(format!("The sessions of this node hold {LOCKS_MAX} advisory locks.")));
         }
-        inner.next += 1;
+        inner.next = (inner.next + 1).max(u64::try_from(now).unwrap_or(0));
         let id = inner.next;
         let (answer, answered) = oneshot::channel();
-        let waiter = Waiter { id, pid, mode, no_wait, since: Instant::now(), began: now, answer };
+        let waiter =
+            Waiter { id, pid, mode, no_wait, overtakes: false, since: Instant::now(), began: now, answer };
         inner.entries.entry(key).or_default().waiters.push_back(waiter);
         inner.waiting.insert(pid, key);
         self.settle(&mut inner, key);
@@ -280,7 +339,7 @@ impl Manager {
             return;
         }
         if entry.is_settled() {
-            if entry.claim.is_none() && entry.waiters.is_empty() {
+            if entry.is_unused() {
                 inner.entries.remove(&key);
             }
             return;
@@ -298,56 +357,67 @@ impl Manager {
     /// Changes the row until it grants what is needed.
     async fn keep_claim(self: Arc<Self>, key: LockKey, changed: &Notify) {
         let mut attempts = 0;
-        let mut lingered = false;
+        let mut last = LastEvent::Change;
         loop {
-            let step = self.next_step(key, attempts, lingered);
-            lingered = false;
+            let step = self.next_step(key, attempts, std::mem::replace(&mut last, LastEvent::Change));
             let (wait, done) = match step {
                 Step::Stop => return,
-                Step::Linger => (LINGER, None),
+                Step::Linger(time) => (time, None),
                 Step::Change(needed) => (POLL, Some((needed, self.claims.change(key, needed).await))),
             };
             let wait = match done {
                 None => wait,
                 Some((needed, Ok(true))) => {
                     attempts = 0;
-                    self.with(key, |entry| (entry.claim, entry.unsure) = (needed, false));
+                    self.with(key, |entry| entry.set_claim(needed));
                     continue;
                 }
-                Some((_, Ok(false))) => {
+                Some((needed, Ok(false))) => {
                     attempts = 0;
-                    self.refuse(key, |waiter| waiter.no_wait && waiter.since.elapsed() >= GRACE, &Ok(false));
+                    self.inner.lock().refuse(key, |_, waiter| waiter.is_overdue(), &Ok(false));
+                    let has_spare_claim = self.with(key, |entry| {
+                        self.begin_contest(entry, key);
+                        needed > entry.held() && (entry.unsure || entry.claim > entry.held())
+                    });
+                    if has_spare_claim == Some(true) {
+                        last = LastEvent::Refusal;
+                        continue;
+                    }
                     wait
                 }
                 Some((_, Err(error))) => {
                     attempts += 1;
                     self.with(key, |entry| entry.unsure = true);
                     if attempts >= ATTEMPTS_OF_WAITERS || !is_passing(&error) {
-                        let claim = self.with(key, |entry| entry.claim).flatten();
-                        self.refuse(key, |waiter| Some(waiter.mode) > claim, &Err(refusal(&error)));
+                        let needs_row = |entry: &Entry, waiter: &Waiter| Some(waiter.mode) > entry.claim;
+                        self.inner.lock().refuse(key, needs_row, &Err(refusal(&error)));
                     }
                     wait * 2u32.saturating_pow(attempts)
                 }
             };
-            lingered = tokio::time::timeout(wait, changed.notified()).await.is_err();
+            if tokio::time::timeout(wait, changed.notified()).await.is_err() {
+                last = LastEvent::Pause;
+            }
         }
     }
 
-    fn next_step(&self, key: LockKey, attempts: u32, lingered: bool) -> Step {
+    fn next_step(&self, key: LockKey, attempts: u32, last: LastEvent) -> Step {
         let mut inner = self.inner.lock();
         inner.grant(key);
         let Some(entry) = inner.entries.get_mut(&key) else { return Step::Stop };
-        let needed = entry.needed();
+        // Two processes that kept their shared claims while they wait for an exclusive one would wait for ever.
+        let needed = if last == LastEvent::Refusal { entry.held() } else { entry.needed() };
         if entry.is_settled() || attempts >= ATTEMPTS_MAX && entry.waiters.is_empty() {
             entry.settling = None;
-            if entry.is_settled() && needed.is_none() && entry.waiters.is_empty() {
+            if entry.is_settled() && entry.is_unused() {
                 inner.entries.remove(&key);
             }
             return Step::Stop;
         }
         if needed < entry.claim {
-            if !lingered {
-                return Step::Linger;
+            let linger = if entry.has_rivals() { entry.rest_of_turn() } else { LINGER };
+            if last == LastEvent::Change && !linger.is_zero() {
+                return Step::Linger(linger);
             }
             // From here on, no session gets a lock that needs the old claim.
             entry.claim = needed;
@@ -359,20 +429,6 @@ impl Manager {
     fn with<T>(&self, key: LockKey, look: impl FnOnce(&mut Entry) -> T) -> Option<T> {
         self.inner.lock().entries.get_mut(&key).map(look)
     }
-
-    /// Sends this answer to some of the waiters, and removes them.
-    fn refuse(&self, key: LockKey, which: impl Fn(&Waiter) -> bool, answer: &Result<bool>) {
-        let mut inner = self.inner.lock();
-        let Some(entry) = inner.entries.get_mut(&key) else { return };
-        let (gone, stay): (VecDeque<Waiter>, VecDeque<Waiter>) =
-            std::mem::take(&mut entry.waiters).into_iter().partition(which);
-        entry.waiters = stay;
-        for waiter in gone {
-            inner.waiting.remove(&waiter.pid);
-            // The session may have stopped waiting.
-            let _stopped = waiter.answer.send(answer.clone());
-        }
-    }
 }
 
 impl Holders for Manager {
@@ -382,23 +438,37 @@ impl Holders for Manager {
         let Some(entry) = inner.entries.get(&key) else { return Vec::new() };
         let blocker = |hindrance, pid, grant| Blocker { party: Party::Session(pid), hindrance, grant };
         let held = entry.holders.iter().filter(|held| held.pid != pid && held.mode.conflicts(mode));
-        // Each process has its own queue, and a session that holds the lock does not stand in it.
+        // A session that holds the lock does not stand in the queue of its process.
         let holds = entry.holders.iter().any(|held| held.pid == pid);
-        let at = entry.waiters.iter().position(|waiter| waiter.pid == pid).filter(|_| !holds);
-        let before = entry.waiters.range(..at.unwrap_or(0)).rev();
+        let at = entry.waiters.iter().position(|waiter| waiter.pid == pid);
+        let rivals = at.into_iter().flat_map(|at| entry.rivals_before(&entry.waiters[at]));
+        let rivals = rivals.filter(|rival| !rival.no_wait).map(|rival| (rival.pid, rival.ticket));
+        let before = entry.waiters.range(..at.filter(|_| !holds).unwrap_or(0)).rev();
         let before = before.filter(|other| !other.no_wait && other.mode.conflicts(mode));
         // Only an exclusive request keeps a waiter from a lock that it could have, and each waits for all holders.
         let before = before.take(if extent == Extent::Cycles { 1 } else { usize::MAX });
         let held = held.map(|held| blocker(Hindrance::Holds, held.pid, held.id));
-        held.chain(before.map(|other| blocker(Hindrance::Queued, other.pid, other.id))).collect()
+        let queued = before.map(|other| (other.pid, other.id)).chain(rivals);
+        held.chain(queued.map(|(pid, ticket)| blocker(Hindrance::Queued, pid, ticket))).collect()
     }
 }
 
 enum Step {
     Stop,
     /// The row grants more than is needed. Keep it for a moment, in case the lock is needed again.
-    Linger,
+    Linger(Duration),
     Change(Option<Mode>),
+}
+
+/// What came before a [`Step`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LastEvent {
+    /// The entry or the row has changed.
+    Change,
+    /// Nothing has happened for a while.
+    Pause,
+    /// A stronger claim was refused, and the row may grant more than the holders need.
+    Refusal,
 }
 
 /// Whether a later attempt may succeed.
@@ -438,6 +508,7 @@ impl LockRequest {
         if let Some(entry) = inner.entries.get_mut(&self.key)
             && let Some(at) = entry.waiters.iter().position(|waiter| waiter.id == self.id)
         {
+            entry.waiters[at].overtakes = true;
             entry.waiters.make_contiguous()[..=at].rotate_right(1);
             self.manager.settle(&mut inner, self.key);
         }

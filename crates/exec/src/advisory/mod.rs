@@ -19,7 +19,7 @@
 //!
 //! Among the sessions of one process a lock is passed on in memory, in the order of the requests. A claim is kept for
 //! a moment after its last use, so that taking the same lock again is cheap. A waiter for a lock of another process
-//! polls the row.
+//! polls the row, and announces its request, so that the processes take turns (`manager/turns.rs`).
 //!
 //! A transaction that has got a lock moves its snapshot to now, so that it sees what the last holder has committed. If
 //! something that it has read before has changed by then, it conflicts.
@@ -33,10 +33,12 @@ mod session;
 use catalog::DescriptorId;
 use datum::{Datum, Error, Result};
 use lock_waits::{Lock, Object};
+use serde::{Deserialize, Serialize};
 
 pub(crate) use call::WaitLimits;
 pub(crate) use claim::{Claims, recode};
 pub(crate) use manager::Manager;
+pub use manager::{Announcement, Usage};
 pub(crate) use session::SessionLocks;
 
 /// The identity of an advisory lock.
@@ -73,7 +75,7 @@ impl LockKey {
 }
 
 /// The mode of a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Mode {
     /// Several sessions can hold it at once.
     Shared,

@@ -194,6 +194,9 @@ impl Handlers {
                 }
                 encode(&true)
             }
+            Call::AdvisoryRequests(requests) => encode(
+                &self.txns.sql.get().map(|sql| sql.hear_advisory_requests(requests)).unwrap_or_default(),
+            ),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -124,6 +124,8 @@ pub enum Call {
     WritePressure,
     /// `bool`: drops the cached values of the sequence with this counter. Always true.
     ForgetSequence(u32),
+    /// `exec::AdvisoryUsage`: tells the node which sessions of the sender wait for an advisory lock.
+    AdvisoryRequests(exec::AdvisoryAnnouncement),
 }
 
 impl Call {
@@ -168,6 +170,7 @@ impl Call {
             | Call::Promise(..)
             | Call::WritePressure
             | Call::ForgetSequence(_)
+            | Call::AdvisoryRequests(_)
             | Call::Followers(_)
             | Call::IsStopping
             | Call::Measure(_)

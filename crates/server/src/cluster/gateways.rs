@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use base::{NodeId, ProcessId};
-use exec::Gathered;
 use exec::blocking::BusySession;
 use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::statement_stats::{StatementKey, StatementReport};
+use exec::{AdvisoryAnnouncement, AdvisoryUsage, Gathered};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
@@ -136,6 +136,14 @@ impl exec::Gateways for OtherGateways {
                 all.tables.extend(locks.tables);
             }
             Gathered { found: all, missing: answers.missing }
+        })
+    }
+
+    fn announce(&self, announcement: AdvisoryAnnouncement) -> BoxFuture<'_, Vec<AdvisoryUsage>> {
+        Box::pin(async move {
+            let (peers, call) = (&self.0.peers, Call::AdvisoryRequests(announcement));
+            let tell = |node| peers.look_up::<AdvisoryUsage>(node, &call);
+            join_all(peers.live().into_iter().map(tell)).await.into_iter().flatten().collect()
         })
     }
 
