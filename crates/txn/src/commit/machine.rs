@@ -15,7 +15,7 @@ use crate::push::PushError;
 /// How often a commit at an exact timestamp is moved before it writes intents instead.
 const EXACT_MOVES_MAX: u32 = 2;
 /// Validations before the first write may take the time to the deadline, divided by this.
-pub(super) const VALIDATION_DIVISOR: u32 = 5;
+const VALIDATION_DIVISOR: u32 = 5;
 /// The prepares that an open commit has in flight at once.
 const WINDOW_PREPARES: usize = 16;
 /// How long a prepare of an open commit is sent again while a key is locked. Longer than the holder of a lock waits for
@@ -332,9 +332,7 @@ impl Machine {
                 (Form::Open, _) => self.fix(),
             },
             Err(KvError::Intents(intents)) => self.push(Sent::Validate, intents),
-            Err(KvError::Conflict { at, .. }) if self.may_precede(at) => {
-                self.finish(Outcome::Replan(Replan::Earlier));
-            }
+            Err(KvError::Conflict { key, at }) if self.may_precede(at) => self.begin_earlier(key),
             // A validation has no effect, so its outcome cannot be unknown.
             Err(KvError::Unknown(why)) => {
                 let range = base::RangeId(0);
@@ -348,6 +346,10 @@ impl Machine {
     fn may_precede(&self, write: Timestamp) -> bool {
         let is_unwritten = self.next_part == 0 && self.plan.form != Form::Open;
         is_unwritten && self.setup.paused_at.is_some_and(|at| at < write)
+    }
+
+    fn begin_earlier(&mut self, key: Key) {
+        self.finish(Outcome::Replan(Replan::Earlier { conflict: self.conflict(Some(key), None) }));
     }
 
     // -- one range -----------------------------------------------------------------------------------------
@@ -399,7 +401,7 @@ impl Machine {
             .is_some_and(|command| matches!(command, Command::Commit { exact: true, .. }));
         let to = self.now.max(at.next());
         if !exact && self.may_precede(at) {
-            return self.finish(Outcome::Replan(Replan::Earlier));
+            return self.begin_earlier(key);
         }
         if !exact || at == Timestamp::MAX {
             return self.fail(self.conflict(Some(key), None));

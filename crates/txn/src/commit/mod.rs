@@ -201,7 +201,7 @@ pub enum Outcome {
 }
 
 /// Why and how a commit is planned again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Replan {
     /// The ranges of the keys have changed.
     Ranges {
@@ -215,5 +215,8 @@ pub enum Replan {
     },
     /// A read has changed only after the last statement. The commit may begin as if the client had sent COMMIT right
     /// after that. The ranges cannot tell this from a commit whose messages are late, so T1 to T13 hold as for any other.
-    Earlier,
+    Earlier {
+        /// The outcome if it may not.
+        conflict: Error,
+    },
 }

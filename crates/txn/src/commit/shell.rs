@@ -17,7 +17,7 @@ use proto::{
 };
 use tokio::sync::oneshot;
 
-use super::machine::{Setup, VALIDATION_DIVISOR, number};
+use super::machine::{Setup, number};
 use super::prepares::{Division, ReadAhead};
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
 use crate::buffer::OwnWrites;
@@ -44,6 +44,9 @@ const LISTED_PART_BYTES_MAX: u64 = 64 << 10;
 const STAGED_STEPS_MAX: usize = 2;
 /// How often one commit is planned before it fails because the ranges of its keys keep changing.
 const PLANS_MAX: u32 = 8;
+/// A commit may begin at the end of its last statement if at most its time to the deadline, divided by this, has passed
+/// since. The deadline then counts from there, so a longer pause would leave too little time.
+const PAUSE_DIVISOR: u32 = 5;
 
 type Answer = oneshot::Sender<Result<Committed, Error>>;
 type Pending = Pin<Box<dyn Future<Output = Event> + Send>>;
@@ -79,13 +82,15 @@ async fn run(mut txn: Transaction, answer: Answer) {
     coordinator.metrics.spills.add(txn.buffer.spills());
     let mut answer = Some(answer);
     let (mut openly, mut begins_at) = (false, None);
-    // The deadline counts from there, so an earlier pause leaves too little time.
-    let now = coordinator.clock.last().max(Timestamp::new(coordinator.clock.physical(), 0));
-    let earliest = now.sub(coordinator.settings.commit_deadline / VALIDATION_DIVISOR);
-    txn.paused_at = txn.paused_at.filter(|at| *at >= earliest && txn.read_ts() < Some(*at));
+    let last = coordinator.clock.last();
+    let earliest = || {
+        let now = last.max(Timestamp::new(coordinator.clock.physical(), 0));
+        now.sub(coordinator.settings.commit_deadline / PAUSE_DIVISOR)
+    };
+    txn.paused_at = txn.paused_at.filter(|at| txn.read_ts() < Some(*at) && *at >= earliest());
     // T9: every send of every plan writes above this. From the start of the transaction, the leaseholder would read
     // the versions of all transactions that were before it in the queue of a lock.
-    let start_ts = txn.paused_at.map_or_else(|| coordinator.clock.last(), |at| at.prev());
+    let start_ts = txn.paused_at.map_or(last, |at| at.prev());
     for attempt in 0..PLANS_MAX {
         let admission = &coordinator.settings.admission;
         let planned = admission.paced(pin!(plan(&coordinator, &mut txn, attempt > 0, openly))).await;
@@ -111,13 +116,14 @@ async fn run(mut txn: Transaction, answer: Answer) {
         match replan {
             Replan::Open { .. } => openly = true,
             Replan::Ranges { .. } => tokio::time::sleep(coordinator.pause(attempt)).await,
-            Replan::Earlier => {
-                let paused_at = txn.paused_at.take();
+            Replan::Earlier { conflict } => {
                 // No commit goes before a change of the catalog: DDL and barriers count from when they were acknowledged.
-                if txn.is_leased_key_unchanged().await {
-                    base::sometimes!("a commit began again before the write that it conflicted with");
-                    begins_at = paused_at;
+                if !txn.is_leased_key_unchanged().await {
+                    txn.release_locks();
+                    return tell(&mut answer, Err(conflict));
                 }
+                base::sometimes!("a commit began again before the write that it conflicted with");
+                begins_at = txn.paused_at.take();
             }
         }
     }

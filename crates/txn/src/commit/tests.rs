@@ -74,7 +74,8 @@ fn a_commit_begins_once_more_before_a_write_that_followed_its_last_statement() {
         (paused(Form::Staged, 2, vec![Span::all()]), Sent::Validate),
     ] {
         let actions = m.step(at(11), Event::Answer(sent, Err(conflict())));
-        assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Earlier)));
+        let conflict = Error::Conflict { key: Key::from(vec![1]), read_ts: at(5), blocker: None };
+        assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Earlier { conflict })));
     }
     let (setup, plan) = inputs(Form::OneRange, 1, 0);
     let actions = Machine::new(Setup { begins_at: Some(at(6)), ..setup }, plan).step(at(12), Event::Start);

@@ -29,6 +29,8 @@ fn key(name: &str) -> Key {
 struct Gate {
     kv: LocalKv,
     sent: AtomicUsize,
+    /// Commits and validations.
+    checks: AtomicUsize,
     open: watch::Sender<bool>,
 }
 
@@ -36,6 +38,9 @@ impl KvSender for Gate {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
         Box::pin(async move {
             self.sent.fetch_add(1, Ordering::Relaxed);
+            if matches!(request, Request::Commit(_) | Request::Validate(_)) {
+                self.checks.fetch_add(1, Ordering::Relaxed);
+            }
             if matches!(request, Request::Commit(_)) {
                 drop(self.open.subscribe().wait_for(|open| *open).await);
             }
@@ -73,7 +78,12 @@ async fn world(answers: bool) -> World {
     let settings = range::Settings { coordinators, read_lease: LEASE, ..Default::default() };
     // What is leased, and what rests on it, lie in different ranges.
     let kv = LocalKv::new(clock.clone(), &[key("row")], settings);
-    let gate = Arc::new(Gate { kv: kv.clone(), sent: AtomicUsize::new(0), open: watch::Sender::new(true) });
+    let gate = Arc::new(Gate {
+        kv: kv.clone(),
+        sent: AtomicUsize::new(0),
+        checks: AtomicUsize::new(0),
+        open: watch::Sender::new(true),
+    });
     let gateway = |node, sender: Arc<dyn KvSender>| {
         support::coordinator(node, sender, Arc::new(kv.clone()), clock.clone(), Settings::default(), None)
     };
@@ -184,4 +194,19 @@ async fn what_was_sent_under_a_lease_comes_too_late_after_it() {
     assert!(!is_late_insert_let_through(false).await, "the gateway does not answer");
     let _planted = plant(Bug::WriteUnderReadLease);
     assert!(is_late_insert_let_through(true).await, "the test finds the planted bug");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_does_not_begin_again_before_a_change_of_the_leased_key() {
+    let w = world(true).await;
+    let mut txn = w.gate_coordinator().begin(TxnOptions::default()).unwrap();
+    txn.begin_statement().unwrap();
+    assert!(w.version.read_at(txn.read_ts().unwrap()).await.is_some());
+    txn.add_read_with(Span::point(key("table")), &w.version);
+    txn.put(key("row"), Bytes::from_static(b"as in 1")).unwrap();
+    txn.note_pause();
+    w.change("2").await;
+    let error = txn.commit().await.unwrap_err();
+    assert!(matches!(&error, Error::Conflict { key: changed, .. } if *changed == key("table")), "{error:?}");
+    assert_eq!(w.gate.checks.load(Ordering::Relaxed), 1);
 }

@@ -3,6 +3,7 @@
 
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::{Key, NodeId, ProcessId, TxnId};
@@ -113,4 +114,49 @@ async fn a_repeated_commit_finds_itself_and_skips_the_versions_before_it() {
         let versions = reader.history(b"a", base::Timestamp::ZERO).expect("a read").versions;
         assert_eq!(versions.iter().map(|version| version.ts).collect::<Vec<_>>(), [second, first]);
     }
+}
+
+/// Loses the answer to the first commit that succeeds.
+struct LosingSuccess {
+    kv: Arc<LocalKv>,
+    has_lost: AtomicBool,
+}
+
+impl KvSender for LosingSuccess {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, KvError>> {
+        Box::pin(async move {
+            let answer = self.kv.send(request).await;
+            if matches!(answer, Ok(Response::Committed(_))) && !self.has_lost.swap(true, Ordering::Relaxed) {
+                return Err(KvError::Unknown("the connection broke".into()));
+            }
+            answer
+        })
+    }
+}
+
+/// T9: such a commit writes below the clock at COMMIT, so it must look for itself from the end of its last statement.
+#[tokio::test(start_paused = true)]
+async fn a_repeated_commit_finds_itself_before_a_later_write() {
+    let (read, written) = (Key::from(b"r".as_slice()), Key::from(b"w".as_slice()));
+    let clock = ManualClock::at(1_000_000_000).hybrid(Duration::ZERO);
+    let kv = Arc::new(LocalKv::new(clock.clone(), &[], range::Settings::default()));
+    let sender = Arc::new(LosingSuccess { kv: kv.clone(), has_lost: AtomicBool::new(false) });
+    let losing = coordinator(1, sender.clone(), kv.clone(), clock.clone(), Settings::default(), None);
+    let direct = coordinator(2, kv.clone(), kv.clone(), clock, Settings::default(), None);
+    let mut slow = losing.begin(TxnOptions::default()).expect("a clock");
+    slow.begin_statement().expect("a snapshot");
+    assert_eq!(slow.get(std::slice::from_ref(&read), None).await.expect("a read"), [None]);
+    slow.put(written, "v".into()).expect("a write");
+    slow.note_pause();
+    let mut quick = direct.begin(TxnOptions::default()).expect("a clock");
+    quick.put(read, "v".into()).expect("a write");
+    let later = quick.commit().await.expect("a commit").commit_ts.expect("it wrote");
+
+    let committed = tokio::time::timeout(Duration::from_secs(60), slow.commit()).await;
+    let earlier = committed.expect("an answer").expect("a commit").commit_ts.expect("it wrote");
+    assert!(sender.has_lost.load(Ordering::Relaxed));
+    assert!(earlier < later, "{earlier}, {later}");
+    let mut reader = storage::Reader::new(kv.engine().snapshot().expect("a snapshot"));
+    let versions = reader.history(b"w", base::Timestamp::ZERO).expect("a read").versions;
+    assert_eq!(versions.iter().map(|version| version.ts).collect::<Vec<_>>(), [earlier]);
 }
