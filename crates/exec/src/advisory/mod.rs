@@ -41,6 +41,8 @@ pub(crate) use manager::Manager;
 pub use manager::{Announcement, Usage};
 pub(crate) use session::SessionLocks;
 
+use crate::builtins::void;
+
 /// The identity of an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct LockKey {
@@ -154,8 +156,7 @@ impl Call {
     /// The function's result.
     pub fn returns(&self, done: bool) -> Datum {
         match self {
-            // The text of a void value.
-            Call::Lock { wait: true, .. } | Call::UnlockAll => Datum::text(""),
+            Call::Lock { wait: true, .. } | Call::UnlockAll => void(),
             _ => Datum::Bool(done),
         }
     }

@@ -103,7 +103,7 @@ impl<'a> Call<'a> {
 }
 
 /// The result of a function that returns `void`. It is not NULL.
-fn void() -> Datum {
+pub(crate) fn void() -> Datum {
     Datum::text("")
 }
 

@@ -11,6 +11,7 @@ use proto::BoxFuture;
 use txn::TxnOptions;
 
 use super::store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
+use crate::builtins::void;
 use crate::error::out_of_memory;
 use crate::operators::Cx;
 use crate::state::open_objects::OpenObject;
@@ -228,8 +229,7 @@ impl<'a> Call<'a, '_> {
         self.check_writable()?;
         let mut object = self.allowed(PRIVILEGES).await?;
         self.write(&mut object, position(self.number(1), "seek")?, self.bytes()).await?;
-        // The text of a void value.
-        Ok(Datum::text(""))
+        Ok(void())
     }
 
     /// Privileges are checked only here, not when the descriptor is used.

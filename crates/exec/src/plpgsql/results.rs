@@ -9,6 +9,7 @@ use sql::plpgsql::{Form, Query, Sql};
 use super::assign::Columns;
 use super::queries::in_sql;
 use super::{Interpreter, Value, declared};
+use crate::builtins::void;
 use crate::error::out_of_memory;
 use crate::state::call_stack::Place;
 
@@ -38,7 +39,7 @@ impl Interpreter<'_, '_> {
         }
         let Some(value) = self.returned.take() else {
             if self.call.result == Type::Void {
-                return Ok(vec![Datum::text("")]);
+                return Ok(vec![void()]);
             }
             let what = if self.call.trigger.is_some() { "trigger procedure" } else { "function" };
             let message = format!("control reached end of {what} without RETURN");

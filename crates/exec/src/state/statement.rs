@@ -17,6 +17,7 @@ use super::deferred::Deferred;
 use super::measurements::{Measurement, Measurements};
 use super::{RecordedValues, SessionShared};
 use crate::advisory::Call;
+use crate::builtins::void;
 use crate::cancel::CancelHandle;
 use crate::hot_rows::Guard;
 use crate::node::Node;
@@ -213,8 +214,7 @@ impl StatementSession {
     /// pg_sleep: the row is evaluated again when the time has passed.
     pub fn sleep(&self, time: Duration) -> Result<Datum> {
         if time.is_zero() || self.recorded.has_slept(time) {
-            // The text of a void value.
-            return Ok(Datum::text(""));
+            return Ok(void());
         }
         Err(self.wait_for(AsyncOperation::Sleep(time)))
     }
@@ -232,7 +232,7 @@ impl StatementSession {
         let filter =
             StatementKey { role: arg(0) as u32, database: arg(1) as u32, query_id: arg(2).cast_unsigned() };
         match self.recorded.has_reset(filter) {
-            true => Ok(Datum::text("")),
+            true => Ok(void()),
             false => Err(self.wait_for(AsyncOperation::ResetStatements(filter))),
         }
     }
