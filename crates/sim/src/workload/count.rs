@@ -20,17 +20,27 @@ impl Count {
 
     /// Runs a transaction that adds `more`.
     pub async fn add<T>(&self, more: u64, transaction: impl Future<Output = (Outcome, T)>) -> T {
-        self.possible.update(|count| count + more);
+        self.begin(more);
         let (outcome, result) = transaction.await;
+        self.end(more, outcome);
+        result
+    }
+
+    /// A transaction that adds `more` is about to be sent.
+    pub fn begin(&self, more: u64) {
+        self.possible.update(|count| count + more);
+    }
+
+    /// That transaction has ended.
+    pub fn end(&self, more: u64, outcome: Outcome) {
         match outcome {
             Outcome::Done => self.acknowledged.update(|count| count + more),
             Outcome::Refused => self.possible.update(|count| count - more),
             Outcome::Unknown => {}
         }
-        result
     }
 
-    /// The same for a query that ends its transaction.
+    /// [`Count::add`] for a query that ends its transaction.
     pub async fn add_by(&self, more: u64, session: &Session, sql: &str) -> Result<(), Failure> {
         let transaction = async {
             let end = session.ask(sql).await;

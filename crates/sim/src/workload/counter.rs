@@ -8,20 +8,20 @@ use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
 use super::Workload;
+use super::count::Count;
 use crate::session::{Failure, Outcome, Rows, Session};
 
 const COUNTERS: usize = 4;
 
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct CounterState {
-    done: i64,
-    unknown: i64,
-    returned: BTreeSet<String>,
+    updates: Count,
+    returned: RefCell<BTreeSet<String>>,
 }
 
 /// The workload that increments counters, and checks that no increment is lost or repeated.
 #[derive(Default)]
-pub struct Counter(RefCell<[CounterState; COUNTERS]>);
+pub struct Counter([CounterState; COUNTERS]);
 
 impl Workload for Counter {
     fn tables(&self) -> Vec<String> {
@@ -41,18 +41,13 @@ impl Workload for Counter {
                 0 => (0..COUNTERS, String::new()),
                 _ => (k..k + 1, format!(" WHERE k = {k}")),
             };
+            let counts = || self.0[which.clone()].iter().map(|counter| &counter.updates);
+            counts().for_each(|count| count.begin(1));
             let done = session.ask(&format!("UPDATE counters SET n = n + 1{filter} RETURNING k, n")).await;
-            let counters = &mut *self.0.borrow_mut();
-            for counter in &mut counters[which] {
-                match Outcome::of(&done) {
-                    Outcome::Done => counter.done += 1,
-                    Outcome::Unknown => counter.unknown += 1,
-                    Outcome::Refused => {}
-                }
-            }
+            counts().for_each(|count| count.end(1, Outcome::of(&done)));
             for row in done? {
                 let k: usize = row[0].parse().unwrap_or_default();
-                if !counters[k].returned.insert(row[1].clone()) {
+                if !self.0[k].returned.borrow_mut().insert(row[1].clone()) {
                     return Err(Failure::Wrong(format!("counter {k} returned {} twice", row[1])));
                 }
             }
@@ -69,14 +64,9 @@ impl Workload for Counter {
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {
-        for (k, (row, known)) in answers[1].iter().zip(&*self.0.borrow()).enumerate() {
-            let n: i64 = row[0].parse().map_err(|_| format!("counter {k} is {row:?}"))?;
-            if !(known.done..=known.done + known.unknown).contains(&n) {
-                let CounterState { done, unknown, .. } = known;
-                return Err(format!(
-                    "counter {k} is {n} after {done} acknowledged and {unknown} unknown updates"
-                ));
-            }
+        for (k, (row, known)) in answers[1].iter().zip(&self.0).enumerate() {
+            let n: u64 = row[0].parse().map_err(|_| format!("counter {k} is {row:?}"))?;
+            known.updates.check(&format!("updates of counter {k}"), known.updates.least(), n)?;
         }
         Ok(())
     }
