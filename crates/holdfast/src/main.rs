@@ -10,6 +10,7 @@ mod cpu;
 mod data_dir;
 mod debug;
 mod demo;
+mod encryption;
 mod kubernetes;
 mod logging;
 mod memory;

@@ -143,6 +143,18 @@ pub struct StartOptions {
     /// File for the audit log, as JSON lines. The SQL setting audit_log says what is recorded [default: the log].
     #[arg(long, env = "HOLDFAST_AUDIT_FILE", value_name = "FILE")]
     pub audit_file: Option<PathBuf>,
+    /// File with the key that encrypts the data directory: 32 bytes, raw, in hex or in base64. `openssl rand -hex 32` makes
+    /// one. A directory is encrypted from its first start, or never.
+    #[arg(long, env = "HOLDFAST_ENCRYPTION_KEY_FILE", value_name = "FILE")]
+    pub encryption_key_file: Option<PathBuf>,
+    /// File with the key that the data directory has had so far, to change it to that of --encryption-key-file. It is
+    /// needed for one start.
+    #[arg(long, env = "HOLDFAST_OLD_ENCRYPTION_KEY_FILE", value_name = "FILE")]
+    pub old_encryption_key_file: Option<PathBuf>,
+    /// How often an encrypted directory gets a new data key, with which its files are rewritten; 0s means only when the key
+    /// changes [default: 7d].
+    #[arg(long, env = "HOLDFAST_DATA_KEY_LIFETIME", value_name = "DURATION")]
+    pub data_key_lifetime: Option<String>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -253,6 +265,9 @@ impl StartOptions {
             certs_dir: if self.insecure { self.certs_dir } else { self.certs_dir.or(file.certs_dir) },
             hba_file: self.hba_file.or(file.hba_file),
             audit_file: self.audit_file.or(file.audit_file),
+            encryption_key_file: self.encryption_key_file.or(file.encryption_key_file),
+            old_encryption_key_file: self.old_encryption_key_file.or(file.old_encryption_key_file),
+            data_key_lifetime: self.data_key_lifetime.or(file.data_key_lifetime),
             max_connections: self.max_connections.or(file.max_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
             process_bytes: self.process_bytes.or(file.process_bytes),

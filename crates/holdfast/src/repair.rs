@@ -109,7 +109,13 @@ impl Supervision {
 
     /// Tells the next start if the data engine is damaged. Returns whether it did.
     pub fn note_damage(&self) -> bool {
-        self.rocks.data.damage().is_some_and(|why| std::fs::write(&self.note, why + "\n").is_ok())
+        let Some(mut why) = self.rocks.data.damage() else { return false };
+        if self.rocks.is_encrypted() {
+            // RocksDB's message may quote keys of rows, and the note is not encrypted.
+            tracing::warn!(why, "a data file is damaged");
+            why = "the log of an earlier run names the file".to_owned();
+        }
+        std::fs::write(&self.note, why + "\n").is_ok()
     }
 }
 

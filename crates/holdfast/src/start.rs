@@ -18,6 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
 use crate::data_dir::{DataDir, Identity};
+use crate::encryption::Encryption;
 use crate::kubernetes::{self, Api, Pod};
 use crate::memory::Shares;
 use crate::options::{StartOptions, WrongOption, duration};
@@ -64,6 +65,7 @@ struct NodeSettings {
     advertise_addr: Option<String>,
     security: Option<Security>,
     audit_file: Option<PathBuf>,
+    encryption: Encryption,
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
     max_offset: Duration,
@@ -133,6 +135,7 @@ impl NodeSettings {
             advertise_addr: options.advertise_addr.clone(),
             security,
             audit_file: options.audit_file.clone(),
+            encryption: Encryption::of(options)?,
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
@@ -168,7 +171,10 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let mut hangup = settings.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
     let mut dir = DataDir::open_beside(&settings.data_dir, settings.audit_file.as_deref())?;
+    // Before anything is written to the directory.
+    settings.encryption.check(&dir)?;
     let options = storage_rocks::Options {
+        keys: settings.encryption.keys.clone(),
         create: !dir.was_used(),
         max_open_files: i32::try_from(settings.descriptors.data_files)?,
         ..settings.memory.engine_options()
@@ -243,6 +249,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         }
         std::future::pending().await
     };
+    let rotating = settings.encryption.rotate(&env, &rocks, &node.sql().metrics).await;
     // After a restart, the reader of standard output may be gone.
     announce(&node).or_else(|error| if repair::was_restarted() { Ok(()) } else { Err(error) })?;
     let mut is_damaged = false;
@@ -258,6 +265,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         () = node.asked_to_stop() => true,
         never = noting => never,
         never = reloading => never,
+        never = rotating => match never {},
         () = supervision.watch(&env, &node) => {
             is_damaged = true;
             true
@@ -343,6 +351,7 @@ async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) ->
         scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
         slice_keys: admission::SLICE_KEYS,
         temp_dir: dir.temporary(),
+        encrypts_temp_files: settings.encryption.keys.is_some(),
         gc_ttl: settings.gc_ttl,
         gc_interval: (settings.gc_ttl / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600)),
         // Enough to commit a bulk load of a hundred gigabytes.

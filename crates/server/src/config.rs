@@ -64,6 +64,8 @@ pub struct Config {
     pub slice_keys: usize,
     /// Directory for sorts and write buffers that do not fit in memory. Emptied at start.
     pub temp_dir: PathBuf,
+    /// Whether the files in it are encrypted.
+    pub encrypts_temp_files: bool,
     /// How long old versions are kept.
     pub gc_ttl: Duration,
     /// Interval between two garbage collections.

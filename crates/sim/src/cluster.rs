@@ -421,6 +421,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         statement_bytes_max: 64 << 20,
         memory_bytes: 1 << 30,
         temp_dir: temp_dir.to_owned(),
+        encrypts_temp_files: false,
         gc_ttl: Duration::from_secs(gc_ttl),
         gc_interval: Duration::from_secs(gc_interval),
         commit_deadline_max: Duration::from_secs(commit_deadline_max),

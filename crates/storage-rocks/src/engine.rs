@@ -7,8 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use rocksdb::{
-    ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, Range, ReadOptions, ReadTier,
-    WriteOptions,
+    ColumnFamily, DB, ErrorKind, FlushOptions, IngestExternalFileOptions, LiveFile, Range, ReadOptions,
+    ReadTier, WriteOptions,
 };
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Engine, EngineStats, Error, Health, Op, Result, Snapshot, Space, WriteBatch};
@@ -18,6 +18,9 @@ use crate::error::engine_error;
 use crate::newest::Newest;
 use crate::reclaim::Garbage;
 use crate::sorted_files::FileWriter;
+
+/// Above all keys of the spaces Local and Log.
+const UNUSED_KEY: &[u8] = &[0xff; 8];
 
 /// How an instance makes writes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +46,8 @@ pub(crate) struct Shared {
     durability: Durability,
     spaces: Vec<Space>,
     pub disk_space: DiskSpace,
+    /// The options of a [`FileWriter`].
+    pub sorted_format: rocksdb::Options,
     garbage: Garbage,
     poisoned: OnceLock<String>,
     /// See [`Engine::damage`].
@@ -101,6 +106,7 @@ impl RocksEngine {
         durability: Durability,
         spaces: Vec<Space>,
         disk_space: DiskSpace,
+        sorted_format: rocksdb::Options,
         lock: Arc<File>,
     ) -> RocksEngine {
         let engine = RocksEngine {
@@ -109,6 +115,7 @@ impl RocksEngine {
                 durability,
                 spaces,
                 disk_space,
+                sorted_format,
                 garbage: Garbage::default(),
                 poisoned: OnceLock::new(),
                 damage: OnceLock::new(),
@@ -136,6 +143,51 @@ impl RocksEngine {
         options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
         self.shared.db.compact_range_cf_opt(cf, None::<&[u8]>, None::<&[u8]>, &options);
         Ok(())
+    }
+
+    /// The directory of the instance.
+    pub(crate) fn path(&self) -> &Path {
+        self.shared.db.path()
+    }
+
+    /// The SST files that are in use.
+    pub(crate) fn tables(&self) -> Result<Vec<LiveFile>> {
+        self.shared.db.live_files().map_err(|e| self.shared.error(&e))
+    }
+
+    /// Whether a compaction that RocksDB has not chosen itself may start now.
+    pub(crate) fn may_compact(&self) -> bool {
+        // A compaction needs room for its output, and must not read a damaged file: its failure would end all writes.
+        let has_room = matches!(self.health(), Health::Ok | Health::DiskFull);
+        has_room && self.damage().is_none() && !self.stats().is_stalled
+    }
+
+    /// Rewrites the files with the keys between two bounds, which are inclusive.
+    pub(crate) fn compact_span(
+        &self,
+        space: Space,
+        first: Option<Vec<u8>>,
+        last: Option<Vec<u8>>,
+    ) -> Result<()> {
+        let mut options = rocksdb::CompactOptions::default();
+        options.set_exclusive_manual_compaction(false);
+        // A file may reach the last level as it is, with its marks and its key.
+        options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::ForceOptimized);
+        self.shared.db.compact_range_cf_opt(self.shared.column_family(space)?, first, last, &options);
+        self.newest.release();
+        Ok(())
+    }
+
+    /// Replaces the write-ahead log by a new file, which also lengthens the manifest.
+    pub(crate) fn begin_new_log(&self) -> Result<()> {
+        let shared = &*self.shared;
+        let space = if shared.durability == Durability::Log { Space::Log } else { Space::Local };
+        // A flush keeps an empty log, as that of the data instance always is. So it gets a record that changes nothing.
+        let mut options = WriteOptions::default();
+        options.set_sync(true);
+        let family = shared.column_family(space)?;
+        shared.db.delete_cf_opt(family, UNUSED_KEY, &options).map_err(|e| shared.failed(&e))?;
+        self.flush()
     }
 
     /// Returns whether the batch is written. It always is, if the call `may_wait` for the end of a write stall.
@@ -316,19 +368,12 @@ impl Engine for RocksEngine {
 
     fn reclaim(&self) -> Result<bool> {
         let shared = &*self.shared;
-        // A compaction needs room for its output, and must not read a damaged file: its failure would end all writes.
-        let has_room = matches!(self.health(), Health::Ok | Health::DiskFull);
-        if !has_room || self.damage().is_some() || self.stats().is_stalled {
+        if !self.may_compact() {
             return Ok(false);
         }
         let Some(slice) = shared.garbage.next(shared, || self.flush())? else { return Ok(false) };
-        let mut options = rocksdb::CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
-        // A file may reach the last level with its marks.
-        options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::ForceOptimized);
-        let (family, (first, last)) = (shared.column_family(slice.space)?, slice.bounds());
-        shared.db.compact_range_cf_opt(family, first, last, &options);
-        self.newest.release();
+        let (first, last) = slice.bounds();
+        self.compact_span(slice.space, first, last)?;
         Ok(true)
     }
 

@@ -50,6 +50,14 @@ pub enum OpenError {
         /// What is missing or damaged.
         why: String,
     },
+    /// The keys do not fit the directory. This is no damage, and nothing must be repaired.
+    #[error("data directory {} {why}", .path.display())]
+    Key {
+        /// The data directory.
+        path: PathBuf,
+        /// What does not fit.
+        why: KeyError,
+    },
     /// There is not enough free space to open the directory.
     #[error("no space left on the device of data directory {}, or its disk quota is used up", .0.display())]
     Full(PathBuf),
@@ -61,6 +69,42 @@ pub enum OpenError {
         /// The text of the error.
         why: String,
     },
+}
+
+/// Why the keys do not fit a data directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum KeyError {
+    /// It is encrypted, and there is no key.
+    #[error("is encrypted: give its key with --encryption-key-file")]
+    Missing,
+    /// It has another key.
+    #[error(
+        "is encrypted with another key than that of --encryption-key-file; to change the key, give the present one \
+         with --old-encryption-key-file"
+    )]
+    Wrong,
+    /// It has neither the key nor the old one.
+    #[error(
+        "is encrypted with neither the key of --encryption-key-file nor that of --old-encryption-key-file"
+    )]
+    BothWrong,
+    /// It is not encrypted, and there is a key.
+    #[error(
+        "is not encrypted, and cannot be encrypted in place: start it without --encryption-key-file, and replace the \
+         node by one that starts with the key and an empty directory"
+    )]
+    NotEncrypted,
+    /// The file with the data keys is missing or damaged.
+    #[error(
+        "is encrypted, but its file KEYS is missing or damaged: restore the directory from a backup, or give a node of \
+         a larger cluster an empty one and let it join again"
+    )]
+    KeysLost,
+    /// Its format says that it is not encrypted, but it has data keys.
+    #[error(
+        "is encrypted, but its file FORMAT is that of an unencrypted one: copy it from an encrypted directory"
+    )]
+    WrongFormat,
 }
 
 fn one_line(text: &str) -> String {

@@ -3,6 +3,7 @@
 //! ```text
 //! data directory
 //! ├── FORMAT     the version of the layout; read before the engines are opened
+//! ├── KEYS       in an encrypted directory: the keys of the files in `data/` and `log/`
 //! ├── LOCK       held while the engines are in use
 //! ├── data/      spaces Mvcc and Local. No write-ahead log: the Raft logs replay what was not flushed (T13).
 //! │              All column families are flushed together, so the files are always consistent.
@@ -18,6 +19,7 @@
 
 mod cursor;
 mod disk_space;
+mod encryption;
 mod engine;
 mod error;
 mod log_tail;
@@ -28,7 +30,8 @@ mod reclaim;
 pub mod replacement;
 mod sorted_files;
 
+pub use encryption::{Progress, Rotation, StoreKeys};
 pub use engine::{Durability, RocksEngine};
-pub use error::OpenError;
-pub use open::{RocksEngines, open};
+pub use error::{KeyError, OpenError};
+pub use open::{RocksEngines, check_keys, open};
 pub use options::Options;

@@ -19,6 +19,9 @@
 //! Blocks of deleted files may appear after the end of the log. Their records have lower sequence numbers and are
 //! ignored.
 //!
+//! An encrypted log is decrypted first. But a sector that was never written has zeros *on the disk*, and decrypts to
+//! noise. So each search for zeros looks at the stored bytes.
+//!
 //! *Limits*: some damage to acknowledged records looks like a torn write, and is cut off: damage to the very last
 //! record, and the loss of the whole end of a log. The manifest names the data files, so its rule is stricter: a
 //! record counts as torn only if a sector of it is missing (it reads as zeroes), and a flipped bit is refused. Some
@@ -29,6 +32,9 @@
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
+
+use crate::encryption::header::HEADER_BYTES as ENCRYPTION_HEADER_BYTES;
+use crate::encryption::keyring::Keyring;
 
 const BLOCK_BYTES: usize = 32 << 10;
 const HEADER_BYTES: usize = 7;
@@ -59,18 +65,56 @@ enum Tail {
     Damaged(usize),
 }
 
+/// The content of a log file. Its offsets do not count the header of an encrypted file.
+struct Log {
+    /// As on the disk.
+    stored: Vec<u8>,
+    decrypted: Option<Vec<u8>>,
+}
+
+impl Log {
+    /// `None` if the file is encrypted, and its header names no key of the ring.
+    fn of(mut stored: Vec<u8>, keyring: Option<&Keyring>) -> Option<Log> {
+        let Some(keyring) = keyring else { return Some(Log { stored, decrypted: None }) };
+        let cipher = keyring.open(&stored)?;
+        stored.drain(..ENCRYPTION_HEADER_BYTES);
+        let mut decrypted = stored.clone();
+        cipher.stream.apply(ENCRYPTION_HEADER_BYTES as u64, &mut decrypted);
+        // A search for records in noise would compute a checksum at every few bytes.
+        for (sector, as_stored) in decrypted.chunks_mut(SECTOR_BYTES).zip(stored.chunks_exact(SECTOR_BYTES)) {
+            if is_zero(as_stored) {
+                sector.fill(0);
+            }
+        }
+        Some(Log { stored, decrypted: Some(decrypted) })
+    }
+
+    /// As RocksDB has written it.
+    fn bytes(&self) -> &[u8] {
+        self.decrypted.as_deref().unwrap_or(&self.stored)
+    }
+
+    /// Whether what seems a header at this offset is only the decryption of bytes that were never written.
+    fn is_noise(&self, at: usize, header: Header) -> bool {
+        let is_unwritten = |at| is_zero(rest_of_sector(&self.stored, at));
+        self.decrypted.is_some()
+            && (header.kind > LAST || is_unwritten(at) || is_unwritten(at + HEADER_BYTES - 1))
+    }
+}
+
 /// Checks the logs of the closed instance in `dir`, and cuts off a torn record.
 ///
 /// # Errors
 /// If acknowledged records are damaged (with a text for the operator), or if a file cannot be read or truncated.
-pub(crate) fn repair(dir: &Path) -> io::Result<()> {
+pub(crate) fn repair(dir: &Path, keyring: Option<&Keyring>) -> io::Result<()> {
     // If CURRENT is missing or wrong, RocksDB reports it better.
     if let Ok(name) = fs::read_to_string(dir.join("CURRENT"))
         && let Ok(bytes) = fs::read(dir.join(name.trim_end()))
+        && let Some(log) = Log::of(bytes, keyring)
     {
         let path = dir.join(name.trim_end());
-        match tail(&bytes, Records::Edits) {
-            Tail::Torn(at) if lacks_sector(&bytes, at) => cut(&path, bytes.len(), at)?,
+        match tail(&log, Records::Edits) {
+            Tail::Torn(at) if lacks_sector(&log.stored, at) => cut(&path, log.stored.len() - at)?,
             Tail::Damaged(at) => return Err(damaged(&path, at)),
             Tail::Whole | Tail::Torn(_) => {}
         }
@@ -78,14 +122,24 @@ pub(crate) fn repair(dir: &Path) -> io::Result<()> {
     let mut newest = true;
     for path in write_ahead_logs(dir)?.iter().rev() {
         let bytes = fs::read(path)?;
-        match tail(&bytes, Records::Batches) {
-            Tail::Torn(at) if newest => cut(path, bytes.len(), at)?,
+        let len = bytes.len();
+        let Some(log) = Log::of(bytes, keyring) else {
+            // The header is synced before the first record is written (E5).
+            match len {
+                0 => {}
+                1..=ENCRYPTION_HEADER_BYTES => cut(path, len)?,
+                _ => return Err(unreadable(path)),
+            }
+            continue;
+        };
+        match tail(&log, Records::Batches) {
+            Tail::Torn(at) if newest => cut(path, log.stored.len() - at)?,
             Tail::Damaged(at) => return Err(damaged(path, at)),
             // A newer file with records follows. RocksDB knows whether this file is still needed, and how long it
             // was.
             Tail::Whole | Tail::Torn(_) => {}
         }
-        newest &= bytes.is_empty();
+        newest &= log.stored.is_empty();
     }
     Ok(())
 }
@@ -107,19 +161,28 @@ pub(crate) fn write_ahead_logs(dir: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn damaged(path: &Path, at: usize) -> io::Error {
+    refusal(path, &format!("is damaged at byte {at}, and acknowledged records follow"))
+}
+
+fn unreadable(path: &Path) -> io::Error {
+    refusal(path, "has a damaged header, or KEYS lacks its key")
+}
+
+fn refusal(path: &Path, why: &str) -> io::Error {
     let text = format!(
-        "{} is damaged at byte {at}, and acknowledged records follow: restore the directory from a backup, \
-         or give a node of a larger cluster an empty one and let it join again",
+        "{} {why}: restore the directory from a backup, or give a node of a larger cluster an empty one and let it \
+         join again",
         path.display()
     );
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
-fn cut(path: &Path, len: usize, at: usize) -> io::Result<()> {
+/// Removes this many bytes from the end of a file.
+fn cut(path: &Path, bytes: usize) -> io::Result<()> {
     let file = fs::OpenOptions::new().write(true).open(path)?;
-    file.set_len(at as u64)?;
+    file.set_len(file.metadata()?.len().saturating_sub(bytes as u64))?;
     file.sync_all()?;
-    tracing::warn!(path = %path.display(), bytes = len - at, "removed an incomplete write, which was never acknowledged, from the end of a log");
+    tracing::warn!(path = %path.display(), bytes, "removed an incomplete write, which was never acknowledged, from the end of a log");
     Ok(())
 }
 
@@ -174,7 +237,8 @@ fn sequence_of(payload: &[u8], records: Records) -> Option<u64> {
     payload.first_chunk().filter(|_| records == Records::Batches).map(|bytes| u64::from_le_bytes(*bytes))
 }
 
-fn tail(file: &[u8], records: Records) -> Tail {
+fn tail(log: &Log, records: Records) -> Tail {
+    let file = log.bytes();
     let (mut at, mut whole, mut within, mut sequence) = (0, 0, false, 0);
     while at < file.len() {
         let Some((header, payload)) = fragment(file, at) else { break };
@@ -196,21 +260,22 @@ fn tail(file: &[u8], records: Records) -> Tail {
     if whole == file.len() {
         return Tail::Whole;
     }
-    if is_followed(file, at) || holds_later_record(file, at, records, sequence) {
+    if is_followed(log, at) || holds_later_record(file, at, records, sequence) {
         return Tail::Damaged(whole);
     }
     Tail::Torn(whole)
 }
 
 /// Whether data follows the record with the damaged fragment at `at`, according to the headers.
-fn is_followed(file: &[u8], mut at: usize) -> bool {
+fn is_followed(log: &Log, mut at: usize) -> bool {
+    let file = log.bytes();
     if fragment(file, at).is_some() {
         return false;
     }
-    while let Some(header) = header(file, at) {
+    while let Some(header) = header(file, at).filter(|header| !log.is_noise(at, *header)) {
         at = skip_trailer(header.end);
         if header.ends_record() {
-            return file.get(at..).is_some_and(|rest| rest.iter().any(|byte| *byte != 0));
+            return log.stored.get(at..).is_some_and(|rest| !is_zero(rest));
         }
     }
     false
@@ -236,18 +301,27 @@ fn holds_later_record(file: &[u8], mut at: usize, records: Records, sequence: u6
 
 /// Whether a sector after `from`, or the part of one, was never written.
 fn lacks_sector(file: &[u8], from: usize) -> bool {
-    let first = SECTOR_BYTES - from % SECTOR_BYTES;
-    let (head, rest) = file[from..].split_at(first.min(file.len() - from));
-    [head].into_iter().chain(rest.chunks(SECTOR_BYTES)).any(|sector| sector.iter().all(|byte| *byte == 0))
+    let head = rest_of_sector(file, from);
+    [head].into_iter().chain(file[from + head.len()..].chunks(SECTOR_BYTES)).any(is_zero)
+}
+
+fn rest_of_sector(file: &[u8], from: usize) -> &[u8] {
+    &file[from..(from + 1).next_multiple_of(SECTOR_BYTES).min(file.len())]
+}
+
+fn is_zero(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == 0)
 }
 
 #[cfg(test)]
 mod tests {
+    use security::sealing::Secret;
     use storage::{Engine as _, Space, WriteBatch};
     use tempfile::TempDir;
 
     use super::*;
-    use crate::{Options, open};
+    use crate::encryption::keyring::Unlocked;
+    use crate::{Options, StoreKeys, open};
 
     const SIZES: [usize; 6] = [1, 100, 5_000, BLOCK_BYTES, 70_000, 200];
 
@@ -267,6 +341,10 @@ mod tests {
             places.push((begin, len()));
         }
         (fs::read(&logs[0]).unwrap(), places)
+    }
+
+    fn tail(file: &[u8], records: Records) -> Tail {
+        super::tail(&Log::of(file.to_vec(), None).unwrap(), records)
     }
 
     /// All aligned blocks of this size in `[begin, end)`.
@@ -317,6 +395,37 @@ mod tests {
                     if file != whole {
                         assert_eq!(tail(&file, Records::Batches), Tail::Damaged(*begin), "{from}..{to}");
                     }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_encrypted_log_is_judged_by_the_zeros_on_the_disk() {
+        let dir = TempDir::new().unwrap();
+        let store_keys = StoreKeys { key: Secret::random(), old: None };
+        let keyring = Unlocked::empty(dir.path(), &store_keys).into_keyring().unwrap();
+        let (whole, places) = written(&[100, 5_000, 70_000, 200, 40_000]);
+        for (record, (begin, end)) in places.iter().copied().enumerate().skip(1) {
+            // Each time with other noise.
+            for (from, to) in (0..5).flat_map(|_| blocks(begin, end, SECTOR_BYTES).take(3)) {
+                let (header, cipher) = keyring.create();
+                let mut stored = whole.clone();
+                cipher.stream.apply(ENCRYPTION_HEADER_BYTES as u64, &mut stored);
+                let tail = |parts: &[&[u8]]| {
+                    let file = [&header.encode()[..], &parts.concat()].concat();
+                    super::tail(&Log::of(file, Some(&keyring)).unwrap(), Records::Batches)
+                };
+                assert_eq!(tail(&[&stored]), Tail::Whole);
+                assert_eq!(tail(&[&stored[..begin], &[0; 40_000]]), Tail::Torn(begin));
+                if is_zero(&stored[from..to]) {
+                    continue;
+                }
+                stored[from..to].fill(0);
+                assert_eq!(tail(&[&stored[..end]]), Tail::Torn(begin));
+                assert_eq!(tail(&[&stored[..end], &[0; 40_000]]), Tail::Torn(begin));
+                if record + 1 < places.len() {
+                    assert_eq!(tail(&[&stored]), Tail::Damaged(begin));
                 }
             }
         }

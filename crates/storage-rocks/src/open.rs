@@ -10,8 +10,10 @@ use rocksdb::DB;
 use storage::{Engine, Engines, Space};
 
 use crate::disk_space::DiskSpace;
+use crate::encryption::StoreKeys;
+use crate::encryption::keyring::{KEYS_FILE, Keyring, Unlocked};
 use crate::engine::{Durability, RocksEngine};
-use crate::error::{OpenError, io_error, open_error};
+use crate::error::{KeyError, OpenError, io_error, open_error};
 use crate::log_tail;
 use crate::options::Options;
 
@@ -19,9 +21,11 @@ const FORMAT_FILE: &str = "FORMAT";
 const LOCK_FILE: &str = "LOCK";
 /// Version 2 stores transaction records and marks of intents in separate spans.
 const FORMAT_VERSION: u64 = 2;
+/// Version 2 with encrypted files. Only an encrypted directory has it, so that the others keep their way back.
+const ENCRYPTED_FORMAT_VERSION: u64 = 3;
 const TITLE: &str = "holdfast data directory";
 /// Each instance has its own directory.
-const INSTANCES: [&str; 2] = ["log", "data"];
+pub(crate) const INSTANCES: [&str; 2] = ["log", "data"];
 
 /// The engines of a data directory.
 #[derive(Clone)]
@@ -32,12 +36,18 @@ pub struct RocksEngines {
     pub log: RocksEngine,
     /// Whether this call has created the directory.
     pub created: bool,
+    pub(crate) keyring: Option<Arc<Keyring>>,
 }
 
 impl RocksEngines {
     /// The engines, in the form that the other crates use.
     pub fn engines(&self) -> Engines {
         Engines { data: Arc::new(self.data.clone()), log: Arc::new(self.log.clone()) }
+    }
+
+    /// Whether the files are encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        self.keyring.is_some()
     }
 
     /// Makes all writes durable, so that the next start replays nothing. Snapshots and cursors may still exist; the
@@ -52,6 +62,14 @@ impl RocksEngines {
 /// is locked until the last engine, snapshot and cursor is dropped.
 pub fn open(path: &Path, options: &Options) -> Result<RocksEngines, OpenError> {
     open_with(path, options, None)
+}
+
+/// Checks that [`open`] would accept these keys, and changes nothing. Other problems are left to [`open`].
+pub fn check_keys(path: &Path, keys: Option<&StoreKeys>) -> Result<(), OpenError> {
+    match read_format(path) {
+        Ok(Some(format)) => unlock(path, format, keys).map(drop),
+        Ok(None) | Err(_) => Ok(()),
+    }
 }
 
 /// [`open`]. With `new_data`, the data instance is a new one in the directory with that name.
@@ -80,23 +98,26 @@ pub(crate) fn open_with(
     }
     let lock = lock(path)?;
     // Read the format again, because another process may have created the engines meanwhile.
-    let state = match read_format(path)? {
-        Some(State::Creating) if !options.create => {
+    let format = match read_format(path)? {
+        Some(Format { state: State::Creating, .. }) if !options.create => {
             return Err(lost(path, "the engine's files are incomplete"));
         }
-        Some(state) => state,
+        Some(format) => format,
         None => {
-            write_format(path, State::Creating)?;
-            State::Creating
+            let format = Format { state: State::Creating, is_encrypted: options.keys.is_some() };
+            write_format(path, format)?;
+            format
         }
     };
+    let unlocked = unlock(path, format, options.keys.as_ref())?;
     probe(path)?;
+    let keyring = unlocked.map(Unlocked::into_keyring).transpose().map_err(|e| io_error(path, &e))?;
 
-    let created = state == State::Creating;
+    let created = format.state == State::Creating;
     for name in INSTANCES.into_iter().filter(|name| *name == "log" || new_data.is_none()) {
         let instance = path.join(name);
         match instance.join("CURRENT").exists() {
-            true => log_tail::repair(&instance).map_err(|e| io_error(path, &e))?,
+            true => log_tail::repair(&instance, keyring.as_deref()).map_err(|e| io_error(path, &e))?,
             // RocksDB writes CURRENT before it accepts any data, and the state `creating` means that there is no data
             // yet.
             false if created && instance.exists() => {
@@ -115,7 +136,7 @@ pub(crate) fn open_with(
         let at = path.join(name);
         crate::sorted_files::clear(&at).map_err(|e| io_error(path, &e))?;
         let settings = options
-            .instance(durability, created || new_data == Some(name))
+            .instance(durability, created || new_data == Some(name), keyring.as_ref())
             .map_err(|e| open_error(path, &e))?;
         let families = spaces.iter().map(|space| options.column_family(*space, &cache));
         let mut families = families.collect::<Result<Vec<_>, _>>().map_err(|e| open_error(path, &e))?;
@@ -123,15 +144,41 @@ pub(crate) fn open_with(
         families.push(rocksdb::ColumnFamilyDescriptor::new("default", rocksdb::Options::default()));
         let db = DB::open_cf_descriptors(&settings, &at, families).map_err(|e| open_error(path, &e))?;
         let disk_space = DiskSpace::new(&at, options.free_bytes.clone(), options.free_bytes_min);
-        Ok(RocksEngine::new(db, durability, spaces, disk_space, lock.clone()))
+        let sorted_format =
+            crate::sorted_files::format(keyring.as_ref()).map_err(|e| open_error(path, &e))?;
+        Ok(RocksEngine::new(db, durability, spaces, disk_space, sorted_format, lock.clone()))
     };
     let log = instance("log", Durability::Log, vec![Space::Log])?;
     let data = instance(new_data.unwrap_or("data"), Durability::Flush, vec![Space::Mvcc, Space::Local])?;
     options.damage.iter().for_each(|why| data.set_damage(why));
     if created {
-        write_format(path, State::Ready)?;
+        write_format(path, Format { state: State::Ready, ..format })?;
     }
-    Ok(RocksEngines { data, log, created })
+    Ok(RocksEngines { data, log, created, keyring })
+}
+
+/// The data keys, if the directory is encrypted. This must precede any look at the instances, whose files would seem
+/// damaged without the right keys (E4).
+fn unlock(path: &Path, format: Format, keys: Option<&StoreKeys>) -> Result<Option<Unlocked>, OpenError> {
+    let refused = |why| Err(OpenError::Key { path: path.to_owned(), why });
+    let has_data_keys = path.join(KEYS_FILE).exists();
+    match (format.is_encrypted, keys) {
+        (false, _) if has_data_keys => refused(KeyError::WrongFormat),
+        (false, None) => Ok(None),
+        (false, Some(_)) => refused(KeyError::NotEncrypted),
+        (true, None) => refused(KeyError::Missing),
+        (true, Some(keys)) if format.state == State::Creating && !has_data_keys && !holds_engine(path) => {
+            Ok(Some(Unlocked::empty(path, keys)))
+        }
+        (true, Some(keys)) => Unlocked::read(path, keys).map(Some),
+    }
+}
+
+/// The content of the FORMAT file.
+#[derive(Clone, Copy)]
+struct Format {
+    state: State,
+    is_encrypted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,8 +189,8 @@ enum State {
     Ready,
 }
 
-/// The state in the FORMAT file; `None` if there is no such file.
-fn read_format(path: &Path) -> Result<Option<State>, OpenError> {
+/// Reads the FORMAT file; `None` if there is no such file.
+fn read_format(path: &Path) -> Result<Option<Format>, OpenError> {
     let text = match fs::read(path.join(FORMAT_FILE)) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -159,30 +206,27 @@ fn read_format(path: &Path) -> Result<Option<State>, OpenError> {
     let damaged = || OpenError::Corrupt { path: path.to_owned(), why: format!("{FORMAT_FILE} is damaged") };
     let found = lines.next().and_then(|line| line.strip_prefix("format ")).and_then(|n| n.parse().ok());
     let found: u64 = found.ok_or_else(damaged)?;
-    if found != FORMAT_VERSION {
+    let is_encrypted = found == ENCRYPTED_FORMAT_VERSION;
+    if found != FORMAT_VERSION && !is_encrypted {
         return Err(OpenError::UnknownFormat { path: path.to_owned(), found, known: FORMAT_VERSION });
     }
     match lines.next() {
-        Some("state creating") => Ok(Some(State::Creating)),
-        Some("state ready") => Ok(Some(State::Ready)),
+        Some("state creating") => Ok(Some(Format { state: State::Creating, is_encrypted })),
+        Some("state ready") => Ok(Some(Format { state: State::Ready, is_encrypted })),
         _ => Err(damaged()),
     }
 }
 
 /// Replaces the FORMAT file atomically.
-fn write_format(path: &Path, state: State) -> Result<(), OpenError> {
-    let state = match state {
+fn write_format(path: &Path, format: Format) -> Result<(), OpenError> {
+    let state = match format.state {
         State::Creating => "creating",
         State::Ready => "ready",
     };
-    let text = format!("{TITLE}\nformat {FORMAT_VERSION}\nstate {state}\n");
+    let version = if format.is_encrypted { ENCRYPTED_FORMAT_VERSION } else { FORMAT_VERSION };
+    let text = format!("{TITLE}\nformat {version}\nstate {state}\n");
     let write = || -> io::Result<()> {
-        let temporary = temporary(path);
-        let mut file = fs::File::create(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path.join(FORMAT_FILE))?;
-        fs::File::open(path)?.sync_all()?;
+        replace_file(path, FORMAT_FILE, text.as_bytes())?;
         // Sync the parent too, so that the directory itself survives a crash.
         match path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             Some(parent) => fs::File::open(parent)?.sync_all(),
@@ -190,6 +234,16 @@ fn write_format(path: &Path, state: State) -> Result<(), OpenError> {
         }
     };
     write().map_err(|e| io_error(path, &e))
+}
+
+/// Replaces a file of the directory atomically and durably.
+pub(crate) fn replace_file(path: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    let temporary = temporary(path, name);
+    let mut file = fs::File::create(&temporary)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(&temporary, path.join(name))?;
+    fs::File::open(path)?.sync_all()
 }
 
 /// Whether the directory contains an instance, or a part of one.
@@ -226,19 +280,21 @@ fn lock(path: &Path) -> Result<Arc<fs::File>, OpenError> {
 
 /// Checks that a file can be created. A read-only or full device should be reported now, not at a later write.
 fn probe(path: &Path) -> Result<(), OpenError> {
-    let at = temporary(path);
+    let at = temporary(path, FORMAT_FILE);
     fs::File::create(&at).and_then(|_| fs::remove_file(&at)).map_err(|e| io_error(path, &e))
 }
 
-fn temporary(path: &Path) -> PathBuf {
-    path.join(format!("{FORMAT_FILE}.tmp"))
+fn temporary(path: &Path, name: &str) -> PathBuf {
+    path.join(format!("{name}.tmp"))
 }
 
 /// Whether the directory is empty, except for files of an interrupted start or of a new file system.
 fn is_empty(path: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
-        if name != "lost+found" && name != LOCK_FILE && Some(name.as_os_str()) != temporary(path).file_name()
+        if name != "lost+found"
+            && name != LOCK_FILE
+            && Some(name.as_os_str()) != temporary(path, FORMAT_FILE).file_name()
         {
             return Ok(false);
         }

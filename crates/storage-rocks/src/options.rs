@@ -1,5 +1,7 @@
 //! The options of the RocksDB instances, and the reasons for them.
 
+use std::sync::Arc;
+
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode, LogLevel,
     SliceTransform,
@@ -8,6 +10,9 @@ use storage::Space;
 use storage::keys::{self, SUFFIX_LEN};
 
 use crate::disk_space::{FreeBytes, free_bytes};
+use crate::encryption::StoreKeys;
+use crate::encryption::file_system::encrypt;
+use crate::encryption::keyring::Keyring;
 use crate::engine::Durability;
 
 /// Options of the storage engines. The defaults are for a node with a few gigabytes of memory.
@@ -38,6 +43,8 @@ pub struct Options {
     /// What is known to be damaged in the data instance. Then it is not compacted: a compaction that reads the damaged
     /// file would fail, and end all writes.
     pub damage: Option<String>,
+    /// The keys of an encrypted directory. With them, a new directory is encrypted.
+    pub keys: Option<StoreKeys>,
 }
 
 impl Default for Options {
@@ -53,6 +60,7 @@ impl Default for Options {
             free_bytes_min: 256 << 20,
             free_bytes: free_bytes(),
             damage: None,
+            keys: None,
         }
     }
 }
@@ -67,11 +75,18 @@ impl Options {
         &self,
         durability: Durability,
         create: bool,
+        keyring: Option<&Arc<Keyring>>,
     ) -> Result<rocksdb::Options, rocksdb::Error> {
         // This option has no setter. RocksDB must not flush by itself when it closes: a clean stop syncs explicitly,
         // and any other stop counts as a crash.
         let mut base = rocksdb::Options::default();
         let mut options = base.get_options_from_string("avoid_flush_during_shutdown=true")?;
+        if let Some(keyring) = keyring {
+            // Nothing else makes RocksDB replace the manifest of an open instance, which a rotation of keys needs.
+            let renewal = "max_manifest_file_size=1;max_manifest_space_amp_pct=50";
+            options = options.get_options_from_string(renewal)?;
+            encrypt(&mut options, keyring);
+        }
         options.create_if_missing(create);
         options.create_missing_column_families(create);
         options.set_paranoid_checks(true);

@@ -15,6 +15,8 @@ use crate::options::Options;
 const DATA: &str = "data";
 const NEW: &str = "data.new";
 const DAMAGED: &str = "data.damaged";
+/// The directories that a replacement adds.
+pub(crate) const INSTANCES: [&str; 2] = [NEW, DAMAGED];
 
 /// Whether there is a data instance to replace. A missing one may be a volume that is not mounted, and a link points to
 /// another disk.

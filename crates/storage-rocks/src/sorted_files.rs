@@ -4,26 +4,35 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock};
 
 use rocksdb::{Cache, SstFileWriter};
 use storage::sorted::{Sorted, SortedFile, SortedWriter};
 use storage::{Error, Op, Result, Space, WriteBatch};
 
+use crate::encryption::file_system::encrypt;
+use crate::encryption::keyring::Keyring;
 use crate::engine::Shared;
 use crate::error::engine_error;
 use crate::options::Options;
 
-const DIRECTORY: &str = "incoming";
+pub(crate) const DIRECTORY: &str = "incoming";
 /// Fewer bytes than this stay in memory: small files make reads slower.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// A file ends at about the size of those that compactions write.
 const FILE_BYTES: u64 = 32 << 20;
 
-/// The format of the files. A writer only borrows it.
-static FORMAT: LazyLock<std::result::Result<rocksdb::Options, rocksdb::Error>> =
-    LazyLock::new(|| Options::default().family(Space::Mvcc, &Cache::new_lru_cache(0)));
+/// The format of the files.
+pub(crate) fn format(
+    keyring: Option<&Arc<Keyring>>,
+) -> std::result::Result<rocksdb::Options, rocksdb::Error> {
+    let mut options = Options::default().family(Space::Mvcc, &Cache::new_lru_cache(0))?;
+    if let Some(keyring) = keyring {
+        encrypt(&mut options, keyring);
+    }
+    Ok(options)
+}
 
 /// Deletes the files that the last process has left in an instance.
 pub(crate) fn clear(instance: &Path) -> io::Result<()> {
@@ -35,11 +44,11 @@ pub(crate) fn clear(instance: &Path) -> io::Result<()> {
 
 /// Writes sorted entries to SST files that RocksDB can ingest.
 pub(crate) struct FileWriter {
+    /// Writes the last of the files. It borrows from `shared`, so it must be dropped first.
+    open: Option<SstFileWriter<'static>>,
     shared: Arc<Shared>,
     /// The entries, until there is a file.
     batch: WriteBatch,
-    /// Writes the last of the files.
-    open: Option<SstFileWriter<'static>>,
     files: Vec<SortedFile>,
 }
 
@@ -68,7 +77,9 @@ impl FileWriter {
         std::fs::create_dir_all(&directory)
             .map_err(|e| Error::Io(format!("{}: {e}", directory.display())))?;
         let file = SortedFile(directory.join(format!("{}.sst", NUMBER.fetch_add(1, Ordering::Relaxed))));
-        let writer = SstFileWriter::create(FORMAT.as_ref().map_err(engine_error)?);
+        let writer = SstFileWriter::create(&self.shared.sorted_format);
+        // SAFETY: no writer outlives `self`, which holds the format by an `Arc` until after `open` is dropped.
+        let writer = unsafe { std::mem::transmute::<SstFileWriter<'_>, SstFileWriter<'static>>(writer) };
         writer.open(file.path()).map_err(|e| engine_error(&e))?;
         self.files.push(file);
         Ok(writer)

@@ -2,10 +2,12 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::ops::{Deref, DerefMut};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use security::sealing::{Keystream, Secret};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Temporary files are on the same disk as the data, and in the same process. They must use neither the reserve of the
@@ -14,20 +16,35 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub struct TempRoom {
     is_there: Arc<dyn Fn() -> bool + Send + Sync>,
     files: Arc<Semaphore>,
+    is_encrypted: bool,
 }
 
 /// An open file without a name. The system frees it when it is closed.
 #[derive(Debug)]
 pub struct TempFile {
     file: File,
+    cipher: Option<Box<Cipher>>,
     _permit: OwnedSemaphorePermit,
+}
+
+/// Its key is random, and is stored nowhere (E6).
+#[derive(Debug)]
+struct Cipher {
+    stream: Keystream,
+    /// The end of the last write.
+    used: AtomicU64,
 }
 
 impl TempRoom {
     /// Room for `files_max` open files. `is_there` is called before each new file.
     pub fn new(files_max: usize, is_there: impl Fn() -> bool + Send + Sync + 'static) -> TempRoom {
         let files = Arc::new(Semaphore::new(files_max.min(Semaphore::MAX_PERMITS)));
-        TempRoom { is_there: Arc::new(is_there), files }
+        TempRoom { is_there: Arc::new(is_there), files, is_encrypted: false }
+    }
+
+    /// Says whether the files are encrypted.
+    pub fn encrypted(self, is_encrypted: bool) -> TempRoom {
+        TempRoom { is_encrypted, ..self }
     }
 
     /// Whether the disk has space for more.
@@ -49,7 +66,37 @@ impl TempRoom {
         })?;
         let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
         fs::remove_file(path)?;
-        Ok(TempFile { file, _permit: permit })
+        let cipher =
+            || Box::new(Cipher { stream: Keystream::new(&Secret::random()), used: AtomicU64::new(0) });
+        Ok(TempFile { file, cipher: self.is_encrypted.then(cipher), _permit: permit })
+    }
+}
+
+impl TempFile {
+    /// Writes at an offset after all earlier writes. It may overwrite `bytes`.
+    ///
+    /// # Errors
+    /// Those of the file system. An encrypted file refuses an earlier offset, where its cipher would repeat (E3).
+    pub fn write_all_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        if let Some(cipher) = &self.cipher {
+            if cipher.used.fetch_max(offset + bytes.len() as u64, Ordering::Relaxed) > offset {
+                return Err(io::Error::other("an encrypted file is written only once"));
+            }
+            cipher.stream.apply(offset, bytes);
+        }
+        self.file.write_all_at(bytes, offset)
+    }
+
+    /// Fills `bytes` with what was written at this offset.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        self.file.read_exact_at(bytes, offset)?;
+        if let Some(cipher) = &self.cipher {
+            cipher.stream.apply(offset, bytes);
+        }
+        Ok(())
     }
 }
 
@@ -66,20 +113,6 @@ impl std::fmt::Debug for TempRoom {
     }
 }
 
-impl Deref for TempFile {
-    type Target = File;
-
-    fn deref(&self) -> &File {
-        &self.file
-    }
-}
-
-impl DerefMut for TempFile {
-    fn deref_mut(&mut self) -> &mut File {
-        &mut self.file
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,5 +126,21 @@ mod tests {
         drop(first);
         room.create(&path).unwrap();
         assert!(!path.exists());
+    }
+
+    #[test]
+    fn an_encrypted_file_hides_its_bytes_and_is_written_once() {
+        let dir = tempfile::tempdir().unwrap();
+        for is_encrypted in [false, true] {
+            let file = TempRoom::default().encrypted(is_encrypted).create(&dir.path().join("file")).unwrap();
+            file.write_all_at(&mut b"a row, and ".to_owned(), 0).unwrap();
+            file.write_all_at(&mut b"another row".to_owned(), 11).unwrap();
+            let mut bytes = [0; 11];
+            file.read_exact_at(&mut bytes, 7).unwrap();
+            assert_eq!(&bytes, b"and another");
+            file.file.read_exact_at(&mut bytes, 7).unwrap();
+            assert_eq!(&bytes != b"and another", is_encrypted);
+            assert_eq!(file.write_all_at(&mut [0], 21).is_err(), is_encrypted);
+        }
     }
 }

@@ -94,6 +94,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("openraft", &["replica"]),
     ("tonic", &["rpc"]),
     ("rocksdb", &["storage-rocks"]),
+    ("librocksdb-sys", &["storage-rocks"]),
     ("sqlparser", &["import"]),
     ("rustls", &["security"]),
     ("object_store", &["s3-client"]),

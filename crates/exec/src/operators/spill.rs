@@ -3,7 +3,6 @@
 //! A file is unlinked as soon as it is created, and lives as long as its handle. So no file is left behind if the
 //! process dies. Each value is written with its kind, so that a reader needs no types.
 
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use datum::wire::Wire;
@@ -55,7 +54,7 @@ impl SpillFile {
         self.len
     }
 
-    pub async fn append(&mut self, bytes: Vec<u8>, node: &Node, counters: &SessionCounters) -> Result<()> {
+    pub async fn append(&mut self, mut bytes: Vec<u8>, node: &Node, counters: &SessionCounters) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
@@ -67,7 +66,7 @@ impl SpillFile {
             None => self.file.insert(Arc::new(create(self.kind, node).await?)).clone(),
         };
         let (at, count) = (self.len, bytes.len() as u64);
-        node.env.run_blocking(move || file.write_all_at(&bytes, at)).await.map_err(io)?;
+        node.env.run_blocking(move || file.write_all_at(&mut bytes, at)).await.map_err(io)?;
         counters.add(Counter::TempFiles, u64::from(at == 0));
         counters.add(Counter::TempBytes, count);
         self.len += count;

@@ -498,7 +498,8 @@ impl Start {
                 spill_dir: Some(config.temp_dir.join("txn")),
                 temp_room: txn::TempRoom::new(config.descriptors.temporary_files, move || {
                     disk.health() == Health::Ok
-                }),
+                })
+                .encrypted(config.encrypts_temp_files),
                 commit_deadline: commits.commit_deadline.min(config.commit_deadline_max),
                 commit_deadline_open: config.commit_deadline_max,
                 unavailable_max: UNAVAILABLE_MAX,

@@ -2,6 +2,7 @@
 
 mod conformance;
 mod directory;
+mod encryption;
 mod ingest;
 mod reclaim;
 mod shared_snapshots;

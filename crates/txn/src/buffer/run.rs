@@ -9,8 +9,7 @@
 //! crash happens between the two calls, the file is removed when the directory is opened the next time.
 
 use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -246,7 +245,8 @@ impl RunWriter {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.file.write_all(&self.out).map_err(io_error)?;
+        let at = self.offset - self.out.len() as u64;
+        self.file.write_all_at(&mut self.out, at).map_err(io_error)?;
         self.out.clear();
         Ok(())
     }

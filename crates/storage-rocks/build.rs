@@ -1,0 +1,28 @@
+//! Compiles the encrypting file system, which extends classes of RocksDB.
+//!
+//! `librocksdb-sys` has the headers, also when it links the library of `cargo xtask setup`. Both builds of the library
+//! have C++20, RTTI and no assertions, and so has this file.
+
+use std::env;
+use std::path::PathBuf;
+
+const SOURCE: &str = "src/encryption/file_system.cc";
+
+fn main() {
+    println!("cargo::rerun-if-changed={SOURCE}");
+    let package = env::var_os("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys says where it is");
+    // `librocksdb-sys` reads the same variable, for a library of the system.
+    println!("cargo::rerun-if-env-changed=ROCKSDB_INCLUDE_DIR");
+    let headers = env::var_os("ROCKSDB_INCLUDE_DIR").unwrap_or_else(|| "rocksdb/include".into());
+    cc::Build::new()
+        .cpp(true)
+        .std("c++20")
+        .define("NDEBUG", "1")
+        .flag("-isystem")
+        .flag(PathBuf::from(package).join(headers))
+        // The linker may prefer this file's copy of an inline function to that of the library.
+        .opt_level(3)
+        .debug(false)
+        .file(SOURCE)
+        .compile("holdfast_file_system");
+}
