@@ -1,0 +1,119 @@
+//! [`Location`]: a parsed URL of a store.
+
+pub(crate) mod s3;
+
+use std::fmt;
+
+use base::NodeId;
+use serde::{Deserialize, Serialize};
+
+use self::s3::S3Location;
+use crate::{Error, check_folder, redact};
+
+/// Where files are. `Display` and `Debug` hide secrets.
+///
+/// Jobs store it with postcard: new variants go to the end, and released ones never change.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Location {
+    /// A folder below the `--external-io-dir` of a node.
+    NodeLocal {
+        /// The node.
+        node: NodeId,
+        /// The folder; may be empty.
+        path: String,
+    },
+    /// A folder in a bucket.
+    S3(S3Location),
+}
+
+impl Location {
+    /// Parses a URL. `here` is the node that `nodelocal://self` means.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] with the cause.
+    pub fn parse(url: &str, here: NodeId) -> Result<Location, Error> {
+        parse(url.trim(), here).map_err(|why| Error::Invalid(format!("invalid URL {:?}: {why}", redact(url))))
+    }
+
+    /// The scheme of its URL.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Location::NodeLocal { .. } => "nodelocal",
+            Location::S3(_) => "s3",
+        }
+    }
+
+    /// Whether both name the same files, whatever their credentials and options.
+    pub fn is_same_place(&self, other: &Location) -> bool {
+        match (self, other) {
+            (Location::S3(a), Location::S3(b)) => {
+                (&a.endpoint, &a.bucket, &a.path) == (&b.endpoint, &b.bucket, &b.path)
+            }
+            _ => self == other,
+        }
+    }
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Location::NodeLocal { node, path } => write!(f, "nodelocal://{}/{}", node.0, encode(path)),
+            Location::S3(location) => fmt::Display::fmt(location, f),
+        }
+    }
+}
+
+impl fmt::Debug for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+fn parse(url: &str, here: NodeId) -> Result<Location, String> {
+    let (place, query) = url.split_once('?').unwrap_or((url, ""));
+    let (scheme, rest) = place.split_once("://").unwrap_or_default();
+    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+    match scheme.to_ascii_lowercase().as_str() {
+        "nodelocal" if !query.is_empty() => Err("nodelocal takes no parameters".to_owned()),
+        "nodelocal" => {
+            let id = host.parse().ok().filter(|id| *id > 0).map(NodeId);
+            let node = if host == "self" { Some(here) } else { id };
+            let node = node.ok_or("nodelocal:// must be followed by the id of a node, or by self")?;
+            Ok(Location::NodeLocal { node, path: folder(path)? })
+        }
+        "s3" => {
+            // First, because the path may be the rest of a password.
+            s3::check_bucket(host)?;
+            S3Location::parse(host, folder(path)?, query).map(Location::S3)
+        }
+        _ => Err("it must begin with nodelocal:// or s3://".to_owned()),
+    }
+}
+
+/// The folder that the path of a URL names.
+fn folder(path: &str) -> Result<String, String> {
+    let path = decode(path).ok_or("the path has an invalid percent escape")?;
+    if path.contains('=') && path.to_ascii_uppercase().contains("AWS_") {
+        return Err("a \"?\" must come between the path and the parameters".to_owned());
+    }
+    let path = path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&path);
+    check_folder(path).map_err(|error| error.to_string())?;
+    Ok(path.to_owned())
+}
+
+/// Undoes percent escapes. A `+` stays: secret keys have it, and none has a space.
+fn decode(text: &str) -> Option<String> {
+    let (mut bytes, mut decoded) = (text.bytes(), Vec::new());
+    while let Some(byte) = bytes.next() {
+        let mut digit = || char::from(bytes.next()?).to_digit(16);
+        decoded.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
+    }
+    String::from_utf8(decoded).ok()
+}
+
+fn encode(path: &str) -> String {
+    path.replace('%', "%25").replace('?', "%3F")
+}
+
+#[cfg(test)]
+mod tests;
