@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::graph::Graph;
 use crate::planted::{self, Bug};
@@ -38,6 +38,10 @@ impl Waits {
                 let changes = self.changes();
                 if changes.is_empty() {
                     self.alarm.notified().await;
+                    // Each wait for a row rings, but on a sole node these need no search. They must not each cost a wake-up.
+                    if self.is_alone() && self.changes().is_empty() {
+                        sleep(AGE_MAX).await;
+                    }
                     continue;
                 }
                 let pause = last_cycle.map_or(PAUSE_MAX, |at| at.elapsed() / PAUSE_DIVISOR);

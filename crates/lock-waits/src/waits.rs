@@ -266,11 +266,15 @@ impl Waits {
         answers
     }
 
+    pub(crate) fn is_alone(&self) -> bool {
+        self.peers.get().is_none_or(|peers| peers.is_alone())
+    }
+
     /// When each wait that could be in an unknown cycle began, or last got other blockers.
     pub(crate) fn changes(&self) -> Vec<Instant> {
         let mut changes: Vec<Instant> = self.inner.lock().waits.values().map(|entry| entry.since).collect();
         // The leaseholders of one node refuse cycles among their own waits.
-        if !changes.is_empty() || self.peers.get().is_some_and(|peers| !peers.is_alone()) {
+        if !changes.is_empty() || !self.is_alone() {
             changes.extend(self.rows.get().into_iter().flat_map(|rows| rows.changes()));
         }
         changes
