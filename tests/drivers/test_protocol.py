@@ -21,7 +21,7 @@ def test_results_wait_for_flush_or_sync(database):
         wire.send_query_params(b"SELECT 1", None)
         wire.send_query_params(b"SELECT pg_advisory_lock(81)", None)
         wire.flush()
-        eventually(lambda: other.execute("SELECT FROM pg_locks WHERE objid = 81 AND granted").rowcount == 1)
+        eventually(lambda: other.execute("SELECT pg_try_advisory_xact_lock(81)").fetchone() == (False,))
         assert select.select([wire.socket], [], [], 0.2)[0] == []
         wire.send_flush_request()
         wire.flush()
