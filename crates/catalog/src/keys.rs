@@ -3,6 +3,7 @@
 //! ```text
 //!   02 a d                         the nodes that leave or have left the cluster
 //!   02 a i                         the next free id
+//!   02 a j …                       jobs and schedules (`jobs::keys`)
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
 //!   02 a r                         the next free range id
@@ -10,6 +11,7 @@
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
 //!   02 a u <scope> <node> <id>     what a node has counted of a table, an index or a database
 //!   02 a w <node>                  sessions of the node that wait for advisory locks, and the locks that they hold
+//!   02 a x <name>                  an external connection
 //!   02 a n <node>                  the last heartbeat of a gateway node with temporary schemas
 //!   02 c b <table> …               the barriers of strong locks on a table
 //!   02 c d <id>                    a descriptor (database, schema, table, sequence, role …)
@@ -116,6 +118,16 @@ pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
 /// The next free id.
 pub fn next_id() -> Key {
     Key::from(apart(b'i'))
+}
+
+/// The prefix of the keys of jobs and schedules.
+pub fn jobs() -> Key {
+    Key::from(apart(b'j'))
+}
+
+/// An external connection.
+pub fn external_connection(name: &str) -> Key {
+    Key::from([&apart(b'x'), name.as_bytes()].concat())
 }
 
 /// The last node id that was assigned.

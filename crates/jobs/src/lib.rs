@@ -1,1 +1,141 @@
-//! Jobs.
+//! Durable jobs and schedules: long work that belongs to the cluster, and goes on at another node after a crash.
+//! docs/internals/jobs.md has the invariants J1 to J6.
+//!
+//! ```text
+//!   Jobs::submit, a schedule ──► job record ──► a node claims it ──► Worker::run
+//!                                                                       │ Run::begin_stage
+//!                                piece records ──► all nodes claim them ──► Worker::run_piece
+//! ```
+//! All state is in the database. Messages between nodes only say "look now", and may be lost.
+//! This crate does not know what a job does: each kind of job brings a [`Worker`], and a [`Planner`] if it has schedules.
+
+mod claims;
+mod control;
+mod ending;
+mod error;
+mod keys;
+mod piece;
+pub mod planted;
+mod protection;
+mod records;
+mod recurrence;
+mod run;
+mod runner;
+mod schedules;
+mod status;
+mod worker;
+
+use std::sync::{Arc, OnceLock};
+
+use base::env::Env;
+use base::metrics::{Counter, Registry};
+use base::{NodeId, Timestamp};
+use proto::BoxFuture;
+use tokio::sync::watch;
+use txn::{Coordinator, Transaction, TxnOptions};
+
+pub use control::Action;
+pub use error::{Error, Problem, Result};
+pub use piece::PieceRun;
+pub use records::{JobId, Schedule, ScheduleId, decode, encode};
+pub use recurrence::Recurrence;
+pub use run::{NewPiece, Run, Stage};
+pub use runner::Kinds;
+pub use schedules::{NewSchedule, ScheduleRef};
+pub use status::{JobStatus, ScheduleStatus, State};
+pub use worker::{Event, NewJob, Outcome, Planner, Worker};
+
+/// The other nodes of the cluster.
+pub trait Peers: Send + Sync + 'static {
+    /// Whether the cluster has no other node.
+    fn is_alone(&self) -> bool;
+
+    /// Whether a node can be reached now.
+    fn is_live(&self, node: NodeId) -> bool;
+
+    /// Calls [`Jobs::wake`] at all other nodes that can be reached.
+    fn wake(&self) -> BoxFuture<'_, ()>;
+}
+
+/// The jobs and schedules of the cluster, as one node reaches them.
+pub struct Jobs {
+    coordinator: Arc<Coordinator>,
+    env: Env,
+    metrics: Registry,
+    peers: OnceLock<Arc<dyn Peers>>,
+    /// Tells the tasks of this node that records have changed.
+    changed: watch::Sender<()>,
+    /// The schedules as the runner has last read them.
+    known_schedules: parking_lot::Mutex<Vec<Schedule>>,
+}
+
+impl Jobs {
+    /// Access to the jobs. The node takes part in their work only during [`Jobs::work`].
+    pub fn new(coordinator: Arc<Coordinator>, env: Env, metrics: &Registry) -> Arc<Jobs> {
+        Arc::new(Jobs {
+            coordinator,
+            env,
+            metrics: metrics.clone(),
+            peers: OnceLock::new(),
+            changed: watch::Sender::new(()),
+            known_schedules: parking_lot::Mutex::default(),
+        })
+    }
+
+    /// Connects it to the other nodes. Only the first call counts.
+    pub fn set_peers(&self, peers: Arc<dyn Peers>) {
+        self.peers.get_or_init(|| peers);
+    }
+
+    /// Makes this node read the records again.
+    pub fn wake(&self) {
+        self.changed.send_replace(());
+    }
+
+    /// Makes all nodes read the records again.
+    async fn wake_all(&self) {
+        self.wake();
+        if let Some(peers) = self.peers.get() {
+            peers.wake().await;
+        }
+    }
+
+    fn ended(&self, kind: &str, state: State) -> Counter {
+        let labels = [("kind", kind), ("state", state.name())];
+        self.metrics.counter("jobs_ended_total", &labels, "Jobs that have ended at this node.")
+    }
+
+    async fn now(&self) -> txn::Result<Timestamp> {
+        Ok(self.coordinator.clock().wait_now().await?)
+    }
+
+    /// Runs `body` in a transaction, again after conflicts. `context` lends it the caller's values.
+    async fn transact<C: Sync, T>(
+        &self,
+        context: &C,
+        body: impl for<'t> Fn(&'t mut Transaction, &'t C) -> BoxFuture<'t, txn::Result<T>>,
+    ) -> txn::Result<T> {
+        let (mut options, mut attempt) = (TxnOptions::default(), 0);
+        loop {
+            let mut txn = self.coordinator.wait_begin(options.clone()).await?;
+            txn.begin_statement()?;
+            options.first_attempt = Some(txn.first_attempt());
+            let result = match body(&mut txn, context).await {
+                Ok(out) => txn.commit().await.map(|_| out),
+                Err(error) => {
+                    txn.rollback();
+                    Err(error)
+                }
+            };
+            match result {
+                Err(error)
+                    if error.is_retryable() && attempt + 1 < self.coordinator.settings().attempts_max =>
+                {
+                    self.coordinator.before_retry(&error, attempt).await;
+                    attempt += 1;
+                }
+                result => return result,
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Taking, checking and giving back the claim of a task (J1).
+
+use std::time::Duration;
+
+use base::Timestamp;
+use txn::Transaction;
+
+use crate::error::{Error, replaced};
+use crate::keys;
+use crate::planted::{self, Bug};
+use crate::records::{self, Claim, Holder, Job, JobId, Piece};
+
+/// A task fails with this error from outside of the cluster in a row.
+const EXTERNAL_FAILURES_MAX: u32 = 3;
+const PAUSE_MIN: Duration = Duration::from_millis(250);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+
+impl Claim {
+    fn is_held_by(&self, holder: Holder) -> bool {
+        self.holder == Some(holder) || planted::on(Bug::JobIgnoresClaim)
+    }
+
+    /// The task has made progress.
+    pub(crate) fn forget_failures(&mut self) {
+        *self = Claim { holder: self.holder, ..Claim::default() };
+    }
+
+    /// Gives the claim back after an error. Returns the error if the task is not tried again.
+    pub(crate) fn release<'a>(&mut self, error: &'a Error, now: Timestamp) -> Option<&'a datum::Error> {
+        let cause = match error {
+            Error::Replaced => None,
+            Error::Interrupted(cause) => Some(cause),
+            Error::External(cause) if self.external_failures + 1 < EXTERNAL_FAILURES_MAX => {
+                self.external_failures += 1;
+                Some(cause)
+            }
+            Error::External(cause) | Error::Failed(cause) => {
+                *self = Claim::default();
+                return Some(cause);
+            }
+        };
+        self.holder = None;
+        self.not_before = now.add(PAUSE_MIN.saturating_mul(1 << self.failures.min(16)).min(PAUSE_MAX));
+        self.failures = self.failures.saturating_add(1);
+        self.last_error = cause.map(|cause| cause.fields().message.clone());
+        None
+    }
+}
+
+/// The record of a job that `holder` has claimed. The transaction cannot commit once that is no longer true.
+pub(crate) async fn held_job(txn: &mut Transaction, id: JobId, holder: Holder) -> txn::Result<Job> {
+    let job: Option<Job> = records::get(txn, keys::job(id)).await?;
+    job.filter(|job| job.claim.is_held_by(holder)).ok_or_else(replaced)
+}
+
+/// The same for a piece.
+pub(crate) async fn held_piece(
+    txn: &mut Transaction,
+    (id, number): (JobId, u32),
+    holder: Holder,
+) -> txn::Result<Piece> {
+    let piece: Option<Piece> = records::get(txn, keys::piece(id, number)).await?;
+    piece.filter(|piece| piece.claim.is_held_by(holder)).ok_or_else(replaced)
+}

@@ -1,0 +1,145 @@
+//! [`Recurrence`]: when a schedule is due.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use base::Timestamp;
+use chrono::DateTime;
+use croner::Cron;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use serde::{Deserialize, Serialize};
+
+const TEXT_BYTES_MAX: usize = 256;
+const SECONDS_MAX: u64 = 366 * 86_400;
+
+/// A cron expression in UTC, or `@every` with a duration. It is stored as its text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recurrence(String);
+
+enum Rule {
+    Every(Duration),
+    Cron(Box<Cron>),
+}
+
+impl Recurrence {
+    /// Checks a text.
+    ///
+    /// # Errors
+    /// 22023 if it is no recurrence, or if no time matches it.
+    pub fn parse(text: &str) -> Result<Recurrence> {
+        if text.len() > TEXT_BYTES_MAX {
+            let message = format!("a recurrence has at most {TEXT_BYTES_MAX} bytes");
+            return Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message));
+        }
+        let recurrence = Recurrence(text.trim().to_owned());
+        let why = match recurrence.rule() {
+            Ok(_) if recurrence.next(Timestamp::ZERO) != Timestamp::MAX => return Ok(recurrence),
+            Ok(_) => "No date matches it.".to_owned(),
+            Err(why) => why,
+        };
+        Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("invalid recurrence \"{text}\""))
+            .detail(why)
+            .hint("Write the five fields of cron, @hourly, @daily, @weekly, @monthly, or '@every 10s'."))
+    }
+
+    /// The first time after `after`. [`Timestamp::MAX`] if there is none.
+    pub fn next(&self, after: Timestamp) -> Timestamp {
+        let by_cron = |cron: &Cron| {
+            let from = DateTime::from_timestamp(i64::try_from(after.wall / 1_000_000_000).ok()?, 0)?;
+            let nanos = cron.find_next_occurrence(&from, false).ok()?.timestamp_nanos_opt()?;
+            Some(Timestamp::new(u64::try_from(nanos).ok()?, 0))
+        };
+        match self.rule() {
+            Ok(Rule::Every(interval)) => after.add(interval),
+            Ok(Rule::Cron(cron)) => by_cron(&cron).unwrap_or(Timestamp::MAX),
+            Err(_) => Timestamp::MAX,
+        }
+    }
+
+    /// The time between its next two runs.
+    pub fn interval(&self, now: Timestamp) -> Duration {
+        let first = self.next(now);
+        Duration::from_nanos(self.next(first).wall.saturating_sub(first.wall))
+    }
+
+    fn rule(&self) -> std::result::Result<Rule, String> {
+        let text = self.0.to_ascii_lowercase();
+        if let Some(duration) = text.strip_prefix("@every") {
+            let seconds = seconds(duration).filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+            let why = "@every takes a duration from 1s to 366d, in the units s, m, h and d.";
+            return seconds
+                .map(|seconds| Rule::Every(Duration::from_secs(seconds)))
+                .ok_or_else(|| why.into());
+        }
+        // With a sixth field, implementations of cron disagree about which one is new.
+        if !text.is_ascii() || !text.starts_with('@') && text.split_whitespace().count() != 5 {
+            return Err(
+                "A cron expression has five fields: minute, hour, day, month, day of the week.".into()
+            );
+        }
+        Cron::from_str(&text).map(|cron| Rule::Cron(Box::new(cron))).map_err(|error| error.to_string())
+    }
+}
+
+/// The seconds of a text such as `1h30m` or `10 seconds`.
+fn seconds(text: &str) -> Option<u64> {
+    let (mut rest, mut total) = (text.trim(), 0_u64);
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
+        let after = after.trim_start();
+        let (unit, after) =
+            after.split_at(after.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(after.len()));
+        let unit = match unit {
+            "s" | "sec" | "second" | "seconds" => 1,
+            "m" | "min" | "minute" | "minutes" => 60,
+            "h" | "hour" | "hours" => 3_600,
+            "d" | "day" | "days" => 86_400,
+            _ => return None,
+        };
+        total = total.checked_add(number.parse::<u64>().ok()?.checked_mul(unit)?)?;
+        rest = after.trim_start();
+    }
+    Some(total)
+}
+
+impl fmt::Display for Recurrence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_run() {
+        // Thursday, 1970-01-01 01:00:30.5 UTC.
+        let now = Timestamp::new(3_630_500_000_000, 0);
+        for (text, seconds) in [
+            ("@every 10s", 3_640),
+            (" @EVERY 1h30m ", 9_030),
+            ("@every 2 minutes", 3_750),
+            ("@hourly", 7_200),
+            ("@daily", 86_400),
+            ("@weekly", 3 * 86_400),
+            ("*/5 * * * *", 3_900),
+            ("0 3 * * fri", 86_400 + 3 * 3_600),
+        ] {
+            assert_eq!(Recurrence::parse(text).unwrap().next(now).wall / 1_000_000_000, seconds, "{text}");
+        }
+    }
+
+    #[test]
+    fn other_texts_are_refused() {
+        let huge = "@every 99999999999999999999d";
+        for text in ["", "daily", "@every", "@every 0s", "@every 10", "@every 5ms", "@every -1s", huge]
+            .into_iter()
+            .chain(["* * * * * *", "61 * * * *", "0 0 30 2 *", "é * * * *", "@sometimes", "*/0 * * * *"])
+        {
+            assert_eq!(Recurrence::parse(text).unwrap_err().code(), "22023", "{text}");
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! [`Run`]: a job in the hands of its worker.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
+
+use base::{NodeId, Timestamp};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use txn::{ScanOptions, Transaction};
+
+use crate::claims::held_job;
+use crate::error::{Error, Result};
+use crate::records::{self, Claim, Holder, Job, JobId, Phase, Piece, PieceState, encode};
+use crate::{Jobs, keys};
+
+/// How often a job looks at its pieces, in case a message was lost.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often a job whose pieces advance renews its protection (J6).
+const RENEW_EVERY: Duration = Duration::from_secs(600);
+
+/// A step of a job that consists of pieces.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stage {
+    /// From 1. Later stages have higher numbers.
+    pub number: u8,
+    /// What it does, for people.
+    pub activity: String,
+    /// Its part of the job's progress.
+    pub percent: Range<u8>,
+}
+
+/// A piece to be created.
+pub struct NewPiece {
+    /// For [`crate::PieceRun::input`].
+    pub input: Bytes,
+    /// Its size, compared with the other pieces.
+    pub weight: u64,
+    /// The node that should run it.
+    pub near: Option<NodeId>,
+}
+
+/// One attempt to run or revert a job.
+pub struct Run {
+    pub(crate) jobs: Arc<Jobs>,
+    pub(crate) holder: Holder,
+    /// The record at the time of the claim.
+    pub(crate) job: Job,
+    details: Bytes,
+    checkpoint: Option<Bytes>,
+    stage: AtomicU8,
+}
+
+impl Run {
+    /// Claims a job, if its claim is still `seen`. That also stops commits of earlier attempts that are under way.
+    pub(crate) async fn claim(
+        jobs: &Arc<Jobs>,
+        id: JobId,
+        seen: &Claim,
+        holder: Holder,
+    ) -> txn::Result<Option<Run>> {
+        let context = (jobs, id, seen, holder);
+        jobs.transact(&context, |txn, &(jobs, id, seen, holder)| {
+            Box::pin(async move {
+                let found: Option<Job> = records::get(txn, keys::job(id)).await?;
+                let Some(mut job) = found.filter(|job| job.claim == *seen && job.phase != Phase::Paused)
+                else {
+                    return Ok(None);
+                };
+                job.claim.holder = Some(holder);
+                txn.put(keys::job(id), encode(&job))?;
+                let mut values = txn.get(&[keys::details(id), keys::checkpoint(id)], None).await?.into_iter();
+                let (details, checkpoint) =
+                    (values.next().flatten().unwrap_or_default(), values.next().flatten());
+                let stage = AtomicU8::new(job.stage.as_ref().map_or(0, |stage| stage.number));
+                Ok(Some(Run { jobs: jobs.clone(), holder, job, details, checkpoint, stage }))
+            })
+        })
+        .await
+    }
+
+    /// The id of the job.
+    pub fn id(&self) -> JobId {
+        self.job.id
+    }
+
+    /// Its [`crate::NewJob::details`].
+    pub fn details(&self) -> &Bytes {
+        &self.details
+    }
+
+    /// What earlier attempts have saved last.
+    pub fn checkpoint(&self) -> Option<&Bytes> {
+        self.checkpoint.as_ref()
+    }
+
+    /// The number of the last stage that was begun, or 0.
+    pub fn stage(&self) -> u8 {
+        self.stage.load(Ordering::Relaxed)
+    }
+
+    /// Saves a checkpoint in a transaction of the caller, which then commits only while this attempt has the claim.
+    ///
+    /// # Errors
+    /// One that converts to [`Error::Replaced`], if the claim is gone.
+    pub async fn save_in(&self, txn: &mut Transaction, checkpoint: Bytes) -> txn::Result<()> {
+        self.write(txn, checkpoint, false).await
+    }
+
+    /// [`Run::save_in`] for the step that decides the job. After it the job is neither cancelled nor reverted, and
+    /// protects nothing.
+    ///
+    /// # Errors
+    /// As [`Run::save_in`].
+    pub async fn commit_in(&self, txn: &mut Transaction, checkpoint: Bytes) -> txn::Result<()> {
+        self.write(txn, checkpoint, true).await
+    }
+
+    /// [`Run::save_in`] in a transaction of its own.
+    ///
+    /// # Errors
+    /// If the claim is gone, or the cluster does not answer.
+    pub async fn save(&self, checkpoint: Bytes) -> Result<()> {
+        let context = (self, checkpoint);
+        Ok(self
+            .jobs
+            .transact(&context, |txn, (run, saved)| Box::pin(run.save_in(txn, saved.clone())))
+            .await?)
+    }
+
+    /// [`Run::commit_in`] in a transaction of its own.
+    ///
+    /// # Errors
+    /// As [`Run::save`].
+    pub async fn commit(&self, checkpoint: Bytes) -> Result<()> {
+        let context = (self, checkpoint);
+        Ok(self
+            .jobs
+            .transact(&context, |txn, (run, saved)| Box::pin(run.commit_in(txn, saved.clone())))
+            .await?)
+    }
+
+    async fn write(&self, txn: &mut Transaction, checkpoint: Bytes, commits: bool) -> txn::Result<()> {
+        let mut job = self.advanced(txn).await?;
+        if commits {
+            (job.is_committed, job.protected) = (true, None);
+        }
+        txn.put(keys::job(job.id), encode(&job))?;
+        txn.put(keys::checkpoint(job.id), checkpoint)
+    }
+
+    /// The record of the job, with a note that it has made progress.
+    async fn advanced(&self, txn: &mut Transaction) -> txn::Result<Job> {
+        let mut job = held_job(txn, self.job.id, self.holder).await?;
+        job.progress_at = self.jobs.now().await?;
+        job.claim.forget_failures();
+        Ok(job)
+    }
+
+    /// Replaces the pieces of the last stage, and their outputs, by new pieces.
+    ///
+    /// # Errors
+    /// As [`Run::save`].
+    pub async fn begin_stage(&self, stage: Stage, pieces: Vec<NewPiece>) -> Result<()> {
+        let context = (self, stage, pieces);
+        let writing = self.jobs.transact(&context, |txn, (run, stage, pieces)| {
+            Box::pin(async move {
+                let job = Job { stage: Some(stage.clone()), ..run.advanced(txn).await? };
+                records::delete_pieces(txn, job.id).await?;
+                for (number, NewPiece { input, weight, near }) in (0..).zip(pieces) {
+                    let (state, claim) = (PieceState::Open, Claim::default());
+                    let piece =
+                        Piece { job: job.id, number, weight: (*weight).max(1), near: *near, state, claim };
+                    txn.put(keys::piece(job.id, number), encode(&piece))?;
+                    txn.put(keys::input(job.id, number), input.clone())?;
+                }
+                txn.put(keys::job(job.id), encode(&job))
+            })
+        });
+        writing.await?;
+        self.stage.store(context.1.number, Ordering::Relaxed);
+        match &context.2[..] {
+            [NewPiece { near: None, .. }] => self.jobs.wake(),
+            _ => self.jobs.wake_all().await,
+        }
+        Ok(())
+    }
+
+    /// Waits for the pieces of the last stage. Their outputs are in their order, and the same for each attempt.
+    ///
+    /// # Errors
+    /// The error of a piece that has failed; otherwise as [`Run::save`].
+    pub async fn outputs(&self) -> Result<Vec<Bytes>> {
+        let mut changed = self.jobs.changed.subscribe();
+        let mut renewed: (Timestamp, usize) = (self.job.progress_at, 0);
+        loop {
+            let reading = self.jobs.transact(self, |txn, run| {
+                Box::pin(async move {
+                    held_job(txn, run.job.id, run.holder).await?;
+                    let pieces: Vec<Piece> = records::scan(txn, keys::pieces(run.job.id)).await?;
+                    if pieces.iter().any(|piece| piece.state != PieceState::Done) {
+                        return Ok(Err(pieces));
+                    }
+                    let outputs = txn.scan_all(keys::outputs(run.job.id), ScanOptions::default()).await?;
+                    Ok(Ok(outputs.into_iter().map(|(_, output)| output).collect::<Vec<Bytes>>()))
+                })
+            });
+            let pieces = match reading.await? {
+                Ok(outputs) => return Ok(outputs),
+                Err(pieces) => pieces,
+            };
+            for piece in &pieces {
+                if let PieceState::Failed(problem) = &piece.state {
+                    return Err(Error::Failed(problem.into()));
+                }
+            }
+            let done = pieces.iter().filter(|piece| piece.state == PieceState::Done).count();
+            let now = self.jobs.now().await?;
+            if done > renewed.1 && now > renewed.0.add(RENEW_EVERY) {
+                let renewing = self.jobs.transact(self, |txn, run| {
+                    Box::pin(async move {
+                        let job = run.advanced(txn).await?;
+                        txn.put(keys::job(job.id), encode(&job))
+                    })
+                });
+                renewing.await?;
+                renewed = (now, done);
+            }
+            drop(tokio::time::timeout(LOOK_EVERY, changed.changed()).await);
+        }
+    }
+}

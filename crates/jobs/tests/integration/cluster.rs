@@ -1,0 +1,197 @@
+//! Nodes that run a kind of job whose pieces each write one key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::env::{Blocking, Env, PhysicalClock};
+use base::memory::Account;
+use base::{Key, NodeId, ProcessId, Span, Timestamp};
+use bytes::Bytes;
+use jobs::{
+    Error, Event, JobId, Jobs, Kinds, NewJob, NewPiece, Outcome, PieceRun, Planner, Run, Schedule, Stage,
+};
+use parking_lot::Mutex;
+use proto::BoxFuture;
+use range::LocalKv;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+use txn::{Coordinator, ScanOptions, TxnOptions};
+
+pub const KIND: &str = "TEST";
+
+struct TokioClock(Instant);
+
+impl PhysicalClock for TokioClock {
+    fn wall(&self) -> u64 {
+        1_700_000_000_000_000_000 + self.monotonic().as_nanos() as u64
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.elapsed()
+    }
+}
+
+/// What the workers of all nodes share with the test.
+pub struct Script {
+    /// Each piece takes one before it writes.
+    pub permits: Semaphore,
+    /// The next pieces stop with these errors.
+    pub errors: Mutex<Vec<Error>>,
+    /// The node and the number of each piece that was begun.
+    pub begun: Mutex<Vec<(u64, u32)>>,
+    pub reverted: Mutex<Vec<JobId>>,
+}
+
+struct Writer {
+    node: u64,
+    script: Arc<Script>,
+}
+
+impl jobs::Worker for Writer {
+    fn run<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, jobs::Result<Outcome>> {
+        Box::pin(async move {
+            if job.stage() == 0 {
+                let near = |number: u8| Some(NodeId(u64::from(number) % 3 + 1));
+                let piece = |number| NewPiece { input: vec![number].into(), weight: 1, near: near(number) };
+                let stage = Stage { number: 1, activity: "writing".into(), percent: 0..100 };
+                job.begin_stage(stage, (0..job.details()[0]).map(piece).collect()).await?;
+            }
+            let result = job.outputs().await?.concat().into();
+            Ok(Outcome { result, warnings: Vec::new() })
+        })
+    }
+
+    fn run_piece<'a>(&'a self, piece: &'a PieceRun) -> BoxFuture<'a, jobs::Result<Bytes>> {
+        Box::pin(async move {
+            self.script.begun.lock().push((self.node, piece.number()));
+            self.script.permits.acquire().await.unwrap().forget();
+            let error = self.script.errors.lock().pop();
+            error.map_or(Ok(()), Err)?;
+            piece.write(&[(Key::new(vec![3, piece.input()[0]]), vec![self.node as u8].into())]).await?;
+            Ok(piece.input().clone())
+        })
+    }
+
+    fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, jobs::Result<()>> {
+        self.script.reverted.lock().push(job.id());
+        Box::pin(async { Ok(()) })
+    }
+}
+
+impl Planner for Writer {
+    fn advance(
+        &self,
+        schedule: &mut Schedule,
+        event: Event<'_>,
+        now: Timestamp,
+    ) -> datum::Result<Vec<NewJob>> {
+        Ok(match event {
+            Event::Due => vec![NewJob { is_routine: true, ..job_of(1) }],
+            Event::Ended { .. } => {
+                (schedule.protected, schedule.due_since) = (Some(now), None);
+                schedule.state = [&schedule.state[..], b"."].concat().into();
+                Vec::new()
+            }
+        })
+    }
+}
+
+pub fn job_of(pieces: u8) -> NewJob {
+    NewJob {
+        kind: KIND,
+        description: "test".into(),
+        details: vec![pieces].into(),
+        protected: None,
+        is_routine: false,
+    }
+}
+
+#[derive(Default)]
+struct AllNodes(Mutex<Vec<Arc<Jobs>>>);
+
+impl jobs::Peers for AllNodes {
+    fn is_alone(&self) -> bool {
+        false
+    }
+
+    fn is_live(&self, _: NodeId) -> bool {
+        true
+    }
+
+    fn wake(&self) -> BoxFuture<'_, ()> {
+        self.0.lock().iter().for_each(|node| node.wake());
+        Box::pin(async {})
+    }
+}
+
+pub struct Cluster {
+    /// Runs no jobs.
+    pub gateway: Arc<Jobs>,
+    pub script: Arc<Script>,
+    coordinator: Arc<Coordinator>,
+    runners: Vec<Option<AbortOnDropHandle<()>>>,
+}
+
+impl Cluster {
+    /// The nodes 1 to 3 run jobs.
+    pub fn new(permits: usize) -> Cluster {
+        let time = Arc::new(TokioClock(Instant::now()));
+        let wall = time.clone();
+        let clock = hybrid_clock::Clock::in_memory(Arc::new(move || wall.wall()), Duration::from_millis(250));
+        let kv = LocalKv::new(clock.clone(), &[Key::new(vec![3])], range::Settings::default());
+        let permits = Semaphore::new(permits);
+        let script = Arc::new(Script {
+            permits,
+            errors: Mutex::default(),
+            begun: Mutex::default(),
+            reverted: Mutex::default(),
+        });
+        let all = Arc::new(AllNodes::default());
+        let node = |id: u64| {
+            let (env, registry) =
+                (Env::new(time.clone(), id, Blocking::Inline), base::metrics::Registry::default());
+            let coordinator = Coordinator::new(txn::Parts {
+                sender: Arc::new(kv.clone()),
+                partition: Arc::new(kv.clone()),
+                clock: clock.clone(),
+                env: env.clone(),
+                node: NodeId(id),
+                process: ProcessId(1),
+                settings: txn::Settings::default(),
+                registry: registry.clone(),
+                memory: Account::root("node", 1 << 30),
+                peers: None,
+            })
+            .unwrap();
+            let jobs = Jobs::new(coordinator.clone(), env, &registry);
+            jobs.set_peers(all.clone());
+            all.0.lock().push(jobs.clone());
+            (jobs, coordinator)
+        };
+        let start = |id| {
+            let writer = Arc::new(Writer { node: id, script: script.clone() });
+            let kinds = Kinds { workers: vec![(KIND, writer.clone())], planners: vec![(KIND, writer)] };
+            Some(AbortOnDropHandle::new(tokio::spawn(node(id).0.work(kinds))))
+        };
+        let runners = (1..=3).map(start).collect();
+        let (gateway, coordinator) = node(4);
+        Cluster { gateway, script, coordinator, runners }
+    }
+
+    pub fn kill(&mut self, node: NodeId) {
+        self.runners[node.0 as usize - 1] = None;
+    }
+
+    pub fn now(&self) -> Timestamp {
+        self.coordinator.clock().now().unwrap()
+    }
+
+    /// For each piece that has written, its node.
+    pub async fn writers(&self) -> Vec<u8> {
+        let reading = self.coordinator.run(TxnOptions::default(), |txn| {
+            Box::pin(txn.scan_all(Span::prefix(Key::new(vec![3])), ScanOptions::default()))
+        });
+        reading.await.unwrap().iter().map(|(_, value)| value[0]).collect()
+    }
+}

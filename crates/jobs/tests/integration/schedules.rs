@@ -1,0 +1,43 @@
+//! Schedules.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use jobs::{Action, NewSchedule, Recurrence, ScheduleRef};
+use tokio::time::sleep;
+
+use crate::cluster::{Cluster, KIND};
+
+#[tokio::test(start_paused = true)]
+async fn a_schedule_starts_one_job_each_time_and_keeps_the_last_records() {
+    let cluster = Cluster::new(1_000);
+    let new = || NewSchedule {
+        name: Some("s".into()),
+        kind: KIND,
+        description: "test".into(),
+        user: "u".into(),
+        recurrence: Recurrence::parse("@every 10s").unwrap(),
+        first_run: None,
+        state: Bytes::new(),
+    };
+    let gateway = &cluster.gateway;
+    assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_some());
+    assert!(gateway.create_schedule(new(), &|_| Ok(false)).await.unwrap().is_none());
+    let runs = async || gateway.read_schedules().await.unwrap()[0].state.len();
+    sleep(Duration::from_secs(145)).await;
+    assert_eq!((runs().await, cluster.script.begun.lock().len()), (15, 15));
+    assert_eq!(gateway.list().await.unwrap().len(), 10);
+
+    let name = ScheduleRef::Name("s".into());
+    gateway.control_schedule(&name, Action::Pause).await.unwrap();
+    sleep(Duration::from_secs(100)).await;
+    assert_eq!(runs().await, 15);
+    gateway.control_schedule(&name, Action::Resume).await.unwrap();
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!(runs().await, 16, "missed runs are not made up for");
+
+    assert!(gateway.protected(cluster.now()).await.unwrap().is_some());
+    gateway.control_schedule(&name, Action::Cancel).await.unwrap();
+    assert_eq!(gateway.protected(cluster.now()).await.unwrap(), None);
+    assert!(gateway.schedules().await.unwrap().is_empty());
+}
