@@ -9,6 +9,7 @@ use datum::{Batch, Program, RowUpdate};
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
+use crate::export::{ExportRequest, ExportResponse};
 use crate::guard::Guard;
 use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
 use crate::merge::MergeRequest;
@@ -59,6 +60,8 @@ pub enum Request {
     Announce(AnnounceRequest),
     /// Locks the first free rows of a list. Since cluster version 6.
     LockFree(LockFreeRequest),
+    /// A page of the versions that were committed between two timestamps. Since cluster version 6.
+    Export(ExportRequest),
 }
 
 /// Options of a read.
@@ -457,6 +460,8 @@ pub enum Response {
     UpdatedExisting(UpdateResponse),
     /// For [`Request::Announce`]: the keys of other transactions.
     Announced(Vec<Key>),
+    /// For [`Request::Export`].
+    Export(ExportResponse),
 }
 
 impl Response {
@@ -520,7 +525,7 @@ pub struct UpdateResponse {
 impl Request {
     /// Whether it only reads, so that it may be split by range.
     pub fn is_read(&self) -> bool {
-        matches!(self, Request::Get(_) | Request::Scan(_) | Request::Validate(_))
+        matches!(self, Request::Get(_) | Request::Scan(_) | Request::Validate(_) | Request::Export(_))
     }
 
     /// The timestamp of a read that any replica may serve if the timestamp is closed there.
@@ -585,6 +590,7 @@ impl Request {
             Request::Merge(r) => Some(r.route_key()),
             Request::UnlockNumbers(r) => r.keys.first(),
             Request::Announce(r) => Some(&r.key),
+            Request::Export(r) => Some(&r.from.key),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! in the top-level `proto` folder ([`wire`]), and every conversion handles all inputs. This crate has no behaviour.
 
 pub mod error;
+mod export;
 mod guard;
 pub mod kv;
 mod locks;
@@ -13,6 +14,7 @@ pub mod traits;
 pub mod wire;
 
 pub use error::KvError;
+pub use export::{ExportPosition, ExportRequest, ExportResponse, ExportedVersion};
 pub use guard::{Guard, GuardKind};
 pub use kv::*;
 pub use locks::{AnnounceRequest, Grant, LockNumbers, LockOptions, LockPurpose, UnlockNumbersRequest};

@@ -19,7 +19,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// *Operations*: one request, one response. Reads ([`Request::is_read`]) and [`Request::Lock`] may lie in several
 /// ranges: the sender splits them, and joins the answers in key order. All other requests must lie in one piece
 /// ([`Partition`]). If they do not, the error is `RangeChanged`, and nothing was written.
-/// *Guarantees*: the sender never returns `NotLeader`, and for reads never `RangeChanged`.
+/// *Guarantees*: the sender never returns `NotLeader`, and for reads never `RangeChanged`. Only an export may get
+/// it, while its range changes.
 /// *Not guaranteed*: the order of requests. A lost answer (`Unknown`) does not mean that the request was lost.
 pub trait KvSender: Send + Sync + 'static {
     /// Sends a request and waits for the response.
@@ -44,6 +45,11 @@ pub struct Piece(pub u64);
 pub trait Partition: Send + Sync + 'static {
     /// The piece of each key, in the order of the keys. `fresh`: do not use a cache.
     fn pieces<'a>(&'a self, keys: &'a [Key], fresh: bool) -> BoxFuture<'a, Result<Vec<Piece>, KvError>>;
+
+    /// The first key after the piece of this key.
+    fn piece_end<'a>(&'a self, _key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
+        Box::pin(std::future::ready(Ok(Key::MAX)))
+    }
 }
 
 /// Sends a request to the replica of one range on one node, by a direct call or over the network.

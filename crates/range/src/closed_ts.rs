@@ -16,13 +16,13 @@ use storage::keys::{RangeState, range_state_key};
 use storage::mvcc::Decided;
 use storage::{Engine, Reader, Space};
 
-use crate::commands::{get, scan};
+use crate::commands::{export, get, scan};
 use crate::read::read_at;
 use crate::served_span::ServedSpan;
 use crate::settings::Settings;
 use crate::state::Thresholds;
 
-/// Answers a [`Request::Get`] or [`Request::Scan`] from what is applied here.
+/// Answers a [`Request::Get`], [`Request::Scan`] or [`Request::Export`] from what is applied here.
 ///
 /// # Errors
 /// - `RangeChanged` if some of the keys are not in the range as applied here, or if a snapshot is still being
@@ -70,6 +70,11 @@ pub async fn read_closed(
             let source = scan::Source { reader, leaseholder: None };
             let scanning = pin!(scan::answer(data, source, &request, at, settings, range));
             Ok(Response::Scan(settings.admission.paced(scanning).await?.0))
+        }
+        Request::Export(request) => {
+            let request = export::within(request, &served_span)?;
+            thresholds.check_gc(|| request.span(), request.after)?;
+            export::answer(reader, None, request, settings, range).await
         }
         _ => Err(KvError::NotLeader { range, hint: None }),
     }

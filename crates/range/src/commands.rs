@@ -8,6 +8,7 @@ pub(crate) mod claim;
 pub(crate) mod clear_span;
 pub(crate) mod commit;
 pub(crate) mod evaluation;
+pub(crate) mod export;
 pub(crate) mod gc;
 pub(crate) mod get;
 pub(crate) mod guards;
@@ -326,6 +327,7 @@ impl Core {
                     return Err(KvError::TooLarge { bytes, bytes_max });
                 }
                 self.cut_dead_spans(&effect, registered.command().footprint());
+                self.changed_keys.note(&effect.writes);
                 if !command.is_upkeep() {
                     self.watches.note(command.writer(), registered.command().footprint());
                 }

@@ -21,6 +21,7 @@ use storage::mvcc::{DeadSpans, Decided};
 use storage::{Engine, Reader, Snapshot, Space};
 
 use crate::chain::Chain;
+use crate::changed_keys::ChangedKeys;
 use crate::commands;
 use crate::in_flight::InFlight;
 use crate::latch::Latches;
@@ -90,6 +91,8 @@ pub(crate) struct Core {
     pub observed_ts: ObservedTs,
     /// What has changed in long reads.
     pub watches: Watches,
+    /// Where exports need to look.
+    pub changed_keys: ChangedKeys,
 }
 
 /// At most this many row locks go to the next leaseholder. Losing the rest costs conflicts only.
@@ -140,6 +143,7 @@ impl Leaseholder {
             thresholds: Mutex::new(thresholds),
             decided,
             dead_spans: Arc::new(DeadSpans::new(settings.scanned_keys.clone())),
+            changed_keys: ChangedKeys::new(settings.exports.clone(), observed_ts.since()),
             observed_ts,
             watches: Watches::default(),
             settings,
@@ -215,6 +219,7 @@ impl Leaseholder {
             Request::Split(request) => Box::pin(commands::split::execute(core, request)),
             Request::ReadLease(request) => Box::pin(commands::read_lease::execute(core, request)),
             Request::Merge(request) => Box::pin(commands::merge::execute(core, request)),
+            Request::Export(request) => Box::pin(commands::export::execute(core, request)),
         }
     }
 
@@ -256,6 +261,11 @@ impl Leaseholder {
     /// Forgets which keys were read at or below `upto`. From now on those reads count for all keys.
     pub fn trim_ts_cache(&self, upto: Timestamp) {
         self.0.ts_cache.trim(upto);
+    }
+
+    /// Frees the changed keys that no export is expected to need. Call it every few seconds.
+    pub fn trim_changed_keys(&self) {
+        self.0.changed_keys.trim(self.0.physical_now());
     }
 
     /// Closes `closed_ts`: no write at or below it is accepted from now on. When this returns, every effect at or

@@ -17,6 +17,7 @@
 //! Numbers such as T6 refer to the invariants in docs/internals/transactions.md.
 
 mod chain;
+mod changed_keys;
 mod closed_ts;
 mod commands;
 mod in_flight;
@@ -42,6 +43,7 @@ mod ts_cache;
 mod wait_graph;
 mod watches;
 
+pub use changed_keys::Exports;
 pub use closed_ts::read_closed;
 pub use commands::scan::parallel::ScanHelpers;
 pub use lease_handoff::{HandoffState, HandoffStates};

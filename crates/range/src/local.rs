@@ -272,6 +272,10 @@ impl Partition for LocalKv {
     fn pieces<'a>(&'a self, keys: &'a [Key], _fresh: bool) -> BoxFuture<'a, Result<Vec<Piece>, KvError>> {
         Box::pin(async move { Ok(keys.iter().map(|key| Piece(self.0.slot(key).range.id().0)).collect()) })
     }
+
+    fn piece_end<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
+        Box::pin(async move { Ok(self.range(key).descriptor().span.end.clone()) })
+    }
 }
 
 impl RangeAdmin for LocalKv {

@@ -44,9 +44,17 @@ impl ObservedTs {
         *moved = (*moved).max(to);
     }
 
-    /// The range gets the versions of another one. They stay uncertain, like those of earlier incarnations.
-    pub fn merged(&self, clock: &Clock) {
-        self.moved(ObservedTs::begin(clock).since);
+    /// The range gets the versions of another one. They stay uncertain, like those of earlier incarnations. Returns a
+    /// timestamp at or above all of them.
+    pub fn merged(&self, clock: &Clock) -> Timestamp {
+        let bound = ObservedTs::begin(clock).since;
+        self.moved(bound);
+        bound
+    }
+
+    /// At or above all versions that the range had when the incarnation began.
+    pub fn since(&self) -> Timestamp {
+        self.since
     }
 
     /// Whether every version above the reading that the engine shows by now was written after the reading was taken.

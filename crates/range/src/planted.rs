@@ -73,4 +73,10 @@ base::planted_bugs! {
     PermitHeldWhileWaiting,
     /// A7: writes are not noted in watches.
     WatchMissesWrites,
+    /// B2: an export ignores intents that were prepared before its interval.
+    ExportSkipsOldIntents,
+    /// B3: an export compares the GC threshold with the end of its interval.
+    ExportChecksGcAtEnd,
+    /// B4: after a merge, the changed keys of the left range count for both.
+    ChangedKeysSurviveMerge,
 }

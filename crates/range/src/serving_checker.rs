@@ -141,6 +141,15 @@ pub fn watch() {
     history::HISTORY.set(Some(history::ServingHistory::default()));
 }
 
+/// Whether this thread is watched. Then exports also compare each shortcut with its scan (B4).
+#[inline]
+pub(crate) fn is_watching() -> bool {
+    #[cfg(debug_assertions)]
+    return history::with(|_| ()).is_some();
+    #[cfg(not(debug_assertions))]
+    false
+}
+
 /// The first violation.
 #[cfg(debug_assertions)]
 pub fn wrong() -> Option<String> {

@@ -8,7 +8,7 @@ use base::metrics::Counter;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 
-use crate::ScanHelpers;
+use crate::{Exports, ScanHelpers};
 
 /// What the coordinator of a transaction says about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +78,8 @@ pub struct Settings {
     pub scanned_keys: Counter,
     /// The threads that help with long scans.
     pub scan_helpers: Option<ScanHelpers>,
+    /// The memory for changed keys, and the metrics of exports.
+    pub exports: Exports,
     /// The largest effect of a command: it is one log entry.
     pub command_bytes_max: u64,
     /// Locks that one incarnation keeps. They are in memory.
@@ -111,6 +113,7 @@ impl Default for Settings {
             scan_rows_alone: 32_768,
             scanned_keys: Counter::default(),
             scan_helpers: None,
+            exports: Exports::default(),
             command_bytes_max: 16 << 20,
             locks_max: 200_000,
             decided_max: 16_384,

@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use base::{Key, Span, Timestamp};
 use proto::{
-    ClearSpanRequest, Decision, Evidence, GcRequest, GetRequest, Intent, KvError, LockOptions, LockRequest,
-    LockStrength, LockWait, PrepareRequest, QueryRecordRequest, RangeDescriptor, ReadOptions, RecordRequest,
-    RecoverRequest, Request, ResolveRequest, Response, ScanRequest, ScanRows, SplitRequest, TxnRecord,
-    UnlockRequest, ValidateRequest,
+    ClearSpanRequest, Decision, Evidence, ExportPosition, ExportRequest, ExportResponse, GcRequest,
+    GetRequest, Intent, KvError, LockOptions, LockRequest, LockStrength, LockWait, PrepareRequest,
+    QueryRecordRequest, RangeDescriptor, ReadOptions, RecordRequest, RecoverRequest, Request, ResolveRequest,
+    Response, ScanRequest, ScanRows, SplitRequest, TxnRecord, UnlockRequest, ValidateRequest,
 };
 use support::*;
 
@@ -34,6 +34,7 @@ t1: query ANCHOR
 t1: recover KEY number=N at=N
 t1: resolve SPAN... commit=N | abort=true
 t1: lock KEY... lock=… [wait=…] · t1: unlock KEY (all of its range)
+export A..B after=N upto=N [below=N] [newest=true] [bytes=N]
 gc SPAN threshold=N · clear SPAN · close-ts KEY at=N
 hold KEY · apply KEY · refuse KEY · lose KEY applied=BOOL · release KEY · restart KEY
 cut KEY child=N (a command) · split KEY (at once) · advance NANOS · lease KEY=BOOL";
@@ -112,6 +113,7 @@ fn show_response(response: Response) -> String {
             }
             if out.is_empty() { "nothing".into() } else { out.join(" ") }
         }
+        Response::Export(page) => show_export(&page),
         Response::Done | Response::Unlocked { .. } => "done".into(),
         Response::Committed(at) => format!("committed @{}", time(at)),
         Response::Updated(_) => "updated".into(),
@@ -132,6 +134,25 @@ fn show_response(response: Response) -> String {
             None => "not promised".into(),
         },
     }
+}
+
+fn show_export(page: &ExportResponse) -> String {
+    let mut out = String::new();
+    for version in &page.versions {
+        let value = version.value.as_ref().map_or("-".into(), |value| text(value));
+        let _ = write!(
+            out,
+            "{}@{}={value} (t{}) ",
+            text(version.key.as_bytes()),
+            time(version.commit_ts),
+            version.txn.0
+        );
+    }
+    let _ = write!(out, "next {}", text(page.next.key.as_bytes()));
+    if page.next.below != Timestamp::MAX {
+        let _ = write!(out, " below {}", time(page.next.below));
+    }
+    out
 }
 
 fn show_ranges(ranges: &[RangeDescriptor]) -> String {
@@ -384,6 +405,15 @@ fn request(name: &str, args: &mut Args<'_>) -> Result<Option<Request>> {
         "unlock" => {
             let txn = txn(args.txn()?).id;
             Request::Unlock(UnlockRequest { txn, keys: keys(&args.rest()), committed: None })
+        }
+        "export" => {
+            let (after, upto) = (ts(args.required("after")?), ts(args.required("upto")?));
+            let below = args.optional("below")?.map_or(Timestamp::MAX, ts);
+            let (all_versions, bytes_max) =
+                (!args.flag("newest"), args.optional("bytes")?.unwrap_or(u64::MAX));
+            let Span { start, end } = span(&args.one()?);
+            let from = ExportPosition { key: start, below };
+            Request::Export(ExportRequest { from, end, after, upto, all_versions, bytes_max })
         }
         "gc" => {
             let threshold = ts(args.required("threshold")?);

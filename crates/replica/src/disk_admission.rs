@@ -79,6 +79,7 @@ impl Need {
             | Request::Announce(_)
             | Request::QueryRecord(_)
             | Request::LockFree(_)
+            | Request::Export(_)
             | Request::Recover(_)
             | Request::ReadLease(_) => Need::Nothing,
             Request::Merge(MergeRequest::Freeze(_)) => Need::Much,

@@ -25,6 +25,9 @@ pub trait Evaluator: Send + Sync + 'static {
     /// Frees the entries of the timestamp cache at or below `upto`.
     fn trim_ts_cache(&self, _upto: Timestamp) {}
 
+    /// See [`Leaseholder::trim_changed_keys`].
+    fn trim_changed_keys(&self) {}
+
     /// The row locks that transactions hold, for the next leaseholder.
     fn held_locks(&self) -> Vec<HeldLock> {
         Vec::new()
@@ -165,6 +168,10 @@ impl Evaluator for Leaseholder {
 
     fn trim_ts_cache(&self, upto: Timestamp) {
         Leaseholder::trim_ts_cache(self, upto);
+    }
+
+    fn trim_changed_keys(&self) {
+        Leaseholder::trim_changed_keys(self);
     }
 
     fn held_locks(&self) -> Vec<HeldLock> {

@@ -46,6 +46,7 @@ use crate::store::Shared;
 mod check_quorum;
 mod closed_ts;
 mod consistency;
+mod export;
 mod liveness;
 mod progress;
 mod transfer;

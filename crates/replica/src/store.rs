@@ -565,6 +565,9 @@ impl Store {
         if let Some(answer) = replica.read_closed(&request).await {
             return answer;
         }
+        if let Request::Export(request) = request {
+            return Box::pin(replica.export(gateway, request)).await;
+        }
         let admitted = self.0.disk_admission.admit(&request)?;
         tokio::select! {
             biased;
@@ -904,7 +907,10 @@ impl Inner {
         {
             beating.trimmed = Some(Instant::now());
             let upto = Timestamp::new(self.shared.clock.physical(), 0).sub(TS_CACHE_RETENTION);
-            led.iter().for_each(|replica| replica.trim_ts_cache(upto));
+            for replica in &led {
+                replica.trim_ts_cache(upto);
+                replica.trim_changed_keys();
+            }
         }
         let mut due: Vec<_> = led.into_iter().filter_map(|r| r.due().map(|due| (due, r))).collect();
         if among == RangeSelection::All {

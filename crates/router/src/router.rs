@@ -130,6 +130,7 @@ impl Router {
             | Request::ResolveAll(_)
             | Request::ReadLease(_)
             | Request::Announce(_)
+            | Request::Export(_)
             | Request::Merge(_)) => self.whole(whole).await,
         }
     }
@@ -620,6 +621,10 @@ impl Partition for Router {
             }
             Ok(out)
         })
+    }
+
+    fn piece_end<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
+        Box::pin(async move { Ok(self.find(&Seek::At(key.clone()), false).await?.span.end) })
     }
 }
 

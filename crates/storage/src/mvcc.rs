@@ -21,6 +21,7 @@
 pub mod bulk;
 mod dead_spans;
 mod decided;
+mod export;
 mod gc;
 mod intent_index;
 mod reader;
@@ -34,6 +35,7 @@ use proto::{Intent, KvError};
 
 pub use dead_spans::{DeadSpans, Survey, check_whole_dead_spans};
 pub use decided::Decided;
+pub use export::ExportStep;
 pub use gc::{Collected, collect};
 pub use intent_index::LeftoverPage;
 pub use reader::{Head, History, Reader, ValidationConflict, Version};

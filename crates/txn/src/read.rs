@@ -11,7 +11,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use base::{Key, Span, Timestamp};
+use base::{Key, Span, Timestamp, TxnId};
 use bytes::Bytes;
 use proto::{
     GetRequest, Guard, GuardKind, KvError, LockOptions, LockRequest, LockWait, ReadOptions, Reading, Request,
@@ -19,6 +19,7 @@ use proto::{
 };
 
 use crate::buffer::OwnWrites;
+use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::planted::{self, Bug};
 use crate::push::Waiter;
@@ -416,19 +417,34 @@ impl Transaction {
                 let waiter = Waiter { txn: self.txn.clone(), older_max };
                 self.coordinator.push(intents, &waiter).await.map_err(|e| e.into_error(read_ts))
             }
+            error => self.coordinator.pause_to_repeat(error, self.txn.id, read_ts, tries).await,
+        }
+    }
+}
+
+impl Coordinator {
+    /// Pauses if a read that has got this error should be sent again. Otherwise returns the error for its caller.
+    pub(crate) async fn pause_to_repeat(
+        &self,
+        error: KvError,
+        txn: TxnId,
+        read_ts: Timestamp,
+        tries: &mut Tries,
+    ) -> Result<(), Error> {
+        match error {
             KvError::Unavailable { .. }
             | KvError::Unknown(_)
             | KvError::NotLeader { .. }
             | KvError::RangeChanged { .. }
-                if tries.allow_another(&error, self.coordinator.settings.unavailable_max) =>
+                if tries.allow_another(&error, self.settings.unavailable_max) =>
             {
-                tokio::time::sleep(self.coordinator.pause(tries.count)).await;
+                tokio::time::sleep(self.pause(tries.count)).await;
                 tries.count += 1;
                 Ok(())
             }
             // A read has no effect, so its outcome cannot be unknown.
             KvError::Unknown(why) => Err(Error::Unavailable { waited: tries.start.elapsed(), why }),
-            error => Err(Error::from_kv(error, self.txn.id, read_ts, tries.start.elapsed())),
+            error => Err(Error::from_kv(error, txn, read_ts, tries.start.elapsed())),
         }
     }
 }

@@ -67,7 +67,10 @@ impl Write for MergeRequest {
             MergeRequest::Freeze(merge) => core.served_span.write().frozen = Some(merge),
             MergeRequest::Unfreeze(_) => core.served_span.write().frozen = None,
             MergeRequest::Commit(merge, _) => {
-                core.observed_ts.merged(&core.clock);
+                let bound = core.observed_ts.merged(&core.clock);
+                if !planted::on(Bug::ChangedKeysSurviveMerge) {
+                    core.changed_keys.missed_up_to(bound);
+                }
                 core.served_span.write().extend(merge.merged());
             }
             MergeRequest::Allow(..) | MergeRequest::Abort(_) => {}

@@ -76,9 +76,14 @@ impl Replica {
         if ts > self.closed_ts() {
             return None;
         }
+        Some(self.answer_closed(request.clone()).await)
+    }
+
+    /// Answers a read whose timestamp is closed here.
+    pub(super) async fn answer_closed(&self, request: Request) -> Result<Response, KvError> {
         base::sometimes!("a closed timestamp was read");
         self.shared.metrics.closed_reads.inc();
         let data = self.shared.engines.data.clone();
-        Some(self.shared.evaluators.read_closed(self.range, &*data, request.clone()).await)
+        self.shared.evaluators.read_closed(self.range, &*data, request).await
     }
 }

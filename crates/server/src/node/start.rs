@@ -356,6 +356,7 @@ impl Start {
                 "Keys that scans and validations have looked at on the leaseholders of this node, deleted ones too.",
             ),
             scan_helpers: Some(range::ScanHelpers::new(self.env.clone(), self.config.scan_helpers)),
+            exports: range::Exports::new(self.config.memory_bytes / 16, &self.metrics),
             ..range::Settings::default()
         };
         let retention = settings.retention();

@@ -69,6 +69,16 @@ impl Reader {
         Ok(out)
     }
 
+    /// Keys in the span with intents of any transaction, in order, at most `max`.
+    pub fn keys_with_intents(&self, span: &Span, max: usize) -> Result<Vec<Key>> {
+        let mut out = Vec::new();
+        self.marks(span, |key, _| {
+            out.push(key);
+            Ok(out.len() < max)
+        })?;
+        Ok(out)
+    }
+
     /// Keys in the span with intents of this transaction, in order, at most `max`. Cheaper than reading the intents.
     pub fn keys_with_intents_of(&self, txn: TxnId, span: &Span, max: usize) -> Result<Vec<Key>> {
         let mut out = Vec::new();

@@ -105,6 +105,10 @@ impl Reader {
         &self.snapshot
     }
 
+    pub(super) fn decided(&self) -> Option<&Decided> {
+        self.decided.as_deref()
+    }
+
     fn point(&mut self) -> Result<&mut Walk> {
         walk(&mut self.point, &self.snapshot)
     }

@@ -1,0 +1,255 @@
+//! [`ChangedKeys`]: the keys that were written lately, so that an export need not scan its range.
+//!
+//! ```text
+//!   versions:  ─── any key ───────────┬── generation ──┬── generation ──┬── … ──► time
+//!                                   since
+//! ```
+//!
+//! *Guarantee* (B4): each key of the range with a version above `since` is listed, from before any snapshot shows that
+//! version. Whatever is not listed raises `since`: the versions of earlier incarnations and of a merged range, the writes
+//! while no export wants the keys, and generations that are dropped. So the list needs no scan to begin, and a range
+//! without writes has a complete list that is empty.
+//! *Not guaranteed*: that a listed key has such a version. Intents are not listed, because they have an index.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::ops::Bound;
+use std::time::Duration;
+
+use base::metrics::{Counter, Gauge, Registry};
+use base::{Key, Span, Timestamp};
+use parking_lot::Mutex;
+use storage::keys::{Suffix, decode_mvcc_prefix, mvcc_span, split_mvcc};
+use storage::{Op, Space, WriteBatch};
+
+/// After an export, keys are listed for twice the age of its `after`, but at least for this long …
+const WINDOW_MIN: Duration = Duration::from_secs(60);
+/// … and at most for this long.
+const WINDOW_MAX: Duration = Duration::from_secs(3 * 3600);
+/// A generation takes the writes of this time, so that an export passes few keys that are too old for it.
+const GENERATION_TIME: Duration = Duration::from_secs(10);
+/// A generation of this size is complete too: dropping it takes a fraction of a millisecond.
+const GENERATION_BYTES_MAX: u64 = 512 << 10;
+/// The memory of an empty generation, and of an entry without its key.
+const GENERATION_BYTES: u64 = 448;
+const ENTRY_BYTES: u64 = 64;
+/// A step may pass this many entries for each key that it may return. They cost far less than a seek.
+const ENTRIES_PER_KEY: usize = 16;
+
+/// What the exports of all ranges of a node share: the memory for changed keys, and metrics. Cheap to clone.
+#[derive(Clone)]
+pub struct Exports {
+    bytes_max: u64,
+    bytes: Gauge,
+    pub(crate) scans: Counter,
+    pub(crate) shortcuts: Counter,
+    pub(crate) examined: Counter,
+}
+
+impl Exports {
+    /// The changed keys of all ranges may take `bytes_max` bytes, and those of one range half of that.
+    pub fn new(bytes_max: u64, metrics: &Registry) -> Exports {
+        let help = "Pages of exports that this node has answered, by the way to find the changes.";
+        let pages = |way| metrics.counter("export_pages_total", &[("way", way)], help);
+        Exports {
+            bytes_max,
+            bytes: metrics.gauge("export_changed_keys_bytes", &[], "Memory of the lists of changed keys."),
+            scans: pages("scan"),
+            shortcuts: pages("shortcut"),
+            examined: metrics.counter("export_keys_total", &[], "Keys that exports have looked at."),
+        }
+    }
+
+    fn used(&self) -> u64 {
+        self.bytes.get().unsigned_abs()
+    }
+}
+
+impl Default for Exports {
+    fn default() -> Exports {
+        Exports::new(128 << 20, &Registry::default())
+    }
+}
+
+/// The changed keys of one incarnation.
+pub(crate) struct ChangedKeys(Mutex<State>);
+
+/// All keys of a list that lie between the start of a span and `end`.
+pub(crate) struct KeyList {
+    /// Ascending.
+    pub keys: Vec<Key>,
+    pub end: Key,
+}
+
+struct State {
+    node: Exports,
+    since: Timestamp,
+    /// The oldest first.
+    generations: VecDeque<Generation>,
+    bytes: u64,
+    /// Without it, no key is listed.
+    demand: Option<Demand>,
+}
+
+/// What the exports so far suggest about the next ones.
+struct Demand {
+    /// The slowest consumer needs the changes of this time.
+    window: Duration,
+    /// If it has not returned by then, it has stopped.
+    until: Timestamp,
+    /// Where the last export began. Older changes are the first to go when memory is short.
+    last_after: Timestamp,
+}
+
+struct Generation {
+    /// Keys as the engine encodes them, each with the timestamp of its newest version.
+    keys: BTreeMap<Box<[u8]>, Timestamp>,
+    first: Timestamp,
+    newest: Timestamp,
+    bytes: u64,
+}
+
+impl ChangedKeys {
+    /// The range has no version above `since`.
+    pub(crate) fn new(node: Exports, since: Timestamp) -> ChangedKeys {
+        ChangedKeys(Mutex::new(State { node, since, generations: VecDeque::new(), bytes: 0, demand: None }))
+    }
+
+    /// Notes the versions of an effect. Call it before the effect is proposed.
+    pub(crate) fn note(&self, writes: &WriteBatch) {
+        let state = &mut *self.0.lock();
+        let before = state.bytes;
+        for op in writes.iter() {
+            if let Op::Put { space: Space::Mvcc, key, .. } = op
+                && let Ok((prefix, Suffix::Version(commit_ts))) = split_mvcc(key)
+                && commit_ts > state.since
+            {
+                match state.demand {
+                    Some(_) => state.insert(prefix, commit_ts),
+                    None => state.since = commit_ts,
+                }
+            }
+        }
+        if state.bytes > before {
+            state.node.bytes.add((state.bytes - before) as i64);
+            let bytes_max = state.node.bytes_max;
+            state.drop_while(|state, _| state.bytes > bytes_max / 2 || state.node.used() > bytes_max);
+        }
+    }
+
+    /// The range gets versions up to this timestamp that were not noted.
+    pub(crate) fn missed_up_to(&self, bound: Timestamp) {
+        let state = &mut *self.0.lock();
+        state.since = state.since.max(bound);
+    }
+
+    /// An export has asked for the changes above `after`. Keys are listed until the next one is overdue.
+    pub(crate) fn want(&self, after: Timestamp, now: Timestamp) {
+        let age = Duration::from_nanos(now.wall.saturating_sub(after.wall));
+        let window = (2 * age).clamp(WINDOW_MIN, WINDOW_MAX);
+        let wanted = Demand { window, until: now.add(window), last_after: after };
+        match &mut self.0.lock().demand {
+            Some(slower) if slower.until > wanted.until => slower.last_after = after,
+            demand => *demand = Some(wanted),
+        }
+    }
+
+    /// Drops the keys that no export is expected to need. Call it every few seconds.
+    pub(crate) fn trim(&self, now: Timestamp) {
+        let state = &mut *self.0.lock();
+        state.demand.take_if(|demand| demand.until < now);
+        let is_short = state.node.used() > state.node.bytes_max / 2;
+        let needed_above = match &state.demand {
+            None => Timestamp::MAX,
+            Some(demand) if is_short => now.sub(demand.window).max(demand.last_after),
+            Some(demand) => now.sub(demand.window),
+        };
+        state.drop_while(|state, oldest| oldest.newest <= needed_above.max(state.since));
+    }
+
+    /// The first keys of a span that may have versions above `after`, at most `keys_max`. `None` if they are not known. It
+    /// holds for snapshots that were taken before the call.
+    pub(crate) fn list(
+        &self,
+        span: &Span,
+        after: Timestamp,
+        keys_max: usize,
+    ) -> storage::Result<Option<KeyList>> {
+        let state = self.0.lock();
+        if after < state.since {
+            return Ok(None);
+        }
+        let (lower, upper) = mvcc_span(span);
+        let bounds = (Bound::Included(lower.as_slice()), Bound::Excluded(upper.as_slice()));
+        let recent = state.generations.iter().filter(|generation| generation.newest > after);
+        let mut runs: Vec<_> = recent.map(|generation| generation.keys.range::<[u8], _>(bounds)).collect();
+        let count = runs.len();
+        let mut next_of =
+            |run: usize| runs[run].next().map(|(prefix, newest)| Reverse((prefix, *newest, run)));
+        let mut heads: BinaryHeap<_> = (0..count).filter_map(&mut next_of).collect();
+        let (mut keys, mut passed) = (Vec::new(), 0);
+        while let Some(&Reverse((prefix, ..))) = heads.peek() {
+            if keys.len() >= keys_max || passed >= keys_max * ENTRIES_PER_KEY {
+                return Ok(Some(KeyList { keys, end: decoded(prefix)? }));
+            }
+            let mut is_changed = false;
+            while let Some(&Reverse((_, newest, run))) = heads.peek().filter(|head| head.0.0 == prefix) {
+                heads.pop();
+                heads.extend(next_of(run));
+                is_changed |= newest > after;
+                passed += 1;
+            }
+            if is_changed {
+                keys.push(decoded(prefix)?);
+            }
+        }
+        Ok(Some(KeyList { keys, end: span.end.clone() }))
+    }
+}
+
+fn decoded(prefix: &[u8]) -> storage::Result<Key> {
+    let mut key = Vec::new();
+    decode_mvcc_prefix(prefix, &mut key)?;
+    Ok(Key::from(key))
+}
+
+impl State {
+    fn insert(&mut self, prefix: &[u8], commit_ts: Timestamp) {
+        let is_open = |last: &Generation| {
+            last.bytes < GENERATION_BYTES_MAX && commit_ts < last.first.add(GENERATION_TIME)
+        };
+        if !self.generations.back().is_some_and(is_open) {
+            let (keys, bytes) = (BTreeMap::new(), GENERATION_BYTES);
+            self.generations.push_back(Generation { keys, first: commit_ts, newest: commit_ts, bytes });
+            self.bytes += bytes;
+        }
+        let last = self.generations.back_mut().expect("there is an open generation");
+        last.newest = last.newest.max(commit_ts);
+        match last.keys.get_mut(prefix) {
+            Some(newest) => *newest = commit_ts.max(*newest),
+            None => {
+                last.keys.insert(prefix.into(), commit_ts);
+                let bytes = ENTRY_BYTES + prefix.len() as u64;
+                last.bytes += bytes;
+                self.bytes += bytes;
+            }
+        }
+    }
+
+    /// Drops the oldest generation as long as `goes` says so.
+    fn drop_while(&mut self, goes: impl Fn(&State, &Generation) -> bool) {
+        while let Some(oldest) = self.generations.front().filter(|oldest| goes(self, oldest)) {
+            let (newest, bytes) = (oldest.newest, oldest.bytes);
+            self.generations.pop_front();
+            self.since = self.since.max(newest);
+            self.bytes -= bytes;
+            self.node.bytes.add(-(bytes as i64));
+        }
+    }
+}
+
+impl Drop for State {
+    fn drop(&mut self) {
+        self.node.bytes.add(-(self.bytes as i64));
+    }
+}

@@ -1,0 +1,174 @@
+//! Export: one page of the versions that were committed between two timestamps (B1 to B4, docs/internals/export.md).
+//!
+//! A page reads one snapshot, in steps (A1). A step takes the *shortcut* if the changed keys are known back to `after`: it
+//! looks only at these, and at the keys with intents. Otherwise it scans.
+
+use base::{RangeId, Timestamp, TxnId};
+use proto::{ExportPosition, ExportRequest, ExportResponse, KvError, Response};
+use storage::mvcc::ExportStep;
+use storage::{ReadError, Reader};
+
+use crate::changed_keys::{ChangedKeys, KeyList};
+use crate::leaseholder::Core;
+use crate::planted::{self, Bug};
+use crate::promises::Promises;
+use crate::read::{Extent, ReadSpec};
+use crate::served_span::ServedSpan;
+use crate::serving_checker;
+use crate::settings::Settings;
+
+/// A page ends after this many steps even if it is empty. So its answer comes soon, and its snapshot is short-lived.
+const STEPS_MAX: usize = 32;
+
+pub(crate) async fn execute(core: &Core, request: ExportRequest) -> Result<Response, KvError> {
+    core.chain.check()?;
+    let request = within(request, &core.served_span.read())?;
+    let span = request.span();
+    let spec = ReadSpec {
+        extent: Extent::Spans(std::slice::from_ref(&span)),
+        read_ts: request.upto,
+        limit: request.upto,
+        owner: None,
+        oldest_ts: if planted::on(Bug::ExportChecksGcAtEnd) { request.upto } else { request.after },
+    };
+    let reader = core.reader(core.read_view(&spec).await?);
+    core.changed_keys.want(request.after, core.physical_now());
+    answer(reader, Some(&core.changed_keys), request, &core.settings, core.id).await
+}
+
+/// The part of the request that lies in the range.
+///
+/// # Errors
+/// If its first key does not.
+pub(crate) fn within(request: ExportRequest, served_span: &ServedSpan) -> Result<ExportRequest, KvError> {
+    if !served_span.covers([&request.from.key], []) {
+        return Err(served_span.changed());
+    }
+    let end = request.end.clone().min(served_span.descriptor.span.end.clone());
+    Ok(ExportRequest { end, ..request })
+}
+
+/// The page that begins with `rest`. Nothing can be written at or below its `upto` that the reader does not show (B1).
+pub(crate) async fn answer(
+    mut reader: Reader,
+    changed_keys: Option<&ChangedKeys>,
+    mut rest: ExportRequest,
+    settings: &Settings,
+    range: RangeId,
+) -> Result<Response, KvError> {
+    let (admission, exports) = (&settings.admission, &settings.exports);
+    let keys_max = admission.slice_keys();
+    rest.bytes_max = rest.bytes_max.min(settings.answer_bytes_max).max(1);
+    if rest.after >= rest.upto {
+        rest.from = ExportPosition::start_of(rest.end.clone());
+    }
+    if planted::on(Bug::ExportSkipsOldIntents) {
+        let old = old_intents(&reader, &rest).map_err(|e| e.into_kv(range))?;
+        reader = reader.passing(&old);
+    }
+    let (mut versions, mut promises) = (Vec::new(), Promises::default());
+    let (mut steps, mut has_scanned) = (0, false);
+    while !rest.is_done() && rest.bytes_max > 0 && steps < STEPS_MAX {
+        let listed = candidates(&reader, changed_keys, &rest, keys_max).map_err(|e| e.into_kv(range))?;
+        has_scanned |= listed.is_none();
+        // Not `paced`: a page is too short to become bulk work by itself, and there are many at once.
+        let is_bulk =
+            steps > 0 || listed.as_ref().is_none_or(|list| list.keys.len() >= admission.bulk_keys());
+        let permit = if is_bulk { Some(admission.turn().await) } else { None };
+        let stepped = step(&promises.pass(reader.fork(), rest.upto), &rest, listed, keys_max);
+        drop(permit);
+        match stepped {
+            Ok(ExportStep { page, bytes, examined }) => {
+                exports.examined.add(examined);
+                versions.extend(page.versions);
+                (rest.from, rest.bytes_max) = (page.next, rest.bytes_max.saturating_sub(bytes));
+                steps += 1;
+                tokio::task::yield_now().await;
+            }
+            Err(ReadError::Intents(intents)) => {
+                if promises.ask(settings, &intents, rest.upto).await {
+                    base::sometimes!("an export passed an open commit");
+                } else if steps == 0 {
+                    base::sometimes!("an export met undecided intents");
+                    return Err(KvError::Intents(intents));
+                } else {
+                    // The next page begins with these intents. So the work up to here is not lost.
+                    break;
+                }
+            }
+            Err(error) => return Err(error.into_kv(range)),
+        }
+    }
+    let way = if has_scanned { &exports.scans } else { &exports.shortcuts };
+    way.inc();
+    Ok(Response::Export(ExportResponse { versions, next: rest.from }))
+}
+
+/// The first keys that the shortcut looks at: those that have changed, and those with intents (B2). `None` if there is no
+/// shortcut.
+fn candidates(
+    reader: &Reader,
+    changed_keys: Option<&ChangedKeys>,
+    rest: &ExportRequest,
+    keys_max: usize,
+) -> storage::Result<Option<KeyList>> {
+    let Some(changed_keys) = changed_keys else { return Ok(None) };
+    let mut span = rest.span();
+    let Some(KeyList { mut keys, end }) = changed_keys.list(&span, rest.after, keys_max)? else {
+        return Ok(None);
+    };
+    span.end = end;
+    keys.extend(reader.keys_with_intents(&span, keys_max)?);
+    keys.sort();
+    keys.dedup();
+    // Either list may have been cut off, but only behind so many keys.
+    if let Some(last) = keys.get(keys_max - 1) {
+        span.end = last.next();
+        keys.truncate(keys_max);
+    }
+    Ok(Some(KeyList { keys, end: span.end }))
+}
+
+fn step(
+    reader: &Reader,
+    rest: &ExportRequest,
+    listed: Option<KeyList>,
+    keys_max: usize,
+) -> Result<ExportStep, ReadError> {
+    let Some(KeyList { keys, end }) = listed else { return reader.export_span(rest, keys_max) };
+    let found = reader.export_keys(&ExportRequest { end, ..rest.clone() }, &keys, keys_max)?;
+    if serving_checker::is_watching() {
+        compare_with_scan(reader, rest, &found.page);
+    }
+    Ok(found)
+}
+
+/// B4, for the keys that this step of the shortcut has completed.
+fn compare_with_scan(reader: &Reader, rest: &ExportRequest, page: &ExportResponse) {
+    let whole = ExportRequest { end: page.next.key.clone(), bytes_max: u64::MAX, ..rest.clone() };
+    let listed = &page.versions[..page.versions.partition_point(|version| version.key < whole.end)];
+    if !listed.is_empty() {
+        base::sometimes!("the shortcut of an export was compared with its scan");
+    }
+    match reader.export_span(&whole, usize::MAX).map(|step| step.page.versions) {
+        // The simulator's disks fail.
+        Err(ReadError::Engine(_)) => {}
+        scanned => base::invariant!(
+            scanned.as_deref() == Ok(listed),
+            "B4: the shortcut of {whole:?} finds {listed:?}, and the scan {scanned:?}"
+        ),
+    }
+}
+
+/// For [`Bug::ExportSkipsOldIntents`].
+fn old_intents(reader: &Reader, request: &ExportRequest) -> storage::Result<Vec<TxnId>> {
+    let intents = reader.intents_in(&request.span(), None, usize::MAX)?.into_iter();
+    Ok(intents.filter(|(_, intent)| intent.prepare_ts <= request.after).map(|(_, it)| it.txn.id).collect())
+}
+
+impl Core {
+    /// The time by which changed keys age.
+    pub(crate) fn physical_now(&self) -> Timestamp {
+        Timestamp::new(self.clock.physical(), 0)
+    }
+}

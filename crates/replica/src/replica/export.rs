@@ -1,0 +1,47 @@
+//! Exports at a replica. They ask all ranges every few seconds, so they must not count as activity.
+
+use base::NodeId;
+use proto::{ExportRequest, KvError, Request, Response};
+
+use super::Replica;
+
+impl Replica {
+    /// Answers a page of an export.
+    ///
+    /// Only the leaseholder knows the changed keys, and only under its lease: another leader could write without noting
+    /// them. A read at a closed timestamp has to scan, so it serves only while there is no leaseholder.
+    pub(crate) async fn export(&self, gateway: NodeId, request: ExportRequest) -> Result<Response, KvError> {
+        let (upto, request) = (request.upto, Request::Export(request));
+        let answer = self.send_quietly(gateway, request.clone()).await;
+        let is_unserved = match answer {
+            Err(KvError::Unavailable { .. }) => true,
+            Err(KvError::NotLeader { .. }) => !self.is_led(),
+            _ => false,
+        };
+        if is_unserved && upto <= self.closed_ts() {
+            return self.answer_closed(request).await;
+        }
+        answer
+    }
+
+    /// [`Replica::send`] for a read that leaves an idle range quiescent. Its lease takes one round of heartbeats.
+    async fn send_quietly(&self, gateway: NodeId, request: Request) -> Result<Response, KvError> {
+        if self.is_quiescent() {
+            if !self.has_quorum().await {
+                return self.send(gateway, request).await;
+            }
+            self.quorum.reset();
+        }
+        match self.leading(true) {
+            Some(incarnation) => self.while_quorum(true, incarnation.evaluator.execute(request)).await,
+            None => self.send(gateway, request).await,
+        }
+    }
+
+    /// Frees the changed keys that no export needs, if this replica leads.
+    pub(crate) fn trim_changed_keys(&self) {
+        if let Some(incarnation) = self.incarnation() {
+            incarnation.evaluator.trim_changed_keys();
+        }
+    }
+}
