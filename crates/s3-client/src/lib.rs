@@ -1,1 +1,60 @@
-//! S3.
+//! The stores of `s3://` URLs.
+//!
+//! ```text
+//!   S3Stores ──► Bucket ──► object_store ──► Transport ──► connection ──► the server
+//!                retries,   signatures,      HTTP, kept     TCP, TLS,
+//!                errors     credentials      connections    progress
+//! ```
+//!
+//! It reads the real clock and opens real sockets, so only the binary links it.
+
+mod bucket;
+mod connection;
+mod failure;
+mod transport;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use base::env::Env;
+use external_storage::{Error, Location, S3Location, Store, Stores};
+use parking_lot::Mutex;
+
+use crate::bucket::Bucket;
+use crate::transport::Transport;
+
+/// So many stores are kept, with the temporary keys that they have fetched.
+const KEPT_MAX: usize = 16;
+
+/// Opens `s3://` locations. Their stores share connections.
+pub struct S3Stores {
+    env: Env,
+    transport: Transport,
+    kept: Mutex<VecDeque<(S3Location, Arc<Bucket>)>>,
+}
+
+impl S3Stores {
+    /// It has no connection yet.
+    pub fn new(env: Env) -> S3Stores {
+        S3Stores { transport: Transport::new(env.clone()), env, kept: Mutex::default() }
+    }
+}
+
+impl Stores for S3Stores {
+    fn open(&self, location: &Location) -> Result<Arc<dyn Store>, Error> {
+        let Location::S3(location) = location else {
+            return Err(Error::Invalid(format!("{location} is not an s3:// URL")));
+        };
+        let mut kept = self.kept.lock();
+        if let Some((_, bucket)) = kept.iter().find(|(known, _)| known == location) {
+            return Ok(bucket.clone());
+        }
+        let bucket = Arc::new(Bucket::new(self.env.clone(), self.transport.clone(), location.clone())?);
+        kept.push_front((location.clone(), bucket.clone()));
+        kept.truncate(KEPT_MAX);
+        Ok(bucket)
+    }
+}
+
+#[cfg(test)]
+mod tests;

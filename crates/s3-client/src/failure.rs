@@ -1,0 +1,114 @@
+//! [`Failure`]: why a request has failed, and what that means for the caller.
+
+use std::error::Error as _;
+
+use external_storage::{Credentials, Error, S3Location, join};
+use http::StatusCode;
+use object_store::RetryError;
+use object_store::client::{HttpError, HttpErrorKind};
+
+/// So much of a server's text is shown.
+const TEXT_CHARS_MAX: usize = 300;
+
+pub(crate) enum Failure {
+    /// The server has answered with an error. The rest of its answer is dropped, because it may quote the request.
+    Answer { status: StatusCode, code: String, message: String },
+    /// No answer has arrived.
+    Transport(HttpErrorKind, String),
+    /// The answer is not what S3 sends.
+    Unreadable(String),
+}
+
+impl Failure {
+    pub fn of(error: &object_store::Error) -> Failure {
+        let top: &(dyn std::error::Error + 'static) = error;
+        for cause in std::iter::successors(Some(top), |&cause| cause.source()) {
+            if let Some(answer) = cause.downcast_ref::<RetryError>()
+                && let Some(status) = answer.status()
+            {
+                let body = answer.body().unwrap_or_default();
+                return Failure::Answer {
+                    status,
+                    code: element(body, "Code"),
+                    message: element(body, "Message"),
+                };
+            }
+            if let Some(error) = cause.downcast_ref::<HttpError>() {
+                return Failure::Transport(
+                    error.kind(),
+                    error.source().map(ToString::to_string).unwrap_or_default(),
+                );
+            }
+        }
+        Failure::Unreadable(error.to_string())
+    }
+
+    /// Whether another attempt at once may succeed. One that has timed out has used up the caller's patience.
+    pub fn may_pass_soon(&self) -> bool {
+        match self {
+            Failure::Transport(HttpErrorKind::Timeout, _) | Failure::Unreadable(_) => false,
+            _ => matches!(self.class()(String::new()), Error::Failed(_)),
+        }
+    }
+
+    pub fn is_missing_file(&self) -> bool {
+        matches!(self, Failure::Answer { status, code, .. } if *status == StatusCode::NOT_FOUND && code != "NoSuchBucket")
+    }
+
+    pub fn is_beyond_end(&self) -> bool {
+        matches!(self, Failure::Answer { status, .. } if *status == StatusCode::RANGE_NOT_SATISFIABLE)
+    }
+
+    pub fn into_error(self, verb: &str, location: &S3Location, name: &str) -> Error {
+        let class = self.class();
+        let mut why = match self {
+            Failure::Answer { code, .. } if code == "NoSuchBucket" => "the bucket does not exist".to_owned(),
+            Failure::Answer { status, code, message } => {
+                let hint = match code.as_str() {
+                    "PermanentRedirect" | "AuthorizationHeaderMalformed" => {
+                        "check AWS_REGION and AWS_ENDPOINT"
+                    }
+                    _ => "",
+                };
+                let status = format!("the server has answered {status}");
+                let parts = [status.as_str(), code.as_str(), message.as_str(), hint];
+                parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+            }
+            Failure::Transport(_, why) => why,
+            Failure::Unreadable(why) => format!("the answer is not one of S3: {why}"),
+        };
+        if let Credentials::Specified { secret, token, .. } = &location.credentials {
+            // Shorter ones would match common words.
+            for secret in token.iter().chain([secret]).filter(|secret| secret.len() >= 8) {
+                why = why.replace(secret.as_str(), "redacted");
+            }
+        }
+        let why: String =
+            why.chars().map(|c| if c.is_control() { ' ' } else { c }).take(TEXT_CHARS_MAX).collect();
+        class(format!("cannot {verb} s3://{}/{}: {why}", location.bucket, join(&location.path, name)))
+    }
+
+    fn class(&self) -> fn(String) -> Error {
+        let (status, code) = match self {
+            Failure::Answer { status, code, .. } => (status.as_u16(), code.as_str()),
+            Failure::Transport(HttpErrorKind::InvalidRequest, _) => return Error::Invalid,
+            Failure::Transport(..) | Failure::Unreadable(_) => return Error::Failed,
+        };
+        // S3 itself is never full, so each server has a code of its own, with any status.
+        let is_full = ["Quota", "StorageFull", "InsufficientCapacity"].iter().any(|word| code.contains(word));
+        match (status, code) {
+            _ if is_full || status == 507 => Error::Full,
+            (_, "RequestTimeout" | "SlowDown" | "OperationAborted" | "IncompleteBody")
+            | (_, "BadDigest" | "XAmzContentSHA256Mismatch" | "ConditionalRequestConflict") => Error::Failed,
+            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "InvalidAccessKeyId") => Error::Denied,
+            (408 | 429 | 500 | 502.., _) => Error::Failed,
+            _ => Error::Invalid,
+        }
+    }
+}
+
+/// The text of the first XML element of this name.
+fn element(xml: &str, name: &str) -> String {
+    let text = xml.split_once(&format!("<{name}>")).and_then(|(_, rest)| rest.split_once('<'));
+    text.map(|(text, _)| text.trim().to_owned()).unwrap_or_default()
+}
