@@ -62,11 +62,12 @@ pub struct Identity {
 }
 
 impl DataDir {
-    /// Locks the directory. Creates it if it does not exist. The audit file of the node may be in it.
+    /// Locks the directory. Creates it if it does not exist. It may contain entries with the file names of `guests`: the
+    /// audit file, and the directory for backups.
     ///
     /// # Errors
     /// If it cannot be created or written, is in use, or contains files of another program.
-    pub fn open_beside(path: &Path, audit_file: Option<&Path>) -> Result<DataDir> {
+    pub fn open_beside(path: &Path, guests: &[PathBuf]) -> Result<DataDir> {
         let shown = path.display();
         std::fs::create_dir_all(path)
             .map_err(|e| anyhow!("cannot create data directory {shown}: {}", cause(&e)))?;
@@ -90,7 +91,7 @@ impl DataDir {
                 parse(&String::from_utf8_lossy(&bytes)).with_context(|| format!("data directory {shown}"))?
             }
             Err(e) if e.kind() == ErrorKind::NotFound => {
-                check_no_foreign_files(path, audit_file)?;
+                check_no_foreign_files(path, guests)?;
                 (IdentityFile::Missing, Version::INITIAL)
             }
             Err(e) => bail!("cannot read {shown}/IDENTITY: {}", cause(&e)),
@@ -100,7 +101,7 @@ impl DataDir {
 
     #[cfg(test)]
     pub fn open(path: &Path) -> Result<DataDir> {
-        DataDir::open_beside(path, None)
+        DataDir::open_beside(path, &[])
     }
 
     /// The node that the data belong to, if `IDENTITY` says so.
@@ -293,12 +294,12 @@ fn empty_if_released(path: &Path) -> std::io::Result<()> {
 }
 
 /// Checks that a directory without `IDENTITY` contains only files that an interrupted first start may leave.
-fn check_no_foreign_files(path: &Path, audit_file: Option<&Path>) -> Result<()> {
+fn check_no_foreign_files(path: &Path, guests: &[PathBuf]) -> Result<()> {
     const OURS: &[&str] = &["LOCK", "IDENTITY.partial", "engine", "tmp", "DAMAGED", "LOCALITY", "lost+found"];
     for entry in std::fs::read_dir(path).with_context(|| format!("cannot read {}", path.display()))? {
         let name = entry?.file_name();
-        let is_audit = audit_file.and_then(Path::file_name) == Some(&name);
-        if !is_audit && !OURS.iter().any(|ours| name == *ours) {
+        let is_guest = guests.iter().any(|guest| guest.file_name() == Some(&name));
+        if !is_guest && !OURS.iter().any(|ours| name == *ours) {
             bail!(
                 "{} is not a data directory of Holdfast: it contains {}; choose an empty --data-dir",
                 path.display(),
@@ -376,7 +377,7 @@ mod tests {
         drop(first);
         let audit_file = dir.path().join("audit.log");
         std::fs::write(&audit_file, "").unwrap();
-        assert!(DataDir::open_beside(dir.path(), Some(&audit_file)).unwrap().is_empty());
+        assert!(DataDir::open_beside(dir.path(), std::slice::from_ref(&audit_file)).unwrap().is_empty());
         std::fs::remove_file(audit_file).unwrap();
         drop(used(6));
         let kept = DataDir::open(dir.path()).unwrap();

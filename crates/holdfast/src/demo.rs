@@ -114,6 +114,7 @@ fn terminal_lines() -> mpsc::UnboundedReceiver<()> {
 struct NodeSpec {
     number: usize,
     dir: PathBuf,
+    external_io_dir: PathBuf,
     sql_addr: String,
     rpc_addr: String,
     http_addr: String,
@@ -136,6 +137,8 @@ fn specs(options: &DemoOptions, dir: &Path) -> Result<Vec<NodeSpec>> {
         Ok(NodeSpec {
             number: usize::from(number),
             dir: dir.join(format!("node{}", number + 1)),
+            // One for all, because the nodes get their ids in any order.
+            external_io_dir: options.external_io_dir.clone().unwrap_or_else(|| dir.join("external")),
             sql_addr: addr(port(5433)?),
             rpc_addr: addr(port(7433)?),
             http_addr: addr(port(8433)?),
@@ -174,6 +177,7 @@ impl Node {
         let binary = std::env::current_exe().context("cannot find the holdfast binary")?;
         let mut command = Command::new(binary);
         command.arg("start").arg("--data-dir").arg(&spec.dir);
+        command.arg("--external-io-dir").arg(&spec.external_io_dir);
         command.args(["--sql-addr", &spec.sql_addr]);
         command.args(["--rpc-addr", &spec.rpc_addr]);
         command.args(["--http-addr", &spec.http_addr]);

@@ -11,6 +11,7 @@ mod data_dir;
 mod debug;
 mod demo;
 mod encryption;
+mod external_io;
 mod kubernetes;
 mod logging;
 mod memory;

@@ -155,6 +155,10 @@ pub struct StartOptions {
     /// changes [default: 7d].
     #[arg(long, env = "HOLDFAST_DATA_KEY_LIFETIME", value_name = "DURATION")]
     pub data_key_lifetime: Option<String>,
+    /// Directory for backups: nodelocal://ID/PATH is PATH below this directory of the node with that id. Created if it does
+    /// not exist [default: none].
+    #[arg(long, env = "HOLDFAST_EXTERNAL_IO_DIR", value_name = "DIR")]
+    pub external_io_dir: Option<PathBuf>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -236,6 +240,9 @@ pub struct DemoOptions {
     /// Keep the data in this directory. Without it, the data are deleted at the end.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
+    /// Directory for backups to nodelocal://, which all nodes share [default: `external` in the directory of the data].
+    #[arg(long, value_name = "DIR")]
+    pub external_io_dir: Option<PathBuf>,
     /// SQL port of the first node. The other nodes use the next ports.
     #[arg(long, default_value_t = 5433, value_name = "PORT")]
     pub sql_port: u16,
@@ -268,6 +275,7 @@ impl StartOptions {
             encryption_key_file: self.encryption_key_file.or(file.encryption_key_file),
             old_encryption_key_file: self.old_encryption_key_file.or(file.old_encryption_key_file),
             data_key_lifetime: self.data_key_lifetime.or(file.data_key_lifetime),
+            external_io_dir: self.external_io_dir.or(file.external_io_dir),
             max_connections: self.max_connections.or(file.max_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
             process_bytes: self.process_bytes.or(file.process_bytes),

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, anyhow};
 use base::env::Env;
 use base::version::Version;
 use futures::FutureExt as _;
+use s3_client::S3Stores;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
@@ -19,6 +20,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::cert::HOW_TO;
 use crate::data_dir::{DataDir, Identity};
 use crate::encryption::Encryption;
+use crate::external_io;
 use crate::kubernetes::{self, Api, Pod};
 use crate::memory::Shares;
 use crate::options::{StartOptions, WrongOption, duration};
@@ -65,6 +67,7 @@ struct NodeSettings {
     advertise_addr: Option<String>,
     security: Option<Security>,
     audit_file: Option<PathBuf>,
+    external_io_dir: Option<PathBuf>,
     encryption: Encryption,
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
@@ -104,6 +107,9 @@ impl NodeSettings {
                 Some(Security::load(dir, options.hba_file.as_deref()).map_err(|error| wrong(&error.0))?)
             }
         };
+        let external_io_dir = options.external_io_dir.as_deref();
+        let external_io_dir =
+            external_io_dir.map(|dir| external_io::check_dir(dir, &data_dir)).transpose()?;
         let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
             .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
@@ -136,6 +142,7 @@ impl NodeSettings {
             security,
             audit_file: options.audit_file.clone(),
             encryption: Encryption::of(options)?,
+            external_io_dir,
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
@@ -170,7 +177,14 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hangup = settings.security.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
     let env = base::env::os::env();
-    let mut dir = DataDir::open_beside(&settings.data_dir, settings.audit_file.as_deref())?;
+    let external = settings.external_io_dir.as_deref();
+    let entry = external.and_then(|dir| external_io::entry_of_data_dir(dir, &settings.data_dir));
+    let guests: Vec<PathBuf> = settings.audit_file.clone().into_iter().chain(entry).collect();
+    let mut dir = DataDir::open_beside(&settings.data_dir, &guests)?;
+    if let Some(external) = external {
+        std::fs::create_dir_all(external)
+            .with_context(|| format!("cannot create --external-io-dir {}", external.display()))?;
+    }
     // Before anything is written to the directory.
     settings.encryption.check(&dir)?;
     let options = storage_rocks::Options {
@@ -188,7 +202,7 @@ async fn serve(mut settings: NodeSettings, telemetry: Telemetry) -> Result<()> {
         settings.locality = kubernetes::locality(&api, name, &dir).await?;
     }
     // Before the engines, whose recovery may take long: probes must get an answer meanwhile.
-    let listening = Listening::open(env.clone(), config(&settings, &dir, telemetry).await?).await;
+    let listening = Listening::open(env.clone(), config(&env, &settings, &dir, telemetry).await?).await;
     let mut listening = listening.map_err(|e| anyhow!("{e}"))?;
     let (rocks, supervision) = Supervision::open(&env, &dir, &options).await?;
     let stored = server::cluster::identity::load(&rocks.log)
@@ -324,7 +338,7 @@ async fn end_of_quorum_wait(settings: &NodeSettings, api: &Api) {
     drop(tokio::time::timeout(settings.drain_quorum_timeout, all_stop).await);
 }
 
-async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
+async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) -> Result<Config> {
     Ok(Config {
         sql_addr: resolve("--sql-addr", &settings.sql_addr).await?,
         rpc_addr: resolve("--rpc-addr", &settings.rpc_addr).await?,
@@ -332,6 +346,8 @@ async fn config(settings: &NodeSettings, dir: &DataDir, telemetry: Telemetry) ->
         advertise_addr: settings.advertise_addr.clone(),
         security: settings.security.clone(),
         audit_file: settings.audit_file.clone(),
+        external_io_dir: settings.external_io_dir.clone(),
+        object_stores: Some(Arc::new(S3Stores::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),
         bootstrap_expect: settings.bootstrap_expect,

@@ -1,9 +1,11 @@
 //! [`Config`]: the configuration of a node. The binary sets the defaults.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::version::Version;
+use external_storage::Stores;
 use security::Security;
 
 use crate::cluster::Identity;
@@ -24,6 +26,10 @@ pub struct Config {
     pub security: Option<Security>,
     /// The file for the audit log; `None` means the log of the node.
     pub audit_file: Option<PathBuf>,
+    /// The directory of `nodelocal://` URLs. Without it this node has none.
+    pub external_io_dir: Option<PathBuf>,
+    /// Opens `s3://` URLs.
+    pub object_stores: Option<Arc<dyn Stores>>,
     /// The slow-statement log, traces, and the filter of the log.
     pub telemetry: Telemetry,
     /// The address at which other nodes reach this one; `None` means the rpc address.

@@ -13,6 +13,7 @@ pub mod cluster;
 mod config;
 mod console;
 pub mod descriptors;
+mod external_io;
 mod gc;
 mod http;
 mod listen;

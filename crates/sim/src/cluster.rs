@@ -404,6 +404,8 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         http_addr: "0.0.0.0:8433".to_owned(),
         security: None,
         audit_file: None,
+        external_io_dir: None,
+        object_stores: None,
         telemetry: Default::default(),
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),

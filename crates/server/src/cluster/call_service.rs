@@ -19,6 +19,7 @@ use super::range_status::RangeStatuses;
 use super::traced_requests;
 use super::txn_status::TxnStatus;
 use super::write_pressure::WritePressure;
+use crate::external_io::NodeStores;
 use crate::placement::mover::Mover;
 use crate::placement::survey;
 use crate::repair::Repair;
@@ -37,6 +38,8 @@ pub struct Handlers {
     pub mover: Mover,
     /// The engines of this node.
     pub engines: storage::Engines,
+    /// The `--external-io-dir` of this node.
+    pub stores: Arc<NodeStores>,
     /// Checks and repairs replicas.
     pub repair: Repair,
     /// Whether this node stops, or is about to.
@@ -197,6 +200,7 @@ impl Handlers {
             Call::AdvisoryRequests(requests) => encode(
                 &self.txns.sql.get().map(|sql| sql.hear_advisory_requests(requests)).unwrap_or_default(),
             ),
+            Call::Folder(path, call) => Box::pin(self.stores.answer(&path, call)).await,
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::gateways::Notices;
 use super::inspection::Inspection;
 use super::measurement::Measurement;
+use crate::external_io::FolderCall;
 use crate::placement::overview::Summary;
 use crate::placement::plan::Move;
 use crate::repair::RepairCall;
@@ -126,6 +127,8 @@ pub enum Call {
     ForgetSequence(u32),
     /// `exec::AdvisoryUsage`: tells the node which sessions of the sender wait for an advisory lock.
     AdvisoryRequests(exec::AdvisoryAnnouncement),
+    /// The type that the call names: works on a folder below the `--external-io-dir` of the node.
+    Folder(String, FolderCall),
 }
 
 impl Call {
@@ -173,6 +176,7 @@ impl Call {
             | Call::AdvisoryRequests(_)
             | Call::Followers(_)
             | Call::IsStopping
+            | Call::Folder(..)
             | Call::Measure(_)
             | Call::TableLocks(_)
             | Call::Guarded { .. } => Version::RELEASE_0_3,

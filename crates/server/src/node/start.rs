@@ -18,6 +18,7 @@ use base::memory::Account;
 use base::metrics::Registry;
 use base::{NodeId, ProcessId};
 use catalog::zone::Zone;
+use external_storage::Stores;
 use gateway::Gateway;
 use hybrid_clock::Clock;
 use proto::BoxFuture;
@@ -51,6 +52,7 @@ use crate::cluster::{
     write_pressure,
 };
 use crate::config::Config;
+use crate::external_io::NodeStores;
 use crate::listen::Port;
 use crate::placement::balancer::Balancer;
 use crate::placement::mover::Mover;
@@ -231,6 +233,8 @@ struct LocalRanges {
     gateways: OtherGateways,
     overview: Overview,
     repair: Repair,
+    /// Opens the places outside of the cluster.
+    stores: Arc<dyn Stores>,
     /// How long versions and transaction records are kept at least (T5a, T9).
     retention: Duration,
 }
@@ -406,7 +410,9 @@ impl Start {
             metrics: self.metrics.clone(),
         });
         self.join_service.set_repair(repair.clone());
+        let stores = Arc::new(NodeStores::new(self.env.clone(), &self.config, peers.clone()));
         self.running.calls.open(Handlers {
+            stores: stores.clone(),
             stopping: self.stopping.clone(),
             engines: self.engines.clone(),
             repair: repair.clone(),
@@ -424,7 +430,7 @@ impl Start {
         }
         self.health.set_stage("waiting for a quorum of the other nodes");
         self.wait_for_ranges(&store, peers.network()).await?;
-        Ok(LocalRanges { status, waits, txns, gateways, overview, repair, retention })
+        Ok(LocalRanges { status, waits, txns, gateways, overview, repair, stores, retention })
     }
 
     /// Waits until all ranges of this node are served, or another node can be reached.

@@ -67,6 +67,8 @@ pub async fn start(
     let mut config = Config {
         security: None,
         audit_file: None,
+        external_io_dir: None,
+        object_stores: None,
         telemetry: Default::default(),
         advertise_addr: None,
         join: Vec::new(),

@@ -1,0 +1,75 @@
+//! The directory of `--external-io-dir`, and stores for commands that run without a cluster.
+
+use std::io;
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result};
+use base::NodeId;
+use base::env::Env;
+use external_storage::{Folder, Location, Store, Stores as _};
+use s3_client::S3Stores;
+
+use crate::options::WrongOption;
+
+/// Opens `s3://`, `file://`, a plain path, or `nodelocal://` below `external_io_dir`, whatever its node.
+pub fn open_store(env: &Env, url: &str, external_io_dir: Option<&Path>) -> Result<Arc<dyn Store>> {
+    let existing = |path: &Path| {
+        // A mistyped URL ends here too, and may have a secret.
+        let shown = external_storage::redact(&path.to_string_lossy());
+        std::fs::read_dir(path).with_context(|| format!("cannot read directory {shown}"))?;
+        anyhow::Ok(Folder::new(env.clone(), path.to_owned()))
+    };
+    if let Some(path) = url.strip_prefix("file://").or((!url.contains("://")).then_some(url)) {
+        return Ok(Arc::new(existing(Path::new(path))?));
+    }
+    match Location::parse(url, NodeId(1)).map_err(|error| WrongOption(error.to_string()))? {
+        Location::NodeLocal { path, .. } => {
+            let missing = || WrongOption("nodelocal:// needs --external-io-dir DIR".to_owned());
+            Ok(Arc::new(existing(external_io_dir.ok_or_else(missing)?)?.within(&path)?))
+        }
+        location @ Location::S3(_) => Ok(S3Stores::new(env.clone()).open(&location)?),
+    }
+}
+
+/// Checks `--external-io-dir`, and returns it without links. No URL may reach the files of the node.
+pub fn check_dir(dir: &Path, data_dir: &Path) -> Result<PathBuf> {
+    let wrong = |why: &str| WrongOption(format!("--external-io-dir {}: {why}", dir.display()));
+    let dir = real_path(dir).map_err(|error| wrong(&error.to_string()))?;
+    if dir.exists() && !dir.is_dir() {
+        return Err(wrong("it is not a directory").into());
+    }
+    // If the data directory is unusable, opening it says why.
+    let real = |path: &Path| real_path(path).unwrap_or_else(|_| path.to_owned());
+    let own = ["engine", "tmp"].map(|name| real(&data_dir.join(name)));
+    if real(data_dir).starts_with(&dir) || own.iter().any(|own| own.starts_with(&dir) || dir.starts_with(own))
+    {
+        return Err(
+            wrong("it must not contain the data directory, or be in its folders engine and tmp").into()
+        );
+    }
+    Ok(dir)
+}
+
+/// The entry of the data directory that leads to a directory from [`check_dir`], if there is one.
+pub fn entry_of_data_dir(dir: &Path, data_dir: &Path) -> Option<PathBuf> {
+    Some(dir.strip_prefix(real_path(data_dir).ok()?).ok()?.iter().next()?.into())
+}
+
+/// The absolute path without links and `..`. It need not exist.
+fn real_path(path: &Path) -> io::Result<PathBuf> {
+    let mut real = PathBuf::new();
+    for part in std::path::absolute(path)?.components() {
+        if part == Component::ParentDir {
+            real.pop();
+            continue;
+        }
+        real.push(part);
+        match real.canonicalize() {
+            Ok(target) => real = target,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(real)
+}
