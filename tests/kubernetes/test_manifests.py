@@ -83,6 +83,7 @@ def test_a_cluster_of_the_earlier_base_can_follow(chart):
     ("podManagementPolicy=OrderedReady", "podManagementPolicy must be Parallel"),
     ("replicas=2", "replicas must be 3 or more"),
     ("tls.enabled=false,tls.certManager.enabled=true", "needs tls.enabled"),
+    ("encryption.oldSecretName=old", "needs encryption.secretName"),
     ("replica=5", "replica"),
     ("replicas=-1", "replicas"),
     ("tls.enabled=no", "enabled"),
@@ -154,6 +155,28 @@ def test_cert_manager_makes_the_secrets_that_the_pod_mounts(chart):
     assert {"server auth", "client auth"} <= set(node["usages"])
     assert node["issuerRef"] == root["issuerRef"]
     assert made[rendered[f"Issuer/{node['issuerRef']['name']}"]["spec"]["ca"]["secretName"]]["isCA"]
+
+
+@pytest.mark.parametrize("secure", [True, False])
+def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, start, tmp_path, secure):
+    secrets = {name: {"key": os.urandom(32).hex()} for name in ("first", "second")}
+
+    def flags(values):
+        spec = pod(chart(f"tls.enabled={secure}", values))
+        container, volumes = spec["containers"][0], {volume["name"]: volume for volume in spec["volumes"]}
+        mounts = {mount["name"]: mount["mountPath"] for mount in container["volumeMounts"]}
+        assert set(mounts) == {"data", *volumes} and ("certs" in volumes) == secure
+        for secret in (source["secret"] for source in volumes["encryption"]["projected"]["sources"]):
+            for item in secret["items"]:
+                (tmp_path / item["path"]).write_text(secrets[secret["name"]][item["key"]])
+        return [flag.replace(f"={mounts['encryption']}", f"={tmp_path}") for flag in container["args"] if "encryption" in flag]
+
+    node = start(flags=flags("encryption.secretName=first"))
+    for values in ["encryption.secretName=second,encryption.oldSecretName=first", "encryption.secretName=second"]:
+        node.kill()
+        node.flags = ["--insecure", *flags(values)]
+        node.start()
+        assert node.metrics()["holdfast_encryption_data_keys"] > 0
 
 
 def test_values_reach_the_pod_as_they_are(chart):

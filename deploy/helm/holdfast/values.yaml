@@ -32,6 +32,13 @@ tls:
     # Further names under which clients reach the cluster.
     dnsNames: []
 
+# Encryption at rest. Choose it at the installation: a volume is encrypted from its first start, or never.
+encryption:
+  # A Secret with the entry `key`. Empty: no encryption.
+  secretName: ""
+  # To change the key, put the name of a new Secret above, and that of the present one here.
+  oldSecretName: ""
+
 # The region and zone of the Kubernetes node are the locality. This needs a ClusterRole that may get nodes.
 zoneAsLocality: true
 # required: never two pods on one machine. preferred: only if no other machine has room.

@@ -19,4 +19,7 @@ app.kubernetes.io/component: database
 {{- if and .Values.tls.certManager.enabled (not .Values.tls.enabled) }}
 {{- fail "tls.certManager.enabled needs tls.enabled" }}
 {{- end }}
+{{- if and (.Values.encryption).oldSecretName (not (.Values.encryption).secretName) }}
+{{- fail "encryption.oldSecretName needs encryption.secretName" }}
+{{- end }}
 {{- end }}

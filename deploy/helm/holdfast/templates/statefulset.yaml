@@ -1,5 +1,6 @@
 {{- include "holdfast.check" . -}}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
+{{- $encryption := .Values.encryption | default dict -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -85,6 +86,12 @@ spec:
         - --advertise-addr=$(HOLDFAST_KUBERNETES_POD).holdfast-nodes:7433
         - --join=holdfast-0.holdfast-nodes:7433,holdfast-1.holdfast-nodes:7433,holdfast-2.holdfast-nodes:7433
         - --bootstrap-expect=3
+        {{- if $encryption.secretName }}
+        - --encryption-key-file=/encryption/key
+        {{- end }}
+        {{- if $encryption.oldSecretName }}
+        - --old-encryption-key-file=/encryption/old-key
+        {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
@@ -154,11 +161,20 @@ spec:
         volumeMounts:
         - name: data
           mountPath: /data
-      {{- if .Values.tls.enabled }}
+        {{- if $encryption.secretName }}
+        - name: encryption
+          mountPath: /encryption
+          readOnly: true
+        {{- end }}
+        {{- if .Values.tls.enabled }}
         - name: certs
           mountPath: /certs
           readOnly: true
+        {{- end }}
+      {{- if or .Values.tls.enabled $encryption.secretName }}
       volumes:
+      {{- end }}
+      {{- if .Values.tls.enabled }}
       - name: certs
         projected:
           defaultMode: 288    # 0440
@@ -173,6 +189,25 @@ spec:
                 path: client.root.crt
               - key: tls.key
                 path: client.root.key
+          {{- end }}
+      {{- end }}
+      {{- if $encryption.secretName }}
+      - name: encryption
+        projected:
+          defaultMode: 288    # 0440
+          sources:
+          - secret:
+              name: {{ quote $encryption.secretName }}
+              items:
+              - key: key
+                path: key
+          {{- if $encryption.oldSecretName }}
+          - secret:
+              name: {{ quote $encryption.oldSecretName }}
+              optional: true    # a pod that has changed its key starts without it
+              items:
+              - key: key
+                path: old-key
           {{- end }}
       {{- end }}
   # Volumes outlive their pods. Do not set `whenScaled: Delete`: a stop with 0 replicas would delete all data.
