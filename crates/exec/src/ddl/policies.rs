@@ -152,7 +152,7 @@ impl Ddl<'_> {
             let mut policies = old.to_vec();
             for (policy, old) in policies.iter_mut().zip(old) {
                 for text in policy.using.iter_mut().chain(&mut policy.check) {
-                    let renamed = self.bind_condition(text, table).and_then(|bound| bound.renamed(change));
+                    let renamed = self.bind_condition(text, table).and_then(|bound| bound.renamed(&[change]));
                     *text = renamed.map_err(|_| cannot_rename(old))?;
                 }
             }

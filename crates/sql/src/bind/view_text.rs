@@ -225,8 +225,7 @@ pub fn rename(
     context: &BindContext<'_>,
     change: Renaming<'_>,
 ) -> Result<String> {
-    let view = ViewText::new(text, catalog, context)?;
-    Ok(splice(text, 0..text.len(), view.mentions.edits(text, change)?))
+    ViewText::new(text, catalog, context)?.renamed(&[change])
 }
 
 /// A view's text, and the objects that it names itself. Objects that only the views in it name are left out.
@@ -252,6 +251,18 @@ impl<'t> ViewText<'t> {
             }
         }
         Ok(ViewText { text, mentions: binder.mentions.take().unwrap_or_default() })
+    }
+
+    /// The text after several renames at once.
+    ///
+    /// # Errors
+    /// 0A000 where a name cannot be replaced.
+    pub fn renamed(&self, changes: &[Renaming<'_>]) -> Result<String> {
+        let mut edits = Vec::new();
+        for change in changes {
+            edits.extend(self.mentions.edits(self.text, *change)?);
+        }
+        Ok(splice(self.text, 0..self.text.len(), edits))
     }
 
     /// Tables, views, sequences and types, those of literals too.
@@ -399,11 +410,19 @@ impl<'t> PolicyText<'t> {
         Ok(PolicyText { names, table: table.id, own: first..first + table.columns.len() as ColId })
     }
 
-    /// The text after a rename. The new name of a table must have its schema.
+    /// The text after several renames at once. The new name of a table must have its schema.
     ///
     /// # Errors
     /// 0A000 where the name cannot be replaced.
-    pub fn renamed(&self, change: Renaming<'_>) -> Result<String> {
+    pub fn renamed(&self, changes: &[Renaming<'_>]) -> Result<String> {
+        let mut edits = Vec::new();
+        for change in changes {
+            edits.extend(self.edits(*change)?);
+        }
+        Ok(splice(self.names.text, 0..self.names.text.len(), edits))
+    }
+
+    fn edits(&self, change: Renaming<'_>) -> Result<Vec<Edit>> {
         let ViewText { text, mentions } = &self.names;
         let mut edits = mentions.edits(text, change)?;
         let tokens = tokens(text)?;
@@ -424,7 +443,7 @@ impl<'t> PolicyText<'t> {
                 edits.push((first[0].pos as usize..*pos as usize, format!("{new}.")));
             }
         }
-        Ok(splice(text, 0..text.len(), edits))
+        Ok(edits)
     }
 }
 
