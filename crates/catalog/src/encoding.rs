@@ -7,6 +7,7 @@ mod constraints;
 mod distribution;
 mod first_release;
 mod reader;
+mod restore;
 mod routine;
 mod second_release;
 mod sections;
@@ -19,7 +20,6 @@ use datum::Result;
 
 use crate::corrupt;
 use crate::descriptor::*;
-use crate::zone::ZoneConfig;
 pub use first_release::unknown_to_first_release;
 use reader::Reader;
 pub use second_release::unknown_to_second_release;
@@ -31,6 +31,8 @@ const VERSION: u8 = 1;
 pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     let mut w = Writer::new(VERSION);
     match descriptor {
+        Descriptor::Database(d) if d.large_objects != d.id.0 => w.restored_database(d),
+        Descriptor::Reservation(d) => w.reservation(d),
         Descriptor::Database(d) => {
             w.byte(if d.collation.is_some() { collation::DATABASE_KIND } else { 1 });
             w.id(d.id);
@@ -160,8 +162,12 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         kind @ (1 | collation::DATABASE_KIND) => {
             let (id, name, owner) = (r.id()?, r.text()?, r.text()?);
             let collation = (kind != 1).then(|| r.collation()).transpose()?;
-            Descriptor::Database(DatabaseDescriptor { id, name, owner, collation }.into())
+            Descriptor::Database(
+                DatabaseDescriptor { id, name, owner, collation, large_objects: id.0 }.into(),
+            )
         }
+        restore::DATABASE_KIND => Descriptor::Database(r.restored_database()?.into()),
+        restore::RESERVATION_KIND => Descriptor::Reservation(r.reservation()?.into()),
         collation::COLLATION_KIND => Descriptor::Collation(r.collation_descriptor()?.into()),
         kind @ (2 | 8) => Descriptor::Schema(
             SchemaDescriptor {
@@ -233,14 +239,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
             }
             .into(),
         ),
-        12 => {
-            let (of, mut config) = (r.id()?, ZoneConfig::default());
-            for (name, value) in r.pairs()? {
-                let set = config.set(&name, Some(&value));
-                set.map_err(|_| corrupt(format!("descriptor has an invalid zone setting {name}")))?;
-            }
-            Descriptor::Zone(of, config.into())
-        }
+        12 => Descriptor::Zone(r.id()?, r.zone_config()?.into()),
         other => return Err(corrupt(format!("descriptor has unknown kind {other}"))),
     };
     r.end("descriptor")?;
@@ -362,6 +361,7 @@ mod tests {
             name: "n".into(),
             owner: "o".into(),
             collation: Some(collation.collation().unwrap()),
+            large_objects: 2,
         };
         for (descriptor, bytes) in [
             (Descriptor::Collation(collation.into()), &b"\x28\x01\x02\x03\x01n\x01o\x07id|||sv\x01\x01v"[..]),
@@ -401,6 +401,20 @@ mod tests {
         let Descriptor::Zone(DescriptorId(7), config) = &zone else { panic!("{zone:?}") };
         assert_eq!(config.num_replicas, Some(5));
         assert_eq!(encode(&zone).expect("encodes"), bytes);
+    }
+
+    #[test]
+    fn the_formats_of_restores_do_not_change() {
+        let database = b"\x01\x2a\x06\x01n\x01o\0\x07";
+        let reservation = b"\x01\x2b\x07\x01\x08\x01\x02\x01\x0cnum_replicas\x015";
+        for (bytes, expected) in
+            [(&database[..], "large_objects: 7"), (&reservation[..], "storage: 8, index: Some(2)")]
+        {
+            let decoded = decode(bytes).expect("decodes");
+            assert!(format!("{decoded:?}").contains(expected), "{decoded:?}");
+            assert_eq!(encode(&decoded).expect("encodes"), bytes);
+            assert!(unknown_to_second_release(&decoded).expect("encodes").is_some());
+        }
     }
 
     #[test]

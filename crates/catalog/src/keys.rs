@@ -21,7 +21,7 @@
 //!   02 c t <id>                    the statistics of a table
 //!   02 c g <number>                a span of dropped rows, to be cleared
 //!   03 <storage> <index> …         rows of a table (its first index) and entries of its other indexes
-//!   03 <database> <part> <oid> …   large objects. No table has the id of a database as its storage
+//!   03 <storage> <part> <oid> …    the large objects of a database. No table has the same storage
 //! ```
 //! The keys under `02 a` change outside of the transactions that use them (ids, sequences). They lie below all keys
 //! that transactions read, because a large read set joins neighbouring spans, which must not cover them. Ids have four
@@ -157,6 +157,11 @@ pub fn sequence(id: DescriptorId) -> Key {
     Key::from(key)
 }
 
+/// The states of all sequences.
+pub fn all_sequences() -> Span {
+    Span::prefix(Key::from(apart(b'q')))
+}
+
 /// An advisory lock of a database. `pair`: the value was given as two numbers.
 pub fn advisory_lock(database: DescriptorId, pair: bool, value: i64) -> Key {
     let mut key = apart(b'l');
@@ -207,6 +212,11 @@ pub fn background_statistics(id: DescriptorId) -> [Key; 2] {
         put_u32(&mut key, id.0);
         Key::from(key)
     })
+}
+
+/// The values of all statistics that were taken in the background.
+pub fn all_background_statistics() -> Span {
+    Span::prefix(Key::from(apart(b's')))
 }
 
 /// The times of all statistics that were taken in the background.

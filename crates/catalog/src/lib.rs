@@ -10,6 +10,7 @@
 //! computes the rows of system tables.
 
 pub mod access;
+pub mod backup;
 mod catalog_view;
 mod change;
 mod descriptor;

@@ -60,6 +60,7 @@ impl Descriptor {
             Descriptor::DefaultPrivileges(d) => vec![N::Defaults(d.database, d.role)],
             // Its id follows from that of its object.
             Descriptor::Access(..) => Vec::new(),
+            Descriptor::Reservation(_) => Vec::new(),
         }
     }
 }

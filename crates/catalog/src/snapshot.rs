@@ -55,6 +55,7 @@ pub struct Snapshot {
     zones: OrdMap<DescriptorId, DescriptorId>,
     default_privileges: OrdSet<DescriptorId>,
     settings: OrdSet<DescriptorId>,
+    reservations: OrdSet<DescriptorId>,
     /// Tables and views with the option `audit_log`.
     audited: OrdSet<DescriptorId>,
     statistics: OrdMap<DescriptorId, Arc<TableStatistics>>,
@@ -73,6 +74,11 @@ impl Snapshot {
         if let Descriptor::Table(table) = &mut descriptor {
             self.settle_types(table);
         }
+        self.insert(id, descriptor);
+    }
+
+    /// Adds a descriptor as it is, under an id that is free.
+    pub(crate) fn insert(&mut self, id: DescriptorId, descriptor: Descriptor) {
         match &descriptor {
             Descriptor::Database(d) => {
                 self.databases.insert(d.name.clone(), id);
@@ -120,6 +126,9 @@ impl Snapshot {
             }
             Descriptor::Settings(_) => {
                 self.settings.insert(id);
+            }
+            Descriptor::Reservation(_) => {
+                self.reservations.insert(id);
             }
             Descriptor::Access(..) => {}
         }
@@ -199,6 +208,9 @@ impl Snapshot {
             }
             Descriptor::Settings(_) => {
                 self.settings.remove(&id);
+            }
+            Descriptor::Reservation(_) => {
+                self.reservations.remove(&id);
             }
             Descriptor::Access(..) => {}
         }
@@ -348,6 +360,20 @@ impl Snapshot {
         }
     }
 
+    /// The storage of the large objects of a database.
+    pub fn large_object_storage(&self, database: DescriptorId) -> u32 {
+        self.database_by_id(database).map_or(database.0, |database| database.large_objects)
+    }
+
+    /// The storage that restores are filling.
+    pub fn reservations(&self) -> impl Iterator<Item = &Arc<Reservation>> {
+        self.note_listing(Listing::Everything);
+        self.reservations.iter().filter_map(|id| match self.get(*id) {
+            Some(Descriptor::Reservation(reservation)) => Some(reservation),
+            _ => None,
+        })
+    }
+
     /// A schema by name, including system schemas.
     pub fn schema(&self, database: DescriptorId, name: &str) -> Option<&Arc<SchemaDescriptor>> {
         self.note_name(|| ObjectName::Schema(database, name.to_owned()));
@@ -417,14 +443,16 @@ impl Snapshot {
     /// The functions and procedures of this name, with their types as the catalog has them now.
     pub fn routines_named(&self, schema: DescriptorId, name: &str) -> Vec<Arc<RoutineDescriptor>> {
         self.note_name(|| ObjectName::Routine(schema, name.to_owned()));
+        self.routine_ids_named(schema, name).into_iter().filter_map(|id| self.present_routine(id)).collect()
+    }
+
+    /// Their ids. This notes no lookup.
+    pub(crate) fn routine_ids_named(&self, schema: DescriptorId, name: &str) -> Vec<DescriptorId> {
         if self.routines.is_empty() {
             return Vec::new();
         }
         let key = |id: u32| (schema, name.to_owned(), DescriptorId(id));
-        self.routines
-            .range(key(0)..=key(u32::MAX))
-            .filter_map(|(_, _, id)| self.present_routine(*id))
-            .collect()
+        self.routines.range(key(0)..=key(u32::MAX)).map(|(_, _, id)| *id).collect()
     }
 
     /// The same for all routines of a database, by schema and name.

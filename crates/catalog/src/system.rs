@@ -130,7 +130,13 @@ pub fn first_descriptors() -> Vec<(DescriptorId, Descriptor)> {
     for (id, name) in databases {
         // The templates belong to postgres, as in PostgreSQL.
         let owner = if id == TEMPLATE0 || id == TEMPLATE1 { "postgres" } else { OWNER };
-        let database = DatabaseDescriptor { id, name: name.into(), owner: owner.into(), collation: None };
+        let database = DatabaseDescriptor {
+            id,
+            name: name.into(),
+            owner: owner.into(),
+            collation: None,
+            large_objects: id.0,
+        };
         out.push((id, Descriptor::Database(Arc::new(database))));
     }
     let others = PUBLIC_OF_OTHERS.iter().copied();

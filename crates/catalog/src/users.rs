@@ -101,12 +101,13 @@ impl Descriptor {
             | Descriptor::Role(_)
             | Descriptor::Comment(..)
             | Descriptor::Zone(..)
+            | Descriptor::Reservation(_)
             | Descriptor::Access(..) => None,
         }
     }
 
     /// The schema that it lies in.
-    pub(crate) fn schema(&self) -> Option<DescriptorId> {
+    pub fn schema(&self) -> Option<DescriptorId> {
         match self {
             Descriptor::Table(d) => Some(d.schema),
             Descriptor::Sequence(d) => Some(d.schema),
@@ -119,7 +120,8 @@ impl Descriptor {
         }
     }
 
-    fn attached_to(&self) -> Option<DescriptorId> {
+    /// The object of a comment, of zone settings or of privileges.
+    pub fn attached_to(&self) -> Option<DescriptorId> {
         match self {
             Descriptor::Comment(of, _) | Descriptor::Zone(of, _) | Descriptor::Access(of, _) => Some(*of),
             _ => None,
@@ -147,19 +149,11 @@ impl Descriptor {
                 || access.policies.iter().any(|policy| policy.roles.contains(&role.id))
         };
         match self {
-            Descriptor::Database(d) => d.owner == role.name,
-            Descriptor::Schema(d) => d.owner == role.name,
-            Descriptor::Table(d) => d.owner == role.name,
-            Descriptor::Sequence(d) => d.owner == role.name,
-            Descriptor::Routine(d) => d.owner == role.name,
-            Descriptor::Collation(d) => d.owner == role.name,
-            Descriptor::Type(d) => d.owner == role.name,
-            Descriptor::Extension(d) => d.owner == role.name,
             Descriptor::Role(d) => d.member_of.contains(&role.id),
             Descriptor::Settings(d) => d.role == Some(role.id),
             Descriptor::DefaultPrivileges(d) => d.role == role.id || d.acl.names(role.id),
             Descriptor::Access(_, access) => in_access(access),
-            Descriptor::Comment(..) | Descriptor::Zone(..) => false,
+            other => other.owner() == Some(role.name.as_str()),
         }
     }
 }

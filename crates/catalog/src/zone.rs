@@ -121,6 +121,18 @@ impl ZoneConfig {
         Ok(())
     }
 
+    /// These settings, and those of a parent that they do not set.
+    pub fn or(&self, parent: &ZoneConfig) -> ZoneConfig {
+        ZoneConfig {
+            range_min_bytes: self.range_min_bytes.or(parent.range_min_bytes),
+            range_max_bytes: self.range_max_bytes.or(parent.range_max_bytes),
+            gc_ttl_seconds: self.gc_ttl_seconds.or(parent.gc_ttl_seconds),
+            num_replicas: self.num_replicas.or(parent.num_replicas),
+            constraints: self.constraints.as_ref().or(parent.constraints.as_ref()).cloned(),
+            lease_preferences: self.lease_preferences.as_ref().or(parent.lease_preferences.as_ref()).cloned(),
+        }
+    }
+
     /// The names and texts of the settings that are not inherited. [`ZoneConfig::set`] reads them.
     pub fn settings(&self) -> Vec<(String, String)> {
         fn text(value: Option<&impl ToString>) -> Option<String> {

@@ -72,6 +72,7 @@ pub mod planted;
 mod plpgsql;
 mod pushdown;
 mod replay_metrics;
+pub mod restore;
 mod rmw_prediction;
 mod routines;
 mod sample;

@@ -64,6 +64,7 @@ const MODULES: &Table = &[
             "planted",
             "pushdown",
             "replay_metrics",
+            "restore",
             "rmw_prediction",
             "sample",
             "sequence",

@@ -8,6 +8,7 @@ mod index_method;
 mod inheritance;
 mod objects;
 mod partition;
+mod reservation;
 mod routine;
 mod table;
 mod triggers;
@@ -23,6 +24,7 @@ pub use index_method::*;
 pub use inheritance::*;
 pub use objects::*;
 pub use partition::*;
+pub use reservation::*;
 pub use routine::*;
 pub use table::*;
 pub use triggers::*;
@@ -70,6 +72,8 @@ pub enum Descriptor {
     DefaultPrivileges(Arc<DefaultPrivileges>),
     /// A collation made by CREATE COLLATION.
     Collation(Arc<CollationDescriptor>),
+    /// Storage that a restore fills.
+    Reservation(Arc<Reservation>),
 }
 
 /// A role.

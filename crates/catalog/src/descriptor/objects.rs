@@ -17,6 +17,8 @@ pub struct DatabaseDescriptor {
     pub owner: String,
     /// The collation `default`, unless its locale is C.
     pub collation: Option<datum::collation::Collation>,
+    /// The storage of its large objects: its own id, unless a restore has filled another one.
+    pub large_objects: u32,
 }
 
 /// A schema.

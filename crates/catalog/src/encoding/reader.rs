@@ -7,6 +7,7 @@ use super::types::{COMPOSITE, COMPOSITE_ARRAY, RANGE, RANGE_ARRAY};
 use super::writer::{ENUM, ENUM_ARRAY};
 use crate::corrupt;
 use crate::descriptor::*;
+use crate::zone::ZoneConfig;
 
 /// Reads what [`Writer`](super::writer::Writer) has written. Errors are XX001.
 pub(super) struct Reader<'a> {
@@ -106,6 +107,15 @@ impl<'a> Reader<'a> {
 
     pub fn pairs(&mut self) -> Result<Vec<(String, String)>> {
         self.list(|r| Ok((r.text()?, r.text()?)))
+    }
+
+    pub fn zone_config(&mut self) -> Result<ZoneConfig> {
+        let mut config = ZoneConfig::default();
+        for (name, value) in self.pairs()? {
+            let set = config.set(&name, Some(&value));
+            set.map_err(|_| corrupt(format!("descriptor has an invalid zone setting {name}")))?;
+        }
+        Ok(config)
     }
 
     /// An enum has only its OIDs here. The snapshot adds the rest when the descriptor is put into it.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use base::{Key, Span};
 
 use super::{DEFAULT, SYSTEM, Zone};
-use crate::{Descriptor, DescriptorId, RelationKind, Snapshot, keys};
+use crate::{Descriptor, DescriptorId, RelationKind, ReservedZone, Snapshot, keys};
 
 /// The number of replicas of the system keys in a cluster with at least so many nodes.
 const SYSTEM_REPLICAS: usize = 5;
@@ -49,7 +49,16 @@ impl ZoneMap {
     pub fn new(catalog: &Snapshot, flags: &Zone, nodes: usize) -> ZoneMap {
         let zone = |of| catalog.zone(of, flags, nodes);
         let mut starts = vec![(Key::MIN, zone(SYSTEM)), (keys::first_row(), zone(DEFAULT))];
-        if catalog.zone_configs().any(|(of, _)| of != DEFAULT && of != SYSTEM) {
+        let has_own = catalog.zone_configs().any(|(of, _)| of != DEFAULT && of != SYSTEM);
+        if has_own || catalog.reservations().any(|reservation| !reservation.zones.is_empty()) {
+            for reservation in catalog.reservations() {
+                starts.push((keys::storage_span(reservation.id.0).start, zone(DEFAULT)));
+                for ReservedZone { storage, index, config } in &reservation.zones {
+                    let span =
+                        index.map_or(keys::storage_span(*storage), |id| keys::index_span(*storage, id));
+                    starts.push((span.start, zone(DEFAULT).with(Some(config))));
+                }
+            }
             for (_, descriptor) in catalog.descriptors() {
                 let Descriptor::Table(table) = descriptor else { continue };
                 if table.kind != RelationKind::Table {
@@ -152,6 +161,18 @@ mod tests {
         assert_eq!(map(5).boundary_in(&Span::new(Key::MIN, keys::first_row())), None);
         let one = ZoneMap::new(&catalog(&[(0, "num_replicas", "1")]), &Zone::default(), 3);
         assert_eq!(replicas(&one), [(Key::MIN, 3), (keys::first_row(), 1)]);
+    }
+
+    #[test]
+    fn reserved_storage_has_the_zones_of_its_future_tables() {
+        let mut catalog = catalog(&[]);
+        let config = ZoneConfig { num_replicas: Some(5), ..ZoneConfig::default() };
+        let zones = vec![ReservedZone { storage: 51, index: None, config }];
+        let reservation = crate::Reservation { id: DescriptorId(50), zones };
+        catalog.put(reservation.id, Descriptor::Reservation(reservation.into()));
+        let map = ZoneMap::new(&catalog, &Zone::default(), 3);
+        let start = |storage| keys::storage_span(storage).start;
+        assert_eq!(replicas(&map), [(Key::MIN, 3), (start(51), 5), (start(100), 3)]);
     }
 
     #[test]

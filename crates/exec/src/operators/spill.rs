@@ -54,7 +54,12 @@ impl SpillFile {
         self.len
     }
 
-    pub async fn append(&mut self, mut bytes: Vec<u8>, node: &Node, counters: &SessionCounters) -> Result<()> {
+    pub async fn append(
+        &mut self,
+        mut bytes: Vec<u8>,
+        node: &Node,
+        counters: &SessionCounters,
+    ) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }

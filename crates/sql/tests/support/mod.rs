@@ -300,6 +300,7 @@ impl CatalogView for TestCatalog {
                 name: "test".into(),
                 owner: "root".into(),
                 collation: None,
+                large_objects: DATABASE.0,
             })
         })
     }
