@@ -1,1 +1,65 @@
-//! Files of a backup.
+//! The files of backups: how they are written, found, merged, checked and deleted. docs/internals/backup.md has the
+//! format and the invariants B5 to B10.
+//!
+//! ```text
+//!   collection ── chain ── layer ── manifest ── run ── file ── block ── entry
+//!   (one URL)                │
+//!                            ├─ a full backup: all keys at one timestamp
+//!                            └─ an increment: the versions between two timestamps
+//! ```
+//! This crate knows keys, values and timestamps. It knows nothing of tables, and needs no cluster.
+
+mod block;
+mod collection;
+mod encryption;
+mod error;
+mod manifest;
+mod merge;
+mod names;
+mod path;
+mod reader;
+mod retention;
+mod scratch;
+mod sums;
+mod verify;
+mod writer;
+
+use std::num::NonZeroU32;
+
+pub use block::Entry;
+pub use collection::{Collection, Layer};
+pub use encryption::{ChainKey, Keyring};
+pub use error::{Error, Result};
+pub use manifest::{Event, FileRef, Manifest, Piece, Totals};
+pub use merge::{Contents, Merge};
+pub use names::{LayerName, Moment};
+pub use path::{Listing, Segment};
+pub use sums::{SpanCursor, Sum, Sums};
+pub use verify::{Report, verify};
+pub use writer::RunWriter;
+
+/// Sizes that tests make small. Files that were written with other limits can be read.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// A block ends at this size before compression.
+    pub block_bytes: usize,
+    /// A file ends at this size, or at four times this size before compression.
+    pub file_bytes: usize,
+    /// The runs that a merge reads at once; at least 2.
+    pub merge_runs: usize,
+    /// Of PBKDF2, for new chains.
+    pub iterations: NonZeroU32,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        let iterations = NonZeroU32::new(600_000).expect("it is not zero");
+        Limits { block_bytes: 256 << 10, file_bytes: 16 << 20, merge_runs: 32, iterations }
+    }
+}
+
+impl Limits {
+    /// A few rows make several blocks and files, and a few increments several passes.
+    pub const TINY: Limits =
+        Limits { block_bytes: 128, file_bytes: 1024, merge_runs: 3, iterations: NonZeroU32::MIN };
+}

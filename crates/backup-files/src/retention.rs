@@ -1,0 +1,55 @@
+//! Deletes what is no longer needed (B8).
+
+use base::Timestamp;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+
+use crate::collection::{Collection, REQUESTS_AT_ONCE};
+use crate::error::Result;
+use crate::names::{DATA, LayerName, is_owned_by};
+
+impl Collection {
+    /// Deletes the layers of an owner's chains that no moment from `horizon` on needs, and what failed jobs of that time
+    /// have left. Nothing is deleted while one of those layers is a full backup in `in_use`.
+    /// Returns the number of deleted layers.
+    ///
+    /// # Errors
+    /// If the store fails. What is left is whole.
+    pub async fn expire(&self, owner: u64, horizon: Timestamp, in_use: &[LayerName]) -> Result<usize> {
+        let listing = self.list().await?;
+        let own = || listing.layers().iter().filter(|layer| is_owned_by(&layer.chain, owner));
+        let fulls = own().filter(|layer| layer.is_full() && layer.end <= horizon);
+        let Some(kept) = fulls.max_by_key(|layer| layer.end) else { return Ok(0) };
+        let expired: Vec<&LayerName> =
+            own().filter(|layer| layer.end <= kept.end && *layer != kept).collect();
+        if expired.iter().any(|layer| in_use.contains(layer)) {
+            return Ok(0);
+        }
+        // One by one and the newest first, so that each increment that is left still has its predecessor.
+        for layer in expired.iter().rev() {
+            self.store.delete(&layer.manifest()).await?;
+        }
+        let kept_folder = kept.folder();
+        let is_expired = |name: &String| {
+            LayerName::of_data(name).is_some_and(|(chain, end, folder)| {
+                is_owned_by(chain, owner) && end <= kept.end && folder != kept_folder
+            })
+        };
+        let files = self.store.list(DATA).await?.into_iter().map(|entry| entry.name);
+        self.delete(files.filter(is_expired).collect()).await?;
+        Ok(expired.len())
+    }
+
+    /// Deletes the files of a layer that has no manifest, and never gets one.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub async fn discard(&self, layer: &LayerName) -> Result<()> {
+        self.delete(self.store.list(&layer.folder()).await?.into_iter().map(|entry| entry.name).collect())
+            .await
+    }
+
+    async fn delete(&self, names: Vec<String>) -> Result<()> {
+        let deleting = stream::iter(names).map(|name| async move { self.store.delete(&name).await });
+        Ok(deleting.buffer_unordered(REQUESTS_AT_ONCE).try_collect().await?)
+    }
+}

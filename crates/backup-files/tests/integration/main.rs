@@ -1,0 +1,6 @@
+//! Collections in memory, written from a random history and compared with it.
+
+mod damage;
+mod history;
+mod merges;
+mod retention;
