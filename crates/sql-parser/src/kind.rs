@@ -47,6 +47,8 @@ pub enum StatementKind {
     Move,
     /// ANALYZE, VACUUM, REINDEX, CHECKPOINT, LOCK TABLE … With its tag.
     Utility(&'static str),
+    /// BACKUP, SHOW JOBS, CREATE SCHEDULE …: they do not use the session's transaction. With its tag.
+    Job(&'static str),
 }
 
 impl StatementKind {
@@ -105,7 +107,7 @@ impl StatementKind {
             Declare => "DECLARE CURSOR",
             Fetch => "FETCH",
             Move => "MOVE",
-            Ddl(tag) | Session(tag) | Utility(tag) => tag,
+            Ddl(tag) | Session(tag) | Utility(tag) | Job(tag) => tag,
         }
     }
 

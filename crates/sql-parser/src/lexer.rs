@@ -132,6 +132,17 @@ pub fn tokens(text: &str) -> Result<Vec<Token>> {
     }
 }
 
+/// The tokens of any text, as far as it can be read. Only if that is to its end, the last one is [`Tok::End`].
+pub(crate) fn leading_tokens(text: &str) -> impl Iterator<Item = Token> {
+    let mut lexer = Some(Lexer { text, s: text.as_bytes(), i: 0 });
+    std::iter::from_fn(move || {
+        let mut going = lexer.take()?;
+        let token = going.skip_space().and_then(|()| going.token()).ok()?;
+        lexer = (token.tok != Tok::End).then_some(going);
+        Some(token)
+    })
+}
+
 struct Lexer<'a> {
     text: &'a str,
     s: &'a [u8],

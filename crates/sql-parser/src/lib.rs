@@ -12,6 +12,7 @@
 //! only plain values, such as privileges. [`clause`] and [`stack`] also serve the crates above it.
 
 pub mod ast;
+mod backup;
 pub mod clause;
 mod copy;
 mod cursor;
@@ -21,6 +22,7 @@ mod explain;
 mod expr;
 mod fingerprint;
 mod from;
+mod jobs;
 pub mod keywords;
 mod kind;
 pub mod lexer;
@@ -32,6 +34,7 @@ mod query;
 mod ranges;
 mod redact;
 mod search_cycle;
+mod secrets;
 mod settings;
 pub mod stack;
 mod statement;
@@ -50,6 +53,7 @@ use parser::Parser;
 
 pub use kind::StatementKind;
 pub use redact::{comments, is_sensitive, redact, without_constants};
+pub use secrets::{error_without_secrets, without_secrets};
 
 /// One statement of a string, parsed.
 #[derive(Clone, Debug)]
@@ -105,6 +109,13 @@ impl Parsed {
     /// The whole string that it was part of. Positions of errors refer to this.
     pub fn source(&self) -> &str {
         &self.source
+    }
+
+    /// Whether its string has no other statement.
+    pub fn is_alone(&self) -> bool {
+        let outside = [self.source.get(..self.start), self.source.get(self.end..)];
+        let mut tokens = outside.into_iter().flatten().flat_map(lexer::leading_tokens);
+        tokens.all(|token| matches!(token.tok, Tok::End | Tok::Punct(b';')))
     }
 
     /// Moves the position of an error in a routine's body to this statement, if the statement contains the body as it
@@ -172,7 +183,7 @@ impl Parsed {
 /// # Errors
 /// 42601 with the position of the token that does not fit; 54001 where nesting is too deep.
 pub fn parse(text: &str) -> Result<Vec<Parsed>> {
-    parse_bytes(text).map_err(|e| to_characters(e, text))
+    parse_bytes(text).map_err(|e| error_without_secrets(to_characters(e, text), text))
 }
 
 fn parse_bytes(text: &str) -> Result<Vec<Parsed>> {
@@ -346,6 +357,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::ShowRangeLog => StatementKind::Utility("SHOW RANGE LOG"),
         S::ConfigureZone { .. } => StatementKind::Ddl("CONFIGURE ZONE"),
         S::ShowZone(_) => StatementKind::Utility("SHOW ZONE CONFIGURATION"),
+        S::Job(job) => StatementKind::Job(job.command.tag()),
         S::Analyze(_) => StatementKind::Utility("ANALYZE"),
         S::Vacuum { .. } => StatementKind::Utility("VACUUM"),
         S::Reindex(_) => StatementKind::Utility("REINDEX"),

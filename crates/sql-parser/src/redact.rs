@@ -1,18 +1,34 @@
 //! [`redact`]: the text of a statement for a log.
 
+use std::borrow::Cow;
+
 use super::keywords::K;
 use super::lexer::{Tok, Token, tokens};
+use super::secrets::without_secrets;
 
 /// A statement with one of these words, also as a part of a name, may contain a secret.
 const SENSITIVE: [&str; 7] = ["passw", "pwd", "secret", "token", "crypt", "credential", "_key"];
 
-/// A statement that may contain a secret loses its constants and comments. Others stay as they are.
+/// A statement that may contain a secret loses its constants and comments; one about backups loses only its secrets.
+/// Others stay as they are.
 pub fn redact(text: &str) -> String {
-    if is_sensitive(text) { without_constants(text) } else { text.to_owned() }
+    match without_secrets(text) {
+        Cow::Owned(hidden) => hidden,
+        Cow::Borrowed(_) => by_words(text),
+    }
 }
 
 /// Whether a text may contain a secret.
 pub fn is_sensitive(text: &str) -> bool {
+    has_sensitive_word(text) || matches!(without_secrets(text), Cow::Owned(_))
+}
+
+/// [`redact`] by the words of a text alone.
+pub(super) fn by_words(text: &str) -> String {
+    if has_sensitive_word(text) { without_constants(text) } else { text.to_owned() }
+}
+
+fn has_sensitive_word(text: &str) -> bool {
     let lower = text.to_lowercase();
     SENSITIVE.iter().any(|word| lower.contains(word))
 }

@@ -12,6 +12,11 @@ impl Parser<'_> {
     /// One statement, up to its end.
     pub fn statement(&mut self) -> Result<Statement> {
         let t = self.peek();
+        if matches!(t.kw, K::IDENT | K::SHOW | K::CREATE | K::ALTER | K::DROP)
+            && let Some(statement) = self.job_statement()?
+        {
+            return Ok(statement);
+        }
         match t.kw {
             K::SELECT | K::VALUES | K::TABLE => Ok(Statement::Query(Box::new(self.query()?))),
             _ if t.tok == Tok::Punct(b'(') => Ok(Statement::Query(Box::new(self.query()?))),

@@ -12,7 +12,7 @@ use super::leftmost;
 use super::parser::Parser;
 use crate::{Parsed, StatementKind};
 
-const WORDS: [K; 4] = [K::AS, K::OF, K::SYSTEM, K::TIME];
+pub(super) const WORDS: [K; 4] = [K::AS, K::OF, K::SYSTEM, K::TIME];
 
 /// The first such clause of a statement.
 #[derive(Clone, Copy)]

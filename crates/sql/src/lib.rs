@@ -34,7 +34,9 @@ use datum::{Error, Expr, FormatSettings, Result, Type};
 pub use sql_optimizer::{TermSearch, plan};
 use sql_optimizer::{logical, optimize};
 pub use sql_parser as parse;
-pub use sql_parser::{Parsed, comments, is_sensitive, parse, redact, without_constants};
+pub use sql_parser::{
+    Parsed, comments, error_without_secrets, is_sensitive, parse, redact, without_constants, without_secrets,
+};
 use sql_parser::{stack, to_characters};
 
 pub use crate::bind::collation::{fits_parent, key_collation, stored_collation_name, yields_to_parent};

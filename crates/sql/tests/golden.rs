@@ -40,6 +40,9 @@ impl goldenscript::Runner for Runner {
 fn show(statement: &Statement) -> String {
     match statement {
         Statement::Query(query) => show_query(query),
+        Statement::Job(job) => {
+            format!("{:?}\noperands: {:?}\nparams: {:?}", job.command, job.operands, job.params)
+        }
         other => {
             let text = format!("{other:?}");
             // The head says which it is; payloads with descriptors are long.

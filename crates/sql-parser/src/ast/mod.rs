@@ -5,6 +5,7 @@ mod ddl;
 mod dml;
 mod expr;
 mod inheritance;
+mod job;
 mod maintenance;
 mod query;
 mod routine;
@@ -15,6 +16,7 @@ pub use ddl::*;
 pub use dml::*;
 pub use expr::*;
 pub use inheritance::*;
+pub use job::*;
 pub use maintenance::*;
 pub use query::*;
 pub use routine::*;
@@ -300,6 +302,8 @@ pub enum Statement {
     },
     /// SHOW ZONE CONFIGURATION; `None` is SHOW ZONE CONFIGURATIONS
     ShowZone(Option<ZoneOf>),
+    /// A statement about backups, jobs, schedules or external connections.
+    Job(Box<JobStatement>),
     Analyze(Vec<MaintainedTable>),
     Vacuum {
         tables: Vec<MaintainedTable>,

@@ -2,6 +2,7 @@
 
 mod alter;
 mod extension;
+mod job;
 mod locking;
 mod role;
 mod session;
@@ -9,6 +10,7 @@ mod trigger;
 
 pub use alter::{AlterDatabase, NameChange, ZoneChange};
 pub use extension::ExtensionChange;
+pub use job::{Argument, Control, IfExists, JobCommand, TableTarget, Targets};
 pub use locking::{LockWaitPolicy, RowLock};
 pub use role::{GrantChange, PolicyAction, RoleOptions};
 pub use session::{

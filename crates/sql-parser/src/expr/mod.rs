@@ -344,7 +344,7 @@ impl Parser<'_> {
         Ok(expr(kind, pos))
     }
 
-    fn prefix(&mut self) -> Result<Expr> {
+    pub(crate) fn prefix(&mut self) -> Result<Expr> {
         let t = self.peek();
         if t.kw == K::NOT {
             self.next();

@@ -27,6 +27,7 @@ mod expr;
 pub(crate) mod extension;
 mod from;
 mod hypothetical;
+mod jobs;
 mod join;
 pub(crate) mod locking;
 mod members;

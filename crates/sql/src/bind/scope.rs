@@ -114,6 +114,7 @@ pub(crate) enum Clause {
     ConflictWhere,
     SplitAt,
     SystemTime,
+    JobOperand,
     MergeWhen,
     TriggerWhen,
     Policy,
@@ -151,6 +152,7 @@ impl Clause {
             Clause::ConflictWhere => "ON CONFLICT",
             Clause::SplitAt => "SPLIT AT",
             Clause::SystemTime => "AS OF SYSTEM TIME",
+            Clause::JobOperand => "statements about backups and jobs",
             Clause::MergeWhen => "MERGE WHEN conditions",
             Clause::TriggerWhen => "trigger WHEN conditions",
             Clause::Policy => "policy expressions",
@@ -191,6 +193,7 @@ impl Clause {
             Clause::SplitAt => Some("SPLIT AT"),
             Clause::TriggerWhen => Some("trigger WHEN condition"),
             Clause::SystemTime => Some("AS OF SYSTEM TIME"),
+            Clause::JobOperand => Some("statements about backups and jobs"),
             _ => None,
         }
     }

@@ -31,6 +31,7 @@ impl Binder<'_> {
                 | Ast::Copy(_)
                 | Ast::Prepare { .. }
                 | Ast::Execute { .. }
+                | Ast::Job(_)
         ) || matches!(statement, Ast::Routine(routine) if matches!(**routine, ast::RoutineStatement::Call(..)));
         if !takes_params || matches!(statement, Ast::Copy(_) | Ast::Prepare { .. }) {
             self.routine.variables = None;
@@ -218,6 +219,7 @@ impl Binder<'_> {
                 Ok(Statement::ShowRanges { of, hot: *hot })
             }
             Ast::ShowRangeLog => Ok(Statement::ShowRangeLog),
+            Ast::Job(job) => self.job_statement(job),
             Ast::Analyze(names) => Ok(Statement::Analyze(self.maintained(names)?)),
             Ast::Vacuum { tables, analyze } => {
                 Ok(Statement::Vacuum { tables: self.maintained(tables)?, analyze: *analyze })
@@ -249,9 +251,8 @@ impl Binder<'_> {
         Ok(Bound::query(self.finish(rel)?, |plan| Statement::Query(Box::new(plan))))
     }
 
-    /// A bound tree with all that the optimiser needs. Every parameter must have a type now.
-    pub(crate) fn finish(&mut self, mut rel: Rel) -> Result<BoundQuery> {
-        self.settle_unknown(&mut rel)?;
+    /// The types of all parameters. 42P18 if one has none.
+    pub(super) fn param_types(&self) -> Result<Vec<Type>> {
         let mut params = Vec::with_capacity(self.params.len());
         for (i, ty) in self.params.iter().enumerate() {
             match ty {
@@ -264,6 +265,13 @@ impl Binder<'_> {
                 }
             }
         }
+        Ok(params)
+    }
+
+    /// A bound tree with all that the optimiser needs. Every parameter must have a type now.
+    pub(crate) fn finish(&mut self, mut rel: Rel) -> Result<BoundQuery> {
+        self.settle_unknown(&mut rel)?;
+        let params = self.param_types()?;
         // Sets the type of parameters that were used before their type was known.
         let late = |e: &Expr| {
             if !e.any(&|x| matches!(x, Expr::Param(_, Type::Unknown))) {

@@ -103,12 +103,12 @@ pub(crate) fn bind(
     let Some(clause) = system_time::of(&parsed.statement) else { return Ok(None) };
     let mut binder = Binder::new(catalog, context, parsed.source.clone());
     binder.level().clause = Clause::SystemTime;
-    let bound = binder.moment(clause).map_err(|e| to_characters(e, &parsed.source))?;
-    Ok(Some(bound))
+    let (value, bound) = binder.moment(clause).map_err(|e| to_characters(e, &parsed.source))?;
+    Ok(Some(SystemTime { value, bound, params: binder.params }))
 }
 
 impl Binder<'_> {
-    fn moment(&mut self, clause: &crate::parse::ast::Expr) -> Result<SystemTime> {
+    pub(super) fn moment(&mut self, clause: &crate::parse::ast::Expr) -> Result<(Expr, TimeBound)> {
         let mut value = self.expr(clause)?;
         if value.ty() == Type::Unknown {
             value = self
@@ -146,6 +146,6 @@ impl Binder<'_> {
                 .at(clause.pos as usize));
             }
         }
-        Ok(SystemTime { value, bound, params: std::mem::take(&mut self.params) })
+        Ok((value, bound))
     }
 }

@@ -127,6 +127,13 @@ impl Binder<'_> {
         }
     }
 
+    /// The same for an expression that is not part of a query.
+    pub(super) fn note_functions_in(&mut self, expr: &Expr) {
+        if self.catalog.rights().is_some_and(|rights| !rights.user.unrestricted) {
+            functions_in(expr, &mut self.uses.functions);
+        }
+    }
+
     /// The uses of the whole statement.
     pub(super) fn finish_uses(&mut self) -> Uses {
         let mut named: Vec<ColId> = self.seen.iter().map(|(id, _)| *id).collect();
@@ -144,16 +151,20 @@ impl Binder<'_> {
     }
 }
 
+fn functions_in(expr: &Expr, out: &mut Vec<(u32, &'static str)>) {
+    expr.walk(&mut |part| {
+        // The privilege on a user's function is checked at each call.
+        if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
+            && function.name != datum::routine::NAME
+        {
+            out.push((function.oid, function.name));
+        }
+    });
+}
+
 fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
     for expr in rel.exprs() {
-        expr.walk(&mut |part| {
-            // The privilege on a user's function is checked at each call.
-            if let Expr::Call { function, .. } | Expr::AnyAll { function, .. } = part
-                && function.name != datum::routine::NAME
-            {
-                out.push((function.oid, function.name));
-            }
-        });
+        functions_in(expr, out);
     }
     // The tree has only the names of these, so all functions of the name count.
     let sets = |name| function::set_functions(name).iter().map(|function| (function.oid, function.name));

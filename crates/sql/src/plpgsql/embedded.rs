@@ -112,6 +112,9 @@ impl<'a> Compiler<'a> {
         let start = self.p.pos();
         let defines_routine = self.is("create")
             && [1, 3].iter().any(|n| self.is_at(*n, "function") || self.is_at(*n, "procedure"));
+        // There, INTO names the store.
+        let backs_up = self.is("backup")
+            || self.is("create") && self.is_at(if self.is_at(1, "or") { 3 } else { 1 }, "schedule");
         let (mut text, mut copied, mut into) = (String::new(), start, None);
         let (mut parentheses, mut blocks, mut previous) = (0usize, 0usize, K::IDENT);
         loop {
@@ -124,7 +127,7 @@ impl<'a> Compiler<'a> {
                 // The body of BEGIN ATOMIC contains semicolons.
                 (_, K::BEGIN | K::CASE) if defines_routine && parentheses == 0 => blocks += 1,
                 (_, K::END) if parentheses == 0 => blocks = blocks.saturating_sub(1),
-                (_, K::INTO) if !matches!(previous, K::INSERT | K::MERGE | K::AS) => {
+                (_, K::INTO) if !backs_up && !matches!(previous, K::INSERT | K::MERGE | K::AS) => {
                     if into.is_some() {
                         return Err(self.near("INTO specified more than once"));
                     }

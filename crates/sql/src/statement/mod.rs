@@ -7,6 +7,7 @@
 mod alter;
 mod copy;
 mod inheritance;
+mod job;
 mod maintenance;
 mod objects;
 mod role;
@@ -17,6 +18,7 @@ mod trigger;
 pub use alter::*;
 pub use copy::*;
 pub use inheritance::*;
+pub use job::*;
 pub use maintenance::*;
 pub use objects::*;
 pub use role::*;
@@ -346,6 +348,8 @@ pub enum Statement {
         /// Only ranges with requests, the busiest first.
         hot: bool,
     },
+    /// A statement about backups, jobs, schedules or external connections.
+    Job(Box<JobStatement>),
     /// SHOW RANGE LOG
     ShowRangeLog,
     /// ALTER TABLE or INDEX … UNSPLIT

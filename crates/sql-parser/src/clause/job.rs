@@ -1,0 +1,185 @@
+//! Statements about backups, jobs, schedules and external connections. Their strings, ids and times are not here: these
+//! are expressions, which a statement lists by their [`Argument`].
+
+/// What such a statement does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs)]
+pub enum JobCommand {
+    /// `is_incremental` is INTO LATEST IN.
+    Backup {
+        targets: Targets,
+        is_incremental: bool,
+        revision_history: bool,
+        detached: bool,
+    },
+    /// `flags` are the names of the options that are on.
+    Restore {
+        targets: Targets,
+        flags: Vec<&'static str>,
+        detached: bool,
+    },
+    /// `is_always_full` is FULL BACKUP ALWAYS.
+    CreateSchedule {
+        targets: Targets,
+        revision_history: bool,
+        is_always_full: bool,
+        if_exists: IfExists,
+    },
+    ControlJob(Control),
+    ControlSchedule {
+        control: Control,
+        if_exists: bool,
+    },
+    CreateConnection(IfExists),
+    AlterConnection,
+    DropConnection {
+        if_exists: bool,
+    },
+    ShowJobs,
+    ShowJob {
+        when_complete: bool,
+    },
+    ShowSchedules,
+    ShowSchedule,
+    ShowBackups,
+    ShowBackup,
+    ShowHistory {
+        table: Option<Vec<String>>,
+    },
+    ShowConnections,
+}
+
+/// The objects of a backup or a restore, as written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Targets {
+    /// None are named.
+    Cluster,
+    /// DATABASE
+    Databases(Vec<String>),
+    /// TABLE
+    Tables(Vec<TableTarget>),
+}
+
+/// A table of BACKUP or RESTORE.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableTarget {
+    /// One to three parts.
+    pub name: Vec<String>,
+    /// The name behind AS. Only RESTORE has one.
+    pub new_name: Option<Vec<String>>,
+}
+
+/// What is done to a job or a schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Control {
+    /// PAUSE
+    Pause,
+    /// RESUME
+    Resume,
+    /// CANCEL JOB, DROP SCHEDULE
+    Cancel,
+}
+
+/// What CREATE does if the name is taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfExists {
+    /// It fails.
+    Fail,
+    /// IF NOT EXISTS
+    Keep,
+    /// OR REPLACE
+    Replace,
+}
+
+/// What a value of such a statement stands for. A statement has at most one of each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Argument {
+    /// The URL of a collection of backups.
+    Url,
+    /// The option `encryption_passphrase`.
+    Passphrase,
+    /// The path of one full backup in its collection.
+    Path,
+    /// AS OF SYSTEM TIME
+    AsOf,
+    /// The id of a job.
+    Job,
+    /// The id or the name of a schedule that exists.
+    Schedule,
+    /// The name of a new schedule, or of an external connection.
+    Name,
+    /// RECURRING
+    Recurring,
+    /// FULL BACKUP
+    FullBackup,
+    /// The option `retention`.
+    Retention,
+    /// The option `first_run`.
+    FirstRun,
+    /// The option `new_db_name`.
+    NewDatabase,
+    /// The option `into_db`.
+    IntoDatabase,
+}
+
+impl JobCommand {
+    /// The command tag.
+    pub fn tag(&self) -> &'static str {
+        match self {
+            JobCommand::Backup { .. } => "BACKUP",
+            JobCommand::Restore { .. } => "RESTORE",
+            JobCommand::CreateSchedule { .. } => "CREATE SCHEDULE",
+            JobCommand::ControlJob(Control::Pause) => "PAUSE JOB",
+            JobCommand::ControlJob(Control::Resume) => "RESUME JOB",
+            JobCommand::ControlJob(Control::Cancel) => "CANCEL JOB",
+            JobCommand::ControlSchedule { control: Control::Pause, .. } => "PAUSE SCHEDULE",
+            JobCommand::ControlSchedule { control: Control::Resume, .. } => "RESUME SCHEDULE",
+            JobCommand::ControlSchedule { control: Control::Cancel, .. } => "DROP SCHEDULE",
+            JobCommand::CreateConnection(_) => "CREATE EXTERNAL CONNECTION",
+            JobCommand::AlterConnection => "ALTER EXTERNAL CONNECTION",
+            JobCommand::DropConnection { .. } => "DROP EXTERNAL CONNECTION",
+            JobCommand::ShowJobs | JobCommand::ShowJob { .. } => "SHOW JOBS",
+            JobCommand::ShowSchedules | JobCommand::ShowSchedule => "SHOW SCHEDULES",
+            JobCommand::ShowBackups => "SHOW BACKUPS",
+            JobCommand::ShowBackup => "SHOW BACKUP",
+            JobCommand::ShowHistory { .. } => "SHOW BACKUP HISTORY",
+            JobCommand::ShowConnections => "SHOW EXTERNAL CONNECTIONS",
+        }
+    }
+
+    /// Whether it has no effect.
+    pub fn only_shows(&self) -> bool {
+        self.tag().starts_with("SHOW")
+    }
+}
+
+impl Argument {
+    /// What messages call it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Argument::Url => "the URL",
+            Argument::Passphrase => "encryption_passphrase",
+            Argument::Path => "the path of the backup",
+            Argument::AsOf => "AS OF SYSTEM TIME",
+            Argument::Job => "the id of the job",
+            Argument::Schedule => "the id or name of the schedule",
+            Argument::Name => "the name",
+            Argument::Recurring => "RECURRING",
+            Argument::FullBackup => "FULL BACKUP",
+            Argument::Retention => "retention",
+            Argument::FirstRun => "first_run",
+            Argument::NewDatabase => "new_db_name",
+            Argument::IntoDatabase => "into_db",
+        }
+    }
+
+    /// An error about its value. That of a secret loses its texts, because they may quote the value.
+    pub fn error(self, error: datum::Error) -> datum::Error {
+        match self {
+            Argument::Url | Argument::Passphrase => {
+                datum::Error::new(error.code(), format!("invalid expression for {}", self.name()))
+            }
+            _ => error,
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Statements about backups, jobs, schedules and external connections: the types of their values.
+
+use datum::error::sqlstate;
+use datum::{ColumnType, Error, Expr, Result, Type};
+
+use super::Binder;
+use super::coerce::Coercion;
+use super::scope::Clause;
+use super::system_time::TimeBound;
+use crate::parse::ast;
+use crate::statement::{Argument, JobStatement, Operand, Statement};
+
+impl Binder<'_> {
+    pub(super) fn job_statement(&mut self, statement: &ast::JobStatement) -> Result<Statement> {
+        let mut operands = Vec::with_capacity(statement.operands.len());
+        for ast::Operand { argument, value, place } in &statement.operands {
+            let value = self.job_operand(*argument, value).map_err(|error| argument.error(error))?;
+            self.note_functions_in(&value);
+            operands.push(Operand { argument: *argument, value, place: place.clone() });
+        }
+        let (command, params) = (statement.command.clone(), self.param_types()?);
+        Ok(Statement::Job(Box::new(JobStatement { command, operands, params })))
+    }
+
+    fn job_operand(&mut self, argument: Argument, written: &ast::Expr) -> Result<Expr> {
+        if argument == Argument::AsOf {
+            return match self.in_clause(Clause::SystemTime, |binder| binder.moment(written))? {
+                (value, TimeBound::Exact) => Ok(value),
+                _ => Err(Error::unsupported("with_min_timestamp or with_max_staleness for a backup")
+                    .at(written.pos as usize)),
+            };
+        }
+        let value = self.in_clause(Clause::JobOperand, |binder| binder.expr(written))?;
+        let from = value.ty();
+        let is_text = matches!(from, Type::Unknown | Type::Text | Type::Varchar);
+        let to = match argument {
+            Argument::Job => Type::Int8,
+            Argument::Retention => Type::Interval,
+            // Text is read when the statement runs, because it may be `now`.
+            Argument::FirstRun if !is_text => Type::TimestampTz,
+            _ => Type::Text,
+        };
+        // Drivers declare their strings as text, whatever is in them.
+        let how = if is_text { Coercion::Explicit } else { Coercion::Assignment };
+        let value = self.try_coerce(value, written.pos, ColumnType::plain(to), how)?.ok_or_else(|| {
+            let message = format!("{} must be type {to}, not type {from}", argument.name());
+            Error::new(sqlstate::DATATYPE_MISMATCH, message).at(written.pos as usize)
+        })?;
+        self.evaluated(value, [])
+    }
+}
