@@ -264,6 +264,7 @@ def test_an_interactive_session(database, terminal, tmp_path):
     assert " 42\r\n" in shell.enter("7;\r")
     shell.enter("CREATE ROLE shell_user PassWord\r", "-> ")
     shell.enter("'hunter2';\r")
+    shell.enter("SHOW BACKUPS IN 'nodelocal://1/a?key=hunter2';\r")
 
     shell.enter("SELECT 'dropped\r", "-> ")
     shell.enter("\x03")

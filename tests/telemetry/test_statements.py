@@ -255,6 +255,20 @@ def test_no_secret_reaches_the_log_or_a_span(cluster):
     assert "hunter2" not in node.log.read_text() + str(cluster.collector.spans)
 
 
+def test_no_key_of_a_backup_reaches_another_node_the_log_or_an_error(cluster):
+    node, shown = cluster.follower(), ""
+    source = "'nodelocal://1/none?AWS_SECERT=hunter3' WITH encryption_passphrase = 'hunter3'"
+    with connect(node, slow=0) as c, connect(cluster.leaseholder()) as other:
+        for wrong in (f"SHOW BACKUP LATEST IN {source}", f"SELECT 1; BACKUP INTO {source}", f"BACKUP {source}", f"BACKUP INTO {source[:-1]}"):
+            with pytest.raises(psycopg.Error) as failure:
+                c.execute(wrong)
+            shown += str(failure.value) + str(other.execute("SELECT query FROM pg_stat_activity").fetchall())
+        c.execute("SELECT 'after the backups'")
+    cluster.collector.statement("after the backups")
+    assert "BACKUP INTO 'nodelocal://1/none?<redacted>'" in shown
+    assert "hunter3" not in shown + node.log.read_text() + str(cluster.collector.spans)
+
+
 def test_who_sets_the_limit(cluster):
     node = cluster.follower()
 

@@ -1,28 +1,33 @@
 //! [`Jobs`]: the long work of a node, for the view holdfast_jobs and the console.
 //!
-//! This only lists work. A job is not stored, and cannot be paused or resumed.
+//! A [`Job`] is only listed: it is not stored, and cannot be paused or resumed. The list of the cluster also has the
+//! stored jobs of the crate `jobs`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ::jobs::{JobStatus, ScheduleStatus, State};
 use base::NodeId;
 use base::env::Env;
 use parking_lot::Mutex;
 use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use crate::dropped_data;
+use crate::error::from_txn;
 use crate::gateways::Gathered;
 use crate::node::Node;
+use crate::observer::sees_work_of;
+use crate::state::StatementSession;
 use crate::time::to_postgres;
+use crate::{dropped_data, job_rows};
 
 /// How many jobs that have ended a node remembers.
 const ENDED_MAX: usize = 100;
 /// Shorter jobs are not remembered. In microseconds.
 const REMEMBERED_FROM: i64 = 1_000_000;
-/// How long the list of dropped data may take. It needs a quorum.
-const DROPPED_WITHIN: Duration = Duration::from_secs(2);
+/// How long the lists of dropped data, stored jobs and schedules may take. They need a quorum.
+const STORED_WITHIN: Duration = Duration::from_secs(2);
 const DROPPED_DATA: &str = "dropped data";
 
 /// The state of a job, in the order of a list.
@@ -79,6 +84,56 @@ impl Job {
     /// A running job.
     pub fn new(kind: &str, description: String) -> Job {
         Job { kind: kind.to_owned(), description, ..Job::default() }
+    }
+
+    /// The same as the place of a list that needs a quorum.
+    fn unreadable(self) -> Job {
+        Job { state: JobState::Unknown, progress: Some("their list cannot be read now".to_owned()), ..self }
+    }
+}
+
+/// A row of holdfast_jobs. [`Job`] is a released message, so what a stored job has beyond it is kept beside it.
+pub struct ListedJob {
+    /// What all long work has.
+    pub job: Job,
+    /// Its record, if it is a stored job.
+    pub stored: Option<JobStatus>,
+}
+
+impl ListedJob {
+    /// The role that has started it. `None` for the cluster's own work.
+    pub fn role(&self) -> Option<&str> {
+        let of_session = self.job.session.as_ref().map(|(_, role)| role.as_str());
+        self.stored.as_ref().map(|stored| stored.user.as_str()).or(of_session)
+    }
+
+    /// Why a stored job has failed.
+    pub fn error(&self) -> Option<String> {
+        self.stored.as_ref()?.error.as_ref().map(job_rows::problem)
+    }
+
+    fn of_stored(stored: JobStatus) -> ListedJob {
+        let state = match stored.state {
+            State::Running | State::Reverting => JobState::Running,
+            State::Paused => JobState::Waiting,
+            State::Succeeded => JobState::Done,
+            State::Failed | State::Canceled => JobState::Failed,
+        };
+        let job = Job {
+            state,
+            progress: stored.activity.clone(),
+            node: stored.node,
+            started: Some(to_postgres(stored.created.wall)),
+            ended: stored.ended.map(|ended| to_postgres(ended.wall)),
+            ..Job::new(&stored.kind.to_lowercase(), stored.description.clone())
+        };
+        ListedJob { job, stored: Some(stored) }
+    }
+}
+
+impl From<Job> for ListedJob {
+    fn from(job: Job) -> ListedJob {
+        ListedJob { job, stored: None }
     }
 }
 
@@ -143,7 +198,7 @@ impl Node {
     }
 
     /// The jobs of all nodes that answer: the running ones first, then those that have ended last.
-    pub fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<Job>>> {
+    pub fn jobs(&self) -> BoxFuture<'_, Gathered<Vec<ListedJob>>> {
         Box::pin(async move {
             let others = async {
                 match self.gateways.get() {
@@ -151,24 +206,56 @@ impl Node {
                     None => Gathered::default(),
                 }
             };
-            let (mut all, dropped) = tokio::join!(others, self.dropped_data_job());
-            all.found.extend(self.jobs_here().into_iter().chain(dropped));
-            all.found.sort_by_key(|job| (job.ended.map(std::cmp::Reverse), job.state, job.started));
-            all
+            let (others, dropped, mut all) =
+                tokio::join!(others, self.dropped_data_job(), self.stored_jobs());
+            others.map(|others| {
+                all.extend(others.into_iter().chain(self.jobs_here()).chain(dropped).map(ListedJob::from));
+                all.sort_by_key(|ListedJob { job, .. }| {
+                    (job.ended.map(std::cmp::Reverse), job.state, job.started)
+                });
+                all
+            })
         })
+    }
+
+    /// All schedules; `None` if they cannot be read soon.
+    pub fn schedules_soon(&self) -> BoxFuture<'_, Option<Vec<ScheduleStatus>>> {
+        Box::pin(async move {
+            tokio::time::timeout(STORED_WITHIN, self.durable_jobs.schedules()).await.ok()?.ok()
+        })
+    }
+
+    async fn stored_jobs(&self) -> Vec<ListedJob> {
+        match tokio::time::timeout(STORED_WITHIN, self.durable_jobs.list()).await {
+            Ok(Ok(stored)) => stored.into_iter().map(ListedJob::of_stored).collect(),
+            _ => vec![Job::new("stored jobs", "backups and restores".to_owned()).unreadable().into()],
+        }
     }
 
     /// One job for all dropped tables and indexes whose rows are still stored.
     async fn dropped_data_job(&self) -> Option<Job> {
         let job =
             Job::new(DROPPED_DATA, "remove the rows of dropped and truncated tables and indexes".to_owned());
-        let Ok(Ok(waiting)) = tokio::time::timeout(DROPPED_WITHIN, dropped_data::waiting(self)).await else {
-            let progress = Some("their list cannot be read now".to_owned());
-            return Some(Job { state: JobState::Unknown, progress, ..job });
+        let Ok(Ok(waiting)) = tokio::time::timeout(STORED_WITHIN, dropped_data::waiting(self)).await else {
+            return Some(job.unreadable());
         };
         let dropped_data::Backlog { count, oldest, due } = waiting?;
         let minutes = due.saturating_sub(self.env.clock().wall()).div_ceil(60_000_000_000);
         let progress = Some(format!("{count} left; the first is due in {minutes} min"));
         Some(Job { state: JobState::Waiting, progress, started: Some(to_postgres(oldest)), ..job })
+    }
+}
+
+impl StatementSession {
+    /// Whether the current user sees the jobs and schedules of a role.
+    pub fn sees_work_of(&self, role: &str) -> bool {
+        sees_work_of(&self.rights, &self.catalog.snapshot, role)
+    }
+
+    /// The schedules that the current user sees.
+    pub async fn schedules(&self) -> datum::Result<Vec<ScheduleStatus>> {
+        let mut all = self.node.durable_jobs.schedules().await.map_err(|error| from_txn(&error))?;
+        all.retain(|schedule| self.sees_work_of(&schedule.user));
+        Ok(all)
     }
 }

@@ -30,15 +30,18 @@
 //!
 //! This crate is for what a statement does. A capability with its own life cycle gets its own crate, which `server`
 //! starts:
-//! - above this one if it runs SQL or needs a [`Node`], as scheduled jobs would. It opens a [`Session`] as `gateway`
+//! - above this one if it runs SQL or needs a [`Node`], as backups do. It opens a [`Session`] as `gateway`
 //!   does, and lists its work with [`Node::begin_job`].
-//! - beside this one, on `txn` and `catalog`, if it works on keys, timestamps and descriptors, as backup and change
-//!   streams would. A statement that controls it only writes a descriptor here.
+//! - beside this one, on `txn` and `catalog`, if it works on keys, timestamps and descriptors, as change streams
+//!   would. A statement that controls it only writes a descriptor here.
+//!
+//! Statements reach a crate above this one through a trait, such as [`backups::Backups`].
 
 mod advisory;
 pub mod api;
 pub mod audit;
 mod auto_analyze;
+pub mod backups;
 pub mod blocking;
 mod bounds;
 mod builtins;
@@ -57,6 +60,7 @@ mod garbage;
 mod gateways;
 mod hot_rows;
 pub mod index_check;
+mod job_rows;
 pub mod jobs;
 mod kv;
 mod large_objects;

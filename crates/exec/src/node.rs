@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base::env::Env;
@@ -17,6 +17,7 @@ use proto::{BoxFuture, RangeAdmin};
 use txn::Coordinator;
 
 use crate::advisory::{Claims, Manager};
+use crate::backups::Backups;
 use crate::cancel::Reason;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
@@ -125,6 +126,9 @@ pub struct Node {
     pub waits: Arc<lock_waits::Waits>,
     /// The table locks of its sessions, and the gates of other nodes.
     pub table_locks: Arc<table_locks::Manager>,
+    /// The stored jobs and schedules of the cluster.
+    pub durable_jobs: Arc<::jobs::Jobs>,
+    pub(crate) backups: OnceLock<Weak<dyn Backups>>,
     pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
@@ -149,6 +153,8 @@ pub struct Node {
     pub(crate) catalog_due: Mutex<Duration>,
     /// See [`Node::set_sole_gateway`].
     sole: AtomicBool,
+    /// See [`Node::begin_drain`].
+    is_draining: tokio::sync::watch::Sender<bool>,
     rowids: AtomicU64,
     /// The time in the next id of a transaction, unless the clock is ahead.
     pub(crate) transaction_ticks: AtomicU64,
@@ -227,7 +233,11 @@ impl Node {
             barriers: barriers.clone(),
             metrics: registry.clone(),
         });
+        let durable_jobs = ::jobs::Jobs::new(parts.coordinator.clone(), parts.env.clone(), registry);
         let node = Arc::new(Node {
+            durable_jobs,
+            backups: OnceLock::new(),
+            is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
             barriers,
             advisory,
@@ -312,6 +322,17 @@ impl Node {
             let version = &self.catalog.version;
             if version.key() == key { version.give_back().await } else { None }
         })
+    }
+
+    /// Ends the sessions that wait for a job, now and later. A drain waits for all other statements.
+    pub fn begin_drain(&self) {
+        self.is_draining.send_replace(true);
+    }
+
+    /// Resolves once the drain has begun.
+    pub(crate) async fn draining(&self) {
+        // The sender lives as long as this node.
+        let _ = self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await;
     }
 
     /// Ends every session, for a drain.

@@ -82,6 +82,12 @@ impl Roles<'_> {
     }
 }
 
+/// Whether a user sees the statements, jobs and schedules of a role.
+pub(crate) fn sees_work_of(rights: &Rights, catalog: &Snapshot, role: &str) -> bool {
+    let user = &rights.user;
+    user.has_role(system::READ_ALL_STATS) || catalog.role(role).is_some_and(|role| user.has_role(role.id))
+}
+
 /// A role and the catalog that decides what it may see outside of a session.
 pub struct Observer {
     catalog: Arc<Snapshot>,
@@ -102,7 +108,7 @@ impl Observer {
 
     /// Whether it sees the statements of the sessions of a role, as in pg_stat_activity.
     pub fn sees_sessions_of(&self, role: &str) -> bool {
-        self.sees_cluster() || self.catalog.role(role).is_some_and(|role| self.rights.user.has_role(role.id))
+        sees_work_of(&self.rights, &self.catalog, role)
     }
 
     /// Whether it sees the text of a row of pg_stat_statements.

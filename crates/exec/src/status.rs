@@ -11,13 +11,14 @@ use crate::state::SessionShared;
 pub const QUERY_BYTES_MAX: usize = 1024;
 
 impl Node {
-    /// The sessions of this node, by process id.
+    /// The sessions of this node, by process id. Their statements lose their secrets only here, where few look.
     pub fn statuses_here(&self) -> Vec<SessionStatus> {
         let status = |session: Arc<SessionShared>| {
             let activity = session.activity();
             let is_active = activity.state == "active";
             let wait = match self.waits.wait_event(session.pid, session.txn().filter(|_| is_active)) {
                 Some(event) => Some(("Lock", event)),
+                None if activity.awaits_job => Some(("IPC", "JobCompletion")),
                 None => (!is_active).then_some(("Client", "ClientRead")),
             };
             SessionStatus {
@@ -32,7 +33,7 @@ impl Node {
                 query_start: activity.query_start,
                 state_change: activity.state_change,
                 state: activity.state.to_owned(),
-                query: activity.query,
+                query: sql::without_secrets(&activity.query).into_owned(),
                 wait: wait.map(|(kind, name)| (kind.to_owned(), name.to_owned())),
             }
         };

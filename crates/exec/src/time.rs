@@ -1,6 +1,8 @@
 //! Converts timestamps of the clock to those of PostgreSQL: microseconds since 2000-01-01 UTC.
 
 use base::Timestamp;
+use datum::Datum;
+use datum::numeric::Numeric;
 
 /// Microseconds between 1970-01-01 and 2000-01-01.
 const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -14,4 +16,12 @@ pub(crate) fn from_postgres(micros: i64) -> Timestamp {
 /// The timestamp for a number of nanoseconds since 1970-01-01 UTC.
 pub fn to_postgres(wall_nanos: u64) -> i64 {
     i64::try_from(wall_nanos / 1000).unwrap_or(i64::MAX) - POSTGRES_EPOCH_MICROS
+}
+
+/// A timestamp as `cluster_logical_timestamp()` gives it: nanoseconds, and ten decimals for the logical counter.
+pub(crate) fn to_numeric(at: Timestamp) -> Datum {
+    Datum::Numeric(Numeric::from_i128_scaled(
+        i128::from(at.wall) * 10_000_000_000 + i128::from(at.logical),
+        10,
+    ))
 }

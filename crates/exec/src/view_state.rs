@@ -8,14 +8,14 @@ use datum::Result;
 use datum::expr::Session as _;
 use system_views::{
     ClusterReport, Connection, Cursor, JobStatus, PreparedStatement, SessionState, Setting,
-    StatementStatistics, Topic,
+    StatementStatistics, StoredJob, Topic,
 };
 
-use crate::counters;
-use crate::jobs::Job;
+use crate::jobs::{Job, ListedJob};
 use crate::settings::{DEFINITIONS, Definition, Kind, units};
 use crate::state::{Measurement, StatementSession};
 use crate::statement_stats::StatementRow;
+use crate::{counters, job_rows};
 
 impl SessionState for StatementSession {
     fn settings(&self) -> Vec<Setting> {
@@ -29,7 +29,7 @@ impl SessionState for StatementSession {
         let portals = self.portals.lock();
         let cursors = portals.iter().map(|portal| Cursor {
             name: portal.name.clone(),
-            statement: portal.statement.clone(),
+            statement: sql::without_secrets(&portal.statement).into_owned(),
             hold: portal.hold,
             binary: portal.binary,
             scroll: portal.scroll,
@@ -103,6 +103,9 @@ pub(crate) async fn gather(
             report.statements_since = answers.found.since;
             session.warn_of(&answers.missing, "its rows are missing");
         }
+        Topic::Schedules => {
+            report.schedules = session.schedules().await?.iter().map(job_rows::schedule).collect()
+        }
         Topic::Jobs => {
             let answers = node.jobs().await;
             report.jobs = answers.found.into_iter().map(job).collect();
@@ -128,9 +131,18 @@ fn statement(row: StatementRow) -> StatementStatistics {
     }
 }
 
-fn job(job: Job) -> JobStatus {
-    let Job { kind, description, state, progress, node, session, started, ended } = job;
-    JobStatus { kind, description, state: state.name(), progress, node, session, started, ended }
+fn job(listed: ListedJob) -> JobStatus {
+    let (role, error) = (listed.role().map(str::to_owned), listed.error());
+    let stored = listed.stored.map(|job| StoredJob {
+        id: job.id.0,
+        status: job.state.name(),
+        fraction: job.fraction,
+        error,
+        schedule: job.schedule.map(|schedule| schedule.0),
+    });
+    let Job { kind, description, state, progress, node, session, started, ended } = listed.job;
+    let pid = session.map(|(pid, _)| pid);
+    JobStatus { kind, description, state: state.name(), progress, node, pid, role, started, ended, stored }
 }
 
 fn setting(d: &Definition, value: &str, after_reset: &str) -> Setting {

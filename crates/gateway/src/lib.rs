@@ -101,6 +101,7 @@ impl Gateway {
     /// Accepts no new sessions. Ends each session with 57P01 as soon as it has no open transaction.
     pub fn drain(&self) {
         self.drain.cancel();
+        self.node.begin_drain();
     }
 
     /// Ends every session, even in the middle of a statement.

@@ -66,9 +66,9 @@ pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
-    StatementStatistics, Topic,
+    StatementStatistics, StoredJob, Topic,
 };
-pub use statements::is_reported;
+pub use statements::{is_new_column, is_reported};
 
 /// The input for the rows of a virtual table.
 pub struct VirtualContext<'a> {
@@ -111,6 +111,7 @@ impl VirtualTable {
             "pg_stat_xact_all_tables" | "pg_stat_xact_user_tables" => &[Topic::TransactionCounters],
             "pg_stat_statements" | "pg_stat_statements_info" => &[Topic::Statements],
             "holdfast_jobs" => &[Topic::Jobs],
+            "holdfast_schedules" => &[Topic::Schedules],
             _ => &[],
         }
     }

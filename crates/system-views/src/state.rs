@@ -146,6 +146,8 @@ pub enum Topic {
     Statements,
     /// The jobs.
     Jobs,
+    /// The schedules.
+    Schedules,
 }
 
 /// What the nodes have reported on some [`Topic`]s. The fields of the other topics are empty.
@@ -169,6 +171,8 @@ pub struct ClusterReport {
     pub statements_since: i64,
     /// The jobs.
     pub jobs: Vec<JobStatus>,
+    /// The rows of SHOW SCHEDULES for the current user.
+    pub schedules: Vec<Vec<datum::Datum>>,
 }
 
 /// The statistics of one statement, for pg_stat_statements.
@@ -209,10 +213,28 @@ pub struct JobStatus {
     pub progress: Option<String>,
     /// The node that does the work; `None` for work of the whole cluster.
     pub node: Option<NodeId>,
-    /// The process id and the role of its session, if it is a statement.
-    pub session: Option<(i32, String)>,
+    /// The process id of its session, if it is a statement.
+    pub pid: Option<i32>,
+    /// The role that has started it. `None` for the cluster's own work.
+    pub role: Option<String>,
     /// When it began, if that is known.
     pub started: Option<i64>,
     /// When it ended.
     pub ended: Option<i64>,
+    /// What only a stored job has.
+    pub stored: Option<StoredJob>,
+}
+
+/// A job that SHOW JOBS lists too.
+pub struct StoredJob {
+    /// Its id.
+    pub id: u64,
+    /// Its status in SHOW JOBS.
+    pub status: &'static str,
+    /// How far it is, from 0 to 1.
+    pub fraction: f64,
+    /// Why it has failed.
+    pub error: Option<String>,
+    /// The schedule that has started it.
+    pub schedule: Option<u64>,
 }

@@ -1,7 +1,10 @@
-//! pg_stat_statements, pg_stat_statements_info and holdfast_jobs. Their rows come from all nodes that answer.
+//! pg_stat_statements, pg_stat_statements_info and holdfast_jobs, whose rows come from all nodes that answer, and
+//! holdfast_schedules.
 
-use catalog::system_tables::statistics::{HOLDFAST_JOBS, PG_STAT_STATEMENTS, PG_STAT_STATEMENTS_INFO};
-use catalog::{DescriptorId, system};
+use catalog::system_tables::statistics::{
+    HOLDFAST_JOBS, HOLDFAST_SCHEDULES, PG_STAT_STATEMENTS, PG_STAT_STATEMENTS_INFO,
+};
+use catalog::{ColumnId, DescriptorId, system};
 use datum::{Batch, Datum, Result, Type};
 
 use super::rows::{Rows, optional, text};
@@ -12,6 +15,7 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_STATEMENTS, statements),
     virtual_table(&PG_STAT_STATEMENTS_INFO, info),
     virtual_table(&HOLDFAST_JOBS, jobs),
+    virtual_table(&HOLDFAST_SCHEDULES, schedules),
 ];
 
 const HIDDEN: &str = "<insufficient privilege>";
@@ -19,6 +23,12 @@ const HIDDEN: &str = "<insufficient privilege>";
 /// Whether a table shows statement statistics or jobs. The first release does not have these tables.
 pub fn is_reported(id: DescriptorId) -> bool {
     TABLES.iter().any(|table| table.table.oid == id.0)
+}
+
+/// Whether version 0.2.0 has the table, but not this column of it.
+pub fn is_new_column(table: DescriptorId, column: ColumnId) -> bool {
+    const RELEASED_JOB_COLUMNS: ColumnId = 9;
+    table.0 == HOLDFAST_JOBS.oid && column > RELEASED_JOB_COLUMNS
 }
 
 fn int8(value: u64) -> Datum {
@@ -65,12 +75,12 @@ fn info(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// A role sees the jobs of its own sessions. The others need pg_read_all_stats.
+/// A role sees its own jobs. The others need pg_read_all_stats.
 fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&HOLDFAST_JOBS);
     let viewer = ctx.viewer()?;
     for job in &ctx.report.jobs {
-        let role = job.session.as_ref().map(|(_, role)| role.as_str());
+        let (role, stored) = (job.role.as_deref(), job.stored.as_ref());
         if !role
             .map_or(viewer.rights.user.has_role(system::READ_ALL_STATS), |role| viewer.sees_sessions_of(role))
         {
@@ -82,11 +92,22 @@ fn jobs(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("state", text(job.state)),
             ("progress", optional(job.progress.as_ref())),
             ("node_id", job.node.map_or(Datum::Null, |node| int8(node.0))),
-            ("pid", job.session.as_ref().map_or(Datum::Null, |(pid, _)| Datum::Int4(*pid))),
+            ("pid", job.pid.map_or(Datum::Null, Datum::Int4)),
             ("usename", optional(role)),
             ("started", job.started.map_or(Datum::Null, Datum::TimestampTz)),
             ("ended", job.ended.map_or(Datum::Null, Datum::TimestampTz)),
+            ("job_id", stored.map_or(Datum::Null, |job| int8(job.id))),
+            ("status", optional(stored.map(|job| job.status))),
+            ("fraction_completed", stored.map_or(Datum::Null, |job| Datum::Float8(job.fraction))),
+            ("error", optional(stored.and_then(|job| job.error.as_ref()))),
+            ("schedule_id", stored.and_then(|job| job.schedule).map_or(Datum::Null, int8)),
         ]);
     }
     Ok(rows.done())
+}
+
+fn schedules(ctx: &VirtualContext<'_>) -> Result<Batch> {
+    let mut rows = Batch::new(HOLDFAST_SCHEDULES.columns.len());
+    ctx.report.schedules.iter().for_each(|row| rows.push_row(row));
+    Ok(rows)
 }

@@ -9,7 +9,13 @@ use crate::system_ids::PG_CATALOG;
 system_tables! { PG_CATALOG:
     HOLDFAST_JOBS = holdfast_jobs(12903) {
         kind Text, description Text, state Text, progress Text, node_id Int8, pid Int4, usename Name,
-        started TimestampTz, ended TimestampTz,
+        started TimestampTz, ended TimestampTz, job_id Int8, status Text, fraction_completed Float8,
+        error Text, schedule_id Int8,
+    }
+    HOLDFAST_SCHEDULES = holdfast_schedules(12904) {
+        id Int8, label Text, schedule_status Text, next_run TimestampTz, state Text, recurrence Text,
+        jobsrunning Int8, owner Text, created TimestampTz, command Text, restorable_until TimestampTz,
+        moment Numeric,
     }
     PG_STAT_ACTIVITY = pg_stat_activity(12006) {
         datid Oid, datname Name, pid Int4, leader_pid Int4, usesysid Oid, usename Name, application_name Text,

@@ -55,11 +55,17 @@ impl Session {
             return Err(Error::unsupported("a function that waits or writes in AS OF SYSTEM TIME"));
         }
         let at = to_timestamp(value?, time.value.ty(), time.bound, &eval)?;
-        if !self.has_passed(at).map_err(|error| from_txn(&error))? {
-            let at = shown(at, &session.format);
-            return Err(invalid(format!("cannot specify timestamp in the future ({at})")));
-        }
+        self.refuse_future(at)?;
         Ok(Some(if time.bound == TimeBound::Exact { Moment::At(at) } else { Moment::Since(at) }))
+    }
+
+    /// Returns 22023 for a timestamp in the future.
+    pub(super) fn refuse_future(&self, at: Timestamp) -> Result<()> {
+        if self.has_passed(at).map_err(|error| from_txn(&error))? {
+            return Ok(());
+        }
+        let at = shown(at, self.shared.settings().format());
+        Err(invalid(format!("cannot specify timestamp in the future ({at})")))
     }
 
     /// Whether a timestamp is not in the future.
@@ -264,7 +270,12 @@ fn spans(tx: &Tx, query: &Query) -> Vec<Span> {
 }
 
 /// Converts the value of AS OF SYSTEM TIME to a timestamp.
-fn to_timestamp(value: Datum, ty: Type, bound: TimeBound, eval: &EvalContext<'_>) -> Result<Timestamp> {
+pub(super) fn to_timestamp(
+    value: Datum,
+    ty: Type,
+    bound: TimeBound,
+    eval: &EvalContext<'_>,
+) -> Result<Timestamp> {
     let text = datum::text::to_string(&value, ty, eval.session.format_settings());
     match value {
         Datum::Null => Err(invalid("AS OF SYSTEM TIME must not be null")),

@@ -14,6 +14,7 @@
 
 mod as_of;
 mod audit;
+mod backup_names;
 mod catalog_changes;
 mod control;
 mod counted;
@@ -26,6 +27,8 @@ mod frame;
 mod fresh_snapshot;
 mod function_call;
 mod isolation;
+mod job_request;
+mod jobs;
 mod limits;
 mod listen;
 mod lock_table;
@@ -127,6 +130,8 @@ pub struct Session {
     observer: observe::Observer,
     /// The reported settings that the client knows, and the settings' generation at that time.
     reported: (u64, Vec<(&'static str, String)>),
+    /// What goes on if the current statement is stopped now.
+    outstanding: Option<jobs::Outstanding>,
     /// The routine that it is running.
     nesting: nested::Nesting,
     /// It runs routines for a statement of the client's session.
@@ -216,6 +221,7 @@ impl Session {
             trail: audit::Trail::default(),
             observer: Default::default(),
             reported: (0, Vec::new()),
+            outstanding: None,
             nesting: Default::default(),
             is_nested: false,
         }
@@ -324,7 +330,7 @@ impl Session {
         Box::pin(async move {
             self.note_query(sql);
             let made = self.parse_inner(name, sql, param_oids).await;
-            made.map_err(|error| self.fail_with(error))
+            made.map_err(|error| self.fail_with(sql::error_without_secrets(error, sql)))
         })
     }
 

@@ -242,7 +242,7 @@ impl Session {
         let is_secret = has_arguments || sql::is_sensitive(text);
         let mut report = Report {
             command: kind.command_tag().trim_end_matches(" 0"),
-            statement: shorten(if is_secret { sql::without_constants(text) } else { text.to_owned() }),
+            statement: shorten(if has_arguments { sql::without_constants(text) } else { sql::redact(text) }),
             node: node.coordinator.node(),
             session: shared.pid,
             user: shared.login.session.name.clone(),

@@ -177,6 +177,9 @@ impl Session {
             _ => matches!(parsed.kind(), StatementKind::Ddl(_)),
         };
         if stores_text {
+            if uses.tables.iter().any(names_new_column) {
+                datum::expr::Session::note_new_feature(&*session, "columns of stored jobs in holdfast_jobs");
+            }
             session.check_storable()?;
         }
         if uses.names_xmin {
@@ -258,6 +261,7 @@ impl Session {
             | Statement::ShowRanges { .. }
             | Statement::ShowRangeLog
             | Statement::ShowZone(_) => (Some(super::ranges::fields(&statement)), Vec::new()),
+            Statement::Job(job) => (crate::job_rows::fields(&job.command), job.params.clone()),
             Statement::Fetch { name, only_move: false, .. } => {
                 (Box::pin(self.portal_fields(name)).await?, Vec::new())
             }
@@ -342,6 +346,12 @@ impl Session {
         self.ensure_tx().await?;
         Ok((target, self.evaluate(&exprs, params.clone()).await?.into()))
     }
+}
+
+/// Whether a statement names a column of a system view that version 0.2.0 has without it.
+fn names_new_column(used: &sql::TableUse) -> bool {
+    let mut columns = used.on_columns.iter().flat_map(|(_, columns)| columns);
+    columns.any(|column| system_views::is_new_column(used.table, *column))
 }
 
 /// The columns of a plan as the client sees them.

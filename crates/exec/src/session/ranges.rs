@@ -16,6 +16,7 @@ use sql::statement::RangesOf;
 use super::Session;
 use crate::api::Field;
 use crate::error::from_kv;
+use crate::job_rows::int8;
 use crate::table_key::pretty;
 
 const SPLIT_COLUMNS: [(&str, Type); 2] = [("key", Type::Bytea), ("pretty", Type::Text)];
@@ -56,10 +57,6 @@ pub(super) fn fields(statement: &Statement) -> Vec<Field> {
     };
     let field = |(name, ty): &(&str, Type)| Field::computed(name, (*ty).into());
     columns.iter().map(field).collect()
-}
-
-fn int8(value: u64) -> Datum {
-    Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
 fn span_of(of: &RangesOf) -> Span {

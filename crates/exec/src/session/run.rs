@@ -98,7 +98,8 @@ impl Session {
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let context = self.observer.context();
         let result = trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))).await;
-        let result = result.map_err(|error| self.explained(error));
+        let result = result
+            .map_err(|error| sql::error_without_secrets(self.explained(error), portal.prepared.as_sent()));
         if !matches!(result, Ok(Completion::CopyIn)) {
             self.shared.cancel.end();
             if let Some(tx) = self.tx.as_mut().filter(|_| self.block == Block::Explicit) {
@@ -182,6 +183,9 @@ impl Session {
                 }
                 Err(failure) => failure,
             };
+            if let StatementKind::Job(_) = kind {
+                return Err(self.job_error(failure.0));
+            }
             if recorder.differs() {
                 return Err(self.results_differ());
             }

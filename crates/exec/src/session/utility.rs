@@ -101,6 +101,16 @@ impl Session {
                     let rows = self.show_range_log().await?;
                     give(portal, bound, rows, tag)
                 }
+                Statement::Job(job) => {
+                    let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
+                    let rows = crate::dml::erased(self.job_statement(job, &prepared, &params)).await?;
+                    if bound.fields.is_none() {
+                        return done(tag);
+                    }
+                    let mut batch = Batch::new(bound.width());
+                    rows.into_iter().for_each(|row| batch.push(row));
+                    give(portal, bound, batch, tag)
+                }
                 Statement::SetTransaction { session: false, modes } => {
                     if self.block != Block::Explicit {
                         self.shared.notice(

@@ -102,6 +102,7 @@ pub(crate) fn sql_line(form: Form, text: &str) -> String {
         Form::Expression => "SQL expression",
         Form::Assignment => "PL/pgSQL assignment",
     };
+    let text = sql::without_secrets(text);
     match text.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{what} \"{}...\"", &text[..end]),
         None => format!("{what} \"{text}\""),

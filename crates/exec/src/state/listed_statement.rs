@@ -30,6 +30,12 @@ impl ListedStatement {
         let runs = self.runs.load(Ordering::Relaxed);
         // A run that is retried is planned again.
         let custom_plans = self.custom_plans.load(Ordering::Relaxed).min(runs);
-        PreparedStatement { generic_plans: runs - custom_plans, custom_plans, ..self.shown.clone() }
+        let statement = sql::without_secrets(&self.shown.statement).into_owned();
+        PreparedStatement {
+            statement,
+            generic_plans: runs - custom_plans,
+            custom_plans,
+            ..self.shown.clone()
+        }
     }
 }

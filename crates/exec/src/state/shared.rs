@@ -32,6 +32,8 @@ pub struct Activity {
     pub xact_start: Option<i64>,
     /// active, idle, idle in transaction, idle in transaction (aborted)
     pub state: &'static str,
+    /// The statement waits for a stored job.
+    pub(crate) awaits_job: bool,
     /// The microseconds for which it has been active, and idle in a transaction, since they were last counted.
     busy_times: (i64, i64),
 }

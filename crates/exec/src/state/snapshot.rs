@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use base::Timestamp;
-use datum::{Datum, Error, Result, Type};
+use datum::{Datum, Error, Result};
 
 use super::StatementSession;
 use crate::error::from_txn;
@@ -25,8 +25,7 @@ impl StatementSession {
             Some(snapshot) => *snapshot.read_ts.lock(),
             None => self.node.coordinator.clock().now().map_err(|error| from_txn(&error.into()))?,
         };
-        let text = format!("{}.{:010}", at.wall, at.logical);
-        datum::text::from_text(&text, Type::Numeric.into(), &self.format)
+        Ok(crate::time::to_numeric(at))
     }
 
     /// A timestamp in the recent past that most followers can already serve.

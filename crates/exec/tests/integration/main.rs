@@ -5,6 +5,7 @@ mod support;
 
 mod as_of;
 mod audit;
+mod backups;
 mod buckets;
 mod catalog;
 mod catalog_moves;

@@ -61,10 +61,10 @@ impl Terminal {
         self.entry.push_str(line);
     }
 
-    /// Adds the entry to the history, unless it may contain a password.
+    /// Adds the entry to the history, unless it may contain a password, a passphrase or a key.
     pub fn finish_entry(&mut self) {
         let entry = std::mem::take(&mut self.entry);
-        if entry.to_ascii_lowercase().contains("password") {
+        if entry.to_ascii_lowercase().contains("password") || sql_parser::without_secrets(&entry) != entry {
             return;
         }
         if let (Ok(true), Some(path)) = (self.editor.add_history_entry(entry.trim()), &self.history)

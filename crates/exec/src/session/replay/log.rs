@@ -236,6 +236,7 @@ pub(in crate::session) fn bars(kind: StatementKind) -> Option<&'static str> {
     match kind {
         // SPLIT AT and UNSPLIT take effect at once, outside of the transaction.
         StatementKind::Utility("ALTER TABLE" | "ALTER INDEX") => Some("a change of ranges"),
+        StatementKind::Job(_) => Some("a statement about backups or jobs"),
         _ => None,
     }
 }

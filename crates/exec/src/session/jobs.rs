@@ -1,0 +1,170 @@
+//! Statements about backups, jobs, schedules and external connections, as far as they concern the session: where they
+//! may run, and the wait for a job. [`super::job_request`] does what they ask for.
+//!
+//! They take effect outside of the session's transaction. So one that has an effect must be alone in it, and none is
+//! ever retried or replayed.
+
+use std::sync::Arc;
+
+use ::jobs::{JobId, JobStatus, State};
+use base::version::Version;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Result};
+use sql::statement::{JobCommand, JobStatement};
+
+use super::Session;
+use super::job_request::{JobRequest, Reply};
+use super::portal::Prepared;
+use crate::api::Severity;
+use crate::error::{denied, from_txn};
+use crate::job_rows::{self, Row};
+use crate::state::{SessionShared, read_only};
+
+/// What goes on if the current statement is stopped now.
+#[derive(Clone, Copy)]
+pub(super) enum Outstanding {
+    /// A request whose outcome is not known yet.
+    Request,
+    /// The job that it waits for.
+    Job(JobId),
+}
+
+/// Shows a wait event until it is dropped.
+struct WaitEvent(Arc<SessionShared>);
+
+impl WaitEvent {
+    fn begin(shared: Arc<SessionShared>) -> WaitEvent {
+        shared.set_activity(|activity| activity.awaits_job = true);
+        WaitEvent(shared)
+    }
+}
+
+impl Drop for WaitEvent {
+    fn drop(&mut self) {
+        self.0.set_activity(|activity| activity.awaits_job = false);
+    }
+}
+
+impl Session {
+    /// Runs one of these statements. Returns its rows.
+    pub(super) async fn job_statement(
+        &mut self,
+        statement: &JobStatement,
+        prepared: &Prepared,
+        params: &[Datum],
+    ) -> Result<Vec<Row>> {
+        let parsed =
+            prepared.parsed.as_ref().ok_or_else(|| Error::internal("an empty statement has a job"))?;
+        let command = &statement.command;
+        if !command.only_shows() {
+            self.leave_transaction_for(command.tag(), parsed.is_alone())?;
+        }
+        if self.tx.is_none() {
+            // Without a transaction, the node's catalog may be old.
+            self.node.catalog_for_privileges().await?;
+        }
+        self.check_job_command(command)?;
+        let request = JobRequest::new(self.statement_session(), statement, parsed, params)?;
+        if let (JobCommand::Backup { .. }, Some(at)) = (command, request.as_of) {
+            self.refuse_future(at)?;
+        }
+        self.outstanding = (!command.only_shows()).then_some(Outstanding::Request);
+        let reply = request.run(command).await;
+        self.outstanding = None;
+        drop(request);
+        match reply? {
+            Reply::Rows(rows) => Ok(rows),
+            Reply::StatusWhenComplete(id) => Ok(vec![job_rows::job(&self.wait_for_job(id).await?)]),
+            Reply::ResultOf(id) => {
+                let job = self.wait_for_job(id).await?;
+                self.result_of(job).map(|row| vec![row])
+            }
+        }
+    }
+
+    /// The error of one of these statements, with what goes on although the statement has ended.
+    pub(super) fn job_error(&mut self, mut error: Error) -> Error {
+        match self.outstanding.take() {
+            None => error,
+            Some(Outstanding::Request) => error
+                .detail("The statement may have taken effect.")
+                .hint("See SHOW JOBS, SHOW SCHEDULES or SHOW EXTERNAL CONNECTIONS."),
+            Some(Outstanding::Job(JobId(id))) => {
+                error.fields_mut().message.push_str(&format!("; job {id} continues"));
+                error.hint(format!("CANCEL JOB {id} stops it, and SHOW JOB WHEN COMPLETE {id} waits for it."))
+            }
+        }
+    }
+
+    /// Returns 25001 unless the statement is alone in its transaction. Then ends what Parse may have begun for others.
+    fn leave_transaction_for(&mut self, what: &str, is_alone_in_text: bool) -> Result<()> {
+        let refuse = |why: &str| Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, format!("{what} {why}")));
+        if self.nesting.depth > 0 {
+            return refuse("cannot be executed from a function");
+        }
+        if self.is_in_block() || !is_alone_in_text || !self.queue.is_empty() {
+            return refuse("cannot run inside a transaction block");
+        }
+        let in_pipeline = "cannot be executed within a pipeline";
+        if self.portals.values().any(|portal| portal.sees.is_some()) {
+            return refuse(in_pipeline);
+        }
+        self.leave_present(&format!("{what} {in_pipeline}"))?;
+        self.shared.table_locks.end_transaction();
+        Ok(())
+    }
+
+    fn check_job_command(&mut self, command: &JobCommand) -> Result<()> {
+        let shows_jobs = matches!(command, JobCommand::ShowJobs | JobCommand::ShowJob { .. });
+        // These show each role what it may see.
+        let is_public = shows_jobs || matches!(command, JobCommand::ShowSchedules | JobCommand::ShowSchedule);
+        if !is_public && !self.statement_session().rights.user.unrestricted {
+            return Err(denied(format!("must be superuser to run {}", command.tag())));
+        }
+        if !shows_jobs {
+            self.node.require_version(Version::RELEASE_0_3, command.tag())?;
+        }
+        if self.shared.is_read_only()
+            && !command.only_shows()
+            && !matches!(command, JobCommand::Backup { .. })
+        {
+            return Err(read_only::refused(command.tag()));
+        }
+        Ok(())
+    }
+
+    /// Waits until a job has ended or is paused.
+    async fn wait_for_job(&mut self, id: JobId) -> Result<JobStatus> {
+        // The error of a statement in a routine does not reach `job_error`.
+        self.outstanding = (self.nesting.depth == 0).then_some(Outstanding::Job(id));
+        let _event = WaitEvent::begin(self.shared.clone());
+        let node = self.node.clone();
+        let job = tokio::select! {
+            biased;
+            job = node.durable_jobs.wait(id) => job.map_err(|error| from_txn(&error)),
+            () = node.draining() => {
+                return Err(Error::new(sqlstate::ADMIN_SHUTDOWN, "terminating connection because the node stops"));
+            }
+        };
+        self.outstanding = None;
+        job
+    }
+
+    /// The row or the error of BACKUP or RESTORE.
+    fn result_of(&self, job: JobStatus) -> Result<Row> {
+        for warning in &job.warnings {
+            self.shared.notice(Severity::Warning, warning.clone());
+        }
+        let id = job.id.0;
+        let stopped = |how: &str| Error::new(sqlstate::QUERY_CANCELED, format!("job {id} was {how}"));
+        match (job.state, &job.error) {
+            (State::Succeeded, _) => Ok(job_rows::finished(&job, &self.node.backups()?.totals(&job)?)),
+            (State::Paused, _) => {
+                Err(stopped("paused")
+                    .hint(format!("RESUME JOB {id} continues it, and CANCEL JOB {id} ends it.")))
+            }
+            (_, Some(error)) => Err(error.clone().within(format!("job {id}"))),
+            (_, None) => Err(stopped("canceled")),
+        }
+    }
+}
