@@ -18,7 +18,7 @@ use crate::disk::Disk;
 use crate::journal::Journal;
 use crate::net::{Host, Network, SimNet};
 use crate::process::Process;
-use crate::time;
+use crate::{time, workload};
 
 /// The names of the nodes. The first three create the cluster. Each node has the same index as its host in the network.
 pub const NODES: [&str; 4] = ["n1", "n2", "n3", "n4"];
@@ -34,6 +34,8 @@ const AFTERMATH: Duration = Duration::from_millis(500);
 pub struct Cluster {
     /// Connects nodes and clients.
     pub network: Network,
+    /// Whether the nodes run their part of the workload `export`.
+    pub follows_exports: Rc<Cell<bool>>,
     machines: Vec<Machine>,
     journal: Rc<Journal>,
     temp_dir: PathBuf,
@@ -126,7 +128,14 @@ impl Cluster {
             has_served: Rc::default(),
         };
         let machines = (0..nodes).map(machine).collect();
-        Cluster { network, machines, journal, temp_dir: temp_dir.to_owned(), settings }
+        Cluster {
+            network,
+            follows_exports: Rc::default(),
+            machines,
+            journal,
+            temp_dir: temp_dir.to_owned(),
+            settings,
+        }
     }
 
     /// Adds an event of a node to the journal.
@@ -163,7 +172,8 @@ impl Cluster {
         machine.drain = Arc::default();
         machine.transfer = Arc::default();
         machine.disk.heal();
-        let env = Env::new(machine.clock.clone(), machine.rng.next_u64(), Blocking::Inline)
+        let (seed, follows_exports) = (machine.rng.next_u64(), self.follows_exports.clone());
+        let env = Env::new(machine.clock.clone(), seed, Blocking::Inline)
             .with_net(Arc::new(SimNet { network: self.network.clone(), host: node }))
             .with_lag(machine.disk.pace.clone());
         let (engines, drain, ended) = (machine.disk.engines(), machine.drain.clone(), machine.ended.clone());
@@ -200,8 +210,11 @@ impl Cluster {
                             tokio::time::sleep(RETRY_AFTER).await;
                         }
                     };
+                    let exporting =
+                        async { workload::follow_exports(&running.sql().coordinator, Rng::new(!seed)).await };
                     let ended = tokio::select! {
                         biased;
+                        what = exporting, if follows_exports.get() => Some(End::Inconsistent(what)),
                         what = running.repair().first_finding() => Some(End::Inconsistent(what)),
                         why = running.failed() => Some(End::Failed(why)),
                         () = running.left() => Some(End::Left),

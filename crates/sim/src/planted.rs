@@ -15,6 +15,15 @@ const BUGS: &[(&str, &str, fn())] = &[
         range(range::planted::Bug::DeadSpanMissesInFlight)
     }),
     ("ignore-gc-threshold", "--workloads bank", || range(range::planted::Bug::IgnoreGcThreshold)),
+    ("export-skips-old-intents", "--faults slow-apply --workloads export,bulk", || {
+        range(range::planted::Bug::ExportSkipsOldIntents)
+    }),
+    ("export-checks-gc-at-end", "--faults hand-over --workloads export", || {
+        range(range::planted::Bug::ExportChecksGcAtEnd)
+    }),
+    ("changed-keys-survive-merge", "--faults slow-apply --workloads export", || {
+        range(range::planted::Bug::ChangedKeysSurviveMerge)
+    }),
     ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),

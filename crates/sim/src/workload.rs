@@ -10,6 +10,7 @@ mod counter;
 mod ddl;
 mod ddl_objects;
 mod deadlocks;
+mod export;
 mod history;
 mod levels;
 mod on_call;
@@ -22,6 +23,7 @@ mod table_lock;
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
+pub use self::export::follow_exports;
 use crate::session::{Failure, Rows, Session};
 
 /// A workload.
@@ -58,6 +60,7 @@ const KINDS: &[(&str, Make)] = &[
     ("ddl", || Box::new(ddl::Ddl::default())),
     ("ddl-objects", || Box::new(ddl_objects::DdlObjects::default())),
     ("deadlocks", || Box::new(deadlocks::Deadlocks::default())),
+    ("export", || Box::new(export::Export)),
     ("levels", || Box::new(levels::Levels::default())),
     ("on-call", || Box::new(on_call::OnCall)),
     ("queue", || Box::new(queue::Queue::default())),

@@ -67,6 +67,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     let workloads = workload::choose(&rng, &options.workloads, options.original)?;
     let names: Vec<&str> = workloads.iter().map(|(name, _)| *name).collect();
+    cluster.follows_exports.set(names.contains(&"export"));
     let names = names.join(", ");
     // Frequent splits test whether new ranges respect earlier reads.
     let splits =
