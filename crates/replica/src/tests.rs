@@ -3,6 +3,7 @@
 mod consistency;
 mod crash;
 mod expired_lease;
+mod export;
 mod hibernation;
 mod interrupted;
 mod life;

@@ -4,6 +4,7 @@
 mod support;
 
 mod dead_spans;
+mod export;
 mod lifecycle;
 mod many_rows;
 mod observed_ts;

@@ -6,6 +6,7 @@ mod support;
 mod as_of;
 mod claims;
 mod clock_step;
+mod export;
 mod leases;
 mod listed_keys;
 mod load;

@@ -181,6 +181,26 @@ async fn readers_pass_an_open_commit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_export_passes_an_open_commit_and_the_next_one_has_it() {
+    let world = World::new().await;
+    let now = || world.other.clock().now().unwrap();
+    let count = async |after, upto| {
+        let options = txn::ExportOptions { span: Span::all(), after, upto, all_versions: true };
+        let (mut stream, mut count) = (world.other.export(options), 0);
+        while let Some(page) = stream.next_page().await.unwrap() {
+            count += page.len();
+        }
+        count
+    };
+    let after = now();
+    let committing = world.update_until(is_last_prepare).await;
+    let (upto, began) = (now(), Instant::now());
+    assert_eq!((count(after, upto).await, began.elapsed()), (0, Duration::ZERO));
+    world.finish(committing).await.unwrap();
+    assert_eq!(count(upto, now()).await, ROWS);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_small_commit_that_has_read_its_rows_passes_too() {
     let world = World::new().await;
     let committing = world.update_until(is_last_prepare).await;
