@@ -315,3 +315,12 @@ def test_the_shell_ends_with_its_connection(fresh_node, terminal):
     shell.type("SELECT 1;\r")
     shell.expect("57P01")
     assert shell.process.wait(30) == 1
+
+
+def test_getenv_gives_a_value_that_needs_no_quoting(database):
+    value = "a'; \\q $$ :'v' é\n\\"
+    script = "\\getenv v VALUE\nSELECT:'v' AS a, $$:'v'$$ AS b, 'v' AS c /* :'v' */, :'v'::text AS d"
+    status, out, errors = sql("--url", database, "--format", "csv", "-e", script, VALUE=value)
+    assert (status, errors) == (0, "") and list(csv.reader(io.StringIO(out)))[1] == [value, ":'v'", "v", value]
+    status, _, errors = sql("--url", database, "-e", script)
+    assert status == 1 and "42601" in errors

@@ -110,7 +110,7 @@ fn run_input(session: &mut Session, input: &mut Input) -> Result<Next, Failure> 
             Line::End => {
                 // At a terminal, a statement without a semicolon may be unfinished.
                 if let Some(last) = splitter.finish().filter(|_| !input.is_interactive()) {
-                    run_statement(session, input, &last)?;
+                    run_statement(session, input, last)?;
                 }
                 return Ok(Next::Continue);
             }
@@ -146,13 +146,14 @@ fn run_line(
         input.remember();
     }
     for statement in statements {
-        run_statement(session, input, &statement)?;
+        run_statement(session, input, statement)?;
     }
     Ok(Next::Continue)
 }
 
-fn run_statement(session: &mut Session, input: &mut Input, statement: &Statement) -> Result<(), Failure> {
+fn run_statement(session: &mut Session, input: &mut Input, mut statement: Statement) -> Result<(), Failure> {
+    statement.interpolate(&session.variables);
     let name = input.name().map(str::to_owned);
     let data = if input.is_argument() { CopyData::Stdin } else { CopyData::Lines(input) };
-    session.run(statement, name.as_deref(), data)
+    session.run(&statement, name.as_deref(), data)
 }

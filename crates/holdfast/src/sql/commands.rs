@@ -11,6 +11,8 @@ const HELP: &str = r"\l        list the databases
 \dt       list the tables
 \d        list the tables, views and sequences
 \d NAME   show the columns, indexes and constraints of a table
+\getenv NAME VARIABLE
+          let :'NAME' in statements stand for the value of an environment variable
 \?        show this help
 \q        quit (also Ctrl-D)
 
@@ -28,6 +30,10 @@ pub fn run(session: &mut Session, line: &str, place: Option<&str>) -> Result<Nex
         (r"\?", "") => return Ok(writeln!(io::stdout(), "{HELP}").map(|()| Next::Continue)?),
         // pg_dump writes these to turn off psql's commands that run programs. This shell has none.
         (r"\restrict" | r"\unrestrict", _) => return Ok(Next::Continue),
+        (r"\getenv", names) if let [name, variable] = names.split_whitespace().collect::<Vec<_>>()[..] => {
+            session.variables.extend(std::env::var(variable).ok().map(|value| (name.to_owned(), value)));
+            return Ok(Next::Continue);
+        }
         (r"\l", "") => DATABASES.to_owned(),
         (r"\dt", "") => relations("'r', 'p'"),
         (r"\d", "") => relations("'r', 'p', 'v', 'm', 'S'"),

@@ -1,5 +1,6 @@
 //! [`Session`]: runs one statement at a time, and prints its result or its error.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::pin::pin;
 use std::time::Duration;
@@ -25,6 +26,8 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
 /// The connection of the shell, with the state of its transaction.
 pub struct Session {
+    /// What `\getenv` has read.
+    pub variables: BTreeMap<String, String>,
     connection: Connection,
     runtime: Runtime,
     interrupt: Interrupt,
@@ -90,7 +93,15 @@ impl Session {
         let listening = async { Interrupt::listen(connection.client.cancel_token(), connection.tls.clone()) };
         let interrupt = runtime.block_on(listening)?;
         let (format, transaction) = (options.format, Transaction::None);
-        Ok(Session { connection, runtime, interrupt, format, transaction, is_open: true })
+        Ok(Session {
+            variables: BTreeMap::new(),
+            connection,
+            runtime,
+            interrupt,
+            format,
+            transaction,
+            is_open: true,
+        })
     }
 
     /// Runs a statement. `script` names its file.

@@ -3,6 +3,8 @@
 //! A semicolon ends a statement unless it is in quotes, a comment, parentheses, or the `BEGIN ATOMIC` body of a routine.
 //! A backslash, which begins a command of psql, ends the statement with its line.
 
+use std::collections::BTreeMap;
+
 /// Only so many words of a statement are kept.
 const WORDS_MAX: usize = 64;
 
@@ -31,6 +33,25 @@ impl Statement {
     pub fn copy_direction(&self) -> Option<&str> {
         let ["COPY", rest @ ..] = &self.words()[..] else { return None };
         rest.windows(2).find(|pair| matches!(pair, ["FROM" | "TO", "STDIN" | "STDOUT"])).map(|pair| pair[0])
+    }
+
+    /// Replaces each `:'name'` outside of quotes and comments with the value of that variable as a string, as psql does.
+    pub fn interpolate(&mut self, variables: &BTreeMap<String, String>) {
+        if variables.is_empty() {
+            return;
+        }
+        let (mut text, mut copied) = (String::new(), 0);
+        for Token { text: token, at } in tokens(&self.text) {
+            let name = token.strip_prefix('\'').and_then(|name| name.strip_suffix('\''));
+            if let Some(value) = name.and_then(|name| variables.get(name))
+                && let Some(before) = self.text[copied..at].strip_suffix(':')
+            {
+                // With `E`, the meaning of a backslash does not depend on a setting.
+                text += &format!("{before} E'{}'", value.replace('\\', "\\\\").replace('\'', "''"));
+                copied = at + token.len();
+            }
+        }
+        self.text = text + &self.text[copied..];
     }
 
     fn is_routine(&self) -> bool {
