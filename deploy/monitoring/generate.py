@@ -133,6 +133,12 @@ STORAGE = [
     Panel("Memtables", "bytes", "Writes that are not in SST files yet.", {NODE: "sum by (instance) (holdfast_storage_memtable_bytes)"}),
     Panel("Old versions removed", "ops", "Garbage collection removes versions of rows after --gc-ttl.", {NODE: rate("holdfast_gc_versions_total")}),
     Panel("Consistency checks in the last hour", "short", "Checks of ranges and tables, by result.", {"{{result}}": "round(sum by (result) (increase(holdfast_check_ranges_total[1h]) + increase(holdfast_check_tables_total[1h])))"}),
+    Panel("Age of backups", "s", "A loss of the cluster now loses the changes of this time. All lines are 0 without a schedule.", {
+        "last restorable moment": "max(holdfast_backup_age_seconds)",
+        "overdue": "max(holdfast_backup_overdue_seconds)",
+        "garbage collection held back": "max(holdfast_jobs_protected_age_seconds)",
+    }),
+    Panel("Backup traffic", "Bps", "Files of backups. Restores and checks read them.", {"{{direction}}": total("holdfast_backup_bytes_total", "direction")}),
 ]
 
 

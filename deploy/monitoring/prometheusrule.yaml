@@ -158,6 +158,23 @@ spec:
           annotations:
             summary: "More than 1% of the statements on {{ $labels.instance }} fail with 40001 or 40P01."
             runbook_url: docs/operate/runbooks/conflicts.md
+    # Each node reports the schedules of the whole cluster.
+    - name: holdfast-backups
+      rules:
+        - alert: HoldfastBackupOverdue
+          expr: max by (namespace, job) (holdfast_backup_overdue_seconds) > 600
+          labels:
+            severity: critical
+          annotations:
+            summary: "A backup was due {{ $value | humanizeDuration }} ago."
+            runbook_url: docs/operate/runbooks/backup.md
+        - alert: HoldfastBackupChainDamaged
+          expr: max by (namespace, job) (holdfast_backup_damaged_chains) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "The backups of {{ $value }} schedule(s) have failed their check."
+            runbook_url: docs/operate/runbooks/backup.md
     - name: holdfast-security
       rules:
         # cert-manager renews a certificate of 90 days when 30 are left.

@@ -145,6 +145,8 @@ CASES = [
     ("FileDescriptorsHigh", "process_open_fds", "80x30", "95x30", {"process_max_fds": "100x30"}),
     ("CommitsUnknown", "holdfast_txn_unknown_total", "3x25 0x4", "0x25 1x4", {}),
     ("ConflictsHigh", "holdfast_sql_statements_total", "0+60000x30", "0+6000x30", {"holdfast_sql_conflicts_shown_total": "0+120x30"}),
+    ("BackupOverdue", "holdfast_backup_overdue_seconds", "0x20 60+60x9", "0x19 60+60x10", {"holdfast_backup_age_seconds": f"{DAY}x30"}),
+    ("BackupChainDamaged", "holdfast_backup_damaged_chains", "1x20 0x9", "0x29 1", {}),
     ("CertificateExpiresSoon", 'holdfast_certificate_expiry_timestamp_seconds{certificate="ca"}', f"{29 * DAY}x30", f"{20 * DAY}x30", {}),
     ("CertificateExpires", 'holdfast_certificate_expiry_timestamp_seconds{certificate="node"}', f"{4 * DAY}x30", f"{2 * DAY}x30", {}),
     ("SecurityFilesUnusable", 'holdfast_security_files_unusable{files="rules"}', "0x28 1 1", "1x30", {}),
