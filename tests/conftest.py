@@ -24,6 +24,8 @@ from chaos.cluster import RPC_PORTS, own_host
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 
+pytest_plugins = ["backup.stores"]
+
 
 class Node:
     """One `holdfast start`, which can be killed and started again on the same directory.

@@ -19,6 +19,7 @@ import tempfile
 import time
 from collections.abc import Callable
 
+import conda_forge
 import psycopg
 
 from . import scenarios, tools
@@ -50,7 +51,7 @@ def main() -> int:
     try:
         path = tools.search_path()
         run(*tool, "up", len(scenarios.ZONES))
-    except (tools.Missing, AssertionError) as error:
+    except (conda_forge.Missing, AssertionError) as error:
         sys.exit(str(error))
     try:
         # The commands of the documentation run here, as in a checkout after a build.

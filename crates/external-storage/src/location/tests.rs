@@ -70,3 +70,17 @@ fn wrong_parameters_are_named() {
     assert!(refusal("s3://b/p").ends_with("or AUTH=implicit"));
     assert!(refusal("s3://b/p?AWS_ACCESS_KEY_ID=&AWS_SECRET_ACCESS_KEY=").ends_with("or AUTH=implicit"));
 }
+
+#[test]
+fn stored_locations_keep_their_bytes() {
+    let all = "s3://b/p?AWS_ACCESS_KEY_ID=i&AWS_SECRET_ACCESS_KEY=s&AWS_SESSION_TOKEN=t&AWS_ENDPOINT=h&AWS_REGION=r\
+               &AWS_USE_PATH_STYLE=false&S3_STORAGE_CLASS=C&AWS_SERVER_ENC_MODE=aws:kms&AWS_SERVER_KMS_ID=k";
+    let stored: [(&str, &[u8]); 3] = [
+        ("nodelocal://2/p", b"\0\x02\x01p"),
+        ("s3://b?AUTH=implicit", b"\x01\x01b\0\x01\0\0\0\0\0"),
+        (all, b"\x01\x01b\x01p\0\x01i\x01s\x01\x01t\x01\x09https://h\x01\x01r\x01\0\x01\x01C\x01\x01\x01k"),
+    ];
+    for (url, bytes) in stored {
+        assert_eq!(postcard::to_allocvec(&parse(url).unwrap()).unwrap(), bytes, "{url}");
+    }
+}

@@ -1,0 +1,1 @@
+"""Backups, restores, and the stores that hold them."""

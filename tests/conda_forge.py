@@ -1,0 +1,30 @@
+"""Installs programs that Debian lacks from conda-forge, once, outside the checkout."""
+
+import fcntl
+import os
+import pathlib
+import shutil
+import subprocess
+
+
+class Missing(Exception):
+    """The programs are not installed, and there is no way to install them."""
+
+
+def install(folder: str, packages: list[str], programs: str) -> pathlib.Path:
+    """The directory with the programs of these packages, below a folder of the cache. `programs` names them for people."""
+    cache = pathlib.Path(os.environ.get("HOLDFAST_CACHE", pathlib.Path.home() / ".cache/holdfast"))
+    cache.mkdir(parents=True, exist_ok=True)
+    prefix = cache / folder
+    wanted, installed = " ".join(packages), prefix / "installed"
+    with open(cache / f"{folder}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not installed.exists() or installed.read_text() != wanted:
+            installer = next(filter(None, map(shutil.which, ["micromamba", "mamba", "conda"])), None)
+            if installer is None:
+                raise Missing(f"put {programs} on the PATH, or micromamba, which then does the installation")
+            shutil.rmtree(prefix, ignore_errors=True)
+            create = [installer, "create", "-y", "-q", "-p", str(prefix), "--override-channels", "-c", "conda-forge"]
+            subprocess.run([*create, *packages], check=True, timeout=300)
+            installed.write_text(wanted)
+    return prefix / "bin"
