@@ -1,10 +1,11 @@
-# An image with the binary that `cargo xtask build` makes, stripped, the libraries that it loads, and nothing else.
+# An image with the binary that `cargo xtask build` makes, stripped, the libraries that it loads, and the authorities
+# that HTTPS to S3 needs.
 # Build it in the top folder of the repository:
 #
 #   cargo xtask build
 #   docker build -t localhost/holdfast:0.3.0 -f deploy/Dockerfile .
 FROM debian:trixie-slim AS files
-RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends binutils
+RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends binutils ca-certificates
 COPY target/release/holdfast /holdfast
 # A binary that was built on Debian 12 needs glibc 2.34; this Debian has 2.41. `--version` fails if that is too old.
 RUN set -e; \
@@ -13,6 +14,7 @@ RUN set -e; \
     ldd /holdfast | grep -o '/[^ ]*' | while read -r library; do \
         install -D "$library" "/files$library"; \
     done; \
+    install -D -m 644 /etc/ssl/certs/ca-certificates.crt /files/etc/ssl/certs/ca-certificates.crt; \
     install -d /files/etc /volume/data; \
     echo 'hosts: files dns' >/files/etc/nsswitch.conf
 

@@ -5,10 +5,11 @@ import re
 import shutil
 import subprocess
 
+import conda_forge
 import pytest
 import yaml
 
-from conftest import holdfast
+from conftest import eventually, holdfast, psql
 from kubernetes import tools
 from kubernetes.tools import BASE, CHART, EARLIER_BASE, INSECURE, ROOT
 
@@ -18,7 +19,7 @@ def run():
     """Runs helm or kubectl, which know no cluster."""
     try:
         env = {**os.environ, "PATH": tools.search_path(), "KUBECONFIG": os.devnull}
-    except tools.Missing as missing:
+    except conda_forge.Missing as missing:
         pytest.skip(str(missing))
     return lambda *command: subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
 
@@ -84,6 +85,8 @@ def test_a_cluster_of_the_earlier_base_can_follow(chart):
     ("replicas=2", "replicas must be 3 or more"),
     ("tls.enabled=false,tls.certManager.enabled=true", "needs tls.enabled"),
     ("encryption.oldSecretName=old", "needs encryption.secretName"),
+    ("externalIo.dir=/backups", "must be below /data"),
+    ("externalIo.claimName=nfs", "needs externalIo.dir"),
     ("replica=5", "replica"),
     ("replicas=-1", "replicas"),
     ("tls.enabled=no", "enabled"),
@@ -177,6 +180,45 @@ def test_a_node_changes_its_key_with_the_secrets_that_the_pod_mounts(chart, star
         node.flags = ["--insecure", *flags(values)]
         node.start()
         assert node.metrics()["holdfast_encryption_data_keys"] > 0
+
+
+JOB = "Job/holdfast-backup-schedule"
+
+
+def test_the_job_of_the_schedule_is_no_node_and_restarts_none(run, chart):
+    rendered = objects(run("helm", "template", CHART, "--set", "backup.secretName=vault", "--set-json", "networkPolicy.sqlFrom=[]"))
+    job = rendered[JOB]["spec"]["template"]
+    assert not rendered["Service/holdfast"]["spec"]["selector"].items() <= job["metadata"]["labels"].items()
+    admitted = {"ports": [{"port": "sql"}], "from": [{"podSelector": {"matchLabels": job["metadata"]["labels"]}}]}
+    assert admitted in rendered["NetworkPolicy/holdfast"]["spec"]["ingress"]
+    assert job["spec"]["volumes"] == pod(rendered)["volumes"] and pod(rendered) == pod(chart())
+    assert JOB not in chart("backup.secretName=vault", "replicas=0")
+
+
+@pytest.mark.parametrize("values", ["tls.enabled=true", "tls.enabled=false,backup.encrypted=false,backup.retention=,backup.fullBackup=always"])
+def test_the_job_makes_the_schedule_and_shows_no_secret(chart, start, certs, mock_s3, values):
+    container = chart("backup.secretName=vault", values)[JOB]["spec"]["template"]["spec"]["containers"][0]
+    secret = {"url": mock_s3.url(AWS_SECRET_ACCESS_KEY="it's+Hush") + "\n", "passphrase": "Hush'; \\q $(A)\n"}
+    env = {entry["name"]: entry["value"] if "value" in entry else secret[entry["valueFrom"]["secretKeyRef"]["key"]] for entry in container["env"]}
+    is_default = values == "tls.enabled=true"
+    assert ("HOLDFAST_CERTS_DIR" in env, "BACKUP_PASSPHRASE" in env) == (is_default, is_default)
+    node = start(certs=certs if is_default else None, flags=["--log-min-duration-statement", "0ms"])
+    env |= {"HOLDFAST_SQL_ADDR": node.sql_addr} | ({"HOLDFAST_CERTS_DIR": certs.flags[1]} if is_default else {})
+    for _ in ("install", "upgrade"):
+        status, said = holdfast(*container["args"], env=env)
+        assert status == 0 and "Hush" not in said, said
+    eventually(lambda: psql(node.url(), "-c", "SELECT label FROM holdfast_schedules WHERE moment IS NOT NULL") == "helm\n")
+    shown = psql(node.url(), "-c", "SHOW SCHEDULES", "-c", "SHOW JOBS", "-c", "SHOW EXTERNAL CONNECTIONS")
+    assert "Hush" not in shown + node.log.read_text() and ("14 days" in shown) == is_default
+    options = " WITH encryption_passphrase = 'Hush''; \\q $(A)'" if is_default else ""
+    assert "holdfast" in psql(node.url(), "-c", f"SHOW BACKUP LATEST IN 'external://helm'{options}")
+
+
+def test_the_folder_for_backups_is_on_a_volume(chart):
+    assert "--external-io-dir=/data/x" in pod(chart("externalIo.dir=/data/x"))["containers"][0]["args"]
+    spec = pod(chart("externalIo.dir=/backups", "externalIo.claimName=nfs", "tls.enabled=false"))
+    assert {"name": "external-io", "mountPath": "/backups"} in spec["containers"][0]["volumeMounts"]
+    assert spec["volumes"] == [{"name": "external-io", "persistentVolumeClaim": {"claimName": "nfs"}}]
 
 
 def test_values_reach_the_pod_as_they_are(chart):

@@ -128,7 +128,8 @@ def service_command(files, directory, *edits):
         text = text.replace(old, new)
     (directory / "holdfast.toml").write_text(text.replace('= "/', f'= "{directory}/'))
     # As StateDirectory does.
-    (directory / "var/lib" / unit_settings(files)["StateDirectory"]).mkdir(parents=True, exist_ok=True)
+    for name in unit_settings(files)["StateDirectory"].split():
+        (directory / "var/lib" / name).mkdir(parents=True, exist_ok=True)
     program, *arguments = shlex.split(unit_settings(files)["ExecStart"])
     assert program == ("/usr/bin/holdfast" if files.binary.parent.name == "bin" else "/usr/local/bin/holdfast")
     arguments[arguments.index("/etc/holdfast/holdfast.toml")] = directory / "holdfast.toml"

@@ -39,6 +39,23 @@ encryption:
   # To change the key, put the name of a new Secret above, and that of the present one here.
   oldSecretName: ""
 
+# A schedule that backs up the whole cluster. Leave it off in a new cluster until you have restored into that.
+backup:
+  # A Secret with the entries `url` and `passphrase`. Empty: the chart makes no schedule.
+  secretName: ""
+  # false: the backups are not encrypted, and the Secret needs no passphrase.
+  encrypted: true
+  recurring: "@every 10s"
+  fullBackup: "@daily"    # or always
+  retention: 14 days    # empty: nothing is deleted
+
+# The directory of nodelocal:// URLs. Backups to s3:// need none.
+externalIo:
+  # Such as /data/external, on the volume of each node. Empty: none.
+  dir: ""
+  # A PersistentVolumeClaim with ReadWriteMany that all pods mount there.
+  claimName: ""
+
 # The region and zone of the Kubernetes node are the locality. This needs a ClusterRole that may get nodes.
 zoneAsLocality: true
 # required: never two pods on one machine. preferred: only if no other machine has room.

@@ -8,6 +8,30 @@ app.kubernetes.io/name: holdfast
 app.kubernetes.io/component: database
 {{- end }}
 
+{{/* Without the labels of the selector, or the Services would lead to the pods of the Job. */}}
+{{- define "holdfast.backupLabels" -}}
+app.kubernetes.io/name: holdfast-backup-schedule
+app.kubernetes.io/part-of: holdfast
+{{- end }}
+
+{{- define "holdfast.certsVolume" -}}
+- name: certs
+  projected:
+    defaultMode: 288    # 0440
+    sources:
+    - secret:
+        name: {{ quote .Values.tls.secretName }}
+    {{- if .Values.tls.certManager.enabled }}
+    - secret:
+        name: holdfast-root
+        items:
+        - key: tls.crt
+          path: client.root.crt
+        - key: tls.key
+          path: client.root.key
+    {{- end }}
+{{- end }}
+
 {{/* Refuses values with which no cluster can run. */}}
 {{- define "holdfast.check" -}}
 {{- if ne (.Values.podManagementPolicy | default "Parallel") "Parallel" }}
@@ -18,6 +42,14 @@ app.kubernetes.io/component: database
 {{- end }}
 {{- if and .Values.tls.certManager.enabled (not .Values.tls.enabled) }}
 {{- fail "tls.certManager.enabled needs tls.enabled" }}
+{{- end }}
+{{- with .Values.externalIo }}
+{{- if and .claimName (not .dir) }}
+{{- fail "externalIo.claimName needs externalIo.dir" }}
+{{- end }}
+{{- if and .dir (not .claimName) (not (hasPrefix "/data/" .dir)) }}
+{{- fail "externalIo.dir must be below /data, or have a volume in externalIo.claimName: the rest of the pod is read-only" }}
+{{- end }}
 {{- end }}
 {{- if and (.Values.encryption).oldSecretName (not (.Values.encryption).secretName) }}
 {{- fail "encryption.oldSecretName needs encryption.secretName" }}

@@ -24,6 +24,14 @@ spec:
     from:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+  {{- if (.Values.backup).secretName }}
+  - ports:
+    - port: sql
+    from:
+    - podSelector:
+        matchLabels:
+          {{- include "holdfast.backupLabels" . | nindent 10 }}
+  {{- end }}
   {{- with .Values.networkPolicy.httpFrom }}
   - ports:
     - port: http

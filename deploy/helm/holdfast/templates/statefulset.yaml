@@ -1,6 +1,7 @@
 {{- include "holdfast.check" . -}}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 {{- $encryption := .Values.encryption | default dict -}}
+{{- $externalIo := .Values.externalIo | default dict -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -92,6 +93,9 @@ spec:
         {{- if $encryption.oldSecretName }}
         - --old-encryption-key-file=/encryption/old-key
         {{- end }}
+        {{- with $externalIo.dir }}
+        - {{ printf "--external-io-dir=%s" . | quote }}
+        {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
@@ -161,6 +165,10 @@ spec:
         volumeMounts:
         - name: data
           mountPath: /data
+        {{- if $externalIo.claimName }}
+        - name: external-io
+          mountPath: {{ quote $externalIo.dir }}
+        {{- end }}
         {{- if $encryption.secretName }}
         - name: encryption
           mountPath: /encryption
@@ -171,25 +179,11 @@ spec:
           mountPath: /certs
           readOnly: true
         {{- end }}
-      {{- if or .Values.tls.enabled $encryption.secretName }}
+      {{- if or .Values.tls.enabled $encryption.secretName $externalIo.claimName }}
       volumes:
       {{- end }}
       {{- if .Values.tls.enabled }}
-      - name: certs
-        projected:
-          defaultMode: 288    # 0440
-          sources:
-          - secret:
-              name: {{ quote .Values.tls.secretName }}
-          {{- if .Values.tls.certManager.enabled }}
-          - secret:
-              name: holdfast-root
-              items:
-              - key: tls.crt
-                path: client.root.crt
-              - key: tls.key
-                path: client.root.key
-          {{- end }}
+      {{- include "holdfast.certsVolume" . | nindent 6 }}
       {{- end }}
       {{- if $encryption.secretName }}
       - name: encryption
@@ -209,6 +203,11 @@ spec:
               - key: key
                 path: old-key
           {{- end }}
+      {{- end }}
+      {{- with $externalIo.claimName }}
+      - name: external-io
+        persistentVolumeClaim:
+          claimName: {{ quote . }}
       {{- end }}
   # Volumes outlive their pods. Do not set `whenScaled: Delete`: a stop with 0 replicas would delete all data.
   volumeClaimTemplates:
