@@ -17,6 +17,9 @@ use crate::workload::Workload;
 /// When all faults have ended, each node must serve within this time.
 const SERVES_WITHIN: Duration = Duration::from_secs(30);
 
+/// The time for [`Workload::finish`].
+const FINISHES_WITHIN: Duration = Duration::from_secs(90);
+
 /// The number of times that the final data are read until all nodes must return the same.
 const ROUNDS_MAX: usize = 10;
 
@@ -186,7 +189,29 @@ pub async fn check_end(shared: Rc<Shared>, rng: Rng) {
             return shared.report(format!("{name}: {why}"));
         }
     }
+    for (name, workload) in &shared.workloads {
+        if let Err(why) = finish(&shared, &**workload, &rng).await {
+            return shared.report(format!("{name}: {why}"));
+        }
+    }
     shared.phase.set(Phase::Over);
+}
+
+/// Calls [`Workload::finish`] at random nodes until it is done.
+async fn finish(shared: &Shared, workload: &dyn Workload, rng: &Rng) -> Result<(), String> {
+    let (until, mut awaited) = (time::now() + FINISHES_WITHIN, "an answer".to_owned());
+    while time::now() < until {
+        if let Some(session) = shared.session("end", rng.below(shared.nodes as u64) as usize, rng).await {
+            match workload.finish(&session).await {
+                Ok(None) => return Ok(()),
+                Ok(Some(what)) => awaited = what,
+                Err(Failure::Wrong(what)) => return Err(what),
+                Err(failure) => awaited = format!("an answer other than {failure:?}"),
+            }
+        }
+        sleep(Duration::from_millis(300)).await;
+    }
+    Err(format!("all faults have ended, and it still waits for {awaited}"))
 }
 
 /// The answers of this node to the final statements of each workload. Retries until all statements succeed.

@@ -13,6 +13,7 @@ use server::{Config, Node};
 use storage::MemEngine;
 use tokio::sync::{Notify, watch};
 
+use crate::bucket::Bucket;
 use crate::clock::SimClock;
 use crate::disk::Disk;
 use crate::journal::Journal;
@@ -36,7 +37,10 @@ pub struct Cluster {
     pub network: Network,
     /// Whether the nodes run their part of the workload `export`.
     pub follows_exports: Rc<Cell<bool>>,
+    /// Whether a disk has been full. Its node has then ignored the protections of jobs (J5).
+    pub had_full_disk: Rc<Cell<bool>>,
     machines: Vec<Machine>,
+    bucket: Bucket,
     journal: Rc<Journal>,
     temp_dir: PathBuf,
     settings: Settings,
@@ -104,6 +108,7 @@ impl Cluster {
     /// Creates the machines. Their nodes are not started yet.
     pub fn new(
         network: Network,
+        bucket: Bucket,
         journal: Rc<Journal>,
         temp_dir: &Path,
         rng: &Rng,
@@ -131,7 +136,9 @@ impl Cluster {
         Cluster {
             network,
             follows_exports: Rc::default(),
+            had_full_disk: Rc::default(),
             machines,
+            bucket,
             journal,
             temp_dir: temp_dir.to_owned(),
             settings,
@@ -178,7 +185,7 @@ impl Cluster {
             .with_lag(machine.disk.pace.clone());
         let (engines, drain, ended) = (machine.disk.engines(), machine.drain.clone(), machine.ended.clone());
         let (mut config, journal) =
-            (config(&self.temp_dir.join(NODES[node]), self.settings), self.journal.clone());
+            (config(&self.temp_dir.join(NODES[node]), self.settings, &self.bucket), self.journal.clone());
         if self.settings.upgrades && node == 0 && !machine.is_member.get() {
             config.hold_version = Some(Version::OLDEST);
         }
@@ -407,7 +414,7 @@ impl Cluster {
     }
 }
 
-fn config(temp_dir: &Path, settings: Settings) -> Config {
+fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
     // Garbage is kept for longer than the longest deadline of a commit (T5a, T9), and dropped data for three of them.
     let (gc_ttl, gc_interval, commit_deadline_max) =
         if settings.collects { (2, 1, 4) } else { (3600, 60, 600) };
@@ -418,7 +425,7 @@ fn config(temp_dir: &Path, settings: Settings) -> Config {
         security: None,
         audit_file: None,
         external_io_dir: None,
-        object_stores: None,
+        object_stores: Some(Arc::new(bucket.clone())),
         telemetry: Default::default(),
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),

@@ -9,6 +9,7 @@
 //! The same seed gives exactly the same events. Each run needs a process of its own, because some libraries draw random
 //! numbers once per process. A failure prints the events and the command that repeats the run.
 
+mod bucket;
 mod client;
 mod clock;
 mod cluster;

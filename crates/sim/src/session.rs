@@ -61,6 +61,7 @@ pub struct Session {
     /// The client's random number generator.
     pub rng: Rng,
     connection: Client,
+    network: Network,
     node: Host,
     journal: Rc<Journal>,
 }
@@ -74,13 +75,37 @@ impl Session {
         rng: Rng,
         journal: Rc<Journal>,
     ) -> Option<Session> {
+        Session::connect(client, network, node, "holdfast", rng, journal).await
+    }
+
+    /// Opens another session at the same node.
+    pub async fn open_database(&self, database: &str) -> Option<Session> {
+        Session::connect(
+            self.client,
+            &self.network,
+            self.node,
+            database,
+            self.rng.child(),
+            self.journal.clone(),
+        )
+        .await
+    }
+
+    async fn connect(
+        client: &'static str,
+        network: &Network,
+        node: Host,
+        database: &str,
+        rng: Rng,
+        journal: Rc<Journal>,
+    ) -> Option<Session> {
         let connecting = async {
             let stream = network.connect(CLIENTS, &format!("{}:5432", NODES[node])).await.ok()?;
             let mut config = Config::new();
-            config.user("root").dbname("holdfast");
+            config.user("root").dbname(database);
             let (connection, driving) = config.connect_raw(stream, NoTls).await.ok()?;
             tokio::task::spawn_local(driving);
-            Some(Session { client, rng, connection, node, journal })
+            Some(Session { client, rng, connection, network: network.clone(), node, journal })
         };
         timeout(ANSWER_TIMEOUT, connecting).await.ok()?
     }

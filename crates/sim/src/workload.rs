@@ -2,6 +2,7 @@
 
 mod append;
 mod backfill;
+mod backup;
 mod bank;
 mod bulk;
 mod claims;
@@ -23,7 +24,9 @@ mod table_lock;
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
+pub use self::backup::Backup;
 pub use self::export::follow_exports;
+use crate::Options;
 use crate::session::{Failure, Rows, Session};
 
 /// A workload.
@@ -46,6 +49,12 @@ pub trait Workload {
     /// # Errors
     /// The first contradiction, as text.
     fn check(&self, answers: &[Rows]) -> Result<(), String>;
+
+    /// Goes on with work that follows all other checks. Returns what it still waits for, and is then called again, as it
+    /// is after a failure.
+    fn finish<'a>(&'a self, _: &'a Session) -> LocalBoxFuture<'a, Result<Option<String>, Failure>> {
+        Box::pin(async { Ok(None) })
+    }
 }
 
 type Make = fn() -> Box<dyn Workload>;
@@ -70,21 +79,25 @@ const KINDS: &[(&str, Make)] = &[
     ("table-lock", || Box::new(table_lock::TableLock::default())),
 ];
 
+/// The name of [`Backup`]. It is not drawn like the others, but runs beside them.
+const BACKUP: &str = "backup";
+
 /// The workloads of release 0.2.0, in their order then.
 const ORIGINAL: &[&str] = &["append", "bank", "counter", "ddl", "on-call", "register", "sequence", "set"];
 
-/// The workloads with these names; if there are none, one or two random ones. With `original`, these are drawn from
-/// [`ORIGINAL`].
+/// The workloads that the options name. If there are none, one or two random ones, and for some seeds `backup` too. With
+/// `--original`, they are drawn from [`ORIGINAL`].
 ///
 /// # Errors
 /// If a name is unknown.
 pub fn choose(
     rng: &Rng,
-    only: &[String],
-    original: bool,
+    options: &Options,
+    backup: Backup,
 ) -> Result<Vec<(&'static str, Box<dyn Workload>)>, String> {
-    if let Some(unknown) = only.iter().find(|name| KINDS.iter().all(|(kind, _)| kind != name)) {
-        let known: Vec<&str> = KINDS.iter().map(|(name, _)| *name).collect();
+    let (only, original) = (&options.workloads[..], options.original);
+    let known: Vec<&str> = KINDS.iter().map(|(name, _)| *name).chain([BACKUP]).collect();
+    if let Some(unknown) = only.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(format!("unknown workload `{unknown}`; the workloads are {}", known.join(", ")));
     }
     let names = if original { ORIGINAL.to_vec() } else { KINDS.iter().map(|(name, _)| *name).collect() };
@@ -93,7 +106,8 @@ pub fn choose(
         [] => drawn.contains(&name),
         _ => only.iter().any(|wanted| wanted == name),
     };
-    Ok(KINDS.iter().filter(|(name, _)| wanted(name)).map(|(name, make)| (*name, make())).collect())
+    let chosen = KINDS.iter().filter(|(name, _)| wanted(name)).map(|(name, make)| (*name, make()));
+    Ok(chosen.chain(wanted(BACKUP).then(|| (BACKUP, Box::new(backup) as Box<dyn Workload>))).collect())
 }
 
 /// Reads a number from the first column of the first row.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::env::Rng;
 use server::placement::Limits;
 
+use crate::bucket::Bucket;
 use crate::client::{self, Phase, Shared, Splits};
 use crate::cluster::{Cluster, NODES, Settings};
 use crate::faults::{Dice, Plan, clock_jump};
@@ -55,7 +56,11 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let slice_keys = if is_sliced && !options.original { 8 } else { admission::SLICE_KEYS };
     let settings =
         Settings { slice_keys, dead_after, max_offset, hibernate_after, range_limits, upgrades, collects };
-    let mut cluster = Cluster::new(network.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
+    // A generator of their own, so that runs without backups do not depend on what these draw.
+    let backup_rng = Rng::new(!options.seed);
+    let bucket = Bucket::new(backup_rng.child());
+    let mut cluster =
+        Cluster::new(network.clone(), bucket.clone(), journal.clone(), temp.path(), &rng, nodes, settings);
     for node in 0..nodes {
         cluster.set_clock(node, clock_jump::ahead(&rng, max_offset));
         if options.seed % 4 == 1 {
@@ -65,7 +70,8 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         }
         cluster.start(node);
     }
-    let workloads = workload::choose(&rng, &options.workloads, options.original)?;
+    let backup = workload::Backup::new(&bucket, cluster.had_full_disk.clone(), temp.path(), &backup_rng);
+    let workloads = workload::choose(&rng, options, backup)?;
     let names: Vec<&str> = workloads.iter().map(|(name, _)| *name).collect();
     cluster.follows_exports.set(names.contains(&"export"));
     let names = names.join(", ");
@@ -117,11 +123,13 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         // The other nodes follow while the first faults happen.
         cluster.restart(0);
     }
+    bucket.set_faulty(true);
     while time::now() < end {
         plan.tick(&mut cluster);
         step(&mut cluster)?;
     }
     plan.end_all(&mut cluster);
+    bucket.set_faulty(false);
     shared.phase.set(Phase::Recovery);
     journal.note("", "── all faults have ended");
     while shared.phase.get() != Phase::Over {

@@ -25,6 +25,7 @@ impl Fault for FullDisk {
         if self.excused {
             cluster.excuse(self.node);
         }
+        cluster.had_full_disk.set(true);
         cluster.disk(self.node).set_full(true);
     }
 
