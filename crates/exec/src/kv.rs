@@ -100,6 +100,11 @@ impl Txn {
         }
     }
 
+    /// The transaction itself, for code that knows no SQL errors.
+    pub fn inner(&mut self) -> &mut Transaction {
+        &mut self.inner
+    }
+
     /// Sets the previous transaction of the session.
     pub fn follow(&mut self, last: Option<TxnId>) {
         self.after = last;

@@ -295,38 +295,43 @@ impl StoredCatalog {
                     return Ok(ids.0 - 1);
                 }
             }
-            let block = self.take_ids().await?;
+            let first = self.take_ids(ID_BLOCK).await?;
             let mut ids = self.ids.lock();
             if ids.0 >= ids.1 {
-                *ids = block;
+                *ids = (first, first + ID_BLOCK);
             }
         }
     }
 
-    /// Reserves a block of ids. Returns the first id, and the first one after the block.
-    async fn take_ids(&self) -> Result<(u32, u32)> {
+    /// Reserves so many ids. Returns the first one.
+    pub async fn take_ids(&self, count: u32) -> Result<u32> {
         let taken = self
             .coordinator
-            .run(TxnOptions::default(), |txn| {
-                Box::pin(async move {
-                    let found = txn.get(&[keys::next_id()], None).await?;
-                    let first = read_version(found.into_iter().next()).map_err(txn::Error::User)?;
-                    let first = u32::try_from(first)
-                        .map_err(|_| txn::Error::User(corrupt("the counter of ids is out of range")))?
-                        .max(FIRST_USER_ID);
-                    let end = first.checked_add(ID_BLOCK).ok_or_else(|| {
-                        txn::Error::User(Error::new(
-                            datum::error::sqlstate::PROGRAM_LIMIT_EXCEEDED,
-                            "no ids are left for new objects",
-                        ))
-                    })?;
-                    txn.put(keys::next_id(), keys::encode_u64(u64::from(end)).into())?;
-                    Ok((first, end))
-                })
-            })
-            .await;
-        taken.map_err(|error| from_txn(&error))
+            .run(TxnOptions::default(), |txn| Box::pin(take_ids_in(txn, FIRST_USER_ID, count)));
+        taken.await.map(|(_, first)| first).map_err(|error| from_txn(&error))
     }
+}
+
+/// Reserves so many ids, none of them below `floor`. Returns the first id that had never been reserved, and the first
+/// of these.
+pub(crate) async fn take_ids_in(
+    txn: &mut txn::Transaction,
+    floor: u32,
+    count: u32,
+) -> txn::Result<(u32, u32)> {
+    let found = txn.get(&[keys::next_id()], None).await?;
+    let unused = read_version(found.into_iter().next()).map_err(txn::Error::User)?;
+    let unused = u32::try_from(unused)
+        .map_err(|_| txn::Error::User(corrupt("the counter of ids is out of range")))?
+        .max(FIRST_USER_ID);
+    let first = unused.max(floor);
+    let end = first.checked_add(count).ok_or_else(|| txn::Error::User(no_ids_left()))?;
+    txn.put(keys::next_id(), keys::encode_u64(u64::from(end)).into())?;
+    Ok((unused, first))
+}
+
+pub(crate) fn no_ids_left() -> Error {
+    Error::new(datum::error::sqlstate::PROGRAM_LIMIT_EXCEEDED, "no ids are left for new objects")
 }
 
 /// Gives a snapshot the statistics of a table, unless it has newer ones.

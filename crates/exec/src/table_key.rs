@@ -3,7 +3,7 @@
 use base::Key;
 use base::encoding::{take_u8, take_u32};
 use catalog::access::Rights;
-use catalog::{IndexDescriptor, SessionCatalog, TableDescriptor, layout::TABLE_PREFIX};
+use catalog::{ColumnId, IndexDescriptor, SessionCatalog, Snapshot, TableDescriptor, layout::TABLE_PREFIX};
 use datum::{Datum, FormatSettings, Type};
 use sql::deparse::{self, Style};
 
@@ -115,4 +115,18 @@ pub(crate) fn pretty(key: &Key, catalog: &SessionCatalog, format: &FormatSetting
     let bucket = bucket.map(|bucket| format!("bucket {bucket}"));
     let names = [Some(table.name.clone()), index.map(|index| index.name.clone()), bucket];
     names.into_iter().flatten().chain(values).map(|part| format!("/{part}")).collect()
+}
+
+/// Whether a table has a unique index over exactly these columns, so that a foreign key can reference them.
+pub(crate) fn can_be_referenced(catalog: &Snapshot, table: &TableDescriptor, columns: &[ColumnId]) -> bool {
+    table.indexes.iter().any(|index| {
+        let keys = catalog::layout::key_columns(index);
+        index.unique
+            && catalog.is_complete_index(table, index.oid)
+            && index.has_equality_of(table)
+            && index.predicate.is_none()
+            && keys.len() == index.keys.len()
+            && keys.len() == columns.len()
+            && keys.iter().all(|id| columns.contains(id))
+    })
 }

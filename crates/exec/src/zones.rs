@@ -1,6 +1,6 @@
 //! Reads the zone configurations: for SHOW ZONE CONFIGURATION, and for the node, which places the ranges.
 
-use catalog::zone::{self, ZoneConfig, ZoneMap};
+use catalog::zone::{self, Filter, ZoneConfig, ZoneMap};
 use catalog::{DescriptorId, Snapshot};
 use datum::deparse::quote_name;
 use datum::error::sqlstate;
@@ -17,6 +17,25 @@ impl Node {
     /// If the catalog cannot be read.
     pub fn zones(&self, nodes: usize) -> BoxFuture<'_, Result<ZoneMap>> {
         Box::pin(async move { Ok(ZoneMap::new(&*self.newest_catalog().await?, &self.config.zone, nodes)) })
+    }
+
+    /// A condition that no node meets is most likely misspelled.
+    pub(crate) async fn check_localities(&self, config: &ZoneConfig) -> Result<()> {
+        let constraints = config.constraints.iter().flat_map(|all| all.needs(1).map(|(filter, _)| filter));
+        let preferences = config.lease_preferences.iter().flat_map(|all| all.filters());
+        let filters: Vec<&Filter> = constraints.chain(preferences).collect();
+        if filters.is_empty() {
+            return Ok(());
+        }
+        let nodes = self.ranges.localities().await;
+        let is_met = |filter: &&Filter| nodes.is_empty() || nodes.iter().any(|node| filter.matches(node));
+        match filters.into_iter().find(|filter| !is_met(filter)) {
+            None => Ok(()),
+            Some(filter) => {
+                Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("no node matches \"{filter}\""))
+                    .hint("`holdfast node status` shows the localities. A node gets its own by --locality."))
+            }
+        }
     }
 
     /// The rows of SHOW ZONE CONFIGURATION: one object with all its settings, or all objects with their own ones.

@@ -29,7 +29,7 @@ type Table = [(Layer, &'static [&'static str])];
 
 /// The top-level modules of each layer.
 const MODULES: &Table = &[
-    (Layer::Top, &["copy", "plpgsql", "routines", "session", "testing"]),
+    (Layer::Top, &["copy", "plpgsql", "restored_keys", "routines", "session", "testing"]),
     (Layer::Ddl, &["ddl"]),
     (Layer::Operators, &["dml", "explain", "index_check", "large_objects", "operators", "triggers"]),
     (
@@ -56,6 +56,7 @@ const MODULES: &Table = &[
             "job_rows",
             "jobs",
             "kv",
+            "large_object_store",
             "layout_cache",
             "locks",
             "login",

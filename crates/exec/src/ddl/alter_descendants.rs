@@ -120,7 +120,9 @@ impl Ddl<'_> {
                 Err(wrong_type("cannot add column to a partition"))
             }
             A::ValidateConstraint(name)
-                if *skips && shared_checks(table).any(|check| check.name == *name && check.not_valid) =>
+                if *skips && shared_checks(table).any(|check| check.name == *name && check.not_valid)
+                    || skips_partitions
+                        && table.foreign_keys.iter().any(|key| key.name == *name && key.not_valid) =>
             {
                 Err(invalid("constraint must be validated on child tables too"))
             }
@@ -466,6 +468,19 @@ fn for_descendant(change: &Change<'_>, table: &TableDescriptor) -> Option<AlterA
             }
         }
         AlterAction::ValidateConstraint(name) => {
+            // Only a restore leaves the foreign key of a partitioned table NOT VALID.
+            if let Some(key) = change.table.foreign_keys.iter().find(|key| key.name == *name && key.not_valid)
+            {
+                let above =
+                    |oid: &DescriptorId| change.below.iter().find_map(|it| it.inheritance.parent_of(*oid));
+                let is_copy = |oid| {
+                    std::iter::successors(Some(oid), above)
+                        .take(change.below.len() + 1)
+                        .any(|it| it == key.oid)
+                };
+                let copy = table.foreign_keys.iter().find(|copy| is_copy(copy.oid))?;
+                return Some(AlterAction::ValidateConstraint(copy.name.clone()));
+            }
             let is_shared = shared_checks(&change.table).any(|check| check.name == *name);
             return is_shared.then_some(action);
         }

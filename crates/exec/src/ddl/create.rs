@@ -392,17 +392,7 @@ impl Ddl<'_> {
                 "number of referencing and referenced columns for foreign key disagree",
             ));
         }
-        let unique = parent_ref.indexes.iter().any(|index| {
-            let keys = layout::key_columns(index);
-            index.unique
-                && self.catalog().is_complete_index(parent_ref, index.oid)
-                && index.has_equality_of(parent_ref)
-                && index.predicate.is_none()
-                && keys.len() == index.keys.len()
-                && keys.len() == there.len()
-                && keys.iter().all(|id| there.contains(id))
-        });
-        if !unique {
+        if !crate::table_key::can_be_referenced(self.catalog(), parent_ref, &there) {
             return Err(Error::new(
                 sqlstate::INVALID_FOREIGN_KEY,
                 format!(

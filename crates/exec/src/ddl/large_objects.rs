@@ -10,14 +10,14 @@ use sql::statement::GrantChange;
 use super::Ddl;
 use super::authorize::require_member;
 use super::grants::{Editor, is_mistake, on_whole};
-use crate::large_objects::{Metadata, PRIVILEGES, Store};
+use crate::large_object_store::{Metadata, PRIVILEGES, Store};
 
 /// The most objects that the error of DROP ROLE names.
 const LISTED_MAX: usize = 100;
 
 impl Ddl<'_> {
     fn large_objects(&mut self, database: DescriptorId) -> Store<'_> {
-        Store { txn: &mut self.tx.txn, database }
+        Store { storage: self.tx.catalog.large_object_storage(database), txn: &mut self.tx.txn }
     }
 
     fn own_large_objects(&mut self) -> Store<'_> {

@@ -2,9 +2,8 @@
 
 use base::version::Version;
 use catalog::Descriptor;
-use catalog::zone::{Filter, ZoneConfig};
-use datum::error::sqlstate;
-use datum::{Error, Result};
+use catalog::zone::ZoneConfig;
+use datum::Result;
 use sql::statement::{ZoneChange, ZoneOf};
 
 use super::Ddl;
@@ -24,7 +23,7 @@ impl Ddl<'_> {
                 new.set(name, value.as_deref())?;
                 config.set(name, value.as_deref())?;
             }
-            self.check_localities(&new).await?;
+            self.node.check_localities(&new).await?;
         }
         match (old, config == ZoneConfig::default()) {
             (None, true) => return Ok(()),
@@ -40,24 +39,5 @@ impl Ddl<'_> {
         // Other objects may inherit what has changed.
         let (catalog, flags) = (self.catalog(), &self.node.config.zone);
         catalog.zone_configs().try_for_each(|(of, _)| catalog.zone(of, flags, 0).check())
-    }
-
-    /// A condition that no node meets is most likely misspelled.
-    async fn check_localities(&self, config: &ZoneConfig) -> Result<()> {
-        let constraints = config.constraints.iter().flat_map(|all| all.needs(1).map(|(filter, _)| filter));
-        let preferences = config.lease_preferences.iter().flat_map(|all| all.filters());
-        let filters: Vec<&Filter> = constraints.chain(preferences).collect();
-        if filters.is_empty() {
-            return Ok(());
-        }
-        let nodes = self.node.ranges.localities().await;
-        let is_met = |filter: &&Filter| nodes.is_empty() || nodes.iter().any(|node| filter.matches(node));
-        match filters.into_iter().find(|filter| !is_met(filter)) {
-            None => Ok(()),
-            Some(filter) => {
-                Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("no node matches \"{filter}\""))
-                    .hint("`holdfast node status` shows the localities. A node gets its own by --locality."))
-            }
-        }
     }
 }

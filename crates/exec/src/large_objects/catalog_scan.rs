@@ -6,8 +6,8 @@ use catalog::{DescriptorId, Snapshot, TableDescriptor};
 use datum::{Batch, Datum, Expr, Result};
 use txn::{ScanOptions, ScanStream};
 
-use super::store::{Metadata, Part, next_entries, numbers};
 use crate::error::out_of_memory;
+use crate::large_object_store::{Metadata, Part, next_entries, numbers};
 use crate::operators::{BoxOperator, Cx, Next, Operator, batch_bytes, first_column};
 use crate::pushdown::fold;
 
@@ -39,7 +39,9 @@ struct CatalogScan<'p> {
 
 impl CatalogScan<'_> {
     fn start(&mut self, oid: Option<u32>, cx: &mut Cx<'_>) {
-        let span = self.part.span(cx.session().shared.database, oid);
+        let session = cx.session();
+        let span =
+            self.part.span(session.catalog.snapshot.large_object_storage(session.shared.database), oid);
         self.scan = Some(cx.txn.scan(span, ScanOptions { plain: true, ..ScanOptions::default() }));
     }
 

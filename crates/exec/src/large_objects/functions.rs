@@ -10,9 +10,9 @@ use datum::{Datum, Error, Result};
 use proto::BoxFuture;
 use txn::TxnOptions;
 
-use super::store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
 use crate::builtins::void;
 use crate::error::out_of_memory;
+use crate::large_object_store::{Metadata, PRIVILEGES, SIZE_MAX, Store};
 use crate::operators::Cx;
 use crate::state::open_objects::OpenObject;
 use crate::state::{read_only, transaction};
@@ -72,7 +72,9 @@ impl<'a> Call<'a, '_> {
     }
 
     fn store(&mut self) -> Store<'_> {
-        Store { database: self.cx.session().shared.database, txn: &mut self.cx.txn }
+        let session = self.cx.session();
+        let storage = session.catalog.snapshot.large_object_storage(session.shared.database);
+        Store { storage, txn: &mut self.cx.txn }
     }
 
     /// The object whose descriptor is the first argument.
@@ -138,8 +140,9 @@ impl<'a> Call<'a, '_> {
         let mut is_allowed = allows(&object);
         if is_allowed && session.is_as_of {
             // A read of the past needs the privileges of the present too.
-            let (mut txn, _) = transaction::begin(&self.cx.node.catalog, TxnOptions::default()).await?;
-            let present = Store { txn: &mut txn, database: session.shared.database }.find(oid).await?;
+            let (mut txn, catalog) = transaction::begin(&self.cx.node.catalog, TxnOptions::default()).await?;
+            let storage = catalog.large_object_storage(session.shared.database);
+            let present = Store { txn: &mut txn, storage }.find(oid).await?;
             txn.commit_read_only();
             is_allowed = present.as_ref().map_or(user.has_role(object.owner), allows);
         }

@@ -69,6 +69,7 @@ use proto::BoxFuture;
 use sql::{Parsed, StatementKind};
 use txn::FirstAttempt;
 
+pub(crate) use self::replay::NullSink;
 use crate::advisory::SessionLocks;
 use crate::api::{Completion, Field, Format, Sink, Startup, TxnStatus, flush_if_full};
 use crate::cancel::CancelHandle;

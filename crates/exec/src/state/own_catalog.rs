@@ -254,6 +254,16 @@ impl Tx {
         Ok(())
     }
 
+    /// Writes descriptors that may need each other in any order. The caller locks their names.
+    pub fn put_all(&mut self, descriptors: Vec<(DescriptorId, Descriptor)>) -> Result<()> {
+        for (id, descriptor) in &descriptors {
+            stored_catalog::write(&mut self.txn, *id, Some(descriptor))?;
+            self.note_change(*id, descriptor, false);
+        }
+        self.change_catalog().put_all(descriptors);
+        Ok(())
+    }
+
     /// Writes a table's descriptor as its next version.
     pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         table.version = self.stored.next_version();

@@ -20,6 +20,7 @@ mod prepared;
 mod privileges;
 mod ranges;
 mod replay;
+mod restore;
 mod rows_read;
 mod sessions;
 mod small_scope;

@@ -35,7 +35,8 @@ use tokio::time::Instant;
 
 pub(super) use log::{Log, ReplayState};
 use log::{PortalRef, PortalSpec, Step, StepKind};
-pub(super) use recorder::{NullSink, Recorder};
+pub(crate) use recorder::NullSink;
+pub(super) use recorder::Recorder;
 
 use super::output::Output;
 use super::portal::{Portal, Progress};

@@ -1,9 +1,9 @@
 //! [`Store`]: the keys and values of the large objects of a database.
 //!
 //! ```text
-//!   03 <database> 1 <oid>           01 · owner · size (8 bytes) · 00, or 01 and the items of the ACL
-//!   03 <database> 2 <oid> <page>    up to 2048 bytes. What a page lacks below the size reads as zeros
-//!   03 <database> 3 <oid>           the comment
+//!   03 <storage> 1 <oid>           01 · owner · size (8 bytes) · 00, or 01 and the items of the ACL
+//!   03 <storage> 2 <oid> <page>    up to 2048 bytes. What a page lacks below the size reads as zeros
+//!   03 <storage> 3 <oid>           the comment
 //!   an item of the ACL              grantee · grantor · privileges and grant options (2 bytes each)
 //! ```
 //! Other numbers have four bytes. All are big endian.
@@ -24,7 +24,7 @@ use crate::kv::Txn;
 const PAGE: u64 = 2048;
 
 /// The greatest size of an object.
-pub(super) const SIZE_MAX: u64 = i32::MAX as u64 * PAGE;
+pub(crate) const SIZE_MAX: u64 = i32::MAX as u64 * PAGE;
 
 /// The privileges that an object has.
 pub(crate) const PRIVILEGES: Privileges = Privileges(Privileges::SELECT.0 | Privileges::UPDATE.0);
@@ -33,35 +33,40 @@ const FORMAT_VERSION: u8 = 1;
 
 /// A kind of key.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Metadata = 1,
     Pages = 2,
     Comment = 3,
 }
 
 impl Part {
-    fn key(self, database: DescriptorId, numbers: &[u32]) -> Key {
-        let mut key = layout::index_prefix(database.0, self as u32).to_vec();
+    fn key(self, storage: u32, numbers: &[u32]) -> Key {
+        let mut key = layout::index_prefix(storage, self as u32).to_vec();
         numbers.iter().for_each(|number| put_u32(&mut key, *number));
         Key::from(key)
     }
 
     /// The keys of one object, or of all.
-    pub(super) fn span(self, database: DescriptorId, oid: Option<u32>) -> Span {
-        Span::prefix(self.key(database, oid.as_slice()))
+    pub(crate) fn span(self, storage: u32, oid: Option<u32>) -> Span {
+        Span::prefix(self.key(storage, oid.as_slice()))
     }
 }
 
 /// The OID in a key, and the number of the page or 0.
-pub(super) fn numbers(key: &Key) -> Result<(u32, u32)> {
+pub(crate) fn numbers(key: &Key) -> Result<(u32, u32)> {
     const PREFIX: usize = 9;
     let mut rest = key.as_bytes().get(PREFIX..).unwrap_or_default();
     let oid = take_u32(&mut rest).map_err(|_| damaged())?;
     Ok((oid, take_u32(&mut rest).unwrap_or(0)))
 }
 
+/// Whether a key of large objects has an owner and privileges as its value.
+pub(crate) fn is_metadata(key: &Key) -> bool {
+    key.as_bytes().get(5..9) == Some(&(Part::Metadata as u32).to_be_bytes()[..])
+}
+
 /// The next keys and values of a scan.
-pub(super) async fn next_entries(txn: &mut Txn, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
+pub(crate) async fn next_entries(txn: &mut Txn, scan: &mut ScanStream) -> Result<Option<Vec<(Key, Bytes)>>> {
     match txn.next_page(scan).await? {
         Some(ScanRows::Raw(entries)) => Ok(Some(entries)),
         Some(ScanRows::Program(_)) => Err(Error::internal("a scan of large objects has a program")),
@@ -100,7 +105,7 @@ impl Metadata {
         crate::error::denied(format!("must be owner of large object {}", self.oid))
     }
 
-    fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT_VERSION];
         put_u32(&mut out, self.owner.0);
         put_u64(&mut out, self.size);
@@ -113,7 +118,7 @@ impl Metadata {
         out
     }
 
-    pub(super) fn decode(oid: u32, value: &[u8]) -> Result<Metadata> {
+    pub(crate) fn decode(oid: u32, value: &[u8]) -> Result<Metadata> {
         Metadata::take(oid, &mut &*value).ok_or_else(damaged)
     }
 
@@ -134,7 +139,8 @@ impl Metadata {
 /// The large objects of a database, as a transaction sees them with all of its own writes. It checks no privileges.
 pub(crate) struct Store<'t> {
     pub txn: &'t mut Txn,
-    pub database: DescriptorId,
+    /// [`catalog::DatabaseDescriptor::large_objects`].
+    pub storage: u32,
 }
 
 impl Store<'_> {
@@ -157,21 +163,21 @@ impl Store<'_> {
 
     fn page_key(&self, oid: u32, page: u64) -> Key {
         // SIZE_MAX keeps the number in range.
-        Part::Pages.key(self.database, &[oid, page as u32])
+        Part::Pages.key(self.storage, &[oid, page as u32])
     }
 
     /// All keys of all objects.
     pub fn span(&self) -> Span {
-        keys::storage_span(self.database.0)
+        keys::storage_span(self.storage)
     }
 
     pub async fn is_empty(&mut self) -> Result<bool> {
         let options = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
-        Ok(self.txn.scan_keys(Part::Metadata.span(self.database, None), options).await?.is_empty())
+        Ok(self.txn.scan_keys(Part::Metadata.span(self.storage, None), options).await?.is_empty())
     }
 
     pub async fn find(&mut self, oid: u32) -> Result<Option<Metadata>> {
-        let value = self.value(Part::Metadata.key(self.database, &[oid])).await?;
+        let value = self.value(Part::Metadata.key(self.storage, &[oid])).await?;
         value.map(|value| Metadata::decode(oid, &value)).transpose()
     }
 
@@ -184,7 +190,7 @@ impl Store<'_> {
     /// The objects that a role owns, or whose lists name it. This reads the metadata of all objects.
     pub async fn of_role(&mut self, role: DescriptorId) -> Result<Vec<Metadata>> {
         let mut found = Vec::new();
-        self.visit(Part::Metadata.span(self.database, None), |key, value| {
+        self.visit(Part::Metadata.span(self.storage, None), |key, value| {
             let object = Metadata::decode(numbers(&key)?.0, &value)?;
             if object.owner == role || object.acl.as_ref().is_some_and(|acl| acl.names(role)) {
                 found.push(object);
@@ -196,15 +202,15 @@ impl Store<'_> {
     }
 
     pub fn put(&mut self, object: &Metadata) -> Result<()> {
-        self.txn.put(Part::Metadata.key(self.database, &[object.oid]), object.encode())
+        self.txn.put(Part::Metadata.key(self.storage, &[object.oid]), object.encode())
     }
 
-    pub(super) async fn comment(&mut self, oid: u32) -> Result<Option<Bytes>> {
-        self.value(Part::Comment.key(self.database, &[oid])).await
+    pub(crate) async fn comment(&mut self, oid: u32) -> Result<Option<Bytes>> {
+        self.value(Part::Comment.key(self.storage, &[oid])).await
     }
 
     pub fn set_comment(&mut self, oid: u32, text: Option<&str>) -> Result<()> {
-        let key = Part::Comment.key(self.database, &[oid]);
+        let key = Part::Comment.key(self.storage, &[oid]);
         match text {
             Some(text) => self.txn.put(key, text.as_bytes().to_vec()),
             None => self.txn.delete(key),
@@ -216,11 +222,11 @@ impl Store<'_> {
             self.delete_pages(object.oid, 0).await?;
         }
         self.set_comment(object.oid, None)?;
-        self.txn.delete(Part::Metadata.key(self.database, &[object.oid]))
+        self.txn.delete(Part::Metadata.key(self.storage, &[object.oid]))
     }
 
     async fn delete_pages(&mut self, oid: u32, first: u64) -> Result<()> {
-        let span = Span::new(self.page_key(oid, first), Part::Pages.key(self.database, &[oid]).prefix_end());
+        let span = Span::new(self.page_key(oid, first), Part::Pages.key(self.storage, &[oid]).prefix_end());
         let mut pages = Vec::new();
         // A key would keep the whole response in memory.
         self.visit(span, |key, _| numbers(&key).map(|(_, page)| pages.push(page))).await?;
@@ -228,7 +234,7 @@ impl Store<'_> {
     }
 
     /// The bytes from `start` to `end`, which is not above the size.
-    pub(super) async fn read(&mut self, oid: u32, start: u64, end: u64) -> Result<Vec<u8>> {
+    pub(crate) async fn read(&mut self, oid: u32, start: u64, end: u64) -> Result<Vec<u8>> {
         if start >= end {
             return Ok(Vec::new());
         }
@@ -243,7 +249,7 @@ impl Store<'_> {
     }
 
     /// Writes bytes that end at [`SIZE_MAX`] at most.
-    pub(super) async fn write(&mut self, object: &mut Metadata, start: u64, bytes: &[u8]) -> Result<()> {
+    pub(crate) async fn write(&mut self, object: &mut Metadata, start: u64, bytes: &[u8]) -> Result<()> {
         if bytes.is_empty() {
             return Ok(());
         }
@@ -265,7 +271,7 @@ impl Store<'_> {
     }
 
     /// Cuts an object, or extends it with zeros.
-    pub(super) async fn truncate(&mut self, object: &mut Metadata, size: u64) -> Result<()> {
+    pub(crate) async fn truncate(&mut self, object: &mut Metadata, size: u64) -> Result<()> {
         if size < object.size {
             self.delete_pages(object.oid, size.div_ceil(PAGE)).await?;
             let (last, kept) = (self.page_key(object.oid, size / PAGE), (size % PAGE) as usize);
