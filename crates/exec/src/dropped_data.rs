@@ -14,6 +14,10 @@ use txn::{ScanOptions, TxnOptions};
 
 use crate::error::{corrupt, from_kv, from_txn};
 use crate::node::Node;
+use crate::planted::{self, Bug};
+
+/// How long a span that a job still protects waits for the next look.
+const PROTECTED_WAIT: Duration = Duration::from_secs(60);
 
 /// The key and value of a record that a span has to be cleared.
 pub(crate) fn note(node: &Node, span: &Span) -> (Key, Bytes) {
@@ -78,21 +82,32 @@ pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Backlog>> {
     }))
 }
 
+/// The oldest timestamp that a job needs.
+async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
+    let now = node.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
+    let oldest = node.durable_jobs.protected(now).await.map_err(|error| from_txn(&error))?;
+    Ok(oldest.filter(|_| !planted::on(Bug::ClearIgnoresProtection)))
+}
+
 /// Clears all spans that are due. Returns the time until the next one is due, if there is one.
 pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>> {
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
+    let protected = if notes.is_empty() { None } else { protected(node).await? };
     for (key, value) in notes {
         let (at, span) = read(&value)?;
         let due = at.saturating_add(ttl);
-        if due > now {
-            let wait = Duration::from_nanos(due - now);
+        // The transaction that dropped the rows had committed by this time.
+        let read_below = Timestamp::new(at.saturating_add(commit_max), 0);
+        // J4: the refusal of older reads would also stop a job that reads the span's neighbours.
+        if due > now || protected.is_some_and(|protected| protected < read_below) {
+            let wait = due
+                .checked_sub(now)
+                .map_or(Duration::from_nanos(ttl).min(PROTECTED_WAIT), Duration::from_nanos);
             next = Some(next.map_or(wait, |next| next.min(wait)));
             continue;
         }
-        // The transaction that dropped the rows had committed by this time.
-        let read_below = Timestamp::new(at.saturating_add(commit_max), 0);
         node.coordinator.clear_span(span.clone(), read_below).await.map_err(|error| from_txn(&error))?;
         node.ranges.unsplit(&span).await.map_err(|error| from_kv(&error))?;
         node.coordinator

@@ -17,4 +17,6 @@ base::planted_bugs! {
     ReplanDropsTableLock,
     /// RC2: after a wait for a lock, a statement goes on with the row as its snapshot has it.
     SkipRecheck,
+    /// Against J4: dropped rows are cleared although a job needs them.
+    ClearIgnoresProtection,
 }

@@ -48,6 +48,15 @@ pub async fn run(
         let mut seen = History::default();
         loop {
             tokio::time::sleep(pace.pause(pace.retention)).await;
+            // J4: a protection that this read misses is younger than the retention, or comes too late anyway.
+            let Ok(now) = clock.wait_now().await else { continue };
+            let protected = match zones.sql.durable_jobs.protected(now).await {
+                Ok(protected) => protected,
+                Err(error) => {
+                    tracing::info!(%error, "garbage collection waits, because the jobs cannot be read");
+                    continue;
+                }
+            };
             // Not from a cache: what an older, shorter time to live has removed does not come back.
             let zones = match zones.read().await {
                 Ok(zones) => zones,
@@ -56,7 +65,9 @@ pub async fn run(
                     continue;
                 }
             };
-            if let Err(error) = pass(&store, &clock, &zones, pace, &mut seen, &collected).await {
+            if let Err(error) =
+                pass(&store, &clock, (now, protected), &zones, pace, &mut seen, &collected).await
+            {
                 tracing::warn!(%error, "garbage collection failed and will be retried");
             }
         }
@@ -94,12 +105,12 @@ impl Collected {
 async fn pass(
     store: &Store,
     clock: &Clock,
+    (now, protected): (Timestamp, Option<Timestamp>),
     zones: &ZoneMap,
     pace: Pace,
     History { turns, collected: seen }: &mut History,
     collected: &Counter,
 ) -> Result<(), KvError> {
-    let now = clock.last();
     let led = store.led_ranges()?;
     let ids: BTreeSet<RangeId> = led.iter().map(|descriptor| descriptor.id).collect();
     seen.retain(|range, _| ids.contains(range));
@@ -113,7 +124,11 @@ async fn pass(
             continue;
         }
         *turn = Instant::now();
-        let threshold = now.sub(ttl);
+        let mut threshold = now.sub(ttl);
+        if let Some(protected) = protected.filter(|protected| *protected < threshold) {
+            base::sometimes!("a job has held back garbage collection");
+            threshold = protected;
+        }
         let known = seen.get(&range);
         if known.is_some_and(|known| known.can_wait(before, threshold)) {
             continue;
