@@ -17,6 +17,7 @@ mod manifest;
 mod merge;
 mod names;
 mod path;
+pub mod planted;
 mod reader;
 mod retention;
 mod scratch;

@@ -51,6 +51,11 @@ impl LayerName {
         self.start.is_none()
     }
 
+    /// Whether [`LayerName::first`] has begun its chain for this owner.
+    pub fn is_owned_by(&self, owner: u64) -> bool {
+        is_owned_by(&self.chain, owner)
+    }
+
     /// What statements call it.
     pub fn path(&self) -> String {
         format!("{}/{}-{:016x}", self.chain, Decimal(self.end), self.tag)
@@ -87,7 +92,6 @@ impl LayerName {
     }
 }
 
-/// Whether [`LayerName::first`] has made the name of this chain for this owner.
 pub(crate) fn is_owned_by(chain: &str, owner: u64) -> bool {
     chain.ends_with(&format!("-{owner:016x}"))
 }

@@ -1,10 +1,13 @@
 //! Deletes what is no longer needed (B8).
 
+use std::collections::BTreeSet;
+
 use base::Timestamp;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::collection::{Collection, REQUESTS_AT_ONCE};
 use crate::error::Result;
+use crate::manifest::Manifest;
 use crate::names::{DATA, LayerName, is_owned_by};
 
 impl Collection {
@@ -16,7 +19,7 @@ impl Collection {
     /// If the store fails. What is left is whole.
     pub async fn expire(&self, owner: u64, horizon: Timestamp, in_use: &[LayerName]) -> Result<usize> {
         let listing = self.list().await?;
-        let own = || listing.layers().iter().filter(|layer| is_owned_by(&layer.chain, owner));
+        let own = || listing.layers().iter().filter(|layer| layer.is_owned_by(owner));
         let fulls = own().filter(|layer| layer.is_full() && layer.end <= horizon);
         let Some(kept) = fulls.max_by_key(|layer| layer.end) else { return Ok(0) };
         let expired: Vec<&LayerName> =
@@ -39,13 +42,17 @@ impl Collection {
         Ok(expired.len())
     }
 
-    /// Deletes the files of a layer that has no manifest, and never gets one.
+    /// Deletes the files in the folder of a layer that its manifest does not name. `None`: it never gets a manifest.
     ///
     /// # Errors
     /// If the store fails.
-    pub async fn discard(&self, layer: &LayerName) -> Result<()> {
-        self.delete(self.store.list(&layer.folder()).await?.into_iter().map(|entry| entry.name).collect())
-            .await
+    pub async fn discard(&self, layer: &LayerName, manifest: Option<&Manifest>) -> Result<()> {
+        let folder = layer.folder();
+        let files =
+            manifest.into_iter().flat_map(|manifest| manifest.catalog.iter().chain(manifest.data_files()));
+        let used: BTreeSet<String> = files.map(|file| format!("{folder}/{}", file.name)).collect();
+        let stored = self.store.list(&folder).await?.into_iter().map(|entry| entry.name);
+        self.delete(stored.filter(|name| !used.contains(name)).collect()).await
     }
 
     async fn delete(&self, names: Vec<String>) -> Result<()> {

@@ -11,6 +11,7 @@ use crate::block::{BlockRef, Entry, INDEX_NONCE, Section};
 use crate::encryption::{ChainKey, Salt};
 use crate::error::{Error, Result};
 use crate::manifest::FileRef;
+use crate::planted::{self, Bug};
 
 /// Writes a run of files. It holds one file in memory.
 pub struct RunWriter {
@@ -79,7 +80,10 @@ impl RunWriter {
         let (name, path, salt) = (self.name(), self.path(), key.map(|(salt, _)| salt));
         let file = FileRef { name, bytes: bytes.len() as u64, first, last, index, salt };
         self.written += 1;
-        self.store.put(&path, bytes.into()).await.map_err(Error::Store)?;
+        let stored = self.store.put(&path, bytes.into()).await;
+        if !planted::on(Bug::ManifestBeforeFiles) {
+            stored.map_err(Error::Store)?;
+        }
         Ok(Some(file))
     }
 

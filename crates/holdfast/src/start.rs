@@ -366,6 +366,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         process_bytes: settings.memory.process_bytes,
         scan_helpers: std::thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1),
         slice_keys: admission::SLICE_KEYS,
+        backup_limits: server::BackupLimits::default(),
         temp_dir: dir.temporary(),
         encrypts_temp_files: settings.encryption.keys.is_some(),
         gc_ttl: settings.gc_ttl,

@@ -39,7 +39,7 @@ pub use error::{Error, Problem, Result};
 pub use piece::PieceRun;
 pub use records::{JobId, Schedule, ScheduleId, decode, encode};
 pub use recurrence::Recurrence;
-pub use run::{NewPiece, Run, Stage};
+pub use run::{NewPiece, Run, Saver, Stage};
 pub use runner::Kinds;
 pub use schedules::{NewSchedule, ScheduleRef};
 pub use status::{JobStatus, ScheduleStatus, State};

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use base::{NodeId, Timestamp};
 use bytes::Bytes;
+use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 use txn::{ScanOptions, Transaction};
 
@@ -100,62 +101,27 @@ impl Run {
         self.stage.load(Ordering::Relaxed)
     }
 
-    /// Saves a checkpoint in a transaction of the caller, which then commits only while this attempt has the claim.
-    ///
-    /// # Errors
-    /// One that converts to [`Error::Replaced`], if the claim is gone.
-    pub async fn save_in(&self, txn: &mut Transaction, checkpoint: Bytes) -> txn::Result<()> {
-        self.write(txn, checkpoint, false).await
+    /// Saves checkpoints in the transactions of the caller.
+    pub fn saver(&self) -> Saver {
+        Saver { jobs: self.jobs.clone(), job: self.job.id, holder: self.holder }
     }
 
-    /// [`Run::save_in`] for the step that decides the job. After it the job is neither cancelled nor reverted, and
-    /// protects nothing.
-    ///
-    /// # Errors
-    /// As [`Run::save_in`].
-    pub async fn commit_in(&self, txn: &mut Transaction, checkpoint: Bytes) -> txn::Result<()> {
-        self.write(txn, checkpoint, true).await
-    }
-
-    /// [`Run::save_in`] in a transaction of its own.
+    /// [`Saver::save_in`] in a transaction of its own.
     ///
     /// # Errors
     /// If the claim is gone, or the cluster does not answer.
     pub async fn save(&self, checkpoint: Bytes) -> Result<()> {
-        let context = (self, checkpoint);
-        Ok(self
-            .jobs
-            .transact(&context, |txn, (run, saved)| Box::pin(run.save_in(txn, saved.clone())))
-            .await?)
+        let context = (self.saver(), checkpoint);
+        Ok(self.jobs.transact(&context, |txn, (saver, saved)| saver.save_in(txn, saved.clone())).await?)
     }
 
-    /// [`Run::commit_in`] in a transaction of its own.
+    /// [`Saver::commit_in`] in a transaction of its own.
     ///
     /// # Errors
     /// As [`Run::save`].
     pub async fn commit(&self, checkpoint: Bytes) -> Result<()> {
-        let context = (self, checkpoint);
-        Ok(self
-            .jobs
-            .transact(&context, |txn, (run, saved)| Box::pin(run.commit_in(txn, saved.clone())))
-            .await?)
-    }
-
-    async fn write(&self, txn: &mut Transaction, checkpoint: Bytes, commits: bool) -> txn::Result<()> {
-        let mut job = self.advanced(txn).await?;
-        if commits {
-            (job.is_committed, job.protected) = (true, None);
-        }
-        txn.put(keys::job(job.id), encode(&job))?;
-        txn.put(keys::checkpoint(job.id), checkpoint)
-    }
-
-    /// The record of the job, with a note that it has made progress.
-    async fn advanced(&self, txn: &mut Transaction) -> txn::Result<Job> {
-        let mut job = held_job(txn, self.job.id, self.holder).await?;
-        job.progress_at = self.jobs.now().await?;
-        job.claim.forget_failures();
-        Ok(job)
+        let context = (self.saver(), checkpoint);
+        Ok(self.jobs.transact(&context, |txn, (saver, saved)| saver.commit_in(txn, saved.clone())).await?)
     }
 
     /// Replaces the pieces of the last stage, and their outputs, by new pieces.
@@ -166,7 +132,7 @@ impl Run {
         let context = (self, stage, pieces);
         let writing = self.jobs.transact(&context, |txn, (run, stage, pieces)| {
             Box::pin(async move {
-                let job = Job { stage: Some(stage.clone()), ..run.advanced(txn).await? };
+                let job = Job { stage: Some(stage.clone()), ..run.saver().advanced(txn).await? };
                 records::delete_pieces(txn, job.id).await?;
                 for (number, NewPiece { input, weight, near }) in (0..).zip(pieces) {
                     let (state, claim) = (PieceState::Open, Claim::default());
@@ -220,7 +186,7 @@ impl Run {
             if done > renewed.1 && now > renewed.0.add(RENEW_EVERY) {
                 let renewing = self.jobs.transact(self, |txn, run| {
                     Box::pin(async move {
-                        let job = run.advanced(txn).await?;
+                        let job = run.saver().advanced(txn).await?;
                         txn.put(keys::job(job.id), encode(&job))
                     })
                 });
@@ -229,5 +195,48 @@ impl Run {
             }
             drop(tokio::time::timeout(LOOK_EVERY, changed.changed()).await);
         }
+    }
+}
+
+/// Saves the checkpoints of a [`Run`].
+#[derive(Clone)]
+pub struct Saver {
+    jobs: Arc<Jobs>,
+    job: JobId,
+    holder: Holder,
+}
+
+impl Saver {
+    /// Saves a checkpoint in a transaction, which then commits only while the attempt has its claim. Otherwise the error
+    /// converts to [`Error::Replaced`].
+    pub fn save_in<'t>(&self, txn: &'t mut Transaction, checkpoint: Bytes) -> BoxFuture<'t, txn::Result<()>> {
+        Box::pin(self.clone().write(txn, checkpoint, false))
+    }
+
+    /// The same for the step that decides the job. After it the job is neither cancelled nor reverted, and protects
+    /// nothing.
+    pub fn commit_in<'t>(
+        &self,
+        txn: &'t mut Transaction,
+        checkpoint: Bytes,
+    ) -> BoxFuture<'t, txn::Result<()>> {
+        Box::pin(self.clone().write(txn, checkpoint, true))
+    }
+
+    async fn write(self, txn: &mut Transaction, checkpoint: Bytes, commits: bool) -> txn::Result<()> {
+        let mut job = self.advanced(txn).await?;
+        if commits {
+            (job.is_committed, job.protected) = (true, None);
+        }
+        txn.put(keys::job(job.id), encode(&job))?;
+        txn.put(keys::checkpoint(job.id), checkpoint)
+    }
+
+    /// The record of the job, with a note that it has made progress.
+    async fn advanced(&self, txn: &mut Transaction) -> txn::Result<Job> {
+        let mut job = held_job(txn, self.job, self.holder).await?;
+        job.progress_at = self.jobs.now().await?;
+        job.claim.forget_failures();
+        Ok(job)
     }
 }

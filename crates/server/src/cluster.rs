@@ -23,6 +23,7 @@ pub mod first_use;
 pub mod gateways;
 pub mod identity;
 pub mod inspection;
+mod job_peers;
 pub mod join_service;
 pub(crate) mod leaders;
 pub mod measurement;

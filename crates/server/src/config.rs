@@ -68,6 +68,8 @@ pub struct Config {
     pub scan_helpers: usize,
     /// The keys of one step of bulk work: [`admission::SLICE_KEYS`], except in tests.
     pub slice_keys: usize,
+    /// The sizes of the files of backups: the default, except in tests.
+    pub backup_limits: backup::Limits,
     /// Directory for sorts and write buffers that do not fit in memory. Emptied at start.
     pub temp_dir: PathBuf,
     /// Whether the files in it are encrypted.

@@ -28,6 +28,7 @@ mod reload;
 pub mod repair;
 pub mod telemetry;
 
+pub use backup::Limits as BackupLimits;
 pub use cluster::Identity;
 pub use config::Config;
 pub use node::{Identify, Listening, Node, StartError};

@@ -455,6 +455,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
         process_bytes: None,
         scan_helpers: 1,
         slice_keys: settings.slice_keys,
+        backup_limits: server::BackupLimits::TINY,
         drain_timeout: Duration::from_secs(10),
     }
 }

@@ -56,6 +56,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("jobs", 7),
     ("exec", 8),
     ("gateway", 9),
+    ("backup", 9),
     ("server", 10),
     ("holdfast", 11),
     ("sim", 11),
@@ -86,7 +87,7 @@ const TOP: &[&str] = &[
 const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 
 const SQL_LAYER: &[&str] =
-    &["gateway", "exec", "system-views", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router"];
+    &["gateway", "exec", "system-views", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router", "jobs", "backup"];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 
 const HOMES: &[(&str, &[&str])] = &[

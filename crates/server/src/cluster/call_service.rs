@@ -201,6 +201,12 @@ impl Handlers {
                 &self.txns.sql.get().map(|sql| sql.hear_advisory_requests(requests)).unwrap_or_default(),
             ),
             Call::Folder(path, call) => Box::pin(self.stores.answer(&path, call)).await,
+            Call::WakeJobs => {
+                if let Some(sql) = self.txns.sql.get() {
+                    sql.durable_jobs.wake();
+                }
+                encode(&true)
+            }
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -129,6 +129,8 @@ pub enum Call {
     AdvisoryRequests(exec::AdvisoryAnnouncement),
     /// The type that the call names: works on a folder below the `--external-io-dir` of the node.
     Folder(String, FolderCall),
+    /// `bool`: the records of jobs or schedules have changed. Always true.
+    WakeJobs,
 }
 
 impl Call {
@@ -177,6 +179,7 @@ impl Call {
             | Call::Followers(_)
             | Call::IsStopping
             | Call::Folder(..)
+            | Call::WakeJobs
             | Call::Measure(_)
             | Call::TableLocks(_)
             | Call::Guarded { .. } => Version::RELEASE_0_3,

@@ -556,6 +556,7 @@ impl Start {
             stopping.run_until_cancelled(searching).await;
         });
         node.table_locks.set_peers(Arc::new(peers.clone()));
+        node.durable_jobs.set_peers(Arc::new(peers.clone()));
         node.set_gateways(Arc::new(gateways.clone()));
         txns.sql.set(&node);
         unless(failure(&self.engines, &status.store, peers.network()), prepare_sql(&node)).await??;
@@ -594,6 +595,20 @@ impl Start {
         lag
     }
 
+    /// Lets this node run backups and other jobs.
+    fn start_jobs(&mut self, node: &Arc<exec::Node>, stores: Arc<dyn Stores>, cluster: u128) {
+        let backups = backup::Service::new(backup::Parts {
+            node: node.clone(),
+            stores,
+            cluster,
+            limits: self.config.backup_limits,
+            temp_dir: self.config.temp_dir.join("backup"),
+        });
+        let measured = Arc::downgrade(&backups);
+        self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
+        self.spawn_until_stop("jobs", node.durable_jobs.clone().work(backups.kinds()));
+    }
+
     /// Starts the background tasks, and opens the SQL port for clients.
     fn serve(
         mut self,
@@ -605,7 +620,7 @@ impl Start {
         lag: watch::Receiver<Lag>,
     ) -> Node {
         let Member { identity, clock, peers, .. } = member;
-        let LocalRanges { status, waits, retention, overview, repair, .. } = ranges;
+        let LocalRanges { status, waits, retention, overview, repair, stores, .. } = ranges;
         let Sql { coordinator, node, memory, ranges } = sql;
         let (store, network, stop) = (status.store.clone(), peers.network().clone(), self.stop());
         let limits = gateway::Config {
@@ -624,6 +639,7 @@ impl Start {
             waits: waits.clone(),
         });
 
+        self.start_jobs(&node, stores, identity.cluster);
         let zones = Zones { sql: node.clone(), network: network.clone() };
         self.spawn("zones", zones.clone().run(overview.clone(), stop.clone()));
         let (pace, metrics) =

@@ -101,6 +101,7 @@ pub async fn start(
         process_bytes: None,
         scan_helpers: 1,
         slice_keys: admission::SLICE_KEYS,
+        backup_limits: server::BackupLimits::default(),
         drain_timeout: Duration::from_secs(10),
     };
     adjust(&mut config);

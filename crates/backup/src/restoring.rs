@@ -1,0 +1,157 @@
+//! The job of a restore.
+//!
+//! ```text
+//!   reserve storage ─► pieces write rows there, and read them back ─► one transaction publishes all ─► validate keys
+//!   (J2)               (B9)                                           (B10; no cancel from here on)
+//! ```
+
+mod piece;
+
+use std::sync::Arc;
+
+use backup_files::{ChainKey, Collection, Keyring, Layer, Totals};
+use bytes::Bytes;
+use exec::restore::{Options, Plan, Source};
+use external_storage::Location;
+use jobs::{Error, JobId, Outcome, PieceRun, Problem, Result, Run, Stage, Worker, decode, encode};
+use proto::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use crate::reading::PathEnds;
+use crate::{Service, Shared, Summary, spans};
+
+const WRITING: u8 = 1;
+
+/// The details of the job.
+#[derive(Serialize, Deserialize)]
+pub struct Details {
+    pub location: Location,
+    pub key: Option<ChainKey>,
+    pub path: PathEnds,
+    pub options: Options,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Checkpoint {
+    Reserved(Plan),
+    Published { plan: Plan, totals: Totals, warnings: Vec<Problem> },
+    Abandoned,
+}
+
+/// The backup that is restored.
+pub struct Input {
+    collection: Collection,
+    path: Vec<Layer>,
+    source: Source,
+}
+
+pub struct RestoreWorker(pub Arc<Service>);
+
+impl Worker for RestoreWorker {
+    fn run<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<Outcome>> {
+        Box::pin(async move {
+            let (service, details): (_, Details) = (&self.0, decode(job.details())?);
+            let (plan, totals, warnings) = match job.checkpoint().map(|bytes| decode(bytes)).transpose()? {
+                Some(Checkpoint::Published { plan, totals, warnings }) => {
+                    (plan, totals, warnings.iter().map(Into::into).collect())
+                }
+                Some(Checkpoint::Reserved(plan)) => service.restore_rows(job, &details, Some(plan)).await?,
+                Some(Checkpoint::Abandoned) | None => service.restore_rows(job, &details, None).await?,
+            };
+            let warnings = match exec::restored_keys::validate(service.node(), &plan, warnings.clone())
+                .await
+                .map_err(Error::from)
+            {
+                Ok(remaining) => remaining,
+                // The restore has happened. Its warnings say which keys are not valid yet.
+                Err(Error::Failed(_) | Error::External(_)) => warnings,
+                Err(error) => return Err(error),
+            };
+            Ok(Outcome {
+                result: encode(&Summary { totals, moment: details.path.at, damage: None }),
+                warnings,
+            })
+        })
+    }
+
+    fn run_piece<'a>(&'a self, piece: &'a PieceRun) -> BoxFuture<'a, Result<Bytes>> {
+        Box::pin(async move {
+            let details: Details = decode(piece.details())?;
+            let Checkpoint::Reserved(plan) = decode(piece.job_checkpoint().map_or(&[][..], |bytes| bytes))?
+            else {
+                return Err(Error::Replaced);
+            };
+            let input = self.0.input(piece.job(), &details).await?;
+            Ok(encode(&self.0.restore_piece(piece, &input, &plan, details.path.at).await?))
+        })
+    }
+
+    fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let Some(Checkpoint::Reserved(plan)) = job.checkpoint().map(|bytes| decode(bytes)).transpose()?
+            else {
+                return Ok(());
+            };
+            let saver = job.saver();
+            let within = within(move |txn, _: &()| saver.save_in(txn, encode(&Checkpoint::Abandoned)));
+            Ok(self.0.node().abandon_restore(&plan, &within).await?)
+        })
+    }
+}
+
+/// Gives a closure the signature that [`exec::restore::Within`] has.
+fn within<T, F>(body: F) -> F
+where
+    F: for<'t> Fn(&'t mut txn::Transaction, &'t T) -> BoxFuture<'t, txn::Result<()>>,
+{
+    body
+}
+
+impl Service {
+    async fn input(&self, job: JobId, details: &Details) -> Result<Shared<Input>> {
+        let load = async {
+            let collection = self.collection(&details.location, Keyring::of_key(details.key.clone()))?;
+            let path = details.path.layers(&collection).await?;
+            let source = self.source(&collection, &path, details.path.at).await?;
+            Ok(Input { collection, path, source })
+        };
+        self.restores.get(job, Box::pin(load)).await
+    }
+
+    /// All up to the publication.
+    async fn restore_rows(
+        &self,
+        job: &Run,
+        details: &Details,
+        plan: Option<Plan>,
+    ) -> Result<(Plan, Totals, Vec<datum::Error>)> {
+        let (node, input) = (self.node(), self.input(job.id(), details).await?);
+        let plan = match plan {
+            Some(plan) => plan,
+            None => {
+                let saver = job.saver();
+                let within = within(move |txn, plan: &Plan| {
+                    saver.save_in(txn, encode(&Checkpoint::Reserved(plan.clone())))
+                });
+                node.prepare_restore(&input.source, &details.options, &within).await?
+            }
+        };
+        let from: Vec<_> = plan.moves.iter().map(|moved| moved.from.clone()).collect();
+        if job.stage() < WRITING {
+            let stage = Stage { number: WRITING, activity: "writing rows".to_owned(), percent: 0..100 };
+            job.begin_stage(stage, spans::pieces_of_files(&input.path, &from, &input.collection.limits))
+                .await?;
+        }
+        let mut totals = Totals::default();
+        for output in job.outputs().await? {
+            totals += decode(&output)?;
+        }
+        let (saver, saved_plan) = (job.saver(), plan.clone());
+        let within = within(move |txn, warnings: &Vec<datum::Error>| {
+            let (plan, warnings) = (saved_plan.clone(), warnings.iter().map(Problem::from).collect());
+            saver.commit_in(txn, encode(&Checkpoint::Published { plan, totals, warnings }))
+        });
+        let warnings = node.publish_restore(&input.source, &details.options, &plan, &within).await?;
+        Ok((plan, totals, warnings))
+    }
+}

@@ -1,0 +1,195 @@
+//! A piece of a restore: merges a span of the backup, writes it to its new place, and reads it back (B9, B10).
+
+use std::collections::VecDeque;
+
+use backup_files::{Contents, Merge, SpanCursor, Sum, Totals};
+use base::{Key, Span, Timestamp};
+use bytes::Bytes;
+use exec::restore::{Plan, Rewriter};
+use futures::TryStreamExt as _;
+use futures::stream::{self, BoxStream};
+use jobs::{PieceRun, Result, decode, encode};
+use serde::{Deserialize, Serialize};
+use txn::{Page, ScanOptions, TxnOptions};
+
+use super::Input;
+use crate::Service;
+use crate::error::OrJobError as _;
+
+/// A batch in one range commits with one log entry, and leaves no intents.
+const BATCH_BYTES: usize = 1 << 20;
+/// Batches that are committed at the same time.
+const BATCHES_AT_ONCE: usize = 3;
+
+/// The checkpoint of a piece.
+#[derive(Default, Serialize, Deserialize)]
+struct Progress {
+    /// All keys of the backup below this one are written.
+    resume: Key,
+    totals: Totals,
+    /// For each move: its index, and the span from the first to the last written key.
+    written: Vec<(usize, Span)>,
+    sum: Sum,
+}
+
+/// Rows of one move.
+struct Batch {
+    moved: usize,
+    /// With their new keys.
+    rows: Vec<(Key, Bytes)>,
+    bytes: usize,
+    /// The key of the last one in the backup.
+    last: Key,
+}
+
+struct Batches<'a> {
+    service: &'a Service,
+    plan: &'a Plan,
+    rewriter: Rewriter,
+    merge: Merge,
+    rows: VecDeque<(Key, Bytes)>,
+    cursor: SpanCursor,
+    /// The next batch begins a range when this reaches half the size of a range.
+    bytes_in_range: u64,
+}
+
+impl Service {
+    pub(super) async fn restore_piece(
+        &self,
+        run: &PieceRun,
+        input: &Input,
+        plan: &Plan,
+        at: Timestamp,
+    ) -> Result<Totals> {
+        let whole: Span = decode(run.input())?;
+        let mut progress: Progress =
+            run.checkpoint().map(|bytes| decode(bytes)).transpose()?.unwrap_or_default();
+        let left = Span::new(progress.resume.clone().max(whole.start.clone()), whole.end.clone());
+        let files = input.path.iter().take(1).flat_map(|layer| layer.manifest.data_files());
+        let file_ends: Vec<&Key> =
+            files.map(|file| &file.last).filter(|last| whole.contains(last.as_bytes())).collect();
+        let batches = Batches {
+            service: self,
+            plan,
+            rewriter: plan.rewriter(&input.source)?,
+            merge: input.collection.merge(&input.path, Contents::Data, &left, at).await.or_job_error()?,
+            rows: VecDeque::new(),
+            cursor: SpanCursor::default(),
+            // Each piece writes to ranges of its own.
+            bytes_in_range: if run.number() > 0 && run.checkpoint().is_none() { u64::MAX } else { 0 },
+        };
+        let (mut writes, mut unsaved) = (batches.write(run), 0);
+        while let Some(batch) = writes.try_next().await? {
+            progress.add(&batch, plan);
+            run.report(
+                file_ends.partition_point(|last| **last < batch.last) as f64 / (file_ends.len() + 1) as f64,
+            );
+            unsaved += batch.bytes;
+            if unsaved >= input.collection.limits.file_bytes {
+                run.save(encode(&progress)).await?;
+                unsaved = 0;
+            }
+        }
+        drop(writes);
+        self.read_back(&progress).await?;
+        Ok(progress.totals)
+    }
+
+    /// B10: the new place has exactly what was written, also by earlier attempts.
+    async fn read_back(&self, progress: &Progress) -> Result<()> {
+        let mut found = Sum::default();
+        for (_, span) in &progress.written {
+            let mut left = Some(span.clone());
+            // A transaction for each page, because nothing protects an old snapshot from garbage collection.
+            while let Some(span) = left {
+                let options = TxnOptions { read_only: true, ..TxnOptions::default() };
+                let mut txn = self.node().coordinator.wait_begin(options).await?;
+                txn.begin_statement()?;
+                let mut scan = txn.scan(span, ScanOptions { untracked: true, ..ScanOptions::default() });
+                if let Some(Page::Raw(rows)) = scan.next_page(&mut txn).await? {
+                    rows.iter().for_each(|(key, value)| found.add(key, value));
+                }
+                left = scan.remaining().cloned();
+                admission::yield_point().await;
+            }
+        }
+        if found != progress.sum {
+            let (found, written) = (found.count, progress.sum.count);
+            return Err(catalog::corrupt(format!(
+                "the restore has written {written} keys, and read back {found} others"
+            ))
+            .into());
+        }
+        Ok(())
+    }
+}
+
+impl Progress {
+    fn add(&mut self, batch: &Batch, plan: &Plan) {
+        let (Some((first, _)), Some((last, _))) = (batch.rows.first(), batch.rows.last()) else { return };
+        match self.written.last_mut() {
+            Some((moved, span)) if *moved == batch.moved => span.end = last.next(),
+            _ => self.written.push((batch.moved, Span::new(Key::from(first.as_bytes()), last.next()))),
+        }
+        batch.rows.iter().for_each(|(key, value)| self.sum.add(key, value));
+        let count = batch.rows.len() as u64;
+        let (rows, index_entries) = if plan.moves[batch.moved].is_rows { (count, 0) } else { (0, count) };
+        self.totals += Totals { rows, index_entries, bytes: batch.bytes as u64 };
+        self.resume = batch.last.next();
+    }
+}
+
+impl<'a> Batches<'a> {
+    /// Writes them, and gives each one in order when it has committed.
+    fn write(self, run: &'a PieceRun) -> BoxStream<'a, Result<Batch>> {
+        let batches = stream::try_unfold(self, |mut batches: Batches<'a>| async move {
+            Ok(batches.next().await?.map(|batch| (batch, batches)))
+        });
+        let writes =
+            batches.map_ok(move |batch: Batch| async move { run.write(&batch.rows).await.map(|()| batch) });
+        Box::pin(writes.try_buffered(BATCHES_AT_ONCE))
+    }
+
+    async fn next(&mut self) -> Result<Option<Batch>> {
+        let keys_max = self.service.node().coordinator.settings().admission.step_keys_max();
+        let mut batch: Option<Batch> = None;
+        while batch.as_ref().is_none_or(|batch| batch.bytes < BATCH_BYTES && batch.rows.len() < keys_max) {
+            let Some((key, value)) = self.rows.pop_front() else {
+                let Some(rows) = self.merge.next_rows().await.or_job_error()? else { break };
+                self.rows = rows.into();
+                continue;
+            };
+            let Some(moved) = self.cursor.find(&self.plan.moves, |moved| &moved.from, &key) else { continue };
+            if batch.as_ref().is_some_and(|batch| batch.moved != moved) {
+                self.rows.push_front((key, value));
+                break;
+            }
+            let (new_key, value) = self.rewriter.rewrite(moved, key.as_bytes(), value)?;
+            let batch =
+                batch.get_or_insert_with(|| Batch { moved, rows: Vec::new(), bytes: 0, last: Key::MIN });
+            batch.bytes += new_key.as_bytes().len() + value.len();
+            batch.rows.push((new_key, value));
+            batch.last = key;
+        }
+        if let Some(batch) = &batch {
+            self.split_before(batch).await;
+        }
+        Ok(batch)
+    }
+
+    /// A range that is split while it is empty moves no data, and disturbs no commit.
+    async fn split_before(&mut self, batch: &Batch) {
+        let node = self.service.node();
+        if let Some((first, _)) =
+            batch.rows.first().filter(|_| self.bytes_in_range >= node.config.zone.range_max_bytes / 2)
+        {
+            self.bytes_in_range = 0;
+            let split = node.ranges.split_at(first.clone()).await;
+            // It may be merged like any other.
+            if let Err(error) = split.and(node.ranges.unsplit(&Span::point(first.clone())).await) {
+                tracing::debug!(%error, "a restore leaves a split to the placement");
+            }
+        }
+        self.bytes_in_range += batch.bytes as u64;
+    }
+}

@@ -1,0 +1,207 @@
+//! Which jobs a schedule of backups starts.
+//!
+//! ```text
+//!   full ─ increment ─ increment ─┬─ increment ─ increment ─ …      increments go on while a full backup is written
+//!                                 └─ full                           it lies at the end of an increment
+//! ```
+
+use std::time::Duration;
+
+use backup_files::LayerName;
+use base::Timestamp;
+use base::env::Rng;
+use datum::error::sqlstate;
+use jobs::{Event, JobStatus, NewJob, Planner, Recurrence, Schedule, decode, encode};
+use serde::{Deserialize, Serialize};
+
+use crate::backing_up::{Details, Target};
+use crate::error::UNDEFINED_FILE;
+use crate::{Summary, whole_microseconds};
+
+/// An increment ends this long ago. Then it seldom waits for a commit, or makes one move its timestamp.
+const LAG: Duration = Duration::from_millis(500);
+/// The longest pause after a full backup that has failed, while increments go on.
+const FULL_RETRY: Duration = Duration::from_secs(600);
+
+/// The state of a schedule.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct State {
+    pub target: Target,
+    /// When full backups are due. `None`: each backup is one.
+    pub full: Option<Recurrence>,
+    pub retention: Option<Duration>,
+    /// Random. Retention deletes only chains that have it in their names.
+    pub owner: u64,
+    /// What the last full backup has found in the backups before it.
+    pub damage: Option<String>,
+    chain: Option<Chain>,
+    /// The layers that its jobs are writing.
+    running: Vec<LayerName>,
+    /// It was due when no job could be started.
+    is_behind: bool,
+    /// Of the last increment, and of the last full backup.
+    problems: [Option<String>; 2],
+}
+
+/// A chain that has a full backup.
+#[derive(Clone, Serialize, Deserialize)]
+struct Chain {
+    /// The layer that ends last.
+    tip: LayerName,
+    last_full: LayerName,
+    next_full: Timestamp,
+}
+
+impl State {
+    pub fn new(target: Target, full: Option<Recurrence>, retention: Option<Duration>, owner: u64) -> State {
+        State {
+            target,
+            full,
+            retention,
+            owner,
+            damage: None,
+            chain: None,
+            running: Vec::new(),
+            is_behind: false,
+            problems: [None, None],
+        }
+    }
+
+    /// For CREATE OR REPLACE. The chain goes on if it has the same objects and key; its first job looks whether it is at
+    /// the new destination.
+    pub fn replace(schedule: &mut Schedule, mut new: State) -> datum::Result<()> {
+        let old: State = decode(&schedule.state)?;
+        if (&old.target.scope, &old.target.key) == (&new.target.scope, &new.target.key) {
+            new = State { target: new.target, full: new.full, retention: new.retention, ..old };
+            if let Some((chain, full)) = new.chain.as_mut().zip(new.full.as_ref()) {
+                chain.next_full = full.next(chain.last_full.end);
+            }
+        } else {
+            new.owner = old.owner;
+            (schedule.protected, schedule.done_until, schedule.last_error) = (None, None, None);
+        }
+        schedule.state = encode(&new);
+        Ok(())
+    }
+
+    fn start(&mut self, schedule: &Schedule, layer: LayerName) -> NewJob {
+        let follows = match &self.chain {
+            Some(chain) if chain.tip.chain != layer.chain => Vec::new(),
+            Some(chain) if chain.tip == chain.last_full => vec![chain.tip.clone()],
+            Some(chain) => vec![chain.tip.clone(), chain.last_full.clone()],
+            None => Vec::new(),
+        };
+        let what = if layer.is_full() { "full backup" } else { "increment" };
+        let is_routine = !layer.is_full() || self.full.is_none();
+        let expiry = self.retention.map(|retention| (self.owner, retention));
+        self.running.push(layer.clone());
+        let details = Details { target: self.target.clone(), layer, follows, expiry };
+        details
+            .job(format!("{what} of schedule \"{}\": {}", schedule.name(), schedule.description), is_routine)
+    }
+
+    /// The next backup, unless the last one still runs.
+    fn start_next(&mut self, schedule: &Schedule, now: Timestamp, rng: &Rng) -> Option<NewJob> {
+        let layer = match self.chain.as_ref().filter(|_| self.full.is_some()) {
+            Some(Chain { tip, .. }) => {
+                let end = whole_microseconds(now.sub(LAG)).max(tip.end.add(Duration::from_micros(1)));
+                self.running.iter().all(LayerName::is_full).then(|| tip.increment(end, rng.next_u64()))
+            }
+            None => self
+                .running
+                .is_empty()
+                .then(|| LayerName::first(whole_microseconds(now), self.owner, rng.next_u64())),
+        };
+        self.is_behind = layer.is_none();
+        Some(self.start(schedule, layer?))
+    }
+
+    /// Takes the end of a job. Returns whether a later moment can be restored now.
+    fn note_end(&mut self, job: &JobStatus, details: &Details, now: Timestamp) -> datum::Result<bool> {
+        let layer = &details.layer;
+        let texts = job.error.iter().chain(&job.warnings).map(|error| error.fields().message.clone());
+        self.problems[usize::from(layer.is_full())] = texts.reduce(|all, next| format!("{all}; {next}"));
+        let next_full = self.full.as_ref().map_or(Timestamp::MAX, |full| full.next(layer.end));
+        let has_succeeded = job.state == jobs::State::Succeeded;
+        if has_succeeded && layer.is_full() {
+            self.damage = decode::<Summary>(&job.result)?.damage;
+        }
+        if has_succeeded && details.follows.is_empty() {
+            self.chain = Some(Chain { tip: layer.clone(), last_full: layer.clone(), next_full });
+            self.problems[0] = None;
+            return Ok(true);
+        }
+        let Some(chain) = self.chain.as_mut().filter(|chain| chain.tip.chain == layer.chain) else {
+            return Ok(false);
+        };
+        // Its old versions are gone, its last layer is, or the cluster has a new id.
+        let is_broken = job.error.as_ref().is_some_and(|error| {
+            use sqlstate::{DATA_CORRUPTED, OBJECT_NOT_IN_PREREQUISITE_STATE, SNAPSHOT_TOO_OLD};
+            matches!(
+                error.code(),
+                SNAPSHOT_TOO_OLD | UNDEFINED_FILE | DATA_CORRUPTED | OBJECT_NOT_IN_PREREQUISITE_STATE
+            )
+        });
+        match (has_succeeded, layer.is_full()) {
+            (true, true) => (chain.last_full, chain.next_full) = (layer.clone(), next_full),
+            (true, false) => chain.tip = layer.clone(),
+            (false, true) => chain.next_full = next_full.min(now.add(FULL_RETRY)),
+            (false, false) if is_broken => (self.chain, self.is_behind) = (None, true),
+            (false, false) => {}
+        }
+        Ok(has_succeeded && !layer.is_full())
+    }
+}
+
+pub struct BackupPlanner(pub Rng);
+
+impl Planner for BackupPlanner {
+    fn advance(
+        &self,
+        schedule: &mut Schedule,
+        event: Event<'_>,
+        now: Timestamp,
+    ) -> datum::Result<Vec<NewJob>> {
+        let (mut state, mut jobs): (State, _) = (decode(&schedule.state)?, Vec::new());
+        match event {
+            Event::Due => jobs.extend(state.start_next(schedule, now, &self.0)),
+            Event::Ended { job, details } => {
+                let details: Details = decode(details)?;
+                // It is not there if CREATE OR REPLACE has begun another chain.
+                let Some(index) = state.running.iter().position(|layer| *layer == details.layer) else {
+                    return Ok(jobs);
+                };
+                state.running.remove(index);
+                let has_advanced = state.note_end(job, &details, now)?;
+                if has_advanced {
+                    (schedule.done_until, schedule.due_since) =
+                        (Some(details.layer.end), state.is_behind.then_some(now));
+                }
+                // After other failures it waits for its next time.
+                let is_new_chain = state.chain.is_none() && !details.follows.is_empty();
+                if !schedule.is_paused() {
+                    let due = state
+                        .chain
+                        .as_ref()
+                        .filter(|chain| has_advanced && chain.next_full <= chain.tip.end.add(2 * LAG));
+                    if let Some(layer) = due
+                        .filter(|chain| !chain.tip.is_full() && state.running.is_empty())
+                        .map(|chain| chain.tip.full(self.0.next_u64()))
+                    {
+                        jobs.push(state.start(schedule, layer));
+                    }
+                    if state.is_behind && (has_advanced || is_new_chain) {
+                        jobs.extend(state.start_next(schedule, now, &self.0));
+                    }
+                }
+            }
+        }
+        // The next increment begins at the tip, or at the end of the first full backup.
+        let next_start = state.chain.as_ref().map(|chain| &chain.tip).or(state.running.last());
+        schedule.protected = next_start.filter(|_| state.full.is_some()).map(|layer| layer.end);
+        schedule.last_error =
+            state.problems.iter().flatten().cloned().reduce(|all, next| format!("{all}; {next}"));
+        schedule.state = encode(&state);
+        Ok(jobs)
+    }
+}

@@ -1,0 +1,152 @@
+//! SHOW BACKUPS, SHOW BACKUP and SHOW BACKUP HISTORY.
+
+use std::collections::BTreeMap;
+
+use backup_files::{Collection, Keyring, LayerName, Manifest, Segment};
+use base::Timestamp;
+use catalog::backup::PartKind;
+use datum::deparse::quote_name;
+use datum::error::sqlstate;
+use exec::backups::{self, BackedUpObject, FullBackup, HistoryEvent, Secret};
+use futures::{StreamExt as _, stream};
+use jobs::{Result, decode};
+
+use crate::backing_up::name_of;
+use crate::error::{OrJobError as _, failed};
+use crate::schedule::State;
+use crate::{BACKUP, Service};
+
+/// SHOW BACKUP HISTORY reads back until it has about so many events.
+const EVENTS_MAX: usize = 100_000;
+const MANIFESTS_AT_ONCE: usize = 16;
+
+impl Service {
+    pub(crate) async fn list_full_backups(&self, url: Secret) -> Result<Vec<FullBackup>> {
+        let (_, collection) = self.open(&backups::Collection { url, passphrase: None }).await?;
+        let row = |Segment { full, increments, last }| FullBackup {
+            path: full.path(),
+            at: full.end,
+            restorable_until: last.end,
+            increments,
+        };
+        Ok(collection.list().await.or_job_error()?.segments().into_iter().map(row).collect())
+    }
+
+    pub(crate) async fn list_objects(
+        &self,
+        from: backups::Collection,
+        backup: Option<String>,
+        as_of: Option<Timestamp>,
+    ) -> Result<Vec<BackedUpObject>> {
+        let (_, collection) = self.open(&from).await?;
+        let (path, moment) = collection.path(backup.as_deref(), as_of).await.or_job_error()?;
+        let path = collection.layers(path).await.or_job_error()?;
+        let source = self.source(&collection, &path, moment).await?;
+        let contents = source.scope.contents(&source.catalog);
+        let rows_of = |part: &catalog::backup::Part| match part.kind {
+            PartKind::Rows(table) => {
+                Some((table, path[0].manifest.sums.get(&part.span).map(|sum| sum.count)))
+            }
+            _ => None,
+        };
+        let counts: BTreeMap<_, _> = contents.parts.iter().filter_map(rows_of).collect();
+        let object = |id: &catalog::DescriptorId| {
+            let (kind, mut parts) = name_of(*id, &source.catalog)?;
+            // The backup has only the definition of a table that another one refers to.
+            let rows = if kind == "table" { *counts.get(id)? } else { counts.get(id).copied().flatten() };
+            let (name, mut parents) = (parts.pop()?, parts.into_iter());
+            Some(BackedUpObject {
+                database: parents.next(),
+                schema: parents.next(),
+                name,
+                kind,
+                rows,
+                moment,
+            })
+        };
+        let mut objects: Vec<BackedUpObject> = contents.descriptors.iter().filter_map(object).collect();
+        objects.sort_by(|a, b| (&a.database, &a.schema, &a.name).cmp(&(&b.database, &b.schema, &b.name)));
+        Ok(objects)
+    }
+
+    pub(crate) async fn list_history(
+        &self,
+        from: Option<backups::Collection>,
+        table: Option<Vec<String>>,
+    ) -> Result<Vec<HistoryEvent>> {
+        let mut collections = Vec::new();
+        match &from {
+            Some(from) => collections.push((self.open(from).await?.1, None)),
+            None => {
+                for schedule in
+                    self.node().durable_jobs.read_schedules().await?.iter().filter(|it| it.kind() == BACKUP)
+                {
+                    let State { target, owner, .. } = decode(&schedule.state)?;
+                    let location = self.locate(&target.destination).await?;
+                    collections.push((self.collection(&location, Keyring::of_key(target.key))?, Some(owner)));
+                }
+            }
+        }
+        if collections.is_empty() {
+            let (message, hint) =
+                ("there is no schedule of backups", "Name the backups: SHOW BACKUP HISTORY IN 'URL'.");
+            return Err(failed(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message, hint));
+        }
+        let mut events = Vec::new();
+        for (collection, owner) in &collections {
+            add_events(collection, *owner, table.as_deref().unwrap_or_default(), &mut events).await?;
+        }
+        // Of several backups of one event, the one that comes nearest to it counts.
+        events.sort_by(|a, b| {
+            (a.at, &a.object, &a.event, b.moment_before).cmp(&(b.at, &b.object, &b.event, a.moment_before))
+        });
+        events.dedup_by(|a, b| (a.at, &a.object, &a.event) == (b.at, &b.object, &b.event));
+        Ok(events)
+    }
+}
+
+/// Adds the events of the objects whose names end like `wanted`.
+async fn add_events(
+    collection: &Collection,
+    owner: Option<u64>,
+    wanted: &[String],
+    events: &mut Vec<HistoryEvent>,
+) -> Result<()> {
+    let listing = collection.list().await.or_job_error()?;
+    let is_wanted =
+        |layer: &&LayerName| !layer.is_full() && owner.is_none_or(|owner| layer.is_owned_by(owner));
+    let names: Vec<LayerName> = listing.layers().iter().rev().filter(is_wanted).cloned().collect();
+    let mut layers = stream::iter(names)
+        .map(|name| async move { collection.layer(&name).await })
+        .buffered(MANIFESTS_AT_ONCE);
+    let (mut has_opened, mut locked) = (false, None);
+    while let Some(layer) = layers.next().await.filter(|_| events.len() < EVENTS_MAX) {
+        use backup_files::Error::{Missing, NotEncrypted, PassphraseNeeded, WrongPassphrase};
+        let Manifest { name, has_history, events: found, .. } = match layer {
+            // It has expired since the listing.
+            Err(Missing(_)) => continue,
+            // A chain from before a change of the passphrase.
+            Err(error @ (NotEncrypted(_) | PassphraseNeeded | WrongPassphrase)) => {
+                locked = Some(error);
+                continue;
+            }
+            layer => layer.or_job_error()?.manifest,
+        };
+        has_opened = true;
+        // `d.t` may also mean a table of the database `d`.
+        let is_named = |name: &[String]| {
+            name.ends_with(wanted)
+                || matches!((name, wanted), ([d, _, t], [first, last]) if (d, t) == (first, last))
+        };
+        events.extend(found.into_iter().filter(|event| is_named(&event.object)).map(|event| HistoryEvent {
+            at: event.at,
+            event: event.what,
+            object:
+                event.object.iter().map(|part| quote_name(part).to_string()).collect::<Vec<_>>().join("."),
+            rows_written: event.rows.map(|(written, _)| written),
+            rows_deleted: event.rows.map(|(_, deleted)| deleted),
+            moment_before: name.start.filter(|_| !has_history).unwrap_or(event.at.prev()),
+        }));
+    }
+    locked.filter(|_| !has_opened).map_or(Ok(()), Err).or_job_error()
+}

@@ -1,0 +1,290 @@
+//! The statements: they check what can be checked at once, and create a job or a schedule.
+
+use std::time::Duration;
+
+use backup_files::{ChainKey, Collection, Keyring, LayerName, Moment};
+use base::Timestamp;
+use datum::error::sqlstate;
+use exec::backups::{
+    self, BackedUpObject, Backup, Backups, Caller, Connection, FullBackup, FullBackups, HistoryEvent,
+    IfExists, Restore, Secret, Totals,
+};
+use external_storage::Location;
+use jobs::{
+    Error, JobId, JobStatus, NewJob, NewSchedule, Recurrence, Result, ScheduleStatus, decode, encode,
+};
+use proto::BoxFuture;
+
+use crate::backing_up::{self, Target};
+use crate::connections::Write;
+use crate::error::{OrJobError as _, UNDEFINED_FILE, failed};
+use crate::reading::PathEnds;
+use crate::schedule::State;
+use crate::{BACKUP, RESTORE, Service, Summary, restoring, whole_microseconds};
+
+/// How long RESTORE waits for the increment that will contain its moment, and how often it looks.
+const INCREMENT_WAIT: (Duration, Duration) = (Duration::from_secs(30), Duration::from_millis(250));
+const HOUR: Duration = Duration::from_secs(3_600);
+
+fn statement<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFuture<'a, datum::Result<T>> {
+    Box::pin(async move { work.await.map_err(Error::into_sql) })
+}
+
+impl Backups for Service {
+    fn backup(
+        &self,
+        caller: Caller,
+        backup: Backup,
+        is_incremental: bool,
+        as_of: Option<Timestamp>,
+    ) -> BoxFuture<'_, datum::Result<JobId>> {
+        statement(self.submit_backup(caller, backup, is_incremental, as_of))
+    }
+
+    fn restore(&self, caller: Caller, restore: Restore) -> BoxFuture<'_, datum::Result<JobId>> {
+        statement(self.submit_restore(caller, restore))
+    }
+
+    fn totals(&self, job: &JobStatus) -> datum::Result<Totals> {
+        let Summary { totals, moment, .. } = decode(&job.result)?;
+        Ok(Totals { rows: totals.rows, index_entries: totals.index_entries, bytes: totals.bytes, moment })
+    }
+
+    fn create_schedule(
+        &self,
+        caller: Caller,
+        schedule: backups::Schedule,
+    ) -> BoxFuture<'_, datum::Result<Option<ScheduleStatus>>> {
+        statement(self.submit_schedule(caller, schedule))
+    }
+
+    fn full_backups(&self, url: Secret) -> BoxFuture<'_, datum::Result<Vec<FullBackup>>> {
+        statement(self.list_full_backups(url))
+    }
+
+    fn objects(
+        &self,
+        from: backups::Collection,
+        backup: Option<String>,
+        as_of: Option<Timestamp>,
+    ) -> BoxFuture<'_, datum::Result<Vec<BackedUpObject>>> {
+        statement(self.list_objects(from, backup, as_of))
+    }
+
+    fn history(
+        &self,
+        from: Option<backups::Collection>,
+        table: Option<Vec<String>>,
+    ) -> BoxFuture<'_, datum::Result<Vec<HistoryEvent>>> {
+        statement(self.list_history(from, table))
+    }
+
+    fn create_connection(
+        &self,
+        name: String,
+        url: Secret,
+        if_exists: IfExists,
+    ) -> BoxFuture<'_, datum::Result<bool>> {
+        statement(self.write_connection(name, url.0, Write::Create(if_exists)))
+    }
+
+    fn alter_connection(&self, name: String, url: Secret) -> BoxFuture<'_, datum::Result<()>> {
+        statement(async move { self.write_connection(name, url.0, Write::Alter).await.map(drop) })
+    }
+
+    fn drop_connection(&self, name: String) -> BoxFuture<'_, datum::Result<()>> {
+        statement(self.delete_connection(name))
+    }
+
+    fn connections(&self) -> BoxFuture<'_, datum::Result<Vec<Connection>>> {
+        statement(self.list_connections())
+    }
+}
+
+impl Service {
+    pub(crate) async fn open(&self, named: &backups::Collection) -> Result<(Location, Collection)> {
+        let location = self.locate(&self.destination(&named.url.0)?).await?;
+        let keys = Keyring::of_passphrase(named.passphrase.clone().map(|secret| secret.0));
+        let collection = self.collection(&location, keys)?;
+        Ok((location, collection))
+    }
+
+    /// The key for a new chain. It is that of the latest backup if the passphrase is the same, so that the job can check
+    /// that backup. This also shows at once whether the store can be reached.
+    async fn new_key(
+        &self,
+        collection: &Collection,
+        passphrase: Option<&Secret>,
+    ) -> Result<Option<ChainKey>> {
+        let latest = match collection.list().await.or_job_error()?.latest() {
+            Some(latest) if passphrase.is_some() => collection.layer(latest).await.ok(),
+            _ => None,
+        };
+        Ok(match (latest.and_then(|layer| layer.key), passphrase) {
+            (None, Some(passphrase)) => {
+                Some(ChainKey::new(&self.env, &passphrase.0, self.parts.limits.iterations).await)
+            }
+            (key, _) => key,
+        })
+    }
+
+    async fn submit_backup(
+        &self,
+        caller: Caller,
+        backup: Backup,
+        is_incremental: bool,
+        as_of: Option<Timestamp>,
+    ) -> Result<JobId> {
+        let (node, rng) = (self.node(), self.env.rng());
+        let (_, collection) = self.open(&backup.into).await?;
+        let (previous, key) = if is_incremental {
+            let latest = match collection.latest().await {
+                Err(backup_files::Error::NoBackup(why)) => {
+                    return Err(failed(
+                        UNDEFINED_FILE,
+                        why,
+                        "Make a full backup first: leave out LATEST IN.",
+                    ));
+                }
+                latest => latest.or_job_error()?,
+            };
+            let layer = collection.layer(&latest).await.or_job_error()?;
+            self.check_continues(&layer.manifest, &backup.scope)?;
+            (Some(latest), layer.key)
+        } else {
+            (None, self.new_key(&collection, backup.into.passphrase.as_ref()).await?)
+        };
+        let end = match as_of {
+            Some(at) => {
+                let catalog = node.catalog_at(at).await?;
+                backup.scope.contents(&catalog).missing.into_iter().next().map_or(Ok(at), Err)?
+            }
+            // Above all commits that any node has acknowledged.
+            None => whole_microseconds(
+                self.now().await?.add(node.coordinator.clock().max_offset() + Duration::from_micros(1)),
+            ),
+        };
+        let layer = match &previous {
+            Some(previous) if previous.end >= end => {
+                let message =
+                    format!("the latest backup at this location already ends at {}", Moment(previous.end));
+                return Err(failed(
+                    sqlstate::INVALID_PARAMETER_VALUE,
+                    message,
+                    "An increment must end later.",
+                ));
+            }
+            Some(previous) => previous.increment(end, rng.next_u64()),
+            None => LayerName::first(end, rng.next_u64(), rng.next_u64()),
+        };
+        let details = backing_up::Details {
+            target: self.target(backup, key)?,
+            layer,
+            follows: previous.into_iter().collect(),
+            expiry: None,
+        };
+        Ok(node.durable_jobs.submit(details.job(caller.description, false), caller.role).await?)
+    }
+
+    fn target(&self, backup: Backup, key: Option<ChainKey>) -> Result<Target> {
+        let destination = self.destination(&backup.into.url.0)?;
+        Ok(Target { scope: backup.scope, destination, key, has_history: backup.revision_history })
+    }
+
+    async fn submit_restore(&self, caller: Caller, restore: Restore) -> Result<JobId> {
+        let (location, collection) = self.open(&restore.from).await?;
+        if let Some(at) = restore.as_of {
+            self.wait_for_increment(&location, at).await?;
+        }
+        let (path, at) = collection.path(restore.backup.as_deref(), restore.as_of).await.or_job_error()?;
+        let path = collection.layers(path).await.or_job_error()?;
+        self.node().check_restore(&self.source(&collection, &path, at).await?, &restore.options).await?;
+        let (full, key) = (path[0].manifest.name.clone(), path[0].key.clone());
+        let details = encode(&restoring::Details {
+            location,
+            key,
+            path: PathEnds { full, at },
+            options: restore.options,
+        });
+        let job = NewJob {
+            kind: RESTORE,
+            description: caller.description,
+            details,
+            protected: None,
+            is_routine: false,
+        };
+        Ok(self.node().durable_jobs.submit(job, caller.role).await?)
+    }
+
+    /// People notice an accident at once. If a schedule is about to back up the moment before it, this waits for that.
+    async fn wait_for_increment(&self, location: &Location, at: Timestamp) -> Result<()> {
+        let (now, (wait_max, pause)) = (self.now().await?, INCREMENT_WAIT);
+        let until = now.add(wait_max);
+        while at <= now && self.now().await? < until {
+            let mut is_coming = false;
+            for schedule in self.node().durable_jobs.read_schedules().await? {
+                let is_running =
+                    schedule.kind() == BACKUP && !schedule.is_paused() && schedule.last_error.is_none();
+                if is_running && schedule.done_until < Some(at) && schedule.owes_from() < until {
+                    let place = self.locate(&decode::<State>(&schedule.state)?.target.destination).await;
+                    is_coming |= place.is_ok_and(|place| place.is_same_place(location));
+                }
+            }
+            if !is_coming {
+                break;
+            }
+            tokio::time::sleep(pause).await;
+        }
+        Ok(())
+    }
+
+    async fn submit_schedule(
+        &self,
+        caller: Caller,
+        schedule: backups::Schedule,
+    ) -> Result<Option<ScheduleStatus>> {
+        let backups::Schedule { name, if_exists, backup, recurring, full, retention, first_run } = schedule;
+        let (jobs, recurrence) = (&self.node().durable_jobs, Recurrence::parse(&recurring)?);
+        let interval = recurrence.interval(self.now().await?);
+        let full = match &full {
+            Some(FullBackups::Recurring(text)) => Some(text.as_str()),
+            None if interval <= HOUR => Some("@daily"),
+            None if interval <= 24 * HOUR => Some("@weekly"),
+            Some(FullBackups::Always) | None => None,
+        };
+        let full = full.map(Recurrence::parse).transpose()?;
+        let existing =
+            jobs.read_schedules().await?.into_iter().find(|other| Some(other.name()) == name.as_deref());
+        if existing.is_some() && if_exists == IfExists::Keep {
+            return Ok(None);
+        }
+        let (_, collection) = self.open(&backup.into).await?;
+        let old_key = existing.and_then(|old| decode::<State>(&old.state).ok()?.target.key);
+        let key = match (old_key, &backup.into.passphrase) {
+            (Some(key), Some(passphrase)) if key.is_of(&self.env, &passphrase.0).await => Some(key),
+            (_, passphrase) => self.new_key(&collection, passphrase.as_ref()).await?,
+        };
+        let state = State::new(self.target(backup, key)?, full, retention, self.env.rng().next_u64());
+        let (description, user) = (caller.description, caller.role);
+        let new = NewSchedule {
+            name,
+            kind: BACKUP,
+            description,
+            user,
+            recurrence,
+            first_run,
+            state: encode(&state),
+        };
+        let on_conflict = |other: &mut jobs::Schedule| match if_exists {
+            IfExists::Keep => Ok(false),
+            IfExists::Replace if other.kind() == BACKUP => {
+                State::replace(other, state.clone()).map(|()| true)
+            }
+            _ => Err(datum::Error::new(
+                sqlstate::DUPLICATE_OBJECT,
+                format!("schedule \"{}\" already exists", other.name()),
+            )),
+        };
+        Ok(jobs.create_schedule(new, &on_conflict).await?)
+    }
+}
