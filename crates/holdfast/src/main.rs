@@ -1,6 +1,7 @@
 //! The `holdfast` binary: command line, configuration file, data directory, RocksDB.
 
 mod allocator;
+mod backup;
 mod cert;
 mod cgroup;
 mod cluster_version;
@@ -56,6 +57,7 @@ fn main() -> ExitCode {
         Command::Import(options) => import::run(&options),
         Command::Node(command) => node::run(command),
         Command::Cert(command) => cert::run(&command),
+        Command::Backup(command) => backup::run(command),
         Command::Debug(command) => debug::run(command),
         Command::Completions(options) => completions::run(&options),
     };
@@ -74,7 +76,7 @@ fn main() -> ExitCode {
 fn exit_status(error: &anyhow::Error) -> u8 {
     if error.downcast_ref::<options::WrongOption>().is_some() {
         2
-    } else if error.downcast_ref::<debug::Inconsistent>().is_some() {
+    } else if error.is::<debug::Inconsistent>() || error.is::<backup::Damage>() {
         3
     } else {
         1

@@ -42,6 +42,9 @@ pub enum Command {
     /// Make the certificates of a secure cluster: first the authority, then those of nodes and clients.
     #[command(subcommand)]
     Cert(crate::cert::CertCommand),
+    /// Check backups, without a cluster.
+    #[command(subcommand)]
+    Backup(crate::backup::BackupCommand),
     /// Check the data of a cluster, or recover ranges that have lost their quorum.
     #[command(subcommand)]
     Debug(crate::debug::DebugCommand),
