@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 
 /// Faster than the default, and nearly as small for rows.
 const ZSTD_LEVEL: i32 = 1;
-/// No section is larger before compression. It bounds the memory that a forged file can claim.
-const RAW_BYTES_MAX: u64 = 512 << 20;
+/// Nothing is larger before compression, and no block has more entries. They bound the memory that a forged file takes.
+const RAW_BYTES_MAX: u64 = 128 << 20;
+const ENTRIES_MAX: usize = 1 << 18;
 /// The nonce of an index. That of a block is its number.
 pub(crate) const INDEX_NONCE: u64 = u64::MAX;
 
@@ -121,9 +122,13 @@ pub(crate) fn entries(block: &Bytes) -> Option<Vec<Entry>> {
         };
         let key = Key::from(take(key_length)?);
         let value = if value_length == 0 { None } else { Some(take(value_length - 1)?) };
-        entries.push(Entry { key, commit_ts, value });
+        let entry = Entry { key, commit_ts, value };
+        if entries.len() == ENTRIES_MAX || entries.last().is_some_and(|last: &Entry| !last.precedes(&entry)) {
+            return None;
+        }
+        entries.push(entry);
     }
-    entries.is_sorted_by(Entry::precedes).then_some(entries)
+    Some(entries)
 }
 
 fn number(rest: &mut &[u8]) -> Option<u64> {

@@ -67,6 +67,14 @@ impl Collection {
         Ok(Layer { manifest, key })
     }
 
+    /// Checks that a manifest is there, without reading it.
+    ///
+    /// # Errors
+    /// If it is missing, or the store fails.
+    pub async fn find(&self, name: &LayerName) -> Result<()> {
+        Ok(self.store.get(&name.manifest(), Some(0..1)).await.map(drop)?)
+    }
+
     /// Reads the manifests of a path.
     ///
     /// # Errors
@@ -78,14 +86,7 @@ impl Collection {
         Ok(layers)
     }
 
-    /// The layer that ends last.
-    ///
-    /// # Errors
-    /// If a later one is known to have existed, or the collection is empty.
-    pub async fn latest(&self) -> Result<LayerName> {
-        self.list_with_latest().await?.1
-    }
-
+    /// With the layer that ends last. That is an error if a later one is known to have existed, or there is none.
     async fn list_with_latest(&self) -> Result<(Listing, Result<LayerName>)> {
         // Before the listing, so that it names nothing that the listing lacks.
         let named = match self.read_pointer().await {

@@ -13,14 +13,22 @@ use crate::names::{DATA, LayerName, is_owned_by};
 impl Collection {
     /// Deletes the layers of an owner's chains that no moment from `horizon` on needs, and what failed jobs of that time
     /// have left. Nothing is deleted while one of those layers is a full backup in `in_use`.
+    /// A full backup that ends at a timestamp in `unchecked` does not replace the layers before it.
     /// Returns the number of deleted layers.
     ///
     /// # Errors
     /// If the store fails. What is left is whole.
-    pub async fn expire(&self, owner: u64, horizon: Timestamp, in_use: &[LayerName]) -> Result<usize> {
+    pub async fn expire(
+        &self,
+        owner: u64,
+        horizon: Timestamp,
+        unchecked: &[Timestamp],
+        in_use: &[LayerName],
+    ) -> Result<usize> {
         let listing = self.list().await?;
         let own = || listing.layers().iter().filter(|layer| layer.is_owned_by(owner));
-        let fulls = own().filter(|layer| layer.is_full() && layer.end <= horizon);
+        let fulls =
+            own().filter(|layer| layer.is_full() && layer.end <= horizon && !unchecked.contains(&layer.end));
         let Some(kept) = fulls.max_by_key(|layer| layer.end) else { return Ok(0) };
         let expired: Vec<&LayerName> =
             own().filter(|layer| layer.end <= kept.end && *layer != kept).collect();

@@ -30,8 +30,10 @@ use self::piece::Output;
 use crate::connections::Destination;
 use crate::error::{OrJobError as _, failed};
 use crate::reading::PathEnds;
-use crate::{BACKUP, Service, Shared, Summary, spans};
+use crate::{BACKUP, Check, Service, Shared, Summary, spans};
 
+/// How long a scheduled backup waits for a node. Then its schedule shows the error, and can go on elsewhere.
+const SCHEDULED_WAIT: Duration = Duration::from_secs(600);
 const WRITING: u8 = 1;
 const CHECKING: u8 = 2;
 /// A shorter increment is one piece. The leaseholders still find their changes at the same time.
@@ -53,8 +55,17 @@ pub struct Details {
     pub layer: LayerName,
     /// See [`Manifest::follows`]. The first one ends where this layer begins. Empty for the first layer of a chain.
     pub follows: Vec<LayerName>,
-    /// The owner of the chains that a full backup expires, and their retention.
-    pub expiry: Option<(u64, Duration)>,
+    pub schedule: Option<Scheduled>,
+}
+
+/// What a job knows of its schedule.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Scheduled {
+    /// Of the chains that a full backup expires.
+    pub owner: u64,
+    pub retention: Option<Duration>,
+    /// The ends of the full backups that no check has found good.
+    pub unchecked: Vec<Timestamp>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -96,9 +107,15 @@ impl Details {
         self.layer.start.unwrap_or(self.layer.end)
     }
 
-    /// Says what a failure for lack of old versions means for a backup.
-    fn explain(&self, error: Error) -> Error {
+    /// What an error means for this backup.
+    fn explain(&self, error: Error, service: &Service) -> Error {
+        let is_late = self.layer.end.add(SCHEDULED_WAIT) < service.node().coordinator.clock().last();
         match error {
+            Error::Interrupted(error)
+                if self.schedule.is_some() && is_late && error.code() == sqlstate::CANNOT_CONNECT_NOW =>
+            {
+                Error::External(error)
+            }
             Error::Failed(error) if error.code() == sqlstate::SNAPSHOT_TOO_OLD => {
                 let (since, hint) = match self.layer.start {
                     Some(_) => (
@@ -127,7 +144,7 @@ impl Worker for BackupWorker {
     fn run<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<Outcome>> {
         Box::pin(async move {
             let details: Details = decode(job.details())?;
-            self.0.back_up(job, &details).await.map_err(|error| details.explain(error))
+            self.0.back_up(job, &details).await.map_err(|error| details.explain(error, &self.0))
         })
     }
 
@@ -137,12 +154,13 @@ impl Worker for BackupWorker {
             let Checkpoint { location, step } =
                 decode(piece.job_checkpoint().map_or(&[][..], |bytes| bytes))?;
             let collection = self.0.collection(&location, Keyring::of_key(details.target.key.clone()))?;
-            match step {
+            let output = match step {
                 Step::Published { before: Ok(Some(before)), .. } if piece.stage() == CHECKING => {
                     self.0.check_piece(piece, &collection, &details.layer, &before).await
                 }
-                _ => Ok(encode(&self.0.write_piece(piece, &collection, &details).await?)),
-            }
+                _ => self.0.write_piece(piece, &collection, &details).await.map(|output| encode(&output)),
+            };
+            output.map_err(|error| details.explain(error, &self.0))
         })
     }
 
@@ -178,6 +196,9 @@ impl Service {
                         &details.target.scope,
                     )?;
                 }
+                for layer in details.follows.iter().skip(1) {
+                    collection.find(layer).await.or_job_error()?;
+                }
                 job.save(encode(&checkpoint(Step::Writing))).await?;
                 Step::Writing
             }
@@ -197,7 +218,7 @@ impl Service {
                         drop(collection.discard(&details.layer, Some(&manifest)).await);
                     }
                     if !details.layer.is_full() {
-                        return Ok(outcome(details, manifest.totals, &warnings, None));
+                        return Ok(outcome(details, manifest.totals, &warnings, Check::Skipped));
                     }
                     let before = check::path_before(&collection, &details.layer).await?;
                     let saved = checkpoint(Step::Published { totals: manifest.totals, warnings, before });
@@ -211,7 +232,7 @@ impl Service {
                         details,
                         totals,
                         &warnings,
-                        problem.and_then(|problem| problem.damage),
+                        problem.map_or(Check::Passed, |problem| problem.check),
                     ));
                 }
             };
@@ -296,7 +317,7 @@ fn add_pieces(manifest: &mut Manifest, outputs: &[Bytes]) -> Result<bool> {
     Ok(outputs.len() > 1)
 }
 
-fn outcome(details: &Details, totals: Totals, warnings: &[Problem], damage: Option<String>) -> Outcome {
-    let result = encode(&Summary { totals, moment: details.layer.end, damage });
+fn outcome(details: &Details, totals: Totals, warnings: &[Problem], check: Check) -> Outcome {
+    let result = encode(&Summary { totals, moment: details.layer.end, check });
     Outcome { result, warnings: warnings.iter().map(Into::into).collect() }
 }

@@ -137,8 +137,15 @@ impl Service {
 struct Summary {
     totals: Totals,
     moment: Timestamp,
-    /// Of a full backup: what its check has found in the backups before it.
-    damage: Option<String>,
+    check: Check,
+}
+
+/// What a full backup has found in the backups before it.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+enum Check {
+    Passed,
+    Skipped,
+    Damaged,
 }
 
 /// Rounds down to what a `timestamptz` can say, so that people can name the end of each backup.

@@ -7,6 +7,7 @@ use base::Timestamp;
 use base::metrics::{Counter, FloatGauge, Gauge, Registry};
 use bytes::Bytes;
 use external_storage::{Entry, Error, Store};
+use jobs::Schedule;
 use proto::BoxFuture;
 
 use crate::schedule::State;
@@ -59,14 +60,18 @@ impl Service {
         let since = |at: Timestamp| now.saturating_sub(at.wall) as f64 / 1e9;
         let mut schedules = self.node().durable_jobs.known_schedules();
         schedules.retain(|schedule| schedule.kind() == BACKUP);
-        let is_damaged =
-            |state: &[u8]| jobs::decode::<State>(state).is_ok_and(|state| state.damage.is_some());
+        let states: Vec<State> =
+            schedules.iter().filter_map(|schedule| jobs::decode(&schedule.state).ok()).collect();
+        let due = schedules
+            .iter()
+            .map(Schedule::owes_from)
+            .chain(states.iter().filter_map(|state| state.full_failed));
         let ages =
             schedules.iter().map(|schedule| since(schedule.done_until.unwrap_or(schedule.owes_from())));
         let metrics = &self.metrics;
         metrics.age.set(ages.fold(0.0, f64::max));
-        metrics.overdue.set(schedules.iter().map(|schedule| since(schedule.owes_from())).fold(0.0, f64::max));
-        metrics.damaged.set(schedules.iter().filter(|schedule| is_damaged(&schedule.state)).count() as i64);
+        metrics.overdue.set(due.map(since).fold(0.0, f64::max));
+        metrics.damaged.set(states.iter().filter(|state| state.is_damaged).count() as i64);
         metrics.schedules.set(schedules.len() as i64);
     }
 }

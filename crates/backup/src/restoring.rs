@@ -18,7 +18,7 @@ use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::reading::PathEnds;
-use crate::{Service, Shared, Summary, spans};
+use crate::{Check, Service, Shared, Summary, spans};
 
 const WRITING: u8 = 1;
 
@@ -68,7 +68,7 @@ impl Worker for RestoreWorker {
                 Err(error) => return Err(error),
             };
             Ok(Outcome {
-                result: encode(&Summary { totals, moment: details.path.at, damage: None }),
+                result: encode(&Summary { totals, moment: details.path.at, check: Check::Skipped }),
                 warnings,
             })
         })

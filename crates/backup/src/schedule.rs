@@ -14,14 +14,23 @@ use datum::error::sqlstate;
 use jobs::{Event, JobStatus, NewJob, Planner, Recurrence, Schedule, decode, encode};
 use serde::{Deserialize, Serialize};
 
-use crate::backing_up::{Details, Target};
+use crate::backing_up::{Details, Scheduled, Target};
 use crate::error::UNDEFINED_FILE;
-use crate::{Summary, whole_microseconds};
+use crate::{Check, Summary, whole_microseconds};
 
 /// An increment ends this long ago. Then it seldom waits for a commit, or makes one move its timestamp.
 const LAG: Duration = Duration::from_millis(500);
-/// The longest pause after a full backup that has failed, while increments go on.
-const FULL_RETRY: Duration = Duration::from_secs(600);
+/// The longest pause after a backup that has failed.
+const RETRY: Duration = Duration::from_secs(300);
+/// An increment that holds up the next one is reported when it is this old.
+const SLOW: Duration = Duration::from_secs(60);
+/// So many full backups without a check are remembered.
+const UNCHECKED_MAX: usize = 64;
+
+/// When the full backup after one at `end` is due. That one was due a moment after its end.
+fn next_full(full: Option<&Recurrence>, end: Timestamp) -> Timestamp {
+    full.map_or(Timestamp::MAX, |full| full.next(end.add(2 * LAG)))
+}
 
 /// The state of a schedule.
 #[derive(Clone, Serialize, Deserialize)]
@@ -32,8 +41,12 @@ pub struct State {
     pub retention: Option<Duration>,
     /// Random. Retention deletes only chains that have it in their names.
     pub owner: u64,
-    /// What the last full backup has found in the backups before it.
-    pub damage: Option<String>,
+    /// Whether the last full backup has found damage in the backups before it.
+    pub is_damaged: bool,
+    /// The end of the first of the full backups that have failed since the last good one.
+    pub full_failed: Option<Timestamp>,
+    /// See [`Scheduled::unchecked`]. The last one is that of the newest full backup.
+    unchecked: Vec<Timestamp>,
     chain: Option<Chain>,
     /// The layers that its jobs are writing.
     running: Vec<LayerName>,
@@ -59,7 +72,9 @@ impl State {
             full,
             retention,
             owner,
-            damage: None,
+            is_damaged: false,
+            full_failed: None,
+            unchecked: Vec::new(),
             chain: None,
             running: Vec::new(),
             is_behind: false,
@@ -73,11 +88,11 @@ impl State {
         let old: State = decode(&schedule.state)?;
         if (&old.target.scope, &old.target.key) == (&new.target.scope, &new.target.key) {
             new = State { target: new.target, full: new.full, retention: new.retention, ..old };
-            if let Some((chain, full)) = new.chain.as_mut().zip(new.full.as_ref()) {
-                chain.next_full = full.next(chain.last_full.end);
+            if let Some(chain) = &mut new.chain {
+                chain.next_full = next_full(new.full.as_ref(), chain.last_full.end);
             }
         } else {
-            new.owner = old.owner;
+            (new.owner, new.unchecked) = (old.owner, old.unchecked);
             (schedule.protected, schedule.done_until, schedule.last_error) = (None, None, None);
         }
         schedule.state = encode(&new);
@@ -93,9 +108,11 @@ impl State {
         };
         let what = if layer.is_full() { "full backup" } else { "increment" };
         let is_routine = !layer.is_full() || self.full.is_none();
-        let expiry = self.retention.map(|retention| (self.owner, retention));
+        // A job that expires anything has checked the newest one.
+        let unchecked = self.unchecked.split_last().map_or(Vec::new(), |(_, older)| older.to_vec());
+        let scheduled = Scheduled { owner: self.owner, retention: self.retention, unchecked };
         self.running.push(layer.clone());
-        let details = Details { target: self.target.clone(), layer, follows, expiry };
+        let details = Details { target: self.target.clone(), layer, follows, schedule: Some(scheduled) };
         details
             .job(format!("{what} of schedule \"{}\": {}", schedule.name(), schedule.description), is_routine)
     }
@@ -113,6 +130,9 @@ impl State {
                 .then(|| LayerName::first(whole_microseconds(now), self.owner, rng.next_u64())),
         };
         self.is_behind = layer.is_none();
+        if self.running.iter().any(|layer| !layer.is_full() && layer.end.add(SLOW) < now) {
+            self.problems[0] = Some("the last increment has not ended: see SHOW JOBS".to_owned());
+        }
         Some(self.start(schedule, layer?))
     }
 
@@ -121,10 +141,16 @@ impl State {
         let layer = &details.layer;
         let texts = job.error.iter().chain(&job.warnings).map(|error| error.fields().message.clone());
         self.problems[usize::from(layer.is_full())] = texts.reduce(|all, next| format!("{all}; {next}"));
-        let next_full = self.full.as_ref().map_or(Timestamp::MAX, |full| full.next(layer.end));
+        let next_full = next_full(self.full.as_ref(), layer.end);
         let has_succeeded = job.state == jobs::State::Succeeded;
         if has_succeeded && layer.is_full() {
-            self.damage = decode::<Summary>(&job.result)?.damage;
+            let check = decode::<Summary>(&job.result)?.check;
+            (self.is_damaged, self.full_failed) = (check == Check::Damaged, None);
+            self.unchecked.pop_if(|_| check == Check::Passed);
+            self.unchecked.push(layer.end);
+            self.unchecked.drain(..self.unchecked.len().saturating_sub(UNCHECKED_MAX));
+        } else if layer.is_full() {
+            self.full_failed.get_or_insert(layer.end);
         }
         if has_succeeded && details.follows.is_empty() {
             self.chain = Some(Chain { tip: layer.clone(), last_full: layer.clone(), next_full });
@@ -145,7 +171,7 @@ impl State {
         match (has_succeeded, layer.is_full()) {
             (true, true) => (chain.last_full, chain.next_full) = (layer.clone(), next_full),
             (true, false) => chain.tip = layer.clone(),
-            (false, true) => chain.next_full = next_full.min(now.add(FULL_RETRY)),
+            (false, true) => chain.next_full = next_full.min(now.add(RETRY)),
             (false, false) if is_broken => (self.chain, self.is_behind) = (None, true),
             (false, false) => {}
         }
@@ -177,7 +203,9 @@ impl Planner for BackupPlanner {
                     (schedule.done_until, schedule.due_since) =
                         (Some(details.layer.end), state.is_behind.then_some(now));
                 }
-                // After other failures it waits for its next time.
+                if job.state == jobs::State::Failed {
+                    schedule.run_by(now.add(RETRY));
+                }
                 let is_new_chain = state.chain.is_none() && !details.follows.is_empty();
                 if !schedule.is_paused() {
                     let due = state

@@ -17,8 +17,8 @@ use crate::schedule::State;
 use crate::{BACKUP, Service};
 
 /// SHOW BACKUP HISTORY reads back until it has about so many events.
-const EVENTS_MAX: usize = 100_000;
-const MANIFESTS_AT_ONCE: usize = 16;
+const EVENTS_MAX: usize = 10_000;
+const MANIFESTS_AT_ONCE: usize = 64;
 
 impl Service {
     pub(crate) async fn list_full_backups(&self, url: Secret) -> Result<Vec<FullBackup>> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use backup_files::{ChainKey, Collection, Keyring, LayerName, Moment};
 use base::Timestamp;
+use catalog::Descriptor;
 use datum::error::sqlstate;
 use exec::backups::{
     self, BackedUpObject, Backup, Backups, Caller, Connection, FullBackup, FullBackups, HistoryEvent,
@@ -117,9 +118,22 @@ impl Service {
         passphrase: Option<&Secret>,
     ) -> Result<Option<ChainKey>> {
         let latest = match collection.list().await.or_job_error()?.latest() {
-            Some(latest) if passphrase.is_some() => collection.layer(latest).await.ok(),
-            _ => None,
+            Some(latest) => collection.layer(latest).await.ok(),
+            None => None,
         };
+        if latest.as_ref().is_some_and(|latest| latest.manifest.cluster != self.parts.cluster) {
+            // After a disaster, a deployment may start its schedule before anybody has restored.
+            let catalog = self.node().catalog_at(self.now().await?).await?;
+            if !catalog.descriptors().any(|(_, object)| matches!(object, Descriptor::Table(_))) {
+                let message =
+                    "this cluster has no tables, and its backup would become the latest of another cluster's";
+                return Err(failed(
+                    sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    message,
+                    "Restore first, or use another path.",
+                ));
+            }
+        }
         Ok(match (latest.and_then(|layer| layer.key), passphrase) {
             (None, Some(passphrase)) => {
                 Some(ChainKey::new(&self.env, &passphrase.0, self.parts.limits.iterations).await)
@@ -138,7 +152,7 @@ impl Service {
         let (node, rng) = (self.node(), self.env.rng());
         let (_, collection) = self.open(&backup.into).await?;
         let (previous, key) = if is_incremental {
-            let latest = match collection.latest().await {
+            let latest = match collection.path(None, None).await {
                 Err(backup_files::Error::NoBackup(why)) => {
                     return Err(failed(
                         UNDEFINED_FILE,
@@ -146,7 +160,8 @@ impl Service {
                         "Make a full backup first: leave out LATEST IN.",
                     ));
                 }
-                latest => latest.or_job_error()?,
+                // All of the path is there, so that the increment can be restored.
+                found => found.or_job_error()?.0.pop().expect("a path has a full backup"),
             };
             let layer = collection.layer(&latest).await.or_job_error()?;
             self.check_continues(&layer.manifest, &backup.scope)?;
@@ -181,7 +196,7 @@ impl Service {
             target: self.target(backup, key)?,
             layer,
             follows: previous.into_iter().collect(),
-            expiry: None,
+            schedule: None,
         };
         Ok(node.durable_jobs.submit(details.job(caller.description, false), caller.role).await?)
     }
@@ -223,9 +238,11 @@ impl Service {
         while at <= now && self.now().await? < until {
             let mut is_coming = false;
             for schedule in self.node().durable_jobs.read_schedules().await? {
-                let is_running =
-                    schedule.kind() == BACKUP && !schedule.is_paused() && schedule.last_error.is_none();
-                if is_running && schedule.done_until < Some(at) && schedule.owes_from() < until {
+                let is_running = schedule.kind() == BACKUP && !schedule.is_paused();
+                if is_running
+                    && schedule.done_until < Some(at)
+                    && (now.sub(wait_max)..until).contains(&schedule.owes_from())
+                {
                     let place = self.locate(&decode::<State>(&schedule.state)?.target.destination).await;
                     is_coming |= place.is_ok_and(|place| place.is_same_place(location));
                 }

@@ -157,11 +157,6 @@ pub fn sequence(id: DescriptorId) -> Key {
     Key::from(key)
 }
 
-/// The states of all sequences.
-pub fn all_sequences() -> Span {
-    Span::prefix(Key::from(apart(b'q')))
-}
-
 /// An advisory lock of a database. `pair`: the value was given as two numbers.
 pub fn advisory_lock(database: DescriptorId, pair: bool, value: i64) -> Key {
     let mut key = apart(b'l');
@@ -212,11 +207,6 @@ pub fn background_statistics(id: DescriptorId) -> [Key; 2] {
         put_u32(&mut key, id.0);
         Key::from(key)
     })
-}
-
-/// The values of all statistics that were taken in the background.
-pub fn all_background_statistics() -> Span {
-    Span::prefix(Key::from(apart(b's')))
 }
 
 /// The times of all statistics that were taken in the background.

@@ -10,8 +10,11 @@ use crate::keys;
 use crate::planted::{self, Bug};
 use crate::records::{self, Claim, Holder, Job, JobId, Piece};
 
-/// A task fails with this error from outside of the cluster in a row.
-const EXTERNAL_FAILURES_MAX: u32 = 3;
+/// Errors from outside of the cluster fail a task when there are so many in a row, and they have lasted for this share of
+/// the time that its job had run. So a new job fails soon, and a long one outlasts an outage.
+const EXTERNAL_FAILURES_MIN: u32 = 3;
+const OUTAGE_SHARE: u64 = 4;
+const OUTAGE_MAX: Duration = Duration::from_secs(1_800);
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
@@ -26,12 +29,20 @@ impl Claim {
     }
 
     /// Gives the claim back after an error. Returns the error if the task is not tried again.
-    pub(crate) fn release<'a>(&mut self, error: &'a Error, now: Timestamp) -> Option<&'a datum::Error> {
+    pub(crate) fn release<'a>(
+        &mut self,
+        error: &'a Error,
+        created: Timestamp,
+        now: Timestamp,
+    ) -> Option<&'a datum::Error> {
+        let (count, since) = self.external_failures.unwrap_or((0, now));
+        let patience =
+            Duration::from_nanos(since.wall.saturating_sub(created.wall) / OUTAGE_SHARE).min(OUTAGE_MAX);
         let cause = match error {
             Error::Replaced => None,
             Error::Interrupted(cause) => Some(cause),
-            Error::External(cause) if self.external_failures + 1 < EXTERNAL_FAILURES_MAX => {
-                self.external_failures += 1;
+            Error::External(cause) if count + 1 < EXTERNAL_FAILURES_MIN || now < since.add(patience) => {
+                self.external_failures = Some((count + 1, since));
                 Some(cause)
             }
             Error::External(cause) | Error::Failed(cause) => {

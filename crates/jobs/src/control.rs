@@ -42,7 +42,7 @@ impl Jobs {
         Box::pin(async move {
             let context = (id, action, self.now().await?);
             let changed = self
-                .transact(&context, |txn, &(id, action, now)| Box::pin(change(txn, id, action, now)))
+                .transact(&context, |txn, &(id, action, now)| Box::pin(change(txn, id, action, None, now)))
                 .await;
             self.wake_all().await;
             changed
@@ -81,7 +81,14 @@ pub(crate) async fn create(
     Ok(id)
 }
 
-async fn change(txn: &mut Transaction, id: JobId, action: Action, now: Timestamp) -> txn::Result<()> {
+/// `why` is shown while the job is paused.
+pub(crate) async fn change(
+    txn: &mut Transaction,
+    id: JobId,
+    action: Action,
+    why: Option<&str>,
+    now: Timestamp,
+) -> txn::Result<()> {
     let mut job: Job = match records::get(txn, keys::job(id)).await? {
         Some(job) => job,
         None => records::get(txn, keys::ended(id)).await?.ok_or_else(|| no_job(id))?,
@@ -118,6 +125,6 @@ async fn change(txn: &mut Transaction, id: JobId, action: Action, now: Timestamp
         }
         _ => return Err(refuse(&format!("its status is {}", job.state().name()))),
     };
-    job.claim = Claim::default();
+    job.claim = Claim { last_error: why.map(str::to_owned), ..Claim::default() };
     txn.put(keys::job(id), encode(&job))
 }

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use txn::{ScanOptions, Transaction};
 
 use crate::claims::held_job;
-use crate::error::{Problem, Result};
+use crate::error::{Problem, Result, without_panic};
 use crate::keys;
 use crate::records::{self, Claim, Job, LiveRecords, Phase, Schedule, decode, encode};
 use crate::run::Run;
@@ -37,7 +37,7 @@ impl Run {
                 _ => worker.run(self).await,
             }
         };
-        let Some(result) = lost.run_until_cancelled(working).await else { return Ok(()) };
+        let Some(result) = lost.run_until_cancelled(without_panic(working)).await else { return Ok(()) };
         if let Err(error) = &result {
             tracing::debug!(job = self.job.id.0, ?error, "a job has stopped");
         }
@@ -59,7 +59,7 @@ impl Run {
         kinds: &Kinds,
     ) -> txn::Result<Job> {
         let (mut job, now) = (held_job(txn, self.job.id, self.holder).await?, self.jobs.now().await?);
-        let failure = result.as_ref().err().map(|error| job.claim.release(error, now));
+        let failure = result.as_ref().err().map(|error| job.claim.release(error, job.created, now));
         job.phase = match (job.phase.clone(), failure) {
             // It is tried again.
             (phase, Some(None)) => phase,

@@ -1,6 +1,7 @@
 //! [`Error`]: why a runner has stopped, and what becomes of its job.
 
 use datum::error::sqlstate;
+use futures::FutureExt as _;
 use proto::error::Class;
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +27,14 @@ const REPLACED: &str = "the job is no longer run by this node";
 /// [`Error::Replaced`] as it leaves a transaction, which may belong to another crate.
 pub(crate) fn replaced() -> txn::Error {
     txn::Error::User(datum::Error::new(sqlstate::QUERY_CANCELED, REPLACED))
+}
+
+/// A bug in a worker fails its job. Otherwise the claim would stay with a task that is gone.
+pub(crate) async fn without_panic<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
+    let caught = std::panic::AssertUnwindSafe(work).catch_unwind().await;
+    caught.unwrap_or_else(|_| {
+        Err(datum::Error::internal("the job has met a bug; see the log of its node").into())
+    })
 }
 
 /// A user's mistake.

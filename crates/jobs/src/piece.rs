@@ -1,25 +1,31 @@
 //! [`PieceRun`]: a piece of a job in the hands of its worker.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use base::Key;
 use base::metrics::FloatGauge;
+use base::{Key, Timestamp};
 use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use txn::Transaction;
 
 use crate::claims::held_piece;
-use crate::error::{Error, Result};
+use crate::control::{self, Action};
+use crate::error::{Error, Result, without_panic};
 use crate::planted::{self, Bug};
 use crate::records::{self, Claim, Holder, Job, JobId, Phase, Piece, PieceState, encode};
 use crate::worker::Worker;
 use crate::{Jobs, keys};
+
+const PAUSE_AGAIN: Duration = Duration::from_millis(250);
 
 /// One attempt to run a piece.
 pub struct PieceRun {
     jobs: Arc<Jobs>,
     holder: Holder,
     piece: (JobId, u32),
+    /// When its job was created.
+    created: Timestamp,
     stage: u8,
     details: Bytes,
     job_checkpoint: Option<Bytes>,
@@ -67,6 +73,7 @@ impl PieceRun {
                     jobs: jobs.clone(),
                     holder,
                     piece: (id, number),
+                    created: job.created,
                     stage: job.stage.map_or(0, |stage| stage.number),
                     job_checkpoint: next(),
                     details: next().unwrap_or_default(),
@@ -124,7 +131,7 @@ impl PieceRun {
         self.fraction.set(fraction.clamp(0.0, 1.0));
     }
 
-    /// Writes values in one transaction, which commits only while this attempt has the claim.
+    /// Writes values in one transaction, which commits only while this attempt has the claim. A full disk pauses the job.
     ///
     /// # Errors
     /// If the claim is gone, or the cluster does not take the writes.
@@ -136,7 +143,28 @@ impl PieceRun {
                 writes.iter().try_for_each(|(key, value)| txn.put(key.clone(), value.clone()))
             })
         });
-        Ok(writing.await?)
+        match writing.await {
+            Err(txn::Error::DiskFull) => Err(self.pause_job().await),
+            written => Ok(written?),
+        }
+    }
+
+    /// Otherwise the job would fill the disk again as soon as somebody frees space. The pause is a write too, and waits
+    /// for that.
+    async fn pause_job(&self) -> Error {
+        loop {
+            let pausing = self.jobs.transact(self, |txn, run| {
+                Box::pin(async move {
+                    held_piece(txn, run.piece, run.holder).await?;
+                    let why = Some("a disk of the cluster was full");
+                    control::change(txn, run.piece.0, Action::Pause, why, run.jobs.now().await?).await
+                })
+            });
+            match pausing.await.map_err(Error::from) {
+                Err(Error::Interrupted(_)) => tokio::time::sleep(PAUSE_AGAIN).await,
+                paused => return paused.err().unwrap_or(Error::Replaced),
+            }
+        }
     }
 
     /// Saves a checkpoint, from which a later attempt goes on.
@@ -161,7 +189,9 @@ impl PieceRun {
 
     /// Runs the piece, and stores how that has ended.
     pub(crate) async fn run(&self, worker: &dyn Worker, lost: &CancellationToken) -> txn::Result<()> {
-        let Some(result) = lost.run_until_cancelled(worker.run_piece(self)).await else { return Ok(()) };
+        let Some(result) = lost.run_until_cancelled(without_panic(worker.run_piece(self))).await else {
+            return Ok(());
+        };
         let context = (self, result);
         if let Err(error) = &context.1 {
             tracing::debug!(
@@ -192,7 +222,7 @@ impl PieceRun {
                 (piece.state, piece.claim) = (PieceState::Done, Claim::default());
             }
             Err(error) => {
-                if let Some(cause) = piece.claim.release(error, self.jobs.now().await?) {
+                if let Some(cause) = piece.claim.release(error, self.created, self.jobs.now().await?) {
                     piece.state = PieceState::Failed(cause.into());
                 }
             }

@@ -17,6 +17,10 @@ impl Jobs {
     /// The oldest timestamp that was protected at `at`. No range may raise its GC threshold above it.
     pub fn protected(&self, at: Timestamp) -> BoxFuture<'_, txn::Result<Option<Timestamp>>> {
         Box::pin(async move {
+            if !self.coordinator.settings().temp_room.is_there() {
+                // No job can advance or be cancelled on a full disk, and garbage collection is what frees it (J5).
+                return Ok(None);
+            }
             let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
             let mut txn = self.coordinator.wait_begin(options).await?;
             txn.begin_statement()?;

@@ -56,8 +56,8 @@ pub(crate) struct Claim {
     pub not_before: Timestamp,
     /// The attempts since its last progress that have stopped with an error.
     pub failures: u32,
-    /// Those of them with [`crate::Error::External`].
-    pub external_failures: u32,
+    /// How many of them had [`crate::Error::External`], and the time of the first.
+    pub external_failures: Option<(u32, Timestamp)>,
     pub last_error: Option<String>,
 }
 
@@ -170,6 +170,11 @@ impl Schedule {
     /// Whether PAUSE SCHEDULE has stopped it.
     pub fn is_paused(&self) -> bool {
         self.is_paused
+    }
+
+    /// Makes it due at this time at the latest.
+    pub fn run_by(&mut self, at: Timestamp) {
+        self.next_run = self.next_run.min(at);
     }
 
     /// Since when it owes work. In the future if it owes none.

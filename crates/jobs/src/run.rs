@@ -213,8 +213,7 @@ impl Saver {
         Box::pin(self.clone().write(txn, checkpoint, false))
     }
 
-    /// The same for the step that decides the job. After it the job is neither cancelled nor reverted, and protects
-    /// nothing.
+    /// The same for the step that decides the job. After it the job is neither cancelled nor reverted.
     pub fn commit_in<'t>(
         &self,
         txn: &'t mut Transaction,
@@ -225,9 +224,7 @@ impl Saver {
 
     async fn write(self, txn: &mut Transaction, checkpoint: Bytes, commits: bool) -> txn::Result<()> {
         let mut job = self.advanced(txn).await?;
-        if commits {
-            (job.is_committed, job.protected) = (true, None);
-        }
+        job.is_committed |= commits;
         txn.put(keys::job(job.id), encode(&job))?;
         txn.put(keys::checkpoint(job.id), checkpoint)
     }

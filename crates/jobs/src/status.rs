@@ -220,6 +220,7 @@ impl Job {
         let mut claims = std::iter::once(&self.claim).chain(pieces.iter().map(|piece| &piece.claim));
         let activity = match (claims.find_map(|claim| claim.last_error.as_ref()), state) {
             (Some(error), State::Running | State::Reverting) => Some(format!("trying again after: {error}")),
+            (Some(why), State::Paused) => Some(why.clone()),
             (None, State::Running) => self.stage.as_ref().map(|stage| stage.activity.clone()),
             _ => None,
         };

@@ -20,10 +20,19 @@ async fn each_moment_from_the_horizon_on_stays() {
     let left_by_failed_job = format!("{}/0-0", first.increment(at(1_004), 1).folder());
     history.store.put(&left_by_failed_job, Bytes::new()).await.unwrap();
     let collection = &history.collection;
-    assert_eq!(collection.expire(OWNER, at(1_029), &[]).await.unwrap(), 0, "the first full backup is needed");
-    assert_eq!(collection.expire(OWNER + 1, at(1_059), &[]).await.unwrap(), 0, "another schedule");
-    assert_eq!(collection.expire(OWNER, at(1_059), &[first]).await.unwrap(), 0, "a restore reads it");
-    assert_eq!(collection.expire(OWNER, at(1_059), &[]).await.unwrap(), 4);
+    assert_eq!(
+        collection.expire(OWNER, at(1_029), &[], &[]).await.unwrap(),
+        0,
+        "the first full backup is needed"
+    );
+    assert_eq!(collection.expire(OWNER + 1, at(1_059), &[], &[]).await.unwrap(), 0, "another schedule");
+    assert_eq!(collection.expire(OWNER, at(1_059), &[], &[first]).await.unwrap(), 0, "a restore reads it");
+    assert_eq!(
+        collection.expire(OWNER, at(1_059), &[at(1_030)], &[]).await.unwrap(),
+        0,
+        "the second is damaged"
+    );
+    assert_eq!(collection.expire(OWNER, at(1_059), &[], &[]).await.unwrap(), 4);
 
     let report = verify(collection, None).await.unwrap();
     assert_eq!((report.problems, report.unused), (vec![], vec![]));

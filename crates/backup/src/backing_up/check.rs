@@ -9,10 +9,10 @@ use bytes::Bytes;
 use datum::error::sqlstate;
 use jobs::{Error, JobId, PieceRun, Problem, Result, Run, Stage, decode, encode};
 
-use super::{CHECKING, Details};
+use super::{CHECKING, Details, Scheduled};
 use crate::error::{OrJobError as _, UNDEFINED_FILE};
 use crate::reading::PathEnds;
-use crate::{RESTORE, Service, Shared, restoring, spans};
+use crate::{Check, RESTORE, Service, Shared, restoring, spans};
 
 /// What the pieces of a check read, and what they must find.
 pub struct ChainCheck {
@@ -23,8 +23,7 @@ pub struct ChainCheck {
 /// Why a check or an expiry has not succeeded. The new backup is good all the same.
 pub struct Finding {
     pub warning: datum::Error,
-    /// If files are missing or wrong.
-    pub damage: Option<String>,
+    pub check: Check,
 }
 
 /// Separates the errors after which a job that has stored its backup gives up this step.
@@ -66,17 +65,17 @@ impl Service {
         };
         Ok(match checked {
             Ok(before) => attempt(self.expire(collection, details, &before).await)?.err().map(|error| {
-                Finding { warning: warning("old backups were not deleted", &error), damage: None }
+                Finding { warning: warning("old backups were not deleted", &error), check: Check::Passed }
             }),
             Err(error) if matches!(error.code(), UNDEFINED_FILE | sqlstate::DATA_CORRUPTED) => {
                 let warning = warning("the backups before it are damaged", &error);
                 let hint =
                     "Moments from this backup on are safe. `holdfast backup verify URL` lists all damage.";
-                Some(Finding { warning: warning.hint(hint), damage: Some(error.fields().message.clone()) })
+                Some(Finding { warning: warning.hint(hint), check: Check::Damaged })
             }
             Err(error) => Some(Finding {
                 warning: warning("the backups before it were not checked", &error),
-                damage: None,
+                check: Check::Skipped,
             }),
         })
     }
@@ -144,13 +143,15 @@ impl Service {
     }
 
     async fn expire(&self, collection: &Collection, details: &Details, checked: &PathEnds) -> Result<()> {
-        let Some((owner, retention)) = details.expiry else { return Ok(()) };
+        let Some(Scheduled { owner, retention: Some(retention), unchecked }) = &details.schedule else {
+            return Ok(());
+        };
         // The oldest full backup that stays is one that has been read back.
-        let horizon = self.now().await?.sub(retention).min(checked.full.end);
+        let horizon = self.now().await?.sub(*retention).min(checked.full.end);
         let restores = self.node().durable_jobs.details_of(RESTORE).await?;
         let in_use = restores.iter().map(|details| Ok(decode::<restoring::Details>(details)?.path.full));
         let in_use = in_use.collect::<Result<Vec<LayerName>>>()?;
-        if collection.expire(owner, horizon, &in_use).await.or_job_error()? > 0 {
+        if collection.expire(*owner, horizon, unchecked, &in_use).await.or_job_error()? > 0 {
             base::sometimes!("old backups have expired");
         }
         Ok(())

@@ -182,17 +182,8 @@ impl Scope {
                 _ => {}
             }
         }
-        let system: Vec<Span> = match self {
-            // A span for each table would cost a request for each.
-            Scope::Cluster => vec![
-                Span::point(keys::next_id()),
-                keys::all_sequences(),
-                keys::all_background_statistics(),
-                keys::all_statistics(),
-            ],
-            _ => system.into_iter().map(Span::point).collect(),
-        };
-        parts.extend(system.into_iter().map(|span| Part { span, kind: PartKind::System }));
+        // Not all of their prefixes: the state of a dropped sequence is cleared, which no increment would show.
+        parts.extend(system.into_iter().map(|key| Part { span: Span::point(key), kind: PartKind::System }));
         parts.sort_by(|a, b| a.span.cmp(&b.span));
         parts.dedup_by(|a, b| a.span == b.span);
         parts
