@@ -24,6 +24,24 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("changed-keys-survive-merge", "--faults slow-apply --workloads export", || {
         range(range::planted::Bug::ChangedKeysSurviveMerge)
     }),
+    ("job-ignores-claim", "--faults hand-over --workloads backup", || {
+        jobs(jobs::planted::Bug::JobIgnoresClaim)
+    }),
+    ("resume-skips-piece", "--faults hand-over --workloads backup", || {
+        jobs(jobs::planted::Bug::ResumeSkipsPiece)
+    }),
+    ("gc-ignores-protection", "--faults hand-over --workloads backup", || {
+        jobs(jobs::planted::Bug::GcIgnoresProtection)
+    }),
+    ("clear-ignores-protection", "--faults hand-over --workloads backup", || {
+        exec(exec::planted::Bug::ClearIgnoresProtection)
+    }),
+    ("new-span-from-after", "--faults hand-over --workloads backup", || {
+        std::mem::forget(backup::planted::plant(backup::planted::Bug::NewSpanFromAfter));
+    }),
+    ("manifest-before-files", "--faults hand-over --workloads backup", || {
+        std::mem::forget(backup_files::planted::plant(backup_files::planted::Bug::ManifestBeforeFiles));
+    }),
     ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),
@@ -113,6 +131,12 @@ fn catalog(bug: catalog::planted::Bug) {
 #[cfg(debug_assertions)]
 fn exec(bug: exec::planted::Bug) {
     std::mem::forget(exec::planted::plant(bug));
+}
+
+/// Activates a bug of `jobs` until the program ends.
+#[cfg(debug_assertions)]
+fn jobs(bug: jobs::planted::Bug) {
+    std::mem::forget(jobs::planted::plant(bug));
 }
 
 /// Activates a bug of `txn` until the program ends.
