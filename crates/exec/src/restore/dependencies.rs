@@ -1,7 +1,7 @@
 //! [`Dependencies`]: what the tables of RESTORE TABLE need. Each such object is found by name, or else restored too.
 //!
 //! A relation with rows is never restored without being named. An object that is found must agree with the backup's as
-//! far as rows and constraints rely on it (R3).
+//! far as rows and constraints rely on it (V3).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;

@@ -1,6 +1,6 @@
 //! Foreign keys between restored tables and others.
 //!
-//! The other table has changed since the backup, so such a key is published as NOT VALID (R3). From then on all writes
+//! The other table has changed since the backup, so such a key is published as NOT VALID (V3). From then on all writes
 //! are checked, and [`crate::restored_keys`] validates the rows beside them.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! [`RoleMap`]: the roles of a backup in this cluster, and what becomes of an object whose role is missing.
 //!
 //! The restoring role takes the place of a missing owner. It is a superuser, so nothing may run with its rights for that
-//! reason, and no missing role may free others from a policy (R4).
+//! reason, and no missing role may free others from a policy (V4).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The descriptors of a backup are input. Once published, one that contradicts itself could stop every node (R5).
+//! The descriptors of a backup are input. Once published, one that contradicts itself could stop every node (V5).
 
 use std::collections::{BTreeMap, BTreeSet};
 

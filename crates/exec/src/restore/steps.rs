@@ -53,7 +53,7 @@ impl Node {
         })
     }
 
-    /// Reserves storage for the rows (R1). `within` must record the plan, which has to be published or abandoned.
+    /// Reserves storage for the rows (V1). `within` must record the plan, which has to be published or abandoned.
     ///
     /// # Errors
     /// As [`Node::check_restore`], and those of the transaction.
@@ -70,7 +70,7 @@ impl Node {
         })
     }
 
-    /// Publishes all objects in one transaction (R2). Returns the warnings, which `within` gets too.
+    /// Publishes all objects in one transaction (V2). Returns the warnings, which `within` gets too.
     ///
     /// # Errors
     /// As [`Node::check_restore`]; 55000 if the plan is published or abandoned; those of the transaction.
