@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import comparison, queries, scaling
+from . import backups, comparison, queries, scaling
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -56,6 +56,7 @@ def parse() -> argparse.Namespace:
     add("binary", type=program)
     add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
     add("--queries", action="store_true", help="instead of workloads: the time of queries that applications send, with one client")
+    add("--backups", action="store_true", help="instead of workloads: backups and restores of --megabytes, and the cost of continuous backup")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling 16)")
     add("--seconds", type=positive, default=3, help="of one run (3)")
     add("--pairs", type=positive, default=5, help="runs of each side (5)")
@@ -79,6 +80,8 @@ def parse() -> argparse.Namespace:
         parser.error("--scaling compares a build with itself: it takes neither --against nor --tls-cost")
     if options.queries and (options.scaling or options.workloads or options.tls_cost):
         parser.error("--queries takes none of --scaling, --workloads and --tls-cost")
+    if options.backups and (options.queries or options.scaling or options.workloads or options.against or options.tls or options.tls_cost):
+        parser.error("--backups takes none of --queries, --scaling, --workloads, --against and the options for TLS")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
     if not (options.scaling or options.against):
@@ -97,6 +100,9 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     report = Report(options.pairs, options.seconds)
     try:
+        if options.backups:
+            backups.run(options)
+            return 0
         if options.queries:
             queries.run(options, report)
             return int(report.failed)

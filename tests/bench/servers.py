@@ -71,14 +71,14 @@ class Server:
 class Holdfast(Server):
     """One node leads all ranges. Clients use it, or with `follower` another one."""
 
-    def __init__(self, stack: contextlib.ExitStack, binary: str, count: int, certs: Certs | None, follower: bool) -> None:
+    def __init__(self, stack: contextlib.ExitStack, binary: str, count: int, certs: Certs | None, follower: bool, *more: str) -> None:
         self.binary, self.certs, self.follower, self.has_app = binary, certs, follower, certs is not None
         folder = temporary(stack)
         # The first release neither splits ranges nor moves leases by itself, and has no settings for that.
         places = "--range-max-requests" in subprocess.run([binary, "start", "--help"], capture_output=True, text=True).stdout
         addrs = [f"{own_host()}:{next(RPC_PORTS)}" for _ in range(count)]
         flags = [*(certs.flags if certs else ["--insecure"]), "--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
-                 "--join", ",".join(addrs), "--bootstrap-expect", str(count), *(["--range-max-requests", "0"] if places else [])]
+                 "--join", ",".join(addrs), "--bootstrap-expect", str(count), *(["--range-max-requests", "0"] if places else []), *more]
         self.nodes = [Node(number, folder, binary, None, [*flags, "--rpc-addr", addr, "--locality", f"zone=z{number}"])
                       for number, addr in enumerate(addrs)]
         for node in self.nodes:
