@@ -116,8 +116,8 @@ def test_a_server_that_fails_is_given_up_in_time(node, mock_s3):
 
 def test_a_slow_server_is_waited_for(start, mock_s3):
     node = start()
-    psql(node.url(), "-c", "CREATE TABLE t (v bytea)", "-f", "-", stdin=f"INSERT INTO t VALUES ('\\x{os.urandom(1_500_000).hex()}')")
+    psql(node.url(), "-c", "CREATE TABLE t (v bytea)", "-f", "-", stdin=f"INSERT INTO t VALUES ('\\x{os.urandom(2_200_000).hex()}')")
     mock_s3.bytes_per_second = 100_000
     psql(node.url(), "-c", f"BACKUP TABLE t INTO '{mock_s3.url()}'")
-    large = [name for method, name, headers in mock_s3.requests if method == "PUT" and int(headers["content-length"]) > 1_400_000]
+    large = [name for method, name, headers in mock_s3.requests if method == "PUT" and int(headers["content-length"]) > 2_100_000]
     assert len(large) == 1

@@ -22,7 +22,9 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 use tokio_util::task::AbortOnDropHandle;
 
-const SILENT_MAX: Duration = Duration::from_secs(12);
+pub(crate) const SILENT_MAX: Duration = Duration::from_secs(12);
+/// A SeaweedFS that has just started takes up to 15 s for the first write to a bucket.
+pub(crate) const SILENT_WRITE_MAX: Duration = Duration::from_secs(20);
 
 /// Where Debian, Red Hat, SUSE and Alpine keep the certificates of the authorities.
 const SYSTEM_AUTHORITIES: [&str; 4] = [
@@ -84,7 +86,7 @@ impl Connection {
             HttpError::new_boxed(kind, format!("cannot connect to {server}: {error}{hint}").into())
         };
         let (sender, driver) =
-            progress.unless_stalled(server, async { connecting.await.map_err(failed) }).await?;
+            progress.unless_stalled(server, SILENT_MAX, async { connecting.await.map_err(failed) }).await?;
         // The sender reports each error that matters.
         let driver = env.spawn("s3-connection", async move { drop(driver.await) });
         Ok(Connection { sender, progress, _driver: AbortOnDropHandle::new(driver) })
@@ -144,17 +146,18 @@ impl Progress {
     pub async fn unless_stalled<T>(
         &self,
         server: &Server,
+        silent_max: Duration,
         work: impl Future<Output = Result<T, HttpError>>,
     ) -> Result<T, HttpError> {
         let mut work = pin!(work);
         *self.0.lock() = Instant::now();
         loop {
             let moved = *self.0.lock();
-            if let Ok(done) = timeout_at(moved + SILENT_MAX, &mut work).await {
+            if let Ok(done) = timeout_at(moved + silent_max, &mut work).await {
                 return done;
             }
             if *self.0.lock() == moved {
-                let why = format!("{server} has been silent for {} s", SILENT_MAX.as_secs());
+                let why = format!("{server} has been silent for {} s", silent_max.as_secs());
                 return Err(HttpError::new_boxed(HttpErrorKind::Timeout, why.into()));
             }
         }

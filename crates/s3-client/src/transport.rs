@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::env::Env;
 use http::header::{HOST, HeaderValue};
-use http::{StatusCode, Uri};
+use http::{Method, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Limited};
 use object_store::ClientOptions;
 use object_store::client::{
@@ -14,7 +14,7 @@ use object_store::client::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::connection::{Connection, Server};
+use crate::connection::{Connection, SILENT_MAX, SILENT_WRITE_MAX, Server};
 
 /// Connections without a request, for all servers together. They use the file descriptors that a node keeps for short
 /// uses.
@@ -64,6 +64,7 @@ impl HttpService for Transport {
         let target = format!("/{}", target.strip_prefix('/').unwrap_or(target));
         *request.uri_mut() = target.parse::<Uri>().map_err(|_| invalid("the path is invalid"))?;
 
+        let silent_max = if request.method() == Method::PUT { SILENT_WRITE_MAX } else { SILENT_MAX };
         let mut connection = match self.take_idle(&server) {
             Some(connection) => connection,
             None => Connection::open(&self.env, &server).await?,
@@ -82,7 +83,7 @@ impl HttpService for Transport {
                 Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(|error| broken(&*error))?;
             Ok::<_, HttpError>((head, body.to_bytes()))
         };
-        let (mut head, body) = progress.unless_stalled(&server, exchange).await?;
+        let (mut head, body) = progress.unless_stalled(&server, silent_max, exchange).await?;
         // After an error, a part of the request may still be on its way.
         if head.status.is_success() || head.status == StatusCode::NOT_FOUND {
             self.keep(server, connection);
