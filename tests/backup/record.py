@@ -18,7 +18,7 @@ SCHEDULE = """CREATE OR REPLACE SCHEDULE s FOR BACKUP INTO 'nodelocal://1/backup
 
 
 def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-    return entry.replace(uid=0, gid=0, uname="", gname="", mtime=0)
+    return entry.replace(uid=0, gid=0, uname="", gname="", mtime=0, deep=False)
 
 
 def record(node: Node, folder: pathlib.Path) -> None:
