@@ -28,6 +28,8 @@ const TEMPORARY_SUFFIX: &str = ".partial";
 const ABANDONED_AFTER: Duration = Duration::from_secs(15 * 60);
 /// How often a `put` makes its directories, if a `delete` removes them again at once.
 const CREATE_ATTEMPTS: usize = 100;
+/// No file is begun with less free space than this, or than a quarter of a small volume: twice the reserve of a node.
+const LEFT_FREE_BYTES: u64 = 512 << 20;
 
 /// A store in a directory, which is made when the first file is written.
 #[derive(Clone)]
@@ -109,6 +111,7 @@ impl Folder {
 
     /// Opens a temporary file, and makes the directories above it.
     fn create(&self, temporary: &Path) -> io::Result<File> {
+        self.check_room()?;
         let open = || OpenOptions::new().write(true).create_new(true).mode(0o660).open(temporary);
         let mut opened = open();
         for _ in 0..CREATE_ATTEMPTS {
@@ -120,6 +123,19 @@ impl Folder {
             opened = self.make_directories(temporary.parent().unwrap_or(&self.root)).and_then(|()| open());
         }
         opened
+    }
+
+    /// The volume may have the data of a node too, which stops taking writes when it is nearly full.
+    fn check_room(&self) -> io::Result<()> {
+        // Some network file systems do not tell.
+        let Some(volume) = self.root.ancestors().find_map(|path| fs2::statvfs(path).ok()) else {
+            return Ok(());
+        };
+        if volume.available_space() < LEFT_FREE_BYTES.min(volume.total_space() / 4) {
+            let why = format!("only {} MiB are free on its volume", volume.available_space() >> 20);
+            return Err(io::Error::new(ErrorKind::StorageFull, why));
+        }
+        Ok(())
     }
 
     fn make_directories(&self, directory: &Path) -> io::Result<()> {

@@ -12,7 +12,8 @@ use crate::stages::{Stages, Stop};
 use crate::{lint, rocksdb, setup, sim, tidy};
 
 /// The parts of `tests/` that run without `--long`. `.config/nextest.toml` says the same for the tests in Rust.
-const QUICK_FOLDERS: &[&str] = &["docs", "drivers", "locks", "psql/test_psql.py", "backup/test_restore.py", "backup/test_released.py"];
+const QUICK_FOLDERS: &[&str] =
+    &["docs", "drivers", "locks", "psql/test_psql.py", "backup/test_restore.py", "backup/test_released.py"];
 
 /// These run again where each connection leads to another of three nodes.
 const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];

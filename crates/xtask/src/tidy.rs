@@ -86,8 +86,19 @@ const TOP: &[&str] = &[
 /// Crates that are compiled alone.
 const WITHOUT_HACK: &[&str] = &["workspace-hack", "xtask", "fuzz"];
 
-const SQL_LAYER: &[&str] =
-    &["gateway", "exec", "system-views", "sql", "sql-optimizer", "sql-parser", "catalog", "txn", "router", "jobs", "backup"];
+const SQL_LAYER: &[&str] = &[
+    "gateway",
+    "exec",
+    "system-views",
+    "sql",
+    "sql-optimizer",
+    "sql-parser",
+    "catalog",
+    "txn",
+    "router",
+    "jobs",
+    "backup",
+];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 
 const HOMES: &[(&str, &[&str])] = &[
