@@ -103,6 +103,8 @@ pub fn choose(
     let names = if original { ORIGINAL.to_vec() } else { KINDS.iter().map(|(name, _)| *name).collect() };
     let drawn = [(); 2].map(|()| names[rng.below(names.len() as u64) as usize]);
     let wanted = |name: &str| match only {
+        // Five of 17 seeds, spread out so that the first few have some.
+        [] if name == BACKUP => options.seed % 17 * 7 % 17 < 5 && !original,
         [] => drawn.contains(&name),
         _ => only.iter().any(|wanted| wanted == name),
     };
