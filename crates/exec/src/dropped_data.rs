@@ -102,9 +102,10 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
         let read_below = Timestamp::new(at.saturating_add(commit_max), 0);
         // J4: the refusal of older reads would also stop a job that reads the span's neighbours.
         if due > now || protected.is_some_and(|protected| protected < read_below) {
-            let wait = due
-                .checked_sub(now)
-                .map_or(Duration::from_nanos(ttl).min(PROTECTED_WAIT), Duration::from_nanos);
+            let wait = match due.saturating_sub(now) {
+                0 => Duration::from_nanos(ttl).min(PROTECTED_WAIT),
+                left => Duration::from_nanos(left),
+            };
             next = Some(next.map_or(wait, |next| next.min(wait)));
             continue;
         }
