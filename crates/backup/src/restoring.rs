@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use backup_files::{ChainKey, Collection, Keyring, Layer, Totals};
 use bytes::Bytes;
+use datum::error::sqlstate;
 use exec::restore::{Options, Plan, Source};
 use external_storage::Location;
 use jobs::{Error, JobId, Outcome, PieceRun, Problem, Result, Run, Stage, Worker, decode, encode};
@@ -49,7 +50,7 @@ pub struct RestoreWorker(pub Arc<Service>);
 
 impl Worker for RestoreWorker {
     fn run<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<Outcome>> {
-        Box::pin(async move {
+        attempt(async move {
             let (service, details): (_, Details) = (&self.0, decode(job.details())?);
             let (plan, totals, warnings) = match job.checkpoint().map(|bytes| decode(bytes)).transpose()? {
                 Some(Checkpoint::Published { plan, totals, warnings }) => {
@@ -75,7 +76,7 @@ impl Worker for RestoreWorker {
     }
 
     fn run_piece<'a>(&'a self, piece: &'a PieceRun) -> BoxFuture<'a, Result<Bytes>> {
-        Box::pin(async move {
+        attempt(async move {
             let details: Details = decode(piece.details())?;
             let Checkpoint::Reserved(plan) = decode(piece.job_checkpoint().map_or(&[][..], |bytes| bytes))?
             else {
@@ -87,7 +88,7 @@ impl Worker for RestoreWorker {
     }
 
     fn revert<'a>(&'a self, job: &'a Run) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move {
+        attempt(async move {
             let Some(Checkpoint::Reserved(plan)) = job.checkpoint().map(|bytes| decode(bytes)).transpose()?
             else {
                 return Ok(());
@@ -97,6 +98,16 @@ impl Worker for RestoreWorker {
             Ok(self.0.node().abandon_restore(&plan, &within).await?)
         })
     }
+}
+
+/// A restore reads only the present of the cluster. So if a snapshot has become too old during a wait, it tries again.
+fn attempt<'a, T>(work: impl Future<Output = Result<T>> + Send + 'a) -> BoxFuture<'a, Result<T>> {
+    Box::pin(async move {
+        work.await.map_err(|error| match error {
+            Error::Failed(error) if error.code() == sqlstate::SNAPSHOT_TOO_OLD => Error::Interrupted(error),
+            error => error,
+        })
+    })
 }
 
 /// Gives a closure the signature that [`exec::restore::Within`] has.

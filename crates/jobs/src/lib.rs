@@ -127,10 +127,11 @@ impl Jobs {
                     Err(error)
                 }
             };
+            // It reads the present. So its snapshot is too old only after a long wait, for example for a quorum.
+            let may_pass =
+                |error: &txn::Error| error.is_retryable() || matches!(error, txn::Error::BelowGc { .. });
             match result {
-                Err(error)
-                    if error.is_retryable() && attempt + 1 < self.coordinator.settings().attempts_max =>
-                {
+                Err(error) if may_pass(&error) && attempt + 1 < self.coordinator.settings().attempts_max => {
                     self.coordinator.before_retry(&error, attempt).await;
                     attempt += 1;
                 }
