@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use base::metrics::Registry;
 
-pub use paced::yield_point;
+pub use paced::{wait_for_slice, yield_point};
 pub use permits::Permit;
 use permits::{Permits, Queue};
 use write_rate::WriteRate;

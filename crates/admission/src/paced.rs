@@ -31,6 +31,14 @@ pub async fn yield_point() {
     }
 }
 
+/// Waits for a poll of paced work whose slice is not used up. It is for steps of which many run at once in one task: after
+/// [`yield_point`] they would all continue in the same poll (A1).
+pub async fn wait_for_slice() {
+    while POLLED_SINCE.get().is_some_and(|since| since.elapsed() >= SLICE) {
+        tokio::task::yield_now().await;
+    }
+}
+
 /// Whether the caller is a part of paced work.
 pub(crate) fn is_polled() -> bool {
     POLLED_SINCE.get().is_some()

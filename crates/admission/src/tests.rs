@@ -109,6 +109,23 @@ async fn work_needs_permits_only_after_it_has_computed_for_a_while() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn concurrent_steps_of_paced_work_share_one_slice() {
+    let (admission, _) = watched(1);
+    let step = || async {
+        wait_for_slice().await;
+        compute(ms(5));
+    };
+    let work = pin!(futures::future::join3(step(), step(), step()));
+    let mut work = pin!(admission.paced(work));
+    let began = Instant::now();
+    for steps in 1..=2 {
+        assert!(poll!(&mut work).is_pending());
+        assert_eq!(began.elapsed(), ms(5 * steps));
+    }
+    work.await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_slow_down_under_pressure_and_recover() {
     let (admission, metrics) = watched(1);
     let (watching, began) = (admission.clone(), Instant::now());

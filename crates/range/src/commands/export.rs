@@ -69,6 +69,8 @@ pub(crate) async fn answer(
     let (mut versions, mut promises) = (Vec::new(), Promises::default());
     let (mut steps, mut has_scanned) = (0, false);
     while !rest.is_done() && rest.bytes_max > 0 && steps < STEPS_MAX {
+        // A job on this node runs the pages of many ranges in its own task, where `turn` does not wait.
+        admission::wait_for_slice().await;
         let listed = candidates(&reader, changed_keys, &rest, keys_max).map_err(|e| e.into_kv(range))?;
         has_scanned |= listed.is_none();
         // Not `paced`: a page is too short to become bulk work by itself, and there are many at once.
