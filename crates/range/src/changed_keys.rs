@@ -30,6 +30,8 @@ const WINDOW_MAX: Duration = Duration::from_secs(3 * 3600);
 const GENERATION_TIME: Duration = Duration::from_secs(10);
 /// A generation of this size is complete too: dropping it takes a fraction of a millisecond.
 const GENERATION_BYTES_MAX: u64 = 512 << 10;
+/// One trim frees about this much at most, because the writes of the range wait for it (A1).
+const TRIM_BYTES_MAX: u64 = 8 << 20;
 /// The memory of an empty generation, and of an entry without its key.
 const GENERATION_BYTES: u64 = 448;
 const ENTRY_BYTES: u64 = 64;
@@ -164,7 +166,10 @@ impl ChangedKeys {
             Some(demand) if is_short => now.sub(demand.window).max(demand.last_after),
             Some(demand) => now.sub(demand.window),
         };
-        state.drop_while(|state, oldest| oldest.newest <= needed_above.max(state.since));
+        let bytes_min = state.bytes.saturating_sub(TRIM_BYTES_MAX);
+        state.drop_while(|state, oldest| {
+            state.bytes > bytes_min && oldest.newest <= needed_above.max(state.since)
+        });
     }
 
     /// The first keys of a span that may have versions above `after`, at most `keys_max`. `None` if they are not known. It
