@@ -2,6 +2,7 @@
 
 import pathlib
 
+import psycopg
 from conftest import eventually, holdfast, psql
 
 from backup.client import dump, now, one, refused, rows, run
@@ -79,6 +80,24 @@ def test_a_table_that_leaves_the_backup_and_comes_back_has_no_old_rows(single):
         run(node, increment)
     run(node, f"RESTORE TABLE t AS copy FROM LATEST IN '{URL}'")
     assert rows(node, "copy") == [(1,), (2,)]
+
+
+def test_a_warning_lists_what_cascade_has_dropped_with_a_table(single):
+    node = single()
+    psql(node.url(), "-c", """
+        CREATE TABLE t (id serial PRIMARY KEY);
+        CREATE TABLE u (id int DEFAULT nextval('t_id_seq'));
+        CREATE POLICY known ON u AS RESTRICTIVE USING (id IN (SELECT id FROM t));
+        CREATE POLICY unrelated ON u USING (id > 0);
+        CREATE FUNCTION key_of(r t) RETURNS int LANGUAGE sql AS 'SELECT r.id'""")
+    run(node, f"BACKUP INTO '{URL}'")
+    psql(node.url(), "-c", "DROP POLICY unrelated ON u; DROP TABLE t CASCADE")
+    details = []
+    with psycopg.connect(node.url(), autocommit=True) as session:
+        session.add_notice_handler(lambda notice: details.extend(notice.message_detail.splitlines()))
+        session.execute(f"RESTORE TABLE t FROM LATEST IN '{URL}'")
+    assert details[:2] == ['policy "known" of table holdfast.public.u', 'default of column "id" of table holdfast.public.u']
+    assert len(details) == 3 and details[2].endswith(" holdfast.public.key_of")
 
 
 def test_mistakes_are_refused(single):

@@ -115,6 +115,7 @@ impl Draft {
         if is_tables {
             texts::check(restore, &catalog, &mut restored, &mut warnings)?;
             warnings.extend(left_out::views(restore, &names.copies));
+            warnings.extend(left_out::dependents(restore, &names.copies, &restored));
             warnings.extend(left_out::large_objects(restore));
             warnings.extend(names.copies.iter().filter_map(|id| firing_copy(&catalog, ids.own(*id)?)));
         }

@@ -10,7 +10,7 @@ use datum::Error;
 use super::id_map::IdMap;
 use super::{Restore, Restored, describe, warning};
 
-/// The most views that a warning lists.
+/// The most objects that a warning lists.
 const LISTED_MAX: usize = 20;
 
 /// Removes from the restored tables what would refer to nothing.
@@ -87,6 +87,62 @@ pub(super) fn views(restore: &Restore<'_>, copies: &BTreeSet<DescriptorId>) -> O
         warning("views over the restored tables are not restored")
             .detail(lost.join("\n"))
             .hint("RESTORE TABLE restores a view too.")
+    })
+}
+
+/// A warning for what else CASCADE may have dropped with the restored tables: policies and defaults of other tables, and
+/// routines. Without a restrictive policy, its table shows more rows than it did.
+pub(super) fn dependents(
+    restore: &Restore<'_>,
+    copies: &BTreeSet<DescriptorId>,
+    restored: &Restored,
+) -> Option<Error> {
+    let (backup, live) = (restore.backup(), restore.live);
+    let originals: BTreeSet<DescriptorId> = restore.selection.objects.difference(copies).copied().collect();
+    let names: BTreeSet<&str> = originals.iter().filter_map(|id| Some(backup.object(*id)?.name)).collect();
+    let names_one = |text: &str| {
+        mentions(text).into_iter().any(|mention| match mention.named {
+            Named::Id(id) => originals.contains(&id),
+            Named::Type(parts) | Named::Call(parts) | Named::Relation(parts) | Named::Word(parts) => {
+                parts.last().is_some_and(|name| names.contains(name.as_str()))
+            }
+        })
+    };
+    let mut lost = Vec::new();
+    for (id, descriptor) in backup.descriptors().filter(|(id, _)| !restored.contains_key(id)) {
+        match descriptor {
+            Descriptor::Table(old) => {
+                let Some(own) = restore.live_table(old.database, id) else { continue };
+                let kept = live.access(own.id).map(|access| access.policies.as_slice()).unwrap_or_default();
+                for policy in backup.access(id).into_iter().flat_map(|access| &access.policies) {
+                    if kept.iter().all(|it| it.name != policy.name)
+                        && policy.using.iter().chain(&policy.check).map(String::as_str).any(names_one)
+                    {
+                        lost.push(format!("policy \"{}\" of {}", policy.name, describe(live, own.id)));
+                    }
+                }
+                for column in old.columns.iter().filter(|it| it.default.as_deref().is_some_and(names_one)) {
+                    if own.columns.iter().any(|it| it.name == column.name && it.default.is_none()) {
+                        let table = describe(live, own.id);
+                        lost.push(format!("default of column \"{}\" of {table}", column.name));
+                    }
+                }
+            }
+            Descriptor::Routine(old) if old.depends_on.iter().any(|id| originals.contains(id)) => {
+                let schema =
+                    restore.live_database(old.database).and_then(|it| restore.live_schema(it.id, old.schema));
+                if schema.is_none_or(|schema| live.routines_named(schema, &old.name).is_empty()) {
+                    lost.push(describe(backup, id));
+                }
+            }
+            _ => {}
+        }
+    }
+    lost.truncate(LISTED_MAX);
+    (!lost.is_empty()).then(|| {
+        warning("objects that depend on the restored tables are not restored")
+            .detail(lost.join("\n"))
+            .hint("Create them again. A copy of the database has their definitions: WITH new_db_name = '…'.")
     })
 }
 
