@@ -100,6 +100,15 @@ def test_a_warning_lists_what_cascade_has_dropped_with_a_table(single):
     assert len(details) == 3 and details[2].endswith(" holdfast.public.key_of")
 
 
+def test_a_needed_table_is_looked_up_in_the_target_database(single):
+    node = single()
+    psql(node.url(), "-c", "CREATE TABLE t (id int); CREATE TABLE u (was t)", "-c", "CREATE DATABASE other")
+    run(node, f"BACKUP INTO '{URL}'")
+    refused(node, "42P01", 'in database "other"', f"RESTORE TABLE u FROM LATEST IN '{URL}' WITH into_db = other")
+    run(node, f"RESTORE TABLE t, u FROM LATEST IN '{URL}' WITH into_db = other")
+    assert rows(node, "u", database="other") == []
+
+
 def test_mistakes_are_refused(single):
     node = single()
     before = now(node)

@@ -120,7 +120,9 @@ impl Graph<'_> {
             }
             (Descriptor::Table(old), _) => {
                 let found = schema.and_then(|schema| live.table(schema, &old.name)).ok_or_else(|| {
+                    let target = restore.selection.databases.get(&old.database).map_or("", String::as_str);
                     Error::new(sqlstate::UNDEFINED_TABLE, format!("{} is needed, but does not exist", what()))
+                        .detail(format!("It is looked up in database \"{target}\"."))
                         .hint("Name it in RESTORE TABLE too, or create it.")
                 });
                 Some(found?.id)
