@@ -117,6 +117,7 @@ def test_mistakes_are_refused(single):
     refused(node, "58P01", "Make a full backup first", f"BACKUP INTO LATEST IN '{URL}'")
     refused(node, "42P01", "does not exist", f"BACKUP TABLE t INTO '{URL}' AS OF SYSTEM TIME {before}")
     refused(node, "22023", "must not leave its folder", "BACKUP INTO 'nodelocal://1/../x'")
+    refused(node, "0A000", "their DATABASE", f"RESTORE TABLE holdfast.* FROM LATEST IN '{URL}'")
     refused(node, "42704", "does not exist", "BACKUP INTO 'external://nowhere'")
     key = "WITH encryption_passphrase = 'right'"
     run(node, f"BACKUP INTO '{URL}' {key}")

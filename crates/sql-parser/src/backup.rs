@@ -1,7 +1,7 @@
 //! BACKUP, RESTORE, CREATE SCHEDULE FOR BACKUP and SHOW BACKUP: CockroachDB's syntax, plus AS and `retention`. Each
 //! function begins behind the words that name its statement.
 
-use datum::Result;
+use datum::{Error, Result};
 
 use super::ast::Operand;
 use super::jobs::{KnownOption, syntax};
@@ -164,7 +164,13 @@ impl Parser<'_> {
 
     fn table_parts(&mut self) -> Result<Vec<String>> {
         let pos = self.pos() as usize;
-        let parts: Vec<String> = self.qname()?.iter().map(|part| part.text.to_string()).collect();
+        let name = self.qname();
+        if name.is_err() && self.is_op("*") {
+            return Err(
+                Error::unsupported("* in place of a table").hint("Name the tables, or their DATABASE.")
+            );
+        }
+        let parts: Vec<String> = name?.iter().map(|part| part.text.to_string()).collect();
         if parts.len() > 3 {
             let message = format!("improper qualified name (too many dotted names): {}", parts.join("."));
             return Err(syntax(message).at(pos));
