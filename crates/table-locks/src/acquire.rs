@@ -113,13 +113,51 @@ impl SessionLocks {
                 if is_weak(lock.1) {
                     // Nothing may use a table without its weak lock, so that wait has no deadline.
                     let wait = if options.wait == Wait::NoWait { Wait::NoWait } else { Wait::Block };
-                    self.lock_weak(lock, Waiter::new(self, lock, Options { wait, ..options }, called))
-                        .await?;
+                    let waiter = Waiter::new(self, lock, Options { wait, ..options }, called);
+                    self.lock_weak(lock, false, waiter).await?;
                 } else {
-                    is_drained &= self.drain(lock, Waiter::new(self, lock, options, called)).await?;
+                    is_drained &= self.drain(lock, false, Waiter::new(self, lock, options, called)).await?;
                 }
             }
             Ok(is_drained && self.fence(locks, options, called).await?)
+        })
+    }
+
+    /// Makes an ACCESS EXCLUSIVE request without a barrier that spares pure readers: those that use
+    /// [`Self::note_to_read`] and [`Self::lock_to_read`]. Returns whether it is granted on all tables within `drain`.
+    /// Granted or not, it stays until [`Self::give_up`] or the end of the transaction. It never stands for a real lock.
+    pub fn hold_back_blocks<'a>(
+        &'a self,
+        tables: &'a [u32],
+        drain: Duration,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let options = Options { wait: Wait::Drain(drain), fence: Fence::Never, timeout: None };
+            let (called, mut is_drained) = (Instant::now(), true);
+            for &table in tables {
+                let lock = (table, Mode::AccessExclusive);
+                if !self.holds(lock.0, lock.1) {
+                    is_drained &= self.drain(lock, true, Waiter::new(self, lock, options, called)).await?;
+                }
+            }
+            Ok(is_drained)
+        })
+    }
+
+    /// Waits for the weak locks of a pure reader. It goes without a lock once only [`Self::hold_back_blocks`] is in
+    /// its way.
+    pub fn lock_to_read<'a>(
+        &'a self,
+        locks: &'a [(u32, Mode)],
+        options: Options,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            for &lock in locks {
+                if !self.holds(lock.0, lock.1) {
+                    self.lock_weak(lock, true, Waiter::new(self, lock, options, Instant::now())).await?;
+                }
+            }
+            Ok(())
         })
     }
 
@@ -160,13 +198,16 @@ impl SessionLocks {
         self.manager.barriers.lift(&[barrier]).await.map(|()| true).map_err(Error::Barrier)
     }
 
-    /// Takes a weak lock on a table that may have a queue, unless it has to wait.
-    pub(crate) fn try_weak_in_queue(&self, table: u32, mode: Mode) -> bool {
+    /// Takes a weak lock on a table that may have a queue, unless it has to wait. Returns whether the session may go
+    /// on: a pure reader does so without the lock, if it is only held back.
+    pub(crate) fn try_weak_in_queue(&self, (table, mode): (u32, Mode), is_pure: bool) -> bool {
         let mut state = self.manager.state.lock();
         let Some(request) = self.enqueue_weak(&mut state, (table, mode)) else { return true };
         let is_granted = matches!(self.progress(&mut state, &request, true, &[]), Progress::Granted);
         if !is_granted && let Some(watched) = state.queues.get_mut(&table) {
+            let is_spared = is_pure && watched.queue.is_only_held_back(request.id);
             watched.queue.remove(|entry| entry.request.id == request.id);
+            return is_spared;
         }
         is_granted
     }
@@ -177,10 +218,15 @@ impl SessionLocks {
             self.notes.lock().push(table, mode, None);
             return None;
         }
-        Some(self.manager.enqueue(state, self.owner, (table, mode), &mut Vec::new()))
+        Some(self.manager.enqueue(state, self.owner, (table, mode), false, &mut Vec::new()))
     }
 
-    async fn lock_weak(&self, (table, mode): (u32, Mode), mut waiter: Waiter<'_>) -> Result<(), Error> {
+    async fn lock_weak(
+        &self,
+        (table, mode): (u32, Mode),
+        is_pure: bool,
+        mut waiter: Waiter<'_>,
+    ) -> Result<(), Error> {
         let manager = &self.manager;
         if planted::on(Bug::LookBeforeNote) && !manager.may_have_queue(table) {
             tokio::task::yield_now().await;
@@ -206,6 +252,9 @@ impl SessionLocks {
                     Progress::Displaced => break,
                     Progress::Waiting(changed) => changed,
                 };
+                if is_pure && self.is_only_held_back(&request) {
+                    return Ok(());
+                }
                 self.notes.lock().waiting = Some((table, mode, since));
                 tokio::select! {
                     biased;
@@ -214,6 +263,11 @@ impl SessionLocks {
                 }
             }
         }
+    }
+
+    fn is_only_held_back(&self, request: &Request) -> bool {
+        let state = self.manager.state.lock();
+        state.queues.get(&request.table).is_some_and(|watched| watched.queue.is_only_held_back(request.id))
     }
 
     /// Grants a local request if `may_grant` and nothing at this node is in its way, and notes that.
@@ -226,7 +280,7 @@ impl SessionLocks {
     ) -> Progress {
         let watched = state.queues.get_mut(&request.table).filter(|it| it.queue.get(request.id).is_some());
         let Some(Watched { queue, changed }) = watched else { return Progress::Displaced };
-        let Request { table, mode, .. } = *request;
+        let Request { table, mode, spares_readers, .. } = *request;
         if !(may_grant && queue.try_grant(request.id)) {
             let must_overtake = !is_weak(mode)
                 && queue.first_waiting_for(self.owner, overtaken).is_some_and(|it| it.is_before(request));
@@ -236,9 +290,11 @@ impl SessionLocks {
         if is_weak(mode) {
             notes.waiting = None;
             notes.push(table, mode, None);
-        } else if let Some(strong) = notes.strong(table, mode) {
+        } else if let Some(strong) = notes.strong((table, mode), spares_readers) {
             strong.stage = Stage::Drained;
-            notes.grant(table, mode);
+            if !spares_readers {
+                notes.grant(table, mode);
+            }
         }
         drop(notes);
         self.manager.drop_if_idle(state, table);
@@ -246,12 +302,22 @@ impl SessionLocks {
     }
 
     /// Closes the gates of a strong request at all nodes, and waits until it is granted.
-    async fn drain(&self, lock: (u32, Mode), mut waiter: Waiter<'_>) -> Result<bool, Error> {
-        let mut undo = OnDrop(Some(|| self.release(|_, hold| (hold.table, hold.mode) == lock)));
+    async fn drain(
+        &self,
+        lock: (u32, Mode),
+        spares_readers: bool,
+        mut waiter: Waiter<'_>,
+    ) -> Result<bool, Error> {
+        let mut undo = OnDrop(Some(|| {
+            self.release(|_, hold| {
+                (hold.table, hold.mode) == lock && hold.spares_readers() == spares_readers
+            });
+        }));
         // It goes before each session only once, or two upgrades would overtake each other for ever.
         let mut overtaken = Vec::new();
-        let earlier = self.notes.lock().strong(lock.0, lock.1).map(|strong| strong.request);
-        let mut request = earlier.unwrap_or_else(|| self.enqueue_strong(lock, &mut overtaken));
+        let earlier = self.notes.lock().strong(lock, spares_readers).map(|strong| strong.request);
+        let mut request =
+            earlier.unwrap_or_else(|| self.enqueue_strong(lock, spares_readers, &mut overtaken));
         loop {
             if let Some(is_granted) = self.drain_request(request, &overtaken, &mut waiter).await? {
                 undo.0 = None;
@@ -259,15 +325,21 @@ impl SessionLocks {
             }
             base::sometimes!("a request for a table lock queued again");
             self.manager.give_way(&request, 0);
-            request = self.enqueue_strong(lock, &mut overtaken);
+            request = self.enqueue_strong(lock, spares_readers, &mut overtaken);
         }
     }
 
-    fn enqueue_strong(&self, (table, mode): (u32, Mode), overtaken: &mut Vec<Owner>) -> Request {
+    fn enqueue_strong(
+        &self,
+        (table, mode): (u32, Mode),
+        spares_readers: bool,
+        overtaken: &mut Vec<Owner>,
+    ) -> Request {
         let manager = &self.manager;
-        let request = manager.enqueue(&mut manager.state.lock(), self.owner, (table, mode), overtaken);
+        let request =
+            manager.enqueue(&mut manager.state.lock(), self.owner, (table, mode), spares_readers, overtaken);
         let mut notes = self.notes.lock();
-        if let Some(strong) = notes.strong(table, mode) {
+        if let Some(strong) = notes.strong((table, mode), spares_readers) {
             strong.request = request;
             return request;
         }
@@ -316,9 +388,12 @@ impl SessionLocks {
         match self.manager.close_gate(node, request, wait).await {
             Answer::Blocked => return false,
             Answer::Passed => {}
-            _ => self.notes.lock().strong(request.table, request.mode).into_iter().for_each(|strong| {
-                strong.is_unanswered = true;
-            }),
+            _ => {
+                let mut notes = self.notes.lock();
+                if let Some(strong) = notes.strong((request.table, request.mode), request.spares_readers) {
+                    strong.is_unanswered = true;
+                }
+            }
         }
         true
     }
@@ -360,7 +435,7 @@ impl SessionLocks {
     fn for_strong(&self, locks: &[(u32, Mode)], mut each: impl FnMut(&mut Strong)) {
         let mut notes = self.notes.lock();
         for (table, mode) in locks.iter().filter(|(_, mode)| !is_weak(*mode)) {
-            notes.strong(*table, *mode).into_iter().for_each(&mut each);
+            notes.strong((*table, *mode), false).into_iter().for_each(&mut each);
         }
     }
 }

@@ -183,13 +183,14 @@ impl Manager {
         state: &mut State,
         owner: Owner,
         (table, mode): (u32, Mode),
+        spares_readers: bool,
         overtaken: &mut Vec<Owner>,
     ) -> Request {
         state.last_number += 1;
         // The gap leaves room for a request that goes before this one.
         state.last_ticket = self.env.clock().wall().max(state.last_ticket.saturating_add(1024));
         let id = RequestId { owner, number: state.last_number };
-        let mut request = Request { id, table, mode, ticket: state.last_ticket };
+        let mut request = Request { id, table, mode, ticket: state.last_ticket, spares_readers };
         let watched = self.queue(state, table);
         while let Some(first) = watched.queue.first_waiting_for(owner, overtaken) {
             request.ticket = request.ticket.min(first.ticket.saturating_sub(1));
@@ -211,7 +212,8 @@ impl Manager {
             for (pid, notes) in sessions.iter() {
                 let owner = Owner { node: self.node, process: self.process, pid: *pid };
                 for mode in notes.lock().weak_modes(table) {
-                    let request = Request { id: RequestId { owner, number: 0 }, table, mode, ticket: 0 };
+                    let id = RequestId { owner, number: 0 };
+                    let request = Request { id, table, mode, ticket: 0, spares_readers: false };
                     queue.push(Entry { request, is_local: true, is_granted: true });
                 }
             }

@@ -69,10 +69,26 @@ impl Queue {
             match (other.is_local && other.is_granted, is_weak(request.mode)) {
                 (true, _) => true,
                 // A strong request is sent to the node of a gate, which knows whether that was granted.
-                (false, false) => is_earlier,
+                (false, false) => is_earlier && !self.is_weak_behind(other, request.id.owner),
                 (false, true) => (is_earlier || other.is_granted) && !self.waits_for(other, request.id.owner),
             }
         })
+    }
+
+    /// Whether all that is in the way of a request spares readers.
+    pub fn is_only_held_back(&self, id: RequestId) -> bool {
+        self.get(id).is_some_and(|entry| self.blockers(entry).all(|other| other.request.spares_readers))
+    }
+
+    /// Whether a request is weak, and waits behind one of this session. That session's next request goes before it.
+    /// Tickets cannot say so: a weak request is known only at its own node.
+    fn is_weak_behind(&self, entry: &Entry, owner: Owner) -> bool {
+        let is_in_way = |own: &Entry| {
+            own.request.id.owner == owner
+                && conflict(own.request.mode, entry.request.mode)
+                && (own.is_granted || own.request.is_before(&entry.request))
+        };
+        is_weak(entry.request.mode) && self.entries.iter().any(is_in_way)
     }
 
     /// Whether a request cannot be granted before this local session has ended.

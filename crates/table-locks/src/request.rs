@@ -17,6 +17,8 @@ pub struct Request {
     pub mode: Mode,
     /// Its place in the queue, which is the same at all nodes. It only decides who goes first.
     pub ticket: u64,
+    /// It only holds back blocks: see [`SessionLocks::hold_back_blocks`](crate::SessionLocks::hold_back_blocks).
+    pub spares_readers: bool,
 }
 
 /// The identity of a request. It is never used again.

@@ -93,6 +93,17 @@ pub(crate) enum Stage {
     Fenced,
 }
 
+impl Hold {
+    /// Whether it only holds back blocks. The session can have a real lock of the same mode beside it.
+    pub fn spares_readers(&self) -> bool {
+        self.strong.as_ref().is_some_and(|it| it.request.spares_readers)
+    }
+
+    fn is_strong_and_implicit(&self) -> bool {
+        self.strong.as_ref().is_some_and(|it| !it.is_explicit)
+    }
+}
+
 impl Notes {
     pub fn has(&self, table: u32, mode: Mode) -> bool {
         self.granted.get(&table).is_some_and(|modes| modes & bit(mode) != 0)
@@ -114,8 +125,10 @@ impl Notes {
         *self.granted.entry(table).or_default() |= bit(mode);
     }
 
-    pub fn strong(&mut self, table: u32, mode: Mode) -> Option<&mut Strong> {
-        self.holds.iter_mut().rfind(|hold| (hold.table, hold.mode) == (table, mode))?.strong.as_deref_mut()
+    pub fn strong(&mut self, lock: (u32, Mode), spares_readers: bool) -> Option<&mut Strong> {
+        let mut holds = self.holds.iter_mut();
+        let hold = holds.rfind(|it| (it.table, it.mode) == lock && it.spares_readers() == spares_readers)?;
+        hold.strong.as_deref_mut()
     }
 
     pub fn statuses(&self) -> impl Iterator<Item = LockStatus> {
@@ -147,6 +160,16 @@ impl SessionLocks {
 
     /// Takes weak locks in this order, as far as that needs no waiting. `read_ts` is the transaction's snapshot.
     pub fn note(&self, locks: &[(u32, Mode)], read_ts: Timestamp) -> Noted {
+        self.note_as(locks, read_ts, false)
+    }
+
+    /// The same for a pure reader. It goes without a lock where only [`Self::hold_back_blocks`] is in its way.
+    pub fn note_to_read(&self, locks: &[(u32, Mode)], read_ts: Timestamp) -> Noted {
+        self.note_as(locks, read_ts, true)
+    }
+
+    #[inline]
+    fn note_as(&self, locks: &[(u32, Mode)], read_ts: Timestamp, is_pure: bool) -> Noted {
         let mut noted = Noted::Held;
         let mut notes = self.notes.lock();
         for &(table, mode) in locks {
@@ -159,7 +182,7 @@ impl SessionLocks {
             // K4: nobody copies the notes between this look and the note.
             if self.manager.may_have_queue(table) {
                 drop(notes);
-                if !self.try_weak_in_queue(table, mode) {
+                if !self.try_weak_in_queue((table, mode), is_pure) {
                     return Noted::Blocked;
                 }
                 notes = self.notes.lock();
@@ -173,7 +196,7 @@ impl SessionLocks {
         noted
     }
 
-    /// Whether a lock in exactly this mode is granted.
+    /// Whether a lock in exactly this mode is granted. That of [`Self::hold_back_blocks`] does not count.
     pub fn holds(&self, table: u32, mode: Mode) -> bool {
         self.notes.lock().has(table, mode)
     }
@@ -181,6 +204,19 @@ impl SessionLocks {
     /// Whether the client has been told that it holds a strong lock.
     pub fn has_explicit(&self) -> bool {
         self.notes.lock().holds.iter().any(|hold| hold.strong.as_ref().is_some_and(|it| it.is_explicit))
+    }
+
+    /// Its strong requests, granted or not, that the client has not taken with LOCK TABLE.
+    pub fn strong_locks(&self) -> Vec<(u32, Mode)> {
+        let notes = self.notes.lock();
+        let implicit = notes.holds.iter().filter(|hold| hold.is_strong_and_implicit());
+        implicit.map(|hold| (hold.table, hold.mode)).collect()
+    }
+
+    /// Releases these strong requests, granted or not, unless the client has taken them with LOCK TABLE.
+    /// [`Self::released`] waits until their barriers are lifted and their gates are open.
+    pub fn give_up(&self, locks: &[(u32, Mode)]) {
+        self.release(|_, hold| hold.is_strong_and_implicit() && locks.contains(&(hold.table, hold.mode)));
     }
 
     /// `false` if the transaction has no barrier. It takes no mutex.
@@ -283,7 +319,9 @@ impl SessionLocks {
                     notes.holds.push(hold);
                     continue;
                 }
-                notes.granted.entry(hold.table).and_modify(|modes| *modes &= !bit(hold.mode));
+                if !hold.spares_readers() {
+                    notes.granted.entry(hold.table).and_modify(|modes| *modes &= !bit(hold.mode));
+                }
                 if kept.is_some_and(|kept| at < kept) {
                     notes.kept = notes.kept.map(|kept| kept - 1);
                 }

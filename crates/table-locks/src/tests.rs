@@ -243,6 +243,95 @@ async fn a_replay_keeps_the_locks_and_their_savepoints() {
     assert!(is_free(&other, RowExclusive).await);
 }
 
+const DRAIN: Duration = Duration::from_secs(1);
+const READ: [(u32, Mode); 1] = [(TABLE, AccessShare)];
+
+async fn hold_back(session: &SessionLocks) -> bool {
+    session.hold_back_blocks(&[TABLE], DRAIN).await.unwrap()
+}
+
+/// Whether a pure reader gets through without a wait.
+fn is_readable(session: &SessionLocks) -> bool {
+    let noted = session.note_to_read(&READ, Timestamp::MAX);
+    session.end_transaction();
+    noted == Noted::Held
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_requests_that_the_client_has_not_made_are_given_up() {
+    let (cluster, [holder, other, writer, _]) = sessions();
+    lock(&holder, ShareUpdateExclusive).await;
+    let options = Options { wait: Wait::Drain(DRAIN), fence: Fence::Always, timeout: None };
+    assert!(holder.lock(&[(TABLE, Exclusive)], options).await.unwrap());
+    assert_eq!(writer.note(&[(TABLE + 1, RowExclusive)], Timestamp::MAX), Noted::Held);
+    assert!(!holder.lock(&[(TABLE + 1, Exclusive)], options).await.unwrap());
+    assert_eq!(holder.strong_locks(), [(TABLE, Exclusive), (TABLE + 1, Exclusive)]);
+
+    holder.give_up(&[(TABLE, ShareUpdateExclusive), (TABLE, Exclusive), (TABLE + 1, Exclusive)]);
+    holder.released().await;
+    assert!(holder.strong_locks().is_empty());
+    assert_eq!(cluster.barriers.lock().len(), 1);
+    assert_eq!(other.note(&[(TABLE, RowExclusive), (TABLE + 1, RowExclusive)], Timestamp::MAX), Noted::Held);
+    assert!(!is_free(&other, ShareUpdateExclusive).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn blocks_are_held_back_and_pure_readers_are_not() {
+    let (cluster, [ddl, open, remote, local]) = sessions();
+    lock(&open, AccessShare).await;
+    for is_granted in [false, true] {
+        assert_eq!(hold_back(&ddl).await, is_granted);
+        for other in [&remote, &local] {
+            assert!(is_readable(other));
+            assert!(!is_free(other, AccessShare).await);
+        }
+        // A pure reader that is under way holds nothing up.
+        assert_eq!(remote.note_to_read(&READ, Timestamp::MAX), Noted::Held);
+        end(&open).await;
+    }
+    assert!(cluster.barriers.lock().is_empty());
+    assert_eq!(ddl.strong_locks(), [(TABLE, AccessExclusive)]);
+    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    ddl.released().await;
+    assert!(is_free(&remote, AccessShare).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn holding_back_blocks_does_not_stand_for_a_real_lock() {
+    let (_cluster, [ddl, reader, ..]) = sessions();
+    assert!(hold_back(&ddl).await);
+    assert!(!ddl.holds(TABLE, AccessExclusive));
+    ddl.set_savepoints(1);
+    lock(&ddl, AccessExclusive).await;
+    assert!(!is_readable(&reader));
+    let options = Options { wait: Wait::Block, fence: Fence::Never, timeout: None };
+    let mut reading = reader.lock_to_read(&READ, options);
+    assert!(waits(&mut reading).await);
+    ddl.rollback_to(1);
+    reading.await.unwrap();
+    assert!(!is_free(&reader, AccessShare).await);
+
+    lock(&ddl, AccessExclusive).await;
+    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    ddl.released().await;
+    assert!(ddl.holds(TABLE, AccessExclusive));
+    assert!(!is_readable(&reader));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_request_goes_before_the_weak_ones_that_wait_for_the_first() {
+    let (_cluster, [ddl, open, remote, local]) = sessions();
+    lock(&open, AccessShare).await;
+    assert!(!hold_back(&ddl).await);
+    let mut writing = pin!(futures::future::join(lock(&remote, RowExclusive), lock(&local, RowExclusive)));
+    assert!(waits(&mut writing).await);
+    assert!(lock_with(&ddl, Exclusive, Wait::Drain(DRAIN)).await.unwrap());
+    ddl.give_up(&[(TABLE, AccessExclusive)]);
+    assert!(waits(&mut writing).await);
+    end(&ddl).await;
+    writing.await;
+}
+
 /// Whether a weak and a strong request that begin together are both granted.
 async fn are_both_granted() -> bool {
     let node = add_node(&Arc::default());
@@ -275,7 +364,7 @@ fn conflicting_requests_are_never_granted_together_and_one_always_is() {
         let requests = [(0, AccessExclusive), (1, Share), (2, RowExclusive)].map(|(node, mode)| {
             let owner = Owner { node: NodeId(node), process: ProcessId(1), pid: node as i32 };
             let ticket = tickets.remove(choices.choose(tickets.len()));
-            Request { id: RequestId { owner, number: 1 }, table: TABLE, mode, ticket }
+            Request { id: RequestId { owner, number: 1 }, table: TABLE, mode, ticket, spares_readers: false }
         });
         let mut queues: [Queue; 3] = Default::default();
         let is_granted = |queues: &[Queue; 3], at: usize, of: usize| {

@@ -7,10 +7,12 @@ use sql::Statement;
 use sql::statement::CopyWhat;
 
 use super::portal::Bound;
+use super::replay::ReplayState;
 use super::run::guard;
 use super::{Block, Session};
 use crate::conflict::serialization_failure;
 use crate::planted::{self, Bug};
+use crate::state::Tx;
 use crate::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
 
 impl Session {
@@ -74,8 +76,14 @@ impl Session {
         let Some(weak) = bound.weak_locks.get() else { return Ok(false) };
         let (before, cancel, deadline) =
             (self.versions(), self.shared.cancel.clone(), self.statement_deadline());
+        let is_pure = self.is_pure_reader(bound);
         let mut locker = self.locker()?;
-        let locking = locker.finish_weak(weak, noted, Wait::Block, runs);
+        let locking = async {
+            match is_pure {
+                true => locker.finish_reading(weak, noted).await,
+                false => locker.finish_weak(weak, noted, Wait::Block, runs).await,
+            }
+        };
         if cancel.is_running() {
             locking.await?;
         } else {
@@ -86,6 +94,27 @@ impl Session {
             locked?;
         }
         Ok(self.versions().version != before.version)
+    }
+
+    /// Whether a statement only reads, and a change of its tables cannot fail its transaction afterwards.
+    fn is_pure_reader(&self, bound: &Bound) -> bool {
+        let stores = matches!(bound.statement, Some(Statement::CreateTableAs(_) | Statement::Refresh(_)));
+        if stores || bound.plan().is_none_or(|query| query.writes) {
+            return false;
+        }
+        if self.shared.is_read_only() || self.shared.is_read_committed() {
+            return true;
+        }
+        let is_last = if self.is_nested {
+            // The client's statement is one that guards none of its reads.
+            !self.log.wanted
+        } else if self.shared.cancel.is_running() {
+            self.autocommit && self.log.barred.is_none()
+        } else {
+            // Parse, Describe or Bind: Execute decides.
+            self.block == Block::Implicit && self.log.replay_state == ReplayState::Complete
+        };
+        is_last && self.tx.as_ref().is_some_and(Tx::changes_nothing)
     }
 
     /// Before a commit of a transaction with barriers (K6).

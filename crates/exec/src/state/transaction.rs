@@ -53,6 +53,8 @@ pub(crate) struct Tx {
     linked: HashSet<DescriptorId>,
     /// The tables whose barriers are in the read set (K5).
     pub guarded: HashSet<u32>,
+    /// A pure reader may have gone without its table locks.
+    pub has_passed: bool,
     pub deferred: Arc<Mutex<Deferred>>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
@@ -149,6 +151,7 @@ impl Tx {
             planned: HashSet::default(),
             linked: HashSet::default(),
             guarded: HashSet::default(),
+            has_passed: false,
             deferred: Arc::default(),
             discarded: Vec::new(),
             savepoints: Vec::new(),

@@ -142,6 +142,29 @@ impl Locker<'_> {
         Ok(())
     }
 
+    /// [`Locker::finish_weak`] for a pure reader. It passes requests that only hold back blocks, without a lock.
+    pub async fn finish_reading(&mut self, weak: &WeakLocks, noted: Noted) -> Result<()> {
+        if noted == Noted::HeldLate {
+            // The client may have been told the columns, and nothing has kept them from changing since.
+            return match self.tx.has_passed {
+                true => Ok(()),
+                false => self.finish_weak(weak, noted, Wait::Block, false).await,
+            };
+        }
+        self.tx.has_passed = true;
+        let session = &self.shared.table_locks;
+        if session.note_to_read(&weak.locks, self.tx.txn.read_ts()) != Noted::Blocked {
+            return Ok(());
+        }
+        {
+            let _span = base::trace::span(base::trace::Kind::LockWait);
+            let options = self.options(Wait::Block, Fence::Never);
+            session.lock_to_read(&weak.locks, options).await.map_err(|error| self.explain(error))?;
+        }
+        self.catch_up_if_valid().await?;
+        self.tx.follow_catalog().await
+    }
+
     /// K6: checks that the transaction's barriers stand, and lets its commit validate that.
     pub async fn check_barriers(&mut self) -> std::result::Result<(), LostLock> {
         if planted::on(Bug::CommitAfterLift) {
