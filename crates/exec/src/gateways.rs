@@ -52,6 +52,9 @@ pub trait Gateways: Send + Sync {
     /// The locks of all other nodes, and the row locks of this one.
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;
 
+    /// [`crate::Node::writers_here`] of each other node that answers at once.
+    fn writers(&self, tables: Vec<u32>) -> BoxFuture<'_, Vec<(NodeId, Vec<(i32, i64)>)>>;
+
     /// Calls [`crate::Node::hear_advisory_requests`] at all other nodes that can be reached. Returns their answers.
     fn announce(&self, announcement: Announcement) -> BoxFuture<'_, Vec<Usage>>;
 }

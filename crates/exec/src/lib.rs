@@ -72,6 +72,7 @@ pub mod node;
 mod node_catalog;
 pub mod notify;
 mod observer;
+mod open_writers;
 mod operators;
 pub mod planted;
 mod plpgsql;

@@ -64,6 +64,7 @@ const MODULES: &Table = &[
             "node_catalog",
             "notify",
             "observer",
+            "open_writers",
             "planted",
             "pushdown",
             "replay_metrics",

@@ -471,6 +471,7 @@ impl Session {
         if self.block == Block::None {
             self.block = Block::Implicit;
             self.began = self.node.now();
+            self.shared.set_began(self.began);
             let (read_only, follower) =
                 self.shared.change_settings(|s| (s.fast().read_only, s.fast().follower_reads));
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);

@@ -1,7 +1,7 @@
 //! [`SessionShared`]: the part of a session that other sessions may see, and that its statements share.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use base::TxnId;
@@ -91,6 +91,8 @@ pub struct SessionShared {
     pub(crate) call_stack: super::call_stack::CallStack,
     /// The current transaction, or the last one.
     txn: Mutex<Option<TxnId>>,
+    /// See [`SessionShared::began`].
+    began: AtomicI64,
     temporary: OnceLock<DescriptorId>,
     /// See [`SessionShared::is_read_only`].
     pub(super) read_only: AtomicBool,
@@ -148,6 +150,7 @@ impl SessionShared {
             call_stack: Default::default(),
             compiled: Default::default(),
             txn: Mutex::default(),
+            began: AtomicI64::new(0),
             temporary: OnceLock::new(),
             read_only: AtomicBool::new(false),
             isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
@@ -190,6 +193,15 @@ impl SessionShared {
 
     pub(crate) fn set_txn(&self, txn: TxnId) {
         *self.txn.lock() = Some(txn);
+    }
+
+    /// When the current or last transaction began. No two of the session have the same time, even if the clock stands.
+    pub(crate) fn began(&self) -> i64 {
+        self.began.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_began(&self, now: i64) {
+        self.began.store(now.max(self.began() + 1), Ordering::Relaxed);
     }
 
     /// The id of the session's temporary schema. `None` until a transaction that made an object in it has committed.

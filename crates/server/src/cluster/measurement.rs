@@ -23,6 +23,8 @@ pub enum Measurement {
     ResetCounters(Vec<CounterFilter>),
     /// [`NodeLocks`]: the locks of the node.
     Locks,
+    /// `Vec<(i32, i64)>`: the open writers of these tables.
+    Writers(Vec<u32>),
 }
 
 impl Measurement {
@@ -41,6 +43,7 @@ impl Measurement {
                 let (advisory_waits, tables) = (sql.advisory_waits_here(), sql.table_locks.statuses());
                 encode(&NodeLocks { rows: store.row_locks(), advisory_waits, tables })
             }
+            (Measurement::Writers(tables), Some(sql)) => encode(&sql.writers_here(&tables)),
         }
     }
 }
