@@ -113,6 +113,10 @@ pub trait Sink: Send {
     fn complete(&mut self, completion: &Completion);
     /// NoticeResponse.
     fn notice(&mut self, severity: Severity, notice: &Error);
+    /// NoticeResponse for a notice of [`SessionShared::tell`](crate::state::SessionShared::tell), which is no result.
+    fn tell(&mut self, notice: &Error) {
+        self.notice(Severity::Notice, notice);
+    }
     /// ParameterStatus: a reported setting changed.
     fn parameter(&mut self, name: &str, value: &str);
     /// NotificationResponse.

@@ -9,12 +9,14 @@
 //! As in PostgreSQL, answers are written at ReadyForQuery, Flush, an error and the start of COPY FROM, and when the buffer
 //! is full. Drivers rely on this: psycopg takes a result that arrives earlier for that of the pipeline's last query.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use datum::Error;
 use datum::error::sqlstate;
 use exec::api::{ClientGone, Completion, Format};
+use exec::state::SessionShared;
 use exec::{CancelHandle, Session, Sink as _, TxnStatus};
 use pgwire::messages::extendedquery::{Bind, Describe, Parse};
 use pgwire::messages::startup::{Authentication, BackendKeyData, SecretKey};
@@ -29,6 +31,7 @@ use crate::handshake::Authenticated;
 use crate::registry::Entry;
 use crate::sink::ClientSink;
 use crate::watched::Watched;
+use crate::wire::Wire;
 
 /// While a statement runs, at most this many bytes of the next messages are read.
 const READ_AHEAD_BYTES: usize = 64 << 10;
@@ -55,7 +58,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     };
     greet(&mut sink, &session, &entry);
     let framer = Framer::new(gateway.config.statement_bytes_max);
-    let cancel = session.cancel_handle();
+    let (cancel, shared, wire) = (session.cancel_handle(), session.shared().clone(), sink.wire.clone());
     let (drain, terminate) = (Watched::new(&gateway.drain), Watched::new(&gateway.terminate));
     let mut connection = Connection {
         gateway,
@@ -63,7 +66,9 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         buf,
         framer,
         sink,
+        wire,
         session,
+        shared,
         cancel,
         drain,
         terminate,
@@ -77,7 +82,9 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
             connection.sink.out.error(ErrorSeverity::Fatal, &error);
         }
     }
-    let Connection { session, mut sink, .. } = connection;
+    let Connection { session, mut sink, shared, .. } = connection;
+    // What the session holds must not wait for a slow client.
+    drop(shared);
     // Roll back before the client sees the end of the connection, so that its next connection finds no locks of this
     // one.
     session.close().await;
@@ -118,10 +125,11 @@ impl From<ClientGone> for Closing {
     }
 }
 
-/// Runs a call of the session. Cancels it if the client disconnects.
+/// Runs a call of the session. Passes on what it tells meanwhile, and cancels it if the client disconnects.
 macro_rules! watched {
     ($self:ident, $call:expr) => {{
         let (cancel, reader, buf) = (&$self.cancel, &mut $self.reader, &mut $self.buf);
+        let (wire, shared, encoding) = (&$self.wire, &*$self.shared, $self.sink.out.encoding);
         let mut call = $call;
         tokio::select! {
             biased;
@@ -131,7 +139,13 @@ macro_rules! watched {
                 // Its result still counts, because a commit in progress is not stopped. No further message is read.
                 call.await
             }
-            () = disconnected(reader, buf) => {
+            () = async {
+                tokio::select! {
+                    biased;
+                    () = disconnected(reader, buf) => {}
+                    () = wire.pass_notices(shared, encoding) => {}
+                }
+            } => {
                 cancel.terminate(exec::cancel::Reason::Terminate);
                 let _ = call.await;
                 return Err(Closing::Quiet);
@@ -146,7 +160,10 @@ struct Connection<'a, R, W> {
     buf: BytesMut,
     framer: Framer,
     sink: ClientSink<W>,
+    /// The sink's, for the time when a call of the session has borrowed the sink.
+    wire: Wire<W>,
     session: Session,
+    shared: Arc<SessionShared>,
     cancel: CancelHandle,
     drain: Watched<'a>,
     terminate: Watched<'a>,

@@ -17,6 +17,7 @@ mod sink;
 mod startup;
 mod text;
 mod watched;
+mod wire;
 
 use std::sync::Arc;
 

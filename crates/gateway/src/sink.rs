@@ -9,10 +9,11 @@ use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::copy::CopyDone;
 use pgwire::messages::response::NotificationResponse;
 use pgwire::messages::startup::ParameterStatus;
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWrite;
 
 use crate::error::notice_response;
 use crate::out::Out;
+use crate::wire::Wire;
 
 /// The buffer is written when it has this many bytes, so that a large result is never in memory as a whole.
 const WRITE_BYTES: usize = 64 << 10;
@@ -24,7 +25,8 @@ const KEEP_BYTES: usize = 256 << 10;
 pub struct ClientSink<W> {
     /// Messages that have not been written yet.
     pub out: Out,
-    writer: W,
+    /// Where they go.
+    pub wire: Wire<W>,
     /// Whether to send RowDescription before rows, as the simple protocol does.
     pub describe_rows: bool,
     /// The next row is the result of a FunctionCall.
@@ -40,7 +42,7 @@ impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
     pub fn new(writer: W) -> ClientSink<W> {
         ClientSink {
             out: Out::default(),
-            writer,
+            wire: Wire::new(writer),
             describe_rows: false,
             is_function_call: false,
             failed: None,
@@ -54,8 +56,7 @@ impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
     /// If the client has disconnected.
     pub async fn flush(&mut self) -> Result<(), ClientGone> {
         if !self.out.buf.is_empty() {
-            self.writer.write_all(&self.out.buf).await.map_err(|_| ClientGone)?;
-            self.writer.flush().await.map_err(|_| ClientGone)?;
+            self.wire.write(&self.out.buf).await?;
             if self.out.buf.capacity() > KEEP_BYTES {
                 self.out.buf = BytesMut::new();
             } else {
@@ -89,7 +90,7 @@ impl<W: AsyncWrite + Unpin + Send> ClientSink<W> {
     /// Closes the connection.
     pub async fn shutdown(&mut self) {
         let _ = self.flush().await;
-        let _ = self.writer.shutdown().await;
+        self.wire.shutdown().await;
     }
 }
 

@@ -777,6 +777,9 @@ impl Session {
 
     /// Sends collected notices and changed settings to the client.
     fn flush_notices(&mut self, sink: &mut dyn Sink) {
+        for notice in self.shared.take_told() {
+            sink.tell(&notice);
+        }
         for (severity, notice) in std::mem::take(&mut *self.shared.notices.lock()) {
             sink.notice(severity, &notice);
         }

@@ -27,6 +27,7 @@ mod shared;
 mod signals;
 pub(crate) mod snapshot;
 mod statement;
+mod told;
 pub(crate) mod transaction;
 mod transaction_ids;
 

@@ -72,6 +72,7 @@ pub struct SessionShared {
     audited: AtomicBool,
     settings: Mutex<Settings>,
     pub(crate) notices: Mutex<Vec<(Severity, Error)>>,
+    pub(super) told: super::told::Told,
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub(crate) frame: Mutex<Option<SettingsFrame>>,
     pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
@@ -136,6 +137,7 @@ impl SessionShared {
             audited: AtomicBool::new(settings.fast().audit != Classes::default()),
             settings: Mutex::new(settings),
             notices: Mutex::default(),
+            told: Default::default(),
             frame: Mutex::default(),
             currval: Mutex::default(),
             domains: crate::domains::DomainCache::default(),
@@ -321,18 +323,21 @@ impl SessionShared {
     }
 
     pub(crate) fn notice(&self, severity: Severity, notice: Error) {
+        if self.shows(severity) {
+            self.notices.lock().push((severity, notice));
+        }
+    }
+
+    /// Whether the client wants notices of this severity.
+    pub(super) fn shows(&self, severity: Severity) -> bool {
         let level = self.settings.lock().get("client_min_messages").unwrap_or_default();
-        let shown = match level.as_str() {
+        match level.as_str() {
             "error" | "fatal" | "panic" => severity == Severity::Info,
             "warning" => matches!(severity, Severity::Info | Severity::Warning),
             "log" => severity != Severity::Debug,
             level if level.starts_with("debug") => true,
             _ => !matches!(severity, Severity::Log | Severity::Debug),
-        };
-        if !shown {
-            return;
         }
-        self.notices.lock().push((severity, notice));
     }
 
     /// The session's roles.

@@ -335,6 +335,23 @@ async fn last_value_includes_values_of_other_nodes() {
 }
 
 #[tokio::test]
+async fn what_a_statement_tells_is_no_result_for_a_replay() {
+    let world = World::new().await;
+    let (mut a, mut b) = (world.client().await, world.client().await);
+    let notice = || datum::Error::new(datum::error::sqlstate::SUCCESSFUL_COMPLETION, "waiting");
+    a.run("CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)").await;
+    a.run("BEGIN").await;
+    a.session.shared().tell(notice());
+    assert!(a.run("SELECT count(*) FROM t WHERE n >= 0").await.contains("waiting"));
+    b.run("UPDATE t SET n = 1 WHERE k = 1").await;
+    assert_eq!(a.run("INSERT INTO t VALUES (3, 0); COMMIT").await, "INSERT 0 1\nCOMMIT\n");
+
+    a.run("SET client_min_messages = warning").await;
+    a.session.shared().tell(notice());
+    assert!(!a.run("SELECT 1").await.contains("waiting"));
+}
+
+#[tokio::test]
 async fn notifications_arrive_after_commit() {
     let world = World::new().await;
     let (mut a, mut b) = (world.client().await, world.client().await);

@@ -63,6 +63,21 @@ fn answers_are_as_recorded() {
     assert!(differ.is_empty(), "\n{}", differ.join("\n"));
 }
 
+#[test]
+fn what_a_statement_tells_arrives_while_it_runs() {
+    let script = "Connect 3.0 user=postgres database=postgres\n\nQuery 'SELECT 1; SELECT pg_sleep(60)'\n";
+    let said = world::with_node(async |node| {
+        let telling = async {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            let notice = datum::Error::new(datum::error::sqlstate::SUCCESSFUL_COMPLETION, "waiting");
+            node.sessions()[0].tell(notice);
+        };
+        tokio::join!(run(script, node.clone()), telling).0
+    });
+    // The answer to the first statement is not written early.
+    assert!(said.ends_with("pg_sleep(60)'\n    NOTICE 00000: waiting\n    (silence)\n"), "{said}");
+}
+
 fn differs(file: &Path, record_from: Option<&str>) -> Option<String> {
     let mut recorded = std::fs::read_to_string(file).unwrap();
     if let Some(addr) = record_from {

@@ -138,6 +138,10 @@ impl Sink for Recorder<'_> {
         self.sink.notice(severity, notice);
     }
 
+    fn tell(&mut self, notice: &Error) {
+        self.sink.tell(notice);
+    }
+
     fn parameter(&mut self, name: &str, value: &str) {
         self.sink.parameter(name, value);
     }
