@@ -3,6 +3,7 @@
 use base::NodeId;
 use datum::Error;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
+use system_views::IndexBuild;
 
 use crate::advisory::{Announcement, Usage};
 use crate::blocking::BusySession;
@@ -51,6 +52,9 @@ pub trait Gateways: Send + Sync {
 
     /// The locks of all other nodes, and the row locks of this one.
     fn locks(&self) -> BoxFuture<'_, Gathered<NodeLocks>>;
+
+    /// The index builds of all other nodes.
+    fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>>;
 
     /// [`crate::Node::writers_here`] of each other node that answers at once.
     fn writers(&self, tables: Vec<u32>) -> BoxFuture<'_, Vec<(NodeId, Vec<(i32, i64)>)>>;

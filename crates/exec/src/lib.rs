@@ -116,6 +116,7 @@ pub use node::{Node, NodeConfig, NodeParts};
 pub use observer::{KeyNames, Observer, Roles};
 pub use session::Session;
 pub use status::QUERY_BYTES_MAX;
+pub use system_views::IndexBuild;
 pub use time::to_postgres;
 
 #[doc(hidden)]

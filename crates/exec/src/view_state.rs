@@ -74,6 +74,11 @@ pub(crate) async fn gather(
             session.measure(Measurement::Locks).await?;
             report.locks = session.measurements(|known| known.locks.clone());
         }
+        Topic::IndexBuilds => {
+            let answers = node.index_builds().await;
+            report.index_builds = answers.found;
+            session.warn_of(&answers.missing, "its rows are missing");
+        }
         Topic::Sizes => {
             session
                 .measure(only.map_or(Measurement::DatabaseSize(database), Measurement::RelationSize))

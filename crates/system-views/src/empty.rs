@@ -69,7 +69,6 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_PROGRESS_BASEBACKUP, none),
     virtual_table(&PG_STAT_PROGRESS_CLUSTER, none),
     virtual_table(&PG_STAT_PROGRESS_COPY, none),
-    virtual_table(&PG_STAT_PROGRESS_CREATE_INDEX, none),
     virtual_table(&PG_STAT_PROGRESS_VACUUM, none),
     virtual_table(&PG_STAT_RECOVERY_PREFETCH, none),
     virtual_table(&PG_STAT_REPLICATION, none),

@@ -22,6 +22,7 @@ mod enums;
 mod extensions;
 mod functions;
 mod grants;
+mod index_builds;
 mod information_schema;
 mod inheritance;
 mod legacy_objects;
@@ -61,6 +62,7 @@ pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
 pub use empty::TABLES as EMPTY_TABLES;
 pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name};
+pub use index_builds::IndexBuild;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
@@ -104,6 +106,7 @@ impl VirtualTable {
             "pg_locks" => &[Topic::Locks],
             "pg_stat_activity" if uses("wait_event_type") || uses("wait_event") => &[Topic::WaitingSessions],
             "pg_stat_activity" | "pg_stat_gssapi" => &[Topic::Sessions],
+            "pg_stat_progress_create_index" => &[Topic::IndexBuilds],
             "pg_stat_database" => &[Topic::Sessions, Topic::DatabaseCounters],
             "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_stat_all_indexes" | "pg_stat_user_indexes" => {
                 &[Topic::RelationCounters]
@@ -141,6 +144,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     enums::TABLES,
     extensions::TABLES,
     grants::TABLES,
+    index_builds::TABLES,
     information_schema::TABLES,
     inheritance::TABLES,
     locks::TABLES,

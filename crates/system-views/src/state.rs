@@ -9,7 +9,7 @@ use base::map::HashMap;
 use catalog::DescriptorId;
 use proto::SessionStatus;
 
-use crate::CounterReport;
+use crate::{CounterReport, IndexBuild};
 
 /// The session that reads a table, and its node. Only the tables that show a list ask for it.
 pub trait SessionState: datum::expr::Session {
@@ -132,6 +132,8 @@ pub enum Topic {
     WaitingSessions,
     /// The locks.
     Locks,
+    /// The progress of index builds.
+    IndexBuilds,
     /// The sizes of the relations of the session's database.
     Sizes,
     /// The last values of the sequences of that database.
@@ -157,6 +159,8 @@ pub struct ClusterReport {
     pub sessions: Vec<SessionStatus>,
     /// The locks.
     pub locks: Arc<Vec<Lock>>,
+    /// The index builds.
+    pub index_builds: Vec<IndexBuild>,
     /// The bytes of relations.
     pub sizes: Arc<HashMap<DescriptorId, u64>>,
     /// The last value of each sequence that has given one, if the current user may read it.

@@ -15,7 +15,7 @@ use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
 use crate::dml::{RowWriter, exclusion, unique, violation, writer::Entry};
 use crate::operators::Cx;
-use crate::state::FixedRole;
+use crate::state::{BlockingBuild, FixedRole};
 
 impl Ddl<'_> {
     /// CREATE INDEX.
@@ -136,7 +136,9 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
     let (mut prefixes, mut memory) = (HashSet::default(), cx.state.memory.reservation());
+    let mut shown = BlockingBuild::begin(table, index, cx.session());
     while let Some(rows) = scan.next(cx).await? {
+        shown.next_rows(rows.len());
         if let Some(inverted) = layout.inverted.iter().find(|i| i.id == index) {
             for row in rows.rows() {
                 let change = std::iter::once((None, Some(row)));

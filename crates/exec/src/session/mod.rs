@@ -761,6 +761,8 @@ impl Session {
     }
 
     fn note_idle(&self) {
+        // The commit of an implicit transaction can come after its last statement.
+        self.shared.show_build(None);
         let now = self.node.now();
         let state = match self.status() {
             TxnStatus::Idle => "idle",

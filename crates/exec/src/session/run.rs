@@ -106,6 +106,7 @@ impl Session {
                 tx.txn.note_pause();
             }
         }
+        self.shared.show_build(None);
         self.flush_notices(&mut recorder);
         let after = clock.monotonic();
         let took = after.saturating_sub(before);

@@ -7,6 +7,7 @@
 //! | `StatementSession` | one statement; its expressions see the session through it |
 
 mod async_operation;
+mod build_progress;
 pub(crate) mod call_stack;
 mod catalog_queries;
 mod current_of;
@@ -31,6 +32,7 @@ mod told;
 pub(crate) mod transaction;
 mod transaction_ids;
 
+pub(crate) use build_progress::{BlockingBuild, BuildProgress};
 pub(crate) use catalog_queries::{CatalogQueries, CatalogQuery};
 pub use current_of::CursorPosition;
 pub(crate) use fixed_role::FixedRole;

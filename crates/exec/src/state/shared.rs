@@ -73,6 +73,7 @@ pub struct SessionShared {
     settings: Mutex<Settings>,
     pub(crate) notices: Mutex<Vec<(Severity, Error)>>,
     pub(super) told: super::told::Told,
+    pub(super) build: super::build_progress::ShownBuild,
     /// The settings at the start of the transaction, and those that apply if it commits.
     pub(crate) frame: Mutex<Option<SettingsFrame>>,
     pub(crate) currval: Mutex<HashMap<DescriptorId, i64>>,
@@ -138,6 +139,7 @@ impl SessionShared {
             settings: Mutex::new(settings),
             notices: Mutex::default(),
             told: Default::default(),
+            build: Default::default(),
             frame: Mutex::default(),
             currval: Mutex::default(),
             domains: crate::domains::DomainCache::default(),

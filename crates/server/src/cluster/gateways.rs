@@ -11,7 +11,7 @@ use exec::counters::{CounterFilter, NodeCounters};
 use exec::jobs::Job;
 use exec::locks::NodeLocks;
 use exec::statement_stats::{StatementKey, StatementReport};
-use exec::{AdvisoryAnnouncement, AdvisoryUsage, Gathered};
+use exec::{AdvisoryAnnouncement, AdvisoryUsage, Gathered, IndexBuild};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{BoxFuture, Notification, SessionSignal, SessionStatus};
@@ -136,6 +136,13 @@ impl exec::Gateways for OtherGateways {
                 all.tables.extend(locks.tables);
             }
             Gathered { found: all, missing: answers.missing }
+        })
+    }
+
+    fn index_builds(&self) -> BoxFuture<'_, Gathered<Vec<IndexBuild>>> {
+        Box::pin(async move {
+            let all = self.0.peers.ask_all::<Vec<IndexBuild>>(&Call::Measure(Measurement::IndexBuilds)).await;
+            all.map(|all| all.into_iter().flat_map(|(_, builds)| builds).collect())
         })
     }
 

@@ -25,6 +25,8 @@ pub enum Measurement {
     Locks,
     /// `Vec<(i32, i64)>`: the open writers of these tables.
     Writers(Vec<u32>),
+    /// `Vec<IndexBuild>`: the progress of the index builds of its sessions.
+    IndexBuilds,
 }
 
 impl Measurement {
@@ -44,6 +46,7 @@ impl Measurement {
                 encode(&NodeLocks { rows: store.row_locks(), advisory_waits, tables })
             }
             (Measurement::Writers(tables), Some(sql)) => encode(&sql.writers_here(&tables)),
+            (Measurement::IndexBuilds, Some(sql)) => encode(&sql.index_builds_here()),
         }
     }
 }
