@@ -160,7 +160,8 @@ impl Session {
         match (job.state, &job.error) {
             (State::Succeeded, _) => Ok(job_rows::finished(&job, &self.node.backups()?.totals(&job)?)),
             (State::Paused, _) => {
-                Err(stopped("paused")
+                let why = job.activity.as_ref().map_or_else(String::new, |why| format!(": {why}"));
+                Err(stopped(&format!("paused{why}"))
                     .hint(format!("RESUME JOB {id} continues it, and CANCEL JOB {id} ends it.")))
             }
             (_, Some(error)) => Err(error.clone().within(format!("job {id}"))),
