@@ -62,6 +62,25 @@ pub struct Piece {
     pub files: Vec<FileRef>,
 }
 
+impl Piece {
+    /// Whether these pieces cover the keyspace, and each has only files of its own span, in order.
+    pub fn are_whole(pieces: &[Piece]) -> bool {
+        let mut end = &Key::MIN;
+        for Piece { span, files } in pieces {
+            let is_inside =
+                |file: &FileRef| span.start <= file.first && file.first <= file.last && file.last < span.end;
+            if span.start != *end
+                || !files.iter().all(is_inside)
+                || !files.is_sorted_by(|a, b| a.last <= b.first)
+            {
+                return false;
+            }
+            end = &span.end;
+        }
+        *end == Key::MAX
+    }
+}
+
 /// A data file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FileRef {
@@ -124,23 +143,6 @@ impl Manifest {
         self.pieces.iter().flat_map(|piece| &piece.files)
     }
 
-    /// Whether the pieces cover the keyspace, and each has only files of its own span, in order.
-    pub fn is_whole(&self) -> bool {
-        let mut end = &Key::MIN;
-        for Piece { span, files } in &self.pieces {
-            let is_inside =
-                |file: &FileRef| span.start <= file.first && file.first <= file.last && file.last < span.end;
-            if span.start != *end
-                || !files.iter().all(is_inside)
-                || !files.is_sorted_by(|a, b| a.last <= b.first)
-            {
-                return false;
-            }
-            end = &span.end;
-        }
-        *end == Key::MAX
-    }
-
     pub(crate) fn encode(&self, key: Option<&ChainKey>) -> Bytes {
         let raw = postcard::to_allocvec(self).expect("postcard takes all of its types");
         let encryption = key.map(|key| (key.derivation, sealing::random()));
@@ -193,7 +195,7 @@ impl Manifest {
         if manifest.name != *name {
             return Err(malformed());
         }
-        if !manifest.is_whole() {
+        if !Piece::are_whole(&manifest.pieces) {
             return Err(damaged(&file, "its files do not cover all keys"));
         }
         Ok((manifest, key))

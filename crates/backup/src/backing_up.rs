@@ -13,7 +13,7 @@ mod selection;
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup_files::{ChainKey, Collection, Keyring, LayerName, Manifest, Totals};
+use backup_files::{ChainKey, Collection, Keyring, LayerName, Manifest, Piece, Totals};
 use base::{Span, Timestamp};
 use bytes::Bytes;
 use catalog::backup::Scope;
@@ -289,13 +289,15 @@ impl Service {
             events: selection.events.clone(),
         };
         self.write_catalog(collection, details, &selection, &mut manifest).await?;
-        let outputs = job.outputs().await?;
-        let transactions = outputs.iter().map(|output| Ok(decode::<Output>(output)?.transactions));
-        manifest
-            .events
-            .extend(events::of_transactions(transactions.collect::<Result<Vec<_>>>()?, &selection.names));
+        let (mut pieces, mut transactions) = (Vec::new(), Vec::new());
+        for output in job.outputs().await? {
+            let output: Output = decode(&output)?;
+            pieces.push(output.piece);
+            transactions.push(output.transactions);
+        }
         // Before the commit, after which nothing would be reverted.
-        add_pieces(&mut manifest.clone(), &outputs)?;
+        require_whole(&pieces)?;
+        manifest.events.extend(events::of_transactions(transactions, &selection.names));
         Ok(Step::Committed {
             manifest: Box::new(manifest),
             warnings: selection.warnings.iter().map(Problem::from).collect(),
@@ -311,10 +313,15 @@ fn add_pieces(manifest: &mut Manifest, outputs: &[Bytes]) -> Result<bool> {
         manifest.sums.join(&sums);
         manifest.totals += totals;
     }
-    if !manifest.is_whole() {
+    require_whole(&manifest.pieces)?;
+    Ok(outputs.len() > 1)
+}
+
+fn require_whole(pieces: &[Piece]) -> Result<()> {
+    if !Piece::are_whole(pieces) {
         return Err(datum::Error::internal("the pieces of the backup do not cover all keys").into());
     }
-    Ok(outputs.len() > 1)
+    Ok(())
 }
 
 fn outcome(details: &Details, totals: Totals, warnings: &[Problem], check: Check) -> Outcome {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use backup_files::{ChainKey, Collection, Keyring, LayerName, Moment};
 use base::Timestamp;
 use catalog::Descriptor;
+use catalog::backup::Scope;
 use datum::error::sqlstate;
 use exec::backups::{
     self, BackedUpObject, Backup, Backups, Caller, Connection, FullBackup, FullBackups, HistoryEvent,
@@ -171,8 +172,11 @@ impl Service {
         };
         let end = match as_of {
             Some(at) => {
-                let catalog = node.catalog_at(at).await?;
-                backup.scope.contents(&catalog).missing.into_iter().next().map_or(Ok(at), Err)?
+                // A moment that is too old fails at once. The session has read its catalog if there are names.
+                if backup.scope == Scope::Cluster {
+                    node.catalog_at(at).await?;
+                }
+                at
             }
             // Above all commits that any node has acknowledged.
             None => whole_microseconds(
