@@ -94,7 +94,8 @@ pub(crate) async fn collect(node: &Arc<Node>) -> datum::Result<Option<Duration>>
     let (notes, ttl) = records(node).await?;
     let (now, commit_max) = (node.env.clock().wall(), nanos(node.config.commit_max));
     let mut next: Option<Duration> = None;
-    let protected = if notes.is_empty() { None } else { protected(node).await? };
+    let is_due = |value: &Bytes| read(value).is_ok_and(|(at, _)| at.saturating_add(ttl) <= now);
+    let protected = if notes.iter().any(|(_, value)| is_due(value)) { protected(node).await? } else { None };
     for (key, value) in notes {
         let (at, span) = read(&value)?;
         let due = at.saturating_add(ttl);
