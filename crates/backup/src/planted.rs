@@ -1,7 +1,5 @@
 //! Planted bugs of backups, which [`base::planted`] explains.
 
-pub use backup_files::planted as files;
-
 base::planted_bugs! {
     /// Against B5: an increment has only the changes of a span that has entered the backup.
     NewSpanFromAfter,
