@@ -31,6 +31,14 @@ def test_everything_returns(single):
         assert holdfast("debug", "check", "--rpc-addr", restored.rpc_addr)[0] == 0
 
 
+def test_nothing_is_restored_into_template0(single):
+    node = single()
+    run(node, "CREATE TABLE t (id int)")
+    run(node, f"BACKUP INTO '{URL}'")
+    for what, option in [("DATABASE holdfast", "new_db_name"), ("TABLE t", "into_db")]:
+        refused(node, "55000", "template0", f"RESTORE {what} FROM LATEST IN '{URL}' WITH {option} = template0")
+
+
 def test_each_moment_can_be_restored(single, folder):
     node, moments = single(), []
     run(node, "CREATE TABLE t (id serial PRIMARY KEY, v text UNIQUE)")

@@ -40,6 +40,12 @@ impl Selection {
                 relations(&source.catalog, options, tables, into_database.as_ref())?
             }
         };
+        let is_cluster = matches!(options.request, Request::Cluster);
+        if !is_cluster && selection.databases.values().any(|name| name == "template0") {
+            let message = "cannot restore into database \"template0\"";
+            return Err(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .detail("It accepts no connections, and must stay empty."));
+        }
         let parts: BTreeMap<_, _> = contents.parts.iter().map(|part| (&part.span, part)).collect();
         let mut storages = BTreeSet::new();
         for id in &selection.objects {
