@@ -10,11 +10,12 @@ use sql::statement::Refresh;
 
 use super::Ddl;
 use crate::dml::RowWriter;
-use crate::operators::Running;
+use crate::operators::{Operator as _, PastQuery, PastScan, Running};
 
 impl Ddl<'_> {
     /// REFRESH MATERIALIZED VIEW. Other sessions read the old rows until the commit, with or without CONCURRENTLY.
-    pub(crate) async fn refresh_view(&mut self, refresh: &Refresh) -> Result<()> {
+    /// `past` is its query, if that runs outside of the transaction.
+    pub(crate) async fn refresh_view(&mut self, refresh: &Refresh, past: Option<PastQuery>) -> Result<()> {
         let old = self.table(refresh.view.id)?;
         if refresh.concurrently {
             self.check_concurrently(&old, refresh.with_data)?;
@@ -27,7 +28,7 @@ impl Ddl<'_> {
         let new = self.put_table(new)?;
         self.discard(keys::storage_span(old.storage_id));
         if refresh.with_data {
-            self.fill(&new, Arc::new(refresh.query.clone()))
+            self.fill_from(&new, Arc::new(refresh.query.clone()), past)
                 .await
                 .map_err(super::rewrite::as_existing_duplicate)?;
         }
@@ -64,13 +65,28 @@ impl Ddl<'_> {
 
     /// Inserts the result of a query into a table with a hidden key. Returns the number of rows.
     pub(super) async fn fill(&mut self, table: &Arc<TableDescriptor>, query: Arc<Query>) -> Result<u64> {
+        self.fill_from(table, query, None).await
+    }
+
+    async fn fill_from(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        query: Arc<Query>,
+        past: Option<PastQuery>,
+    ) -> Result<u64> {
         self.refresh();
         self.tx.add_table_reads(&query.depends_on);
         let mut running = Running::new(query, &self.state.memory);
+        let mut past = past.map(|past| PastScan::new(&past, &self.state));
         let mut cx = self.cx();
         let writer = RowWriter::new(table, &cx)?;
         let mut count = 0;
-        while let Some(batch) = running.next(&mut cx).await? {
+        loop {
+            let next = match &mut past {
+                Some(past) => past.next(&mut cx).await?,
+                None => running.next(&mut cx).await?,
+            };
+            let Some(batch) = next else { return Ok(count) };
             let complete = |mut row: Vec<Datum>| {
                 row.push(Datum::Null);
                 writer.complete(&mut row, &cx);
@@ -81,6 +97,5 @@ impl Ddl<'_> {
             writer.insert(&all, &mut cx).await?;
             count += all.len() as u64;
         }
-        Ok(count)
     }
 }

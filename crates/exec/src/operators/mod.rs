@@ -52,7 +52,7 @@ use sql::plan::{Plan, PlanKind};
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
 pub(crate) use mass_change::SHORT_DRAIN;
 pub(crate) use one_by_one::OneByOne;
-pub(crate) use past_scan::PastQuery;
+pub(crate) use past_scan::{PastQuery, PastScan};
 pub(crate) use routines::{Calls, RoutineRunner, TxHandle};
 pub(crate) use running::Running;
 pub(crate) use stack::Deep;

@@ -17,7 +17,7 @@ pub(crate) struct PastQuery {
 }
 
 /// Runs the query in a transaction of its own, so that nothing goes into the read set of the statement.
-pub(super) struct PastScan {
+pub(crate) struct PastScan {
     running: Running,
     state: StatementState,
     read_ts: Timestamp,

@@ -182,7 +182,12 @@ impl Session {
     pub(super) async fn lock_before_scan(&mut self, bound: &Bound) -> Result<()> {
         let query: &Query = match (&bound.statement, bound.query.as_deref()) {
             (Some(Statement::CreateTableAs(create)), _) if create.with_data => &create.query,
-            (Some(Statement::Refresh(refresh)), _) if refresh.with_data => &refresh.query,
+            (Some(Statement::Refresh(refresh)), _) if refresh.with_data => {
+                if self.refreshes_beside_writers(refresh).await? {
+                    return Ok(());
+                }
+                &refresh.query
+            }
             (_, Some(query))
                 if query.writes && query.nodes().iter().any(|it| it.written_table().is_some()) =>
             {

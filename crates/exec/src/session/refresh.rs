@@ -1,13 +1,21 @@
 //! REFRESH MATERIALIZED VIEW runs as the owner of the view. Otherwise the functions in its query, which the owner has
 //! chosen, would get the privileges of a superuser who refreshes it.
+//!
+//! With CONCURRENTLY, large sources are read outside of the transaction, so their writers cannot defeat it.
 
 use std::sync::Arc;
 
-use datum::{Datum, Result};
+use base::version::Version;
+use catalog::RelationKind;
+use datum::function::Volatility;
+use datum::{Datum, Error, Result};
 use sql::Statement;
 use sql::statement::Refresh;
 
 use super::Session;
+use crate::error::from_txn;
+use crate::hot_rows::Guard;
+use crate::operators::PastQuery;
 use crate::state::FixedRole;
 
 impl Session {
@@ -22,7 +30,62 @@ impl Session {
         ddl.rights().require_owner(refresh.view.id)?;
         let _owner = FixedRole::owner_of(&refresh.view, &ddl.state.session);
         drop(ddl);
+        let past = match self.refreshes_beside_writers(refresh).await? {
+            true => self.fix_sources(refresh).await?,
+            false => None,
+        };
         let mut ddl = self.ddl_context(statement, params).await?;
-        ddl.refresh_view(refresh).await
+        ddl.refresh_view(refresh, past).await
+    }
+
+    /// Whether a REFRESH reads its sources without validating them. READ COMMITTED does so by itself.
+    pub(super) async fn refreshes_beside_writers(&mut self, refresh: &Refresh) -> Result<bool> {
+        let is_wanted = refresh.concurrently && refresh.with_data && !refresh.query.writes;
+        if !is_wanted || !self.node.version.is_active(Version::RELEASE_0_3) {
+            return Ok(false);
+        }
+        let Some(tx) = &mut self.tx else { return Ok(false) };
+        // Another transaction would not see what this one has written.
+        if tx.txn.is_read_committed() || tx.txn.has_writes() || tx.has_ddl() {
+            return Ok(false);
+        }
+        let mut sources = Vec::new();
+        for (id, _) in refresh.query.depends_on.iter().filter(|(id, _)| *id != refresh.view.id) {
+            if tx.catalog.routine_by_id(*id).is_some_and(|it| it.volatility == Volatility::Volatile) {
+                return Ok(false);
+            }
+            sources.extend(tx.catalog.with_descendants(*id));
+        }
+        sources.retain(|table| table.kind == RelationKind::Table && !table.is_partitioned());
+        for table in sources {
+            if crate::builds::is_large(&mut tx.txn, &table, &self.shared).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Moves the snapshot above all commits that any node has acknowledged, and returns the query at that snapshot.
+    /// `None` if the snapshot cannot move.
+    async fn fix_sources(&mut self, refresh: &Refresh) -> Result<Option<PastQuery>> {
+        // A fixed snapshot has no uncertainty interval.
+        let node = self.node.clone();
+        let clock = node.coordinator.clock();
+        tokio::time::sleep(clock.max_offset()).await;
+        let certain = clock.wait_now().await.map_err(|error| from_txn(&error.into()))?;
+        // The plan must still be valid there, and at the commit.
+        let (tx, _) = self.parts()?;
+        tx.add_plan_reads(&refresh.query);
+        tx.txn.catch_up().await?;
+        tx.follow_catalog().await?;
+        let read_ts = tx.txn.read_ts();
+        if read_ts < certain {
+            return Ok(None);
+        }
+        let mut session = self.statement_session();
+        let own = Arc::get_mut(&mut session).ok_or_else(|| Error::internal("a new session is shared"))?;
+        // Rows of the past cannot be locked.
+        (own.guard, own.is_as_of) = (Guard::Nothing, true);
+        Ok(Some(PastQuery { read_ts, query: Arc::new(refresh.query.clone()), session }))
     }
 }
