@@ -123,7 +123,10 @@ async fn tell_schedule(
     now: Timestamp,
 ) -> txn::Result<()> {
     let Some(id) = job.schedule else { return Ok(()) };
-    let Some(mut schedule) = records::get::<Schedule>(txn, keys::schedule(id)).await? else { return Ok(()) };
+    let Some(mut schedule) = records::get::<Schedule>(txn, keys::schedule(id)).await? else {
+        // No schedule will remove the record of this job.
+        return remove_old_records(txn, now).await;
+    };
     let Some(planner) = kinds.planner(&schedule.kind) else { return Ok(()) };
     schedule.running.retain(|running| *running != job.id);
     if job.is_routine {

@@ -14,6 +14,7 @@ mod control;
 mod ending;
 mod error;
 mod keys;
+mod owned;
 mod piece;
 pub mod planted;
 mod protection;
@@ -36,6 +37,7 @@ use txn::{Coordinator, Transaction, TxnOptions};
 
 pub use control::Action;
 pub use error::{Error, Problem, Result};
+pub use owned::OwnedSchedule;
 pub use piece::PieceRun;
 pub use records::{JobId, Schedule, ScheduleId, decode, encode};
 pub use recurrence::Recurrence;
@@ -66,7 +68,7 @@ pub struct Jobs {
     /// Tells the tasks of this node that records have changed.
     changed: watch::Sender<()>,
     /// The schedules as the runner has last read them.
-    known_schedules: parking_lot::Mutex<Vec<Schedule>>,
+    known_schedules: watch::Sender<Vec<Schedule>>,
 }
 
 impl Jobs {
@@ -78,7 +80,7 @@ impl Jobs {
             metrics: metrics.clone(),
             peers: OnceLock::new(),
             changed: watch::Sender::new(()),
-            known_schedules: parking_lot::Mutex::default(),
+            known_schedules: watch::Sender::new(Vec::new()),
         })
     }
 

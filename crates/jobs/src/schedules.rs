@@ -57,9 +57,10 @@ impl Jobs {
             let creating = self.transact(&context, |txn, (new, on_conflict, now)| {
                 Box::pin(async move {
                     let all: Vec<Schedule> = records::scan(txn, keys::all_schedules()).await?;
-                    let count = all.len();
+                    let count = all.iter().filter(|other| other.id.owner().is_none()).count();
                     let schedule = match all.into_iter().find(|other| Some(&other.name) == new.name.as_ref())
                     {
+                        Some(other) if other.id.owner().is_some() => return Err(owned(&other)),
                         Some(mut other) => {
                             if !on_conflict(&mut other).map_err(txn::Error::User)? {
                                 return Ok(None);
@@ -125,7 +126,7 @@ impl Jobs {
 }
 
 impl NewSchedule {
-    fn record(&self, id: ScheduleId, now: Timestamp) -> Schedule {
+    pub(crate) fn record(&self, id: ScheduleId, now: Timestamp) -> Schedule {
         Schedule {
             id,
             name: self.name.clone().unwrap_or_else(|| format!("{}_{}", self.kind.to_lowercase(), id.0)),
@@ -174,9 +175,19 @@ async fn change(txn: &mut Transaction, wanted: &ScheduleRef, action: Action) -> 
     };
     let mut schedule = found
         .ok_or_else(|| refused(sqlstate::UNDEFINED_OBJECT, format!("schedule {shown} does not exist")))?;
+    if action == Action::Cancel && schedule.id.owner().is_some() {
+        return Err(owned(&schedule));
+    }
     if action == Action::Cancel {
         return txn.delete(keys::schedule(schedule.id));
     }
     schedule.is_paused = action == Action::Pause;
     txn.put(keys::schedule(schedule.id), encode(&schedule))
+}
+
+/// The error for a statement that would drop or replace the schedule of a table.
+fn owned(schedule: &Schedule) -> txn::Error {
+    let message = format!("schedule \"{}\" belongs to a table", schedule.name);
+    let error = datum::Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message);
+    txn::Error::User(error.hint("ALTER TABLE ... RESET (ttl) drops it."))
 }

@@ -165,7 +165,12 @@ impl Jobs {
 
     /// The same as this node has last seen them. It needs no quorum.
     pub fn known_schedules(&self) -> Vec<Schedule> {
-        self.known_schedules.lock().clone()
+        self.known_schedules.borrow().clone()
+    }
+
+    /// Tells of each change of [`Jobs::known_schedules`].
+    pub fn watch_schedules(&self) -> tokio::sync::watch::Receiver<Vec<Schedule>> {
+        self.known_schedules.subscribe()
     }
 
     /// The details of the jobs of one kind that have not ended.
