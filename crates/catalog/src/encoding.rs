@@ -492,6 +492,18 @@ mod tests {
     }
 
     #[test]
+    fn row_ttl_is_a_section_that_the_second_release_lacks() {
+        let (plain, mut expiring) = (table(), table());
+        expiring.ttl.set("ttl_expire_after", Some("1 day".to_owned()));
+        let (ttl, expiring) = (expiring.ttl.clone(), Descriptor::Table(expiring.into()));
+        let bytes = encode(&expiring).expect("encodes");
+        let before = encode(&Descriptor::Table(plain.into())).expect("encodes");
+        assert_eq!(bytes, [&before[..], &b"\x32\x01\x10ttl_expire_after\x051 day"[..]].concat());
+        assert!(matches!(decode(&bytes).expect("decodes"), Descriptor::Table(table) if table.ttl == ttl));
+        assert!(unknown_to_second_release(&expiring).expect("encodes").is_some());
+    }
+
+    #[test]
     fn a_role_of_the_first_release_has_no_password() {
         let role = decode(b"\x01\x05\x07\x01a\0\0\0\x01\x01\0\0\x01\x01\x01p\0\0").expect("decodes");
         assert!(matches!(role, Descriptor::Role(role) if role.login && role.password.is_none()));

@@ -79,6 +79,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         materialized: None,
         comments: Vec::new(),
         options: Vec::new(),
+        ttl: Default::default(),
         on_commit: OnCommit::PreserveRows,
     }
 }

@@ -73,6 +73,7 @@ pub fn table() -> TableDescriptor {
         materialized: None,
         comments: vec![(0, "hello".into())],
         options: vec![("fillfactor".into(), "100".into())],
+        ttl: Default::default(),
         on_commit: OnCommit::DeleteRows,
     }
 }

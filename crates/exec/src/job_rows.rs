@@ -86,7 +86,7 @@ pub(crate) fn fields(command: &JobCommand) -> Option<Vec<Field>> {
         C::Backup { .. } | C::Restore { .. } => FINISHED,
         C::CreateSchedule { .. } => NEW_SCHEDULE,
         C::ShowJobs | C::ShowJob { .. } => JOB,
-        C::ShowSchedules | C::ShowSchedule => {
+        C::ShowSchedules | C::ShowBackupSchedules | C::ShowSchedule => {
             return Some(
                 HOLDFAST_SCHEDULES.columns.iter().map(|(name, ty)| Field::computed(name, *ty)).collect(),
             );

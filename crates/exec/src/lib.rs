@@ -82,6 +82,7 @@ pub mod restore;
 pub mod restored_keys;
 mod rmw_prediction;
 mod routines;
+pub mod row_ttl;
 mod sample;
 pub mod sequence;
 pub mod session;
@@ -114,10 +115,10 @@ pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts};
 pub use observer::{KeyNames, Observer, Roles};
-pub use session::Session;
+pub use session::{OwnerSession, Session};
 pub use status::QUERY_BYTES_MAX;
 pub use system_views::IndexBuild;
-pub use time::to_postgres;
+pub use time::{from_postgres, to_postgres};
 
 #[doc(hidden)]
 pub mod testing;

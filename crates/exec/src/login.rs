@@ -113,24 +113,7 @@ impl Node {
         }
         let stored = catalog.default_settings(database.id, role.id);
         let stored: Vec<&(String, String)> = stored.iter().flat_map(|defaults| &defaults.values).collect();
-        let mut settings = Settings::default();
-        if let Some(limit) = self.config.slow_after {
-            settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
-        }
-        for (name, value) in stored.iter().copied().chain(&startup.settings) {
-            settings.set_default(name, value)?;
-        }
-        for (name, value) in &self.config.shown_settings {
-            settings.show(name, value);
-        }
-        if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
-            settings.force("lc_collate", &definition.collate);
-            settings.force("lc_ctype", &definition.ctype);
-        }
-        if self.config.secure {
-            settings.force("ssl", "on");
-            settings.force("enforce_privileges", "on");
-        }
+        let mut settings = self.first_settings(&catalog, database, role.id, &startup.settings)?;
         let enforced = settings.fast().enforce_privileges;
         let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
         if rights.require(database.id, Privileges::CONNECT).is_err() {
@@ -152,6 +135,36 @@ impl Node {
         let connection_limit =
             usize::try_from(role.connection_limit).ok().filter(|_| !rights.user.unrestricted);
         Ok(Login { database: database.clone(), settings, connection_limit })
+    }
+
+    /// The settings of a new session: those of the node, the stored ones, and then the `given` ones.
+    pub(crate) fn first_settings(
+        &self,
+        catalog: &Snapshot,
+        database: &DatabaseDescriptor,
+        role: DescriptorId,
+        given: &[(String, String)],
+    ) -> Result<Settings> {
+        let stored = catalog.default_settings(database.id, role);
+        let mut settings = Settings::default();
+        if let Some(limit) = self.config.slow_after {
+            settings.set_default("log_min_duration_statement", &limit.as_millis().to_string())?;
+        }
+        for (name, value) in stored.iter().flat_map(|defaults| &defaults.values).chain(given) {
+            settings.set_default(name, value)?;
+        }
+        for (name, value) in &self.config.shown_settings {
+            settings.show(name, value);
+        }
+        if let Some(definition) = database.collation.map(|own| own.rules().definition()) {
+            settings.force("lc_collate", &definition.collate);
+            settings.force("lc_ctype", &definition.ctype);
+        }
+        if self.config.secure {
+            settings.force("ssl", "on");
+            settings.force("enforce_privileges", "on");
+        }
+        Ok(settings)
     }
 
     /// Returns 53300 if a role has more than `limit` sessions on the nodes that answer.

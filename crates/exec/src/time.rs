@@ -8,7 +8,7 @@ use datum::numeric::Numeric;
 const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// The inverse of [`to_postgres`]. A value outside the range of the clock becomes the earliest or latest timestamp.
-pub(crate) fn from_postgres(micros: i64) -> Timestamp {
+pub fn from_postgres(micros: i64) -> Timestamp {
     let nanos = (i128::from(micros) + i128::from(POSTGRES_EPOCH_MICROS)) * 1000;
     Timestamp::new(u64::try_from(nanos.max(0)).unwrap_or(u64::MAX), 0)
 }

@@ -109,8 +109,10 @@ impl Parser<'_> {
         } else if self.eat_words(&["show", "schedules"]) {
             if self.eat(K::FOR) {
                 self.expect_word("backup")?;
+                JobCommand::ShowBackupSchedules
+            } else {
+                JobCommand::ShowSchedules
             }
-            JobCommand::ShowSchedules
         } else if is_one_word {
             return Ok(None);
         } else if self.eat_words(&["show", "job"]) {

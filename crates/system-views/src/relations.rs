@@ -83,7 +83,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             _ => None,
         };
         let options = match &relation {
-            Relation::Table(t) => t.options.clone(),
+            Relation::Table(t) => table_options(t),
             Relation::Index(_, i) => sql::deparse::index_options(i),
             Relation::Sequence(_) => Vec::new(),
         };
@@ -220,6 +220,12 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
         dropped_columns(table, &mut rows);
     }
     Ok(rows.done())
+}
+
+/// Earlier releases have stored the options of row TTL without effect. They are left out, or a dump would activate them.
+fn table_options(table: &TableDescriptor) -> Vec<(String, String)> {
+    let stored = table.options.iter().filter(|(name, _)| !catalog::is_ttl_option(name)).cloned();
+    stored.chain(table.ttl.shown().map(|(name, value)| (name.to_owned(), value.to_owned()))).collect()
 }
 
 /// The number of a table's last column.

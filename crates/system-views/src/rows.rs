@@ -156,5 +156,5 @@ pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDesc
 
 /// The columns that users see.
 pub fn shown_columns(table: &TableDescriptor) -> impl Iterator<Item = &catalog::ColumnDescriptor> {
-    table.columns.iter().filter(|column| !column.hidden)
+    table.columns.iter().filter(|column| column.is_addressable())
 }

@@ -70,6 +70,7 @@ const MODULES: &Table = &[
             "replay_metrics",
             "restore",
             "rmw_prediction",
+            "row_ttl",
             "sample",
             "sequence",
             "settings",

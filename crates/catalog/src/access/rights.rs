@@ -54,6 +54,8 @@ pub struct Rights {
     pub enforced: bool,
     /// The statement reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
+    /// FORCE ROW LEVEL SECURITY does not apply.
+    is_unforced: bool,
     database: DescriptorId,
     /// The catalog that decides. A statement that reads the past has the privileges of the present.
     present: Arc<Snapshot>,
@@ -73,7 +75,12 @@ impl Rights {
     ) -> Rights {
         let user = authority(&present, database, user, enforced);
         let (is_as_of, read) = (past.is_some(), past.unwrap_or_else(|| present.clone()));
-        Rights { user, enforced, is_as_of, database, present, read }
+        Rights { user, enforced, is_as_of, is_unforced: false, database, present, read }
+    }
+
+    /// The same rights. With `is_unforced`, an owner sees all rows of its tables in spite of FORCE ROW LEVEL SECURITY.
+    pub fn unforced(self, is_unforced: bool) -> Rights {
+        Rights { is_unforced, ..self }
     }
 
     /// The same rights in a catalog that the session's own transaction has changed.
@@ -212,7 +219,8 @@ impl Rights {
         // Programs for the first release could enable row security, but not create policies.
         let is_idle = !self.enforced && access.policies.is_empty();
         let is_owner = self.object(table).is_some_and(|table| who.roles.contains(&table.owner));
-        if is_idle || who.role.superuser || who.role.bypass_rls || is_owner && !access.force_row_security {
+        let is_forced = access.force_row_security && !self.is_unforced;
+        if is_idle || who.role.superuser || who.role.bypass_rls || is_owner && !is_forced {
             return None;
         }
         let applies =

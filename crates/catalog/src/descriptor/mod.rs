@@ -12,6 +12,7 @@ mod reservation;
 mod routine;
 mod table;
 mod triggers;
+mod ttl;
 mod types;
 mod xmin;
 
@@ -28,6 +29,7 @@ pub use reservation::*;
 pub use routine::*;
 pub use table::*;
 pub use triggers::*;
+pub use ttl::*;
 pub use types::*;
 pub use xmin::*;
 

@@ -68,6 +68,8 @@ pub struct TableDescriptor {
     pub comments: Vec<(ColumnId, String)>,
     /// WITH (…) options. Most are only kept for display.
     pub options: Vec<(String, String)>,
+    /// When its rows expire.
+    pub ttl: super::RowTtl,
     /// What COMMIT does to a temporary table.
     pub on_commit: OnCommit,
 }
@@ -119,7 +121,7 @@ pub struct ColumnDescriptor {
     pub generated: Generated,
     /// The value in rows that were written before the column was added.
     pub missing: Datum,
-    /// Not shown by `*` nor in pg_attribute (rowid).
+    /// Not shown by `*`, nor in pg_attribute (rowid) unless it [is addressable](ColumnDescriptor::is_addressable).
     pub hidden: bool,
     /// The sequence made for a serial or identity column. OWNED BY may have given it another owner since.
     pub owned_sequence: Option<DescriptorId>,

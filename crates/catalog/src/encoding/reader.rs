@@ -199,6 +199,7 @@ impl<'a> Reader<'a> {
             materialized: None,
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,
             options: self.pairs()?,
+            ttl: Default::default(),
             on_commit,
         };
         self.sections(table)

@@ -13,6 +13,9 @@ use super::writer::Writer;
 use crate::corrupt;
 use crate::descriptor::TableDescriptor;
 
+/// The options of row TTL, as names and values.
+const ROW_TTL: u8 = 50;
+
 impl Writer {
     /// Writes the sections that the table needs.
     pub fn sections(&mut self, table: &TableDescriptor) -> Result<()> {
@@ -21,6 +24,10 @@ impl Writer {
         self.triggers(&table.triggers);
         self.key_rules(table);
         self.constraint_options(table);
+        if table.ttl.is_on() {
+            self.byte(ROW_TTL);
+            self.pairs(&table.ttl.options);
+        }
         Ok(())
     }
 }
@@ -37,6 +44,7 @@ impl Reader<'_> {
                 super::triggers::TRIGGERS => table.triggers = self.triggers()?,
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
+                ROW_TTL => table.ttl.options = self.pairs()?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }

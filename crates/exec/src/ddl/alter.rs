@@ -70,7 +70,10 @@ impl Ddl<'_> {
                 self.alter_constraint(&old, name, *deferrable, *initially_deferred)
             }
             AlterAction::Name(change) => self.change_table_name(&old, change),
-            AlterAction::SetOptions(options) => self.set_table_options(&old, options),
+            AlterAction::SetOptions(options) => {
+                self.set_table_options(&old, options)?;
+                Box::pin(self.alter_ttl(id, options, false)).await
+            }
             AlterAction::RowSecurity(on) => {
                 self.put_access(id, Access { row_security: *on, ..self.access(id) })
             }
@@ -186,7 +189,7 @@ impl Ddl<'_> {
         options: &[(String, Option<String>)],
     ) -> Result<()> {
         let mut new = old.clone();
-        for (name, value) in options {
+        for (name, value) in options.iter().filter(|(name, _)| !is_ttl_option(name)) {
             new.options.retain(|(known, _)| known != name);
             new.options.extend(value.clone().map(|value| (name.clone(), value)));
         }
@@ -298,6 +301,10 @@ impl Ddl<'_> {
         let mentions = |text: &str| -> Result<bool> {
             Ok(crate::expressions::over_table(text, old, &catalog)?.columns().contains(&(at as u32)))
         };
+        if old.ttl.get(TTL_EXPRESSION).map_or(Ok(false), mentions)? {
+            self.drop_ttl_over(old, &name, cascade).await?;
+            return Box::pin(self.alter_drop_column(&self.table(old.id)?, id, true)).await;
+        }
         for column in old.columns.iter().filter(|c| c.id != id) {
             if let Generated::Stored { expr } = &column.generated
                 && mentions(expr)?

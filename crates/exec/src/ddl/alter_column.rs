@@ -73,6 +73,11 @@ impl Ddl<'_> {
                 *expr = rewrite(expr)?;
             }
         }
+        let mut ttl = new.ttl.clone();
+        if let Some(text) = ttl.expression_mut() {
+            *text = rewrite(text)?;
+        }
+        new.ttl = ttl;
         new.checks = checks;
         new.indexes = indexes;
         new.columns = columns;
@@ -247,6 +252,7 @@ fn check_expressions(new: &TableDescriptor, at: usize, catalog: &SessionCatalog)
         IndexKeyKind::Expression(text, _) => Some(text),
         IndexKeyKind::Column(_) => None,
     });
+    super::ttl::check_expression(new, catalog)?;
     for check in &new.checks {
         crate::expressions::over_table(&check.expr, new, catalog)?;
     }

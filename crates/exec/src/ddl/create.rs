@@ -27,6 +27,7 @@ impl Ddl<'_> {
         for spec in &create.columns {
             self.add_column(&mut table, spec).await?;
         }
+        self.create_ttl(&mut table, &create.options)?;
         self.check_generated_columns(&table)?;
         super::inheritance::describe_new(&mut table, &create.inheritance);
         let is_storage_order =
@@ -96,6 +97,7 @@ impl Ddl<'_> {
             materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
+            ttl: Default::default(),
             on_commit: OnCommit::PreserveRows,
         })
     }
@@ -460,10 +462,11 @@ impl Ddl<'_> {
         table.materialized = create.materialized.clone();
         self.add_rowid(&mut table).await?;
         let table = self.put_table(table)?;
-        if !create.with_data {
-            return Ok(Some(0));
-        }
-        self.fill(&table, query).await.map(Some)
+        let rows = if create.with_data { self.fill(&table, query).await? } else { 0 };
+        let options: Vec<_> =
+            create.options.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        Box::pin(self.alter_ttl(table.id, &options, false)).await?;
+        Ok(Some(rows))
     }
 
     /// CREATE VIEW.

@@ -313,7 +313,7 @@ impl Ddl<'_> {
             let table = table.ok_or_else(|| invalid("column privileges are only valid for relations"))?;
             let wanted = wanted(privilege, ObjectKind::ON_COLUMNS, "column")?;
             for name in columns {
-                let column = table.columns.iter().find(|c| c.name == *name && !c.hidden);
+                let column = table.columns.iter().find(|c| c.name == *name && c.is_addressable());
                 found.push((
                     column.ok_or_else(|| super::alter::undefined_column(table, name))?.id,
                     name.as_str(),

@@ -53,7 +53,7 @@ impl Ddl<'_> {
         constraint: bool,
     ) -> Result<IndexDescriptor> {
         let column = |table: &TableDescriptor, name: &str| -> Result<ColumnDescriptor> {
-            let found = table.columns.iter().find(|c| c.name == name && !c.hidden);
+            let found = table.columns.iter().find(|c| c.name == name && c.is_addressable());
             found.cloned().ok_or_else(|| {
                 if constraint {
                     undefined_key_column(name)

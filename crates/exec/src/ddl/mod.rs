@@ -43,6 +43,7 @@ mod templates;
 mod temporary;
 mod triggers;
 mod truncate;
+mod ttl;
 mod type_drop;
 mod type_users;
 mod types;
@@ -236,6 +237,7 @@ impl Ddl<'_> {
     pub fn put_table(&mut self, mut table: TableDescriptor) -> Result<Arc<TableDescriptor>> {
         self.settle_collations(&mut table)?;
         inheritance::settle(&mut table)?;
+        ttl::check_table(&table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }

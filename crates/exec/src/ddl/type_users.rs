@@ -287,6 +287,7 @@ pub(super) fn texts(table: &mut TableDescriptor) -> Vec<&mut String> {
         }
     }
     out.extend(table.indexes.iter_mut().flat_map(|index| index.texts_mut()));
+    out.extend(table.ttl.expression_mut());
     out
 }
 
@@ -302,6 +303,7 @@ pub(super) fn texts_name(table: &TableDescriptor, name: &str) -> bool {
     let in_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Expression(text, _) if names(text));
     table.checks.iter().any(|check| names(&check.expr))
         || table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref()).any(&names)
+        || table.ttl.options.iter().any(|(_, text)| names(text))
         || table.columns.iter().any(in_column)
         || table.indexes.iter().any(|i| i.predicate.as_ref().is_some_and(names) || i.keys.iter().any(in_key))
 }

@@ -381,6 +381,7 @@ impl Mapper<'_> {
             materialized,
             comments,
             options,
+            mut ttl,
             on_commit: _,
         } = old.clone();
         let (ids, home) = (self.ids, (database, schema));
@@ -393,6 +394,13 @@ impl Mapper<'_> {
             RelationKind::Virtual => return Err(super::damaged(&format!("table \"{name}\""))),
         };
         let Triggers { list, keys_disabled } = triggers;
+        if let Some(text) = ttl.expression_mut() {
+            *text = self.expression(text, home);
+        }
+        if ttl.is_on() {
+            // Its rows may have expired since the backup, and be the very ones that are wanted.
+            ttl.set(TTL_PAUSE, Some(true.to_string()));
+        }
         Ok(TableDescriptor {
             id,
             version: 0,
@@ -419,6 +427,7 @@ impl Mapper<'_> {
             }),
             comments,
             options,
+            ttl,
             on_commit: OnCommit::PreserveRows,
         })
     }

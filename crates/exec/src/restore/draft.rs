@@ -126,6 +126,7 @@ impl Draft {
         {
             warnings.extend(new.iter().filter_map(|(id, _)| stored_oids(&catalog, *id)));
         }
+        warnings.extend(new.iter().filter_map(|(id, _)| paused_ttl(&catalog, *id)));
         let (restored, emptied) = (by_new_id(&ids, &restored), occupied.databases);
         Ok(Draft { restored, referenced, removed, emptied, catalog, ids, id_count, roles, warnings })
     }
@@ -241,6 +242,13 @@ fn firing_copy(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
     catalog.table_by_id(id).filter(|table| !table.triggers.is_empty() && !table.is_partition())?;
     let warning = warning(format!("{} has the triggers of its original", describe(catalog, id)));
     Some(warning.detail("They fire when it is changed, and their functions may change other tables."))
+}
+
+/// A warning that the expired rows of a table are not deleted.
+fn paused_ttl(catalog: &Snapshot, id: DescriptorId) -> Option<Error> {
+    catalog.table_by_id(id).filter(|table| table.ttl.is_on())?;
+    let warning = warning(format!("the row TTL of {} is paused", describe(catalog, id)));
+    Some(warning.detail("Expired rows are deleted again after ALTER TABLE ... RESET (ttl_pause)."))
 }
 
 /// A warning if the rows of a table hold the OIDs of objects.

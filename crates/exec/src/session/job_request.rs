@@ -175,6 +175,11 @@ impl JobRequest {
             C::ShowJob { when_complete: false } => rows(&[self.job().await?], job_rows::job),
             C::ShowJob { when_complete: true } => Reply::StatusWhenComplete(self.job().await?.id),
             C::ShowSchedules => rows(&self.session.schedules().await?, job_rows::schedule),
+            C::ShowBackupSchedules => {
+                let mut all = self.session.schedules().await?;
+                all.retain(|schedule| schedule.id.owner().is_none());
+                rows(&all, job_rows::schedule)
+            }
             C::ShowSchedule => self.show_schedule().await?,
             C::ShowBackups => rows(&node.backups()?.full_backups(self.url()?).await?, job_rows::full_backup),
             C::ShowBackup => {

@@ -117,7 +117,11 @@ impl Session {
     fn check_job_command(&mut self, command: &JobCommand) -> Result<()> {
         let shows_jobs = matches!(command, JobCommand::ShowJobs | JobCommand::ShowJob { .. });
         // These show each role what it may see.
-        let is_public = shows_jobs || matches!(command, JobCommand::ShowSchedules | JobCommand::ShowSchedule);
+        let is_public = shows_jobs
+            || matches!(
+                command,
+                JobCommand::ShowSchedules | JobCommand::ShowBackupSchedules | JobCommand::ShowSchedule
+            );
         if !is_public && !self.statement_session().rights.user.unrestricted {
             return Err(denied(format!("must be superuser to run {}", command.tag())));
         }

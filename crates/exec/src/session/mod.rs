@@ -35,6 +35,7 @@ mod lock_table;
 mod nested;
 mod observe;
 mod output;
+mod owner;
 mod past_source;
 mod plan;
 mod point_read;
@@ -82,6 +83,7 @@ use as_of::SuspendedTx;
 pub(crate) use frame::{Frame, Outcome, PlannedStatement};
 pub(crate) use nested::NestedSession;
 pub(crate) use output::Output;
+pub use owner::OwnerSession;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
 use replay::Log;
 use run::Run;
@@ -137,6 +139,8 @@ pub struct Session {
     nesting: nested::Nesting,
     /// It runs routines for a statement of the client's session.
     is_nested: bool,
+    /// FORCE ROW LEVEL SECURITY does not apply to its own statements.
+    is_unforced: bool,
 }
 
 /// The state of a session's transaction block.
@@ -170,6 +174,24 @@ impl Session {
 
     async fn admit(node: Arc<Node>, startup: &Startup, backend_pid: i32, secret: i32) -> Result<Session> {
         let Login { database, settings, connection_limit } = node.login(startup).await?;
+        let session = Session::logged_in(node, startup, (backend_pid, secret), &database, settings);
+        session.node.enter(&session.shared);
+        // The session is listed before it counts, so two logins at once cannot both take the last place.
+        if let Some(limit) = connection_limit {
+            let node = session.node.clone();
+            node.check_connections(&startup.user, limit).await?;
+        }
+        Ok(session)
+    }
+
+    /// A session that its node does not list yet.
+    fn logged_in(
+        node: Arc<Node>,
+        startup: &Startup,
+        (backend_pid, secret): (i32, i32),
+        database: &catalog::DatabaseDescriptor,
+        settings: crate::settings::Settings,
+    ) -> Session {
         let reported = (settings.generation, settings.reported());
         let observer = observe::Observer::new(settings.fast());
         let shared = Arc::new(SessionShared::new(
@@ -183,16 +205,10 @@ impl Session {
             SessionLocks::new(node.advisory.clone(), backend_pid),
             ::table_locks::SessionLocks::new(node.table_locks.clone(), backend_pid, database.id.0),
         ));
-        node.enter(&shared);
         let memory = node.memory.child("session", node.config.session_bytes_max);
         let mut session = Session::new(node, shared, memory);
         (session.observer, session.reported) = (observer, reported);
-        // The session is listed before it counts, so two logins at once cannot both take the last place.
-        if let Some(limit) = connection_limit {
-            let node = session.node.clone();
-            node.check_connections(&startup.user, limit).await?;
-        }
-        Ok(session)
+        session
     }
 
     /// A session without a transaction.
@@ -225,6 +241,7 @@ impl Session {
             outstanding: None,
             nesting: Default::default(),
             is_nested: false,
+            is_unforced: false,
         }
     }
 

@@ -563,7 +563,7 @@ impl Session {
         let (fast, identity) = self.shared.change_settings(|s| (s.fast().clone(), s.identity().clone()));
         let (user, database) = (identity.current(), self.shared.database);
         let rights = Rights::new(present, past, database, (user.id, &user.name), fast.enforce_privileges);
-        let rights = Arc::new(rights);
+        let rights = Arc::new(rights.unforced(self.is_unforced));
         let name = &rights.user.role.name;
         let catalog =
             SessionCatalog::new(snapshot, database, name, &fast.search_path, self.shared.temporary());

@@ -97,6 +97,11 @@ impl Tx {
         !self.own.changes.descriptors.is_empty() || !self.own.changes.analyzed.is_empty()
     }
 
+    /// The committed catalog on which its own changes lie.
+    pub fn committed_catalog(&self) -> &Snapshot {
+        &self.own.base
+    }
+
     /// The descriptors that it has changed.
     pub fn changed(&self) -> impl Iterator<Item = DescriptorId> {
         self.own.changes.descriptors.iter().copied()

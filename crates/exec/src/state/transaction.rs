@@ -329,6 +329,7 @@ impl Tx {
             let (key, value) = crate::dropped_data::note(node, span);
             self.txn.put(key, value).map_err(|error| (error, None))?;
         }
+        let mut has_schedules = false;
         if self.has_ddl() {
             self.check_cluster_version(node).map_err(|error| (error, None))?;
             match Box::pin(self.publish()).await {
@@ -338,9 +339,17 @@ impl Tx {
                     return Err((error, conflict));
                 }
             }
+            let written = Box::pin(crate::row_ttl::write_schedules(&mut self, node)).await;
+            has_schedules =
+                written.map_err(|error| (from_txn(&error), error.is_retryable().then_some(error)))?;
         }
         let Tx { txn, notifications, dropped_databases, .. } = self;
-        let commit_ts = txn.commit().await?;
+        let committed = txn.commit().await;
+        if has_schedules {
+            // Also after an unknown outcome.
+            node.durable_jobs.announce().await;
+        }
+        let commit_ts = committed?;
         if let Some(catalog) = published {
             node.catalog.keep(&catalog);
             node.garbage.notify_one();

@@ -209,6 +209,8 @@ pub struct CreateTableAs {
     pub query: Box<Query>,
     /// WITH [NO] DATA
     pub with_data: bool,
+    /// WITH (…)
+    pub options: Vec<(String, String)>,
 }
 
 /// CREATE INDEX.

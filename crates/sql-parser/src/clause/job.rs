@@ -40,6 +40,7 @@ pub enum JobCommand {
         when_complete: bool,
     },
     ShowSchedules,
+    ShowBackupSchedules,
     ShowSchedule,
     ShowBackups,
     ShowBackup,
@@ -139,7 +140,9 @@ impl JobCommand {
             JobCommand::AlterConnection => "ALTER EXTERNAL CONNECTION",
             JobCommand::DropConnection { .. } => "DROP EXTERNAL CONNECTION",
             JobCommand::ShowJobs | JobCommand::ShowJob { .. } => "SHOW JOBS",
-            JobCommand::ShowSchedules | JobCommand::ShowSchedule => "SHOW SCHEDULES",
+            JobCommand::ShowSchedules | JobCommand::ShowBackupSchedules | JobCommand::ShowSchedule => {
+                "SHOW SCHEDULES"
+            }
             JobCommand::ShowBackups => "SHOW BACKUPS",
             JobCommand::ShowBackup => "SHOW BACKUP",
             JobCommand::ShowHistory { .. } => "SHOW BACKUP HISTORY",

@@ -33,9 +33,7 @@ impl Parser<'_> {
             if self.eat(K::USING) {
                 self.col_id()?;
             }
-            if self.eat(K::WITH) {
-                self.relation_options()?;
-            }
+            let options = if self.eat(K::WITH) { self.relation_options()? } else { Vec::new() };
             let on_commit = self.on_commit()?;
             if self.eat(K::TABLESPACE) {
                 self.col_id()?;
@@ -54,6 +52,7 @@ impl Parser<'_> {
                 on_commit,
                 query,
                 with_data,
+                options,
             });
             return Ok(match prepared {
                 Some((name, args)) => Statement::Execute { name, args, into: Some(create) },

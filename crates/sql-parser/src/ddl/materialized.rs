@@ -18,17 +18,23 @@ impl Parser<'_> {
         if self.eat(K::USING) {
             self.col_id()?;
         }
-        if self.eat(K::WITH) {
-            self.relation_options()?;
-        }
+        let options = if self.eat(K::WITH) { self.relation_options()? } else { Vec::new() };
         if self.eat(K::TABLESPACE) {
             self.col_id()?;
         }
         self.expect(K::AS)?;
         let query = Box::new(self.query()?);
         let (on_commit, with_data) = (OnCommit::PreserveRows, self.data_option());
-        let create =
-            CreateTableAs { name, columns, if_not_exists, temporary: false, on_commit, query, with_data };
+        let create = CreateTableAs {
+            name,
+            columns,
+            if_not_exists,
+            temporary: false,
+            on_commit,
+            query,
+            with_data,
+            options,
+        };
         Ok(Statement::CreateMaterializedView(Box::new(create)))
     }
 

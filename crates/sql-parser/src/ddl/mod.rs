@@ -260,6 +260,12 @@ impl Parser<'_> {
         self.paren_list(|p| {
             let name = p.option_name()?;
             let value = if p.eat_op("=") { p.option_value()? } else { "true".to_owned() };
+            // CockroachDB takes `'1 day'::interval` for these, and prints it with three colons.
+            if catalog::is_ttl_option(&name) && p.peek().tok == Tok::Cast {
+                p.next();
+                p.eat_punct(b':');
+                p.type_name()?;
+            }
             Ok((name, value))
         })
     }

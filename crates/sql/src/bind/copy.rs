@@ -82,7 +82,8 @@ impl Binder<'_> {
         let generated = |i: usize| matches!(table.columns[i].generated, catalog::Generated::Stored { .. });
         let mut columns = Vec::new();
         for column in &copy.columns {
-            let found = table.columns.iter().position(|c| c.name == column.text.as_str() && !c.hidden);
+            let found =
+                table.columns.iter().position(|c| c.name == column.text.as_str() && c.is_addressable());
             let Some(i) = found else {
                 return Err(missing_column(&column.text, &table.name));
             };

@@ -255,7 +255,7 @@ impl<'a> Binder<'a> {
     pub(crate) fn table_cols(&mut self, table: &Arc<TableDescriptor>) -> Vec<ColId> {
         let start = self.cols.len() as ColId;
         for column in &table.columns {
-            let origin = (!column.hidden).then_some((table.id, column.id));
+            let origin = column.is_addressable().then_some((table.id, column.id));
             self.cols.push(ColMeta { name: column.name.clone(), ty: column.ty, origin, fields: None });
         }
         (start..start + table.columns.len() as ColId).collect()

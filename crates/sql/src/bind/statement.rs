@@ -51,6 +51,7 @@ impl Binder<'_> {
                         on_commit: OnCommit::PreserveRows,
                         query: query.clone(),
                         with_data: true,
+                        options: Vec::new(),
                     };
                     return self.create_table_as(&create);
                 }

@@ -216,8 +216,9 @@ impl Binder<'_> {
         let target = self.writable(base, verb, only);
         self.policies.view_owner = before;
         let mut target = target?;
+        let named = target.order.iter().copied().chain(target.shown.expiration_column());
         let columns: Vec<(SmolStr, usize)> =
-            target.order.iter().map(|at| (SmolStr::new(&target.shown.columns[*at].name), *at)).collect();
+            named.map(|at| (SmolStr::new(&target.shown.columns[at].name), at)).collect();
         let name = alias.map_or_else(|| SmolStr::new(&target.shown.name), |alias| alias.text.clone());
         let over_base = |expr: &ast::Expr| ViewExpr {
             expr: expr.clone(),
@@ -247,7 +248,11 @@ impl Binder<'_> {
         (shown.id, shown.name) = (view.id, view.name.clone());
         for (at, column) in shown.columns.iter_mut().enumerate() {
             match order.iter().position(|o| *o == at).and_then(|i| view.columns.get(i)) {
-                Some(seen) => column.name = seen.name.clone(),
+                Some(seen) => (column.name, column.hidden) = (seen.name.clone(), false),
+                // A hidden column of this name could still be written.
+                None if column.name == catalog::EXPIRATION_COLUMN => {
+                    (column.name, column.hidden) = (String::new(), true);
+                }
                 None => column.hidden = true,
             }
         }

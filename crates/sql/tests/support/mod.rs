@@ -134,6 +134,7 @@ impl TestCatalog {
             materialized: None,
             comments: Vec::new(),
             options: Vec::new(),
+            ttl: Default::default(),
             on_commit: OnCommit::PreserveRows,
         }
     }

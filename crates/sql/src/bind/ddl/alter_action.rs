@@ -292,8 +292,10 @@ impl Binder<'_> {
 }
 
 fn set_options(table: &TableDescriptor, options: &[(String, Option<String>)]) -> Result<AlterAction> {
-    let options = options.iter().map(|(name, value)| (name, value.as_ref()));
-    Ok(AlterAction::SetOptions(super::view::security_options(options, table.kind != RelationKind::Table)?))
+    let all = options.iter().map(|(name, value)| (name, value.as_ref()));
+    let mut effective = super::view::security_options(all, table.kind != RelationKind::Table)?;
+    effective.extend(options.iter().filter(|(name, _)| catalog::is_ttl_option(name)).cloned());
+    Ok(AlterAction::SetOptions(effective))
 }
 
 fn drop_column(
@@ -412,7 +414,14 @@ fn alter_constraint(name: &Name, attributes: &ConstraintAttributes) -> Result<Al
 
 /// The position of a column in `known`. Hidden columns are not found.
 fn find_column(table: &TableDescriptor, known: &Columns, name: &Name) -> Result<usize> {
-    position(table, known, name).ok_or_else(|| no_column(name, Some(&table.name)))
+    position(table, known, name).ok_or_else(|| {
+        if name.text != catalog::EXPIRATION_COLUMN || table.expiration_column().is_none() {
+            return no_column(name, Some(&table.name));
+        }
+        let message = format!("cannot alter column \"{}\", which belongs to row TTL", name.text);
+        Error::new(sqlstate::INVALID_TABLE_DEFINITION, message)
+            .hint("SET (ttl_expire_after) changes its default, and RESET (ttl) drops it.")
+    })
 }
 
 fn position(table: &TableDescriptor, known: &Columns, name: &Name) -> Option<usize> {

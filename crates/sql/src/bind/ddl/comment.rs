@@ -50,7 +50,7 @@ impl Binder<'_> {
                 let id = table
                     .columns
                     .iter()
-                    .find(|c| c.name == column.text.as_str() && !c.hidden)
+                    .find(|c| c.name == column.text.as_str() && c.is_addressable())
                     .map(|c| c.id)
                     .ok_or_else(|| no_column(column, Some(&table.name)))?;
                 CommentObject::Table(table, Some(id))

@@ -217,6 +217,10 @@ impl Binder<'_> {
                 // The primary index on the hidden row id.
                 continue;
             }
+            if catalog::layout::key_columns(index).into_iter().any(|id| name_of(id).is_none()) {
+                // An index on the hidden column of row TTL, which is not copied.
+                continue;
+            }
             let include: Vec<String> = index.include.iter().copied().filter_map(name_of).collect();
             if index.constraint && !index.is_exclusion() || index.primary {
                 let columns: Vec<String> =
@@ -332,6 +336,7 @@ impl Binder<'_> {
         }
         let (if_not_exists, on_commit, with_data) =
             (create.if_not_exists, create.on_commit, create.with_data);
+        let options = create.options.clone();
         Ok(Bound::query(self.finish(rel)?, move |query| {
             let create = CreateTableAs {
                 name,
@@ -341,6 +346,7 @@ impl Binder<'_> {
                 query,
                 with_data,
                 materialized: None,
+                options,
             };
             Statement::CreateTableAs(Box::new(create))
         }))

@@ -32,7 +32,7 @@ impl Binder<'_> {
             let what = match &key.kind {
                 ExprKind::Column(name) if name.len() == 1 => {
                     let Some(column) =
-                        table.columns.iter().find(|c| c.name == name[0].text.as_str() && !c.hidden)
+                        table.columns.iter().find(|c| c.name == name[0].text.as_str() && c.is_addressable())
                     else {
                         return Err(Error::new(
                             sqlstate::UNDEFINED_COLUMN,
@@ -66,7 +66,7 @@ impl Binder<'_> {
             });
         }
         for name in &create.include {
-            if !table.columns.iter().any(|c| c.name == name.text.as_str() && !c.hidden) {
+            if !table.columns.iter().any(|c| c.name == name.text.as_str() && c.is_addressable()) {
                 return Err(Error::new(
                     sqlstate::UNDEFINED_COLUMN,
                     format!("column \"{}\" does not exist", name.text),

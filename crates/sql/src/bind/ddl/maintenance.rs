@@ -69,7 +69,11 @@ impl Binder<'_> {
                 continue;
             };
             for (at, column) in columns.iter().enumerate() {
-                if !table.columns.iter().any(|known| known.name == column.text.as_str() && !known.hidden) {
+                if !table
+                    .columns
+                    .iter()
+                    .any(|known| known.name == column.text.as_str() && known.is_addressable())
+                {
                     return Err(missing_column(&column.text, &table.name));
                 }
                 if columns[..at].iter().any(|earlier| earlier.text == column.text) {

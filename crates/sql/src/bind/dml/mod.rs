@@ -57,7 +57,8 @@ impl Binder<'_> {
     }
 
     fn target_column(&self, table: &TableDescriptor, target: &Target) -> Result<usize> {
-        let found = table.columns.iter().position(|c| c.name == target.name.text.as_str() && !c.hidden);
+        let found =
+            table.columns.iter().position(|c| c.name == target.name.text.as_str() && c.is_addressable());
         found.ok_or_else(|| missing_column(&target.name.text, &table.name).at(target.name.pos as usize))
     }
 

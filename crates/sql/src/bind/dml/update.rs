@@ -151,6 +151,10 @@ impl Binder<'_> {
             }
         }
         self.need(written, Privileges::UPDATE, &out.iter().map(|(ordinal, _)| *ordinal).collect::<Vec<_>>());
+        // Row TTL: a row that is written expires later, unless the statement says when.
+        if let Some(at) = table.expiration_column().filter(|at| out.iter().all(|(set, _)| set != at)) {
+            out.push((at, self.default_of(&table.columns[at])?));
+        }
         // Generated columns are computed from the new values.
         let stored =
             |column: &catalog::ColumnDescriptor| matches!(column.generated, Generated::Stored { .. });

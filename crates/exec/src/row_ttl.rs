@@ -1,0 +1,58 @@
+//! The schedule of a table with row TTL. The crate `row-ttl` has its planner and its jobs.
+//!
+//! The transaction that publishes a descriptor also writes the schedule (L3). So every way to drop, rename or restore a
+//! table is covered, and a rollback leaves nothing.
+
+use ::jobs::{OwnedSchedule, Recurrence};
+use catalog::{Descriptor, DescriptorId, Snapshot, TableDescriptor};
+use sql::deparse::{quote_identifier, quote_string};
+
+use crate::node::Node;
+use crate::state::Tx;
+
+/// The kind of its schedules and jobs, as SHOW JOBS names it.
+pub const KIND: &str = "ROW LEVEL TTL";
+
+/// Before a commit with DDL, which has locked the catalog: writes the schedules of the tables that it has changed.
+/// Returns whether there were any.
+pub(crate) async fn write_schedules(tx: &mut Tx, node: &Node) -> txn::Result<bool> {
+    let mut changes = Vec::new();
+    for id in tx.changed() {
+        let (old, new) = (with_ttl(tx.committed_catalog(), id), with_ttl(&tx.catalog, id));
+        if old.map(definition) != new.map(definition) {
+            changes.push((id, new.map(|new| schedule(new, old)).transpose().map_err(txn::Error::User)?));
+        }
+    }
+    let has_changes = !changes.is_empty();
+    for (id, schedule) in changes {
+        node.durable_jobs.set_owned_schedule(tx.txn.inner(), id.0, schedule).await?;
+    }
+    Ok(has_changes)
+}
+
+fn with_ttl(catalog: &Snapshot, id: DescriptorId) -> Option<&TableDescriptor> {
+    match catalog.get(id) {
+        Some(Descriptor::Table(table)) if table.ttl.is_on() => Some(table),
+        _ => None,
+    }
+}
+
+/// What the schedule of a table depends on.
+fn definition(table: &TableDescriptor) -> (&str, &str, &catalog::RowTtl) {
+    (table.name.as_str(), table.owner.as_str(), &table.ttl)
+}
+
+fn schedule(table: &TableDescriptor, old: Option<&TableDescriptor>) -> datum::Result<OwnedSchedule> {
+    let options: Vec<String> =
+        table.ttl.shown().map(|(name, value)| format!("{name} = {}", quote_string(value))).collect();
+    let is_paused = table.ttl.is_paused();
+    Ok(OwnedSchedule {
+        name: format!("row-level-ttl: {} [{}]", table.name, table.id.0),
+        kind: KIND,
+        description: format!("ALTER TABLE {} SET ({})", quote_identifier(&table.name), options.join(", ")),
+        user: table.owner.clone(),
+        recurrence: Recurrence::parse(table.ttl.cron())?,
+        // Another change must not undo PAUSE SCHEDULE.
+        pause: old.is_none_or(|old| old.ttl.is_paused() != is_paused).then_some(is_paused),
+    })
+}
