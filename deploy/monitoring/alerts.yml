@@ -168,6 +168,15 @@ groups:
         annotations:
           summary: "The backups of {{ $value }} schedule(s) have failed their check."
           runbook_url: docs/operate/runbooks/backup.md
+  - name: holdfast-row-ttl
+    rules:
+      - alert: HoldfastRowTtlOverdue
+        expr: max by (namespace, job) (holdfast_row_ttl_overdue_seconds) > 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "An expired row should have been deleted {{ $value | humanizeDuration }} ago."
+          runbook_url: docs/operate/runbooks/row-ttl.md
   - name: holdfast-security
     rules:
       # cert-manager renews a certificate of 90 days when 30 are left.

@@ -139,6 +139,11 @@ STORAGE = [
         "garbage collection held back": "max(holdfast_jobs_protected_age_seconds)",
     }),
     Panel("Backup traffic", "Bps", "Files of backups. Restores and checks read them.", {"{{direction}}": total("holdfast_backup_bytes_total", "direction")}),
+    Panel("Age of expired rows", "s", "Rows that row TTL has not deleted yet. The age grows between two jobs.", {
+        "oldest": "max(holdfast_row_ttl_oldest_expired_age_seconds)",
+        "overdue": "max(holdfast_row_ttl_overdue_seconds)",
+    }),
+    Panel("Expired rows", "ops", "What the jobs of row TTL do with them.", {"{{result}}": total("holdfast_row_ttl_rows_total", "result")}),
 ]
 
 

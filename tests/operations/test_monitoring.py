@@ -147,6 +147,7 @@ CASES = [
     ("ConflictsHigh", "holdfast_sql_statements_total", "0+60000x30", "0+6000x30", {"holdfast_sql_conflicts_shown_total": "0+120x30"}),
     ("BackupOverdue", "holdfast_backup_overdue_seconds", "0x20 60+60x9", "0x19 60+60x10", {"holdfast_backup_age_seconds": f"{DAY}x30"}),
     ("BackupChainDamaged", "holdfast_backup_damaged_chains", "1x20 0x9", "0x29 1", {}),
+    ("RowTtlOverdue", "holdfast_row_ttl_overdue_seconds", "0+60x30", "3000+60x30", {"holdfast_row_ttl_oldest_expired_age_seconds": f"{DAY}x30"}),
     ("CertificateExpiresSoon", 'holdfast_certificate_expiry_timestamp_seconds{certificate="ca"}', f"{29 * DAY}x30", f"{20 * DAY}x30", {}),
     ("CertificateExpires", 'holdfast_certificate_expiry_timestamp_seconds{certificate="node"}', f"{4 * DAY}x30", f"{2 * DAY}x30", {}),
     ("SecurityFilesUnusable", 'holdfast_security_files_unusable{files="rules"}', "0x28 1 1", "1x30", {}),

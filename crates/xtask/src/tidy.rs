@@ -57,6 +57,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("exec", 8),
     ("gateway", 9),
     ("backup", 9),
+    ("row-ttl", 9),
     ("server", 10),
     ("holdfast", 11),
     ("sim", 11),
@@ -98,6 +99,7 @@ const SQL_LAYER: &[&str] = &[
     "router",
     "jobs",
     "backup",
+    "row-ttl",
 ];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 

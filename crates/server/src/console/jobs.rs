@@ -119,7 +119,7 @@ async fn schedules(visit: &Visit<'_>) -> Html {
     let columns = [
         Word("Schedule"),
         Word("State"),
-        Long("Backups"),
+        Long("Statement"),
         Number("Age of last backup"),
         Number("Next run (UTC)"),
     ];

@@ -606,7 +606,13 @@ impl Start {
         });
         let measured = Arc::downgrade(&backups);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
-        self.spawn_until_stop("jobs", node.durable_jobs.clone().work(backups.kinds()));
+        let mut kinds = backups.kinds();
+        let expiry = row_ttl::Service::new(node.clone());
+        expiry.add_kinds(&mut kinds);
+        let measured = Arc::downgrade(&expiry);
+        self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
+        self.spawn_until_stop("oldest expired rows", expiry.measure());
+        self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
     }
 
     /// Starts the background tasks, and opens the SQL port for clients.
