@@ -42,6 +42,9 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("manifest-before-files", "--faults hand-over --workloads backup", || {
         std::mem::forget(backup_files::planted::plant(backup_files::planted::Bug::ManifestBeforeFiles));
     }),
+    ("ttl-without-recheck", "--faults hand-over --workloads ttl", || {
+        std::mem::forget(row_ttl::planted::plant(row_ttl::planted::Bug::TtlWithoutRecheck));
+    }),
     ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),

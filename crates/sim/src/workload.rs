@@ -20,6 +20,7 @@ mod register;
 mod sequence;
 mod set;
 mod table_lock;
+mod ttl;
 
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
@@ -77,6 +78,7 @@ const KINDS: &[(&str, Make)] = &[
     ("sequence", || Box::new(sequence::Sequence::default())),
     ("set", || Box::new(set::Set::default())),
     ("table-lock", || Box::new(table_lock::TableLock::default())),
+    ("ttl", || Box::new(ttl::Ttl::default())),
 ];
 
 /// The name of [`Backup`]. It is not drawn like the others, but runs beside them.

@@ -133,7 +133,9 @@ impl Operator {
         restores: &Restores,
     ) -> Result<(), Failure> {
         self.keep_schedule(session, into).await?;
-        let rows = ask(session, "SHOW JOBS", &[]).await?;
+        let mut rows = ask(session, "SHOW JOBS", &[]).await?;
+        // Other workloads have jobs too.
+        rows.retain(|row| row.get(1).is_none_or(|kind| kind == "BACKUP" || kind == "RESTORE"));
         let jobs: Option<Rc<[Job]>> = rows.iter().map(|row| Job::of_row(row)).collect();
         let jobs = jobs.ok_or_else(|| Failure::Wrong(format!("expected jobs, not {rows:?}")))?;
         for job in &*jobs {
@@ -151,7 +153,7 @@ impl Operator {
     }
 
     async fn keep_schedule(&self, session: &Session, into: &Collection) -> Result<(), Failure> {
-        let schedules = ask(session, "SHOW SCHEDULES", &[]).await?;
+        let schedules = ask(session, "SHOW SCHEDULES FOR BACKUP", &[]).await?;
         let Some(schedule) = schedules.first() else {
             let (target, url, options) = (into.target(), into.url(), into.backup_options(&[]));
             let retention = into.retention.map_or(String::new(), |retention| {
@@ -197,7 +199,7 @@ impl Operator {
         };
         let is_explained = |note: &String| {
             let has = |texts: &[&str]| texts.iter().any(|text| note.contains(text));
-            has(&[bucket::FAILURE, "is not backed up any more"])
+            has(&[bucket::FAILURE, "is not backed up any more", "the row TTL of"])
                 || has(&["snapshot too old"]) && may_be_unprotected()
                 || has(&["is missing", "no backup covers", "there is no full backup"])
                     && restores.may_have_expired(job)
