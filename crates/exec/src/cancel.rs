@@ -23,6 +23,8 @@ pub enum Reason {
     Shutdown = 3,
     /// transaction_timeout.
     TransactionTimeout = 4,
+    /// The connection to the client is lost.
+    Disconnect = 5,
 }
 
 #[derive(Default)]
@@ -121,6 +123,11 @@ impl CancelHandle {
     /// The transaction has ended.
     pub(crate) fn transaction_ends(&self) {
         self.0.transaction.lock().began = None;
+    }
+
+    /// Whether the session ends although nobody has asked to stop its statement.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        [Reason::Shutdown as u8, Reason::Disconnect as u8].contains(&self.0.end.load(Ordering::Acquire))
     }
 
     pub(crate) fn end_error(&self) -> Option<Error> {

@@ -362,7 +362,7 @@ fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
     decoder.decode(key.as_bytes(), value, &mut row).ok().map(|()| row)
 }
 
-fn hash(key: &Key, value: &[u8]) -> u128 {
+pub(crate) fn hash(key: &Key, value: &[u8]) -> u128 {
     let mut hasher = SipHasher13::new();
     hasher.write_usize(value.len());
     hasher.write(value);

@@ -19,6 +19,7 @@
 //! |---|---|---|
 //! | top | `session`, `routines`, `plpgsql`, `copy` | takes statements, controls transactions, runs routines |
 //! | DDL | `ddl` | changes the catalog, and the rows that depend on it |
+//! | builds | `builds` | does the work of DDL on rows beside writers |
 //! | operators | `operators`, `dml`, `triggers` | reads and writes rows by a plan |
 //! | state | `node`, `state`, `settings`, `kv`, `sequence`, `advisory` | what nodes and sessions hold |
 //!
@@ -44,6 +45,8 @@ mod auto_analyze;
 pub mod backups;
 pub mod blocking;
 mod bounds;
+pub mod build_jobs;
+mod builds;
 mod builtins;
 pub mod cancel;
 mod conflict;

@@ -129,6 +129,8 @@ pub struct Node {
     /// The stored jobs and schedules of the cluster.
     pub durable_jobs: Arc<::jobs::Jobs>,
     pub(crate) backups: OnceLock<Weak<dyn Backups>>,
+    /// It takes part in the jobs of schema changes, so its sessions may start them.
+    pub(crate) runs_builds: AtomicBool,
     pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
@@ -237,6 +239,7 @@ impl Node {
         let node = Arc::new(Node {
             durable_jobs,
             backups: OnceLock::new(),
+            runs_builds: AtomicBool::new(false),
             is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
             barriers,
@@ -329,6 +332,10 @@ impl Node {
         self.is_draining.send_replace(true);
     }
 
+    pub(crate) fn is_draining(&self) -> bool {
+        *self.is_draining.borrow()
+    }
+
     /// Resolves once the drain has begun.
     pub(crate) async fn draining(&self) {
         // The sender lives as long as this node.
@@ -360,6 +367,7 @@ impl Node {
     pub(crate) fn leave(&self, session: &SessionShared) {
         session.advisory.end_session();
         session.table_locks.end_transaction();
+        session.builds.end_transaction(false);
         self.keep_counts(session);
         if self.sessions.lock().remove(&session.pid).is_some() {
             self.counters.sessions.add(-1);

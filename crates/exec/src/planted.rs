@@ -19,4 +19,14 @@ base::planted_bugs! {
     SkipRecheck,
     /// Against J4: dropped rows are cleared although a job needs them.
     ClearIgnoresProtection,
+    /// Against S1: the check of a new foreign key misses a referenced row that is deleted during the build.
+    MissRemovedKey,
+    /// Against S3: a round inserts entries before it has deleted the old ones.
+    InsertBeforeDelete,
+    /// Against S5: a build relies on the gates alone.
+    PublishWithoutBarrier,
+    /// Against S5: a build is published without the changes before its barrier.
+    SkipLastRound,
+    /// Against S6: an index has the keys of one whose build has failed.
+    ReuseIndexId,
 }

@@ -200,6 +200,9 @@ pub static DEFINITIONS: &[Definition] = &[
     s("random_page_cost", "4", Kind::Real, "Accepted and ignored."),
     s("role", "none", Kind::Special, "Sets the current role."),
     s("row_security", "on", Kind::Bool, "Applies row security. If off, a statement that a policy would affect fails."),
+    s("schema_change_batch_rows", "2048", Kind::Int(1, 100_000), "Sets the number of rows that an online schema change writes in one transaction."),
+    s("schema_change_max_pause", "0", Kind::Millis(0), "Sets how long an online schema change may keep writers waiting. 0 begins with 1 s, and allows more if that is too short."),
+    s("schema_change_online_rows", "10000", Kind::Int(-1, 2_147_483_647), "Sets the number of rows from which the schema of a table is changed online. -1 means never."),
     s("search_path", "\"$user\", public", Kind::Special, "Sets the schema search order for names that are not schema-qualified."),
     s("seq_page_cost", "1", Kind::Real, "Accepted and ignored."),
     r("server_encoding", "UTF8", Kind::Fixed, "Shows the server (database) character set encoding."),
@@ -493,6 +496,21 @@ impl Settings {
     /// Makes a copy that is only shown have this value, whatever the session has set.
     pub(crate) fn overrule(&mut self, name: &str, value: &str) {
         Arc::make_mut(&mut self.values).insert(name.to_owned(), value.to_owned());
+    }
+
+    /// The values that differ from the built-in defaults, by name.
+    pub(crate) fn chosen(&self) -> Vec<(String, String)> {
+        let all =
+            self.defaults.iter().chain(self.values.iter()).map(|(name, value)| (name.clone(), value.clone()));
+        all.collect::<std::collections::BTreeMap<_, _>>().into_iter().collect()
+    }
+
+    /// The inverse of [`Settings::chosen`], without roles.
+    pub(crate) fn with_chosen(values: &[(String, String)]) -> Result<Settings> {
+        let mut settings =
+            Settings { defaults: Arc::new(values.iter().cloned().collect()), ..Settings::default() };
+        settings.refresh_fast();
+        settings.refresh_format().map(|()| settings)
     }
 
     /// The roles of the session.

@@ -78,6 +78,12 @@ impl TableUsage {
 }
 
 impl SessionShared {
+    /// Whether a statement of the transaction has read or written a table, in any of its attempts.
+    pub(crate) fn uses_table(&self, table: u32) -> bool {
+        let modes = [Mode::AccessShare, Mode::RowShare, Mode::RowExclusive];
+        modes.into_iter().any(|mode| self.table_locks.holds(table, mode))
+    }
+
     /// Whether the transaction holds a lock that conflicts with each writer of a table.
     pub(crate) fn keeps_writers_out(&self, table: DescriptorId) -> bool {
         let modes = [Mode::Share, Mode::ShareRowExclusive, Mode::Exclusive, Mode::AccessExclusive];

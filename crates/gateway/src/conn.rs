@@ -146,7 +146,7 @@ macro_rules! watched {
                     () = wire.pass_notices(shared, encoding) => {}
                 }
             } => {
-                cancel.terminate(exec::cancel::Reason::Terminate);
+                cancel.terminate(exec::cancel::Reason::Disconnect);
                 let _ = call.await;
                 return Err(Closing::Quiet);
             }

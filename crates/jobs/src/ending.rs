@@ -90,7 +90,9 @@ impl Run {
         }
         (job.ended, job.claim) = (Some(now), Claim::default());
         records::delete_pieces(txn, job.id).await?;
-        for key in [keys::job(job.id), keys::details(job.id), keys::checkpoint(job.id)] {
+        for key in
+            [keys::job(job.id), keys::details(job.id), keys::checkpoint(job.id), keys::attendance(job.id)]
+        {
             txn.delete(key)?;
         }
         txn.put(keys::ended(job.id), encode(&job))?;

@@ -93,6 +93,8 @@ pub struct Problem {
     message: String,
     detail: Option<String>,
     hint: Option<String>,
+    /// The schema, table, column, data type and constraint.
+    names: [Option<String>; 5],
 }
 
 impl From<&datum::Error> for Problem {
@@ -103,14 +105,18 @@ impl From<&datum::Error> for Problem {
             message: fields.message,
             detail: fields.detail,
             hint: fields.hint,
+            names: [fields.schema, fields.table, fields.column, fields.data_type, fields.constraint],
         }
     }
 }
 
 impl From<&Problem> for datum::Error {
     fn from(problem: &Problem) -> datum::Error {
-        let Problem { code, message, detail, hint } = problem.clone();
+        let Problem { code, message, detail, hint, names } = problem.clone();
+        let [schema, table, column, data_type, constraint] = names;
         let code = sqlstate::intern(&code).unwrap_or(sqlstate::INTERNAL_ERROR);
-        datum::error::Fields { code, message, detail, hint, ..Default::default() }.into()
+        let named =
+            datum::error::Fields { schema, table, column, data_type, constraint, ..Default::default() };
+        datum::error::Fields { code, message, detail, hint, ..named }.into()
     }
 }

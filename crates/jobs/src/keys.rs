@@ -7,6 +7,7 @@
 //!   l j <job>         a job that has not ended
 //!   l p <job> <n>     a piece
 //!   l s <schedule>    a schedule
+//!   x <job> a         when its partner was last alive
 //!   x <job> c         the checkpoint of a job
 //!   x <job> d         its details
 //!   x <job> i <n>     the input of a piece
@@ -74,6 +75,10 @@ pub fn schedule(schedule: ScheduleId) -> Key {
 
 pub fn all_schedules() -> Span {
     Span::prefix(key(&[b"ls"]))
+}
+
+pub fn attendance(job: JobId) -> Key {
+    key(&[b"x", &job.0.to_be_bytes(), b"a"])
 }
 
 pub fn checkpoint(job: JobId) -> Key {

@@ -1,5 +1,5 @@
 //! Durable jobs and schedules: long work that belongs to the cluster, and goes on at another node after a crash.
-//! docs/internals/jobs.md has the invariants J1 to J6.
+//! docs/internals/jobs.md has the invariants J1 to J7.
 //!
 //! ```text
 //!   Jobs::submit, a schedule ──► job record ──► a node claims it ──► Worker::run
@@ -15,6 +15,7 @@ mod ending;
 mod error;
 mod keys;
 mod owned;
+mod partner;
 mod piece;
 pub mod planted;
 mod protection;
@@ -38,6 +39,7 @@ use txn::{Coordinator, Transaction, TxnOptions};
 pub use control::Action;
 pub use error::{Error, Problem, Result};
 pub use owned::OwnedSchedule;
+pub use partner::Standing;
 pub use piece::PieceRun;
 pub use records::{JobId, Schedule, ScheduleId, decode, encode};
 pub use recurrence::Recurrence;

@@ -101,6 +101,12 @@ impl Run {
         self.stage.load(Ordering::Relaxed)
     }
 
+    /// Makes a transaction commit only while this attempt has its claim.
+    pub fn hold_in<'t>(&self, txn: &'t mut Transaction) -> BoxFuture<'t, txn::Result<()>> {
+        let (id, holder) = (self.job.id, self.holder);
+        Box::pin(async move { held_job(txn, id, holder).await.map(drop) })
+    }
+
     /// Saves checkpoints in the transactions of the caller.
     pub fn saver(&self) -> Saver {
         Saver { jobs: self.jobs.clone(), job: self.job.id, holder: self.holder }

@@ -131,8 +131,16 @@ impl SessionLocks {
         tables: &'a [u32],
         drain: Duration,
     ) -> BoxFuture<'a, Result<bool, Error>> {
+        self.hold_back_with(tables, Options { wait: Wait::Drain(drain), fence: Fence::Never, timeout: None })
+    }
+
+    /// The same with another kind of wait.
+    pub fn hold_back_with<'a>(
+        &'a self,
+        tables: &'a [u32],
+        options: Options,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let options = Options { wait: Wait::Drain(drain), fence: Fence::Never, timeout: None };
             let (called, mut is_drained) = (Instant::now(), true);
             for &table in tables {
                 let lock = (table, Mode::AccessExclusive);

@@ -21,6 +21,7 @@ const SOURCES: &str = "crates/exec/src";
 enum Layer {
     State,
     Operators,
+    Builds,
     Ddl,
     Top,
 }
@@ -29,8 +30,9 @@ type Table = [(Layer, &'static [&'static str])];
 
 /// The top-level modules of each layer.
 const MODULES: &Table = &[
-    (Layer::Top, &["copy", "plpgsql", "restored_keys", "routines", "session", "testing"]),
+    (Layer::Top, &["build_jobs", "copy", "plpgsql", "restored_keys", "routines", "session", "testing"]),
     (Layer::Ddl, &["ddl"]),
+    (Layer::Builds, &["builds"]),
     (Layer::Operators, &["dml", "explain", "index_check", "large_objects", "operators", "triggers"]),
     (
         Layer::State,

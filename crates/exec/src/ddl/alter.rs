@@ -14,7 +14,6 @@ use sql::statement::*;
 use super::Ddl;
 use super::create::check_audit_option;
 use super::names::has_constraint;
-use super::rewrite::{TableScan, contains_nulls};
 use crate::operators::eval_rows;
 
 impl Ddl<'_> {
@@ -249,7 +248,7 @@ impl Ddl<'_> {
                 let expr = expr.clone();
                 let value = eval_rows(&mut self.cx(), |eval| expr.eval(&[], eval)).await?;
                 if value.is_null() && spec.not_null {
-                    self.refuse_nulls(old, &new, &spec.name).await?;
+                    self.refuse_nulls(&new, &spec.name).await?;
                 }
                 new.columns[at].missing = value;
                 self.put_table(new)?;
@@ -264,7 +263,7 @@ impl Ddl<'_> {
             }
             (None, None) => {
                 if spec.not_null {
-                    self.refuse_nulls(old, &new, &spec.name).await?;
+                    self.refuse_nulls(&new, &spec.name).await?;
                 }
                 self.put_table(new)?;
                 Ok(())
@@ -273,20 +272,9 @@ impl Ddl<'_> {
     }
 
     /// Returns 23502 if a table has rows, because they would have NULL in a new column.
-    async fn refuse_nulls(
-        &mut self,
-        old: &Arc<TableDescriptor>,
-        new: &TableDescriptor,
-        column: &str,
-    ) -> Result<()> {
-        let mut cx = self.cx();
-        let mut scan = TableScan::new(old, &mut cx)?;
-        while let Some(batch) = scan.next(&mut cx).await? {
-            if !batch.is_empty() {
-                return Err(contains_nulls(new, column, &cx));
-            }
-        }
-        Ok(())
+    async fn refuse_nulls(&mut self, new: &TableDescriptor, column: &str) -> Result<()> {
+        let new = TableDescriptor { version: self.node.catalog.next_version(), ..new.clone() };
+        self.require_not_null(&Arc::new(new), column).await
     }
 
     pub(super) async fn alter_drop_column(
@@ -434,7 +422,7 @@ impl Ddl<'_> {
                 let index = new.indexes.last().map(|index| index.id).unwrap_or_default();
                 let table = self.put_table(new)?;
                 self.refresh();
-                super::index::backfill(&table, index, &mut self.cx()).await
+                self.fill_index(&table, index).await
             }
             ConstraintKind::Check { expr, .. } => {
                 self.add_table_constraint(&mut new, spec).await?;

@@ -12,7 +12,6 @@ use sql::statement::SequenceOptions;
 
 use super::Ddl;
 use super::alter::ordinal;
-use super::rewrite::{TableScan, contains_nulls};
 
 impl Ddl<'_> {
     /// RENAME COLUMN, also in the views over the table.
@@ -111,13 +110,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let at = ordinal(old, name)?;
         if not_null {
-            let mut cx = self.cx();
-            let mut scan = TableScan::new(old, &mut cx)?;
-            while let Some(batch) = scan.next(&mut cx).await? {
-                if batch.rows().any(|row| row[at].is_null()) {
-                    return Err(contains_nulls(old, name, &cx));
-                }
-            }
+            self.require_not_null(old, name).await?;
         } else if layout::primary_key_ordinals(old).contains(&at) {
             return Err(Error::new(
                 sqlstate::INVALID_TABLE_DEFINITION,

@@ -12,7 +12,9 @@ use super::Ddl;
 use super::alter::undefined_constraint;
 use super::names::has_constraint;
 use super::rewrite::TableScan;
-use crate::dml::foreign_keys;
+use crate::builds::portable::expr_bytes;
+use crate::dml::{existing_rows, foreign_keys};
+use crate::state::builds::records::Work;
 
 impl Ddl<'_> {
     /// Whether a constraint that is added to a table gets the mark NOT VALID. The first release accepts the clause, but
@@ -110,21 +112,17 @@ impl Ddl<'_> {
         name: &str,
         expr: &datum::Expr,
     ) -> Result<()> {
-        let schema = self.catalog().schema_by_id(table.schema).map(|schema| schema.name.clone());
+        if self
+            .defer_check(table, || Ok(Work::Check { name: name.to_owned(), condition: expr_bytes(expr)? }))?
+        {
+            return Ok(());
+        }
         let mut cx = self.cx();
         let mut scan = TableScan::new(table, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             for row in batch.rows() {
                 if cx.waiting(|cx| expr.eval(row, &cx.eval())).await?.as_bool() == Some(false) {
-                    return Err(Error::new(
-                        sqlstate::CHECK_VIOLATION,
-                        format!(
-                            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
-                            table.name
-                        ),
-                    )
-                    .table(schema.unwrap_or_default(), table.name.clone())
-                    .constraint(name));
+                    return Err(existing_rows::violate_check(table, name, &cx));
                 }
             }
         }
@@ -137,15 +135,23 @@ impl Ddl<'_> {
         table: &Arc<TableDescriptor>,
         key: ForeignKeyDescriptor,
     ) -> Result<()> {
+        let key = ForeignKeyDescriptor { deferrable: false, initially_deferred: false, ..key };
         let mut only = (**table).clone();
-        only.foreign_keys =
-            vec![ForeignKeyDescriptor { deferrable: false, initially_deferred: false, ..key }];
+        only.foreign_keys = vec![key.clone()];
         only.version = self.node.catalog.next_version();
+        if self.defer_key(&only, &key)? {
+            return Ok(());
+        }
         let only = Arc::new(only);
+        let targets: Vec<_> =
+            self.catalog().with_descendants(key.target).iter().map(|it| (it.id, false)).collect();
         let mut cx = self.cx();
         let mut scan = TableScan::new(table, &mut cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             let rows: Vec<&[Datum]> = batch.rows().collect();
+            if !rows.is_empty() {
+                super::locks::use_rows(&targets, &mut cx).await?;
+            }
             foreign_keys::validate(&only, &rows, &mut cx).await?;
         }
         foreign_keys::finish(&mut cx).await

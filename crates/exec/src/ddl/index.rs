@@ -7,13 +7,14 @@ use base::map::HashSet;
 use bytes::Bytes;
 use catalog::*;
 use datum::error::sqlstate;
-use datum::{Datum, Error, Result};
+use datum::{Error, Result};
 use sql::statement::*;
 
 use super::Ddl;
 use super::create::{not_indexable, undefined_key_column};
 use super::names::joined;
-use crate::dml::{RowWriter, exclusion, unique, violation, writer::Entry};
+use crate::dml::existing_rows::duplicated;
+use crate::dml::{RowWriter, exclusion, unique, writer::Entry};
 use crate::operators::Cx;
 use crate::state::{BlockingBuild, FixedRole};
 
@@ -41,7 +42,16 @@ impl Ddl<'_> {
         if table.is_partitioned() && !create.only {
             return self.spread(table.id, oid).await;
         }
-        backfill(&table, id, &mut self.cx()).await
+        self.fill_index(&table, id).await
+    }
+
+    /// Gives a new index of the table its entries, or leaves that to a job.
+    pub(super) async fn fill_index(&mut self, table: &Arc<TableDescriptor>, index: IndexId) -> Result<()> {
+        if self.defer_index(table, index).await? {
+            Ok(())
+        } else {
+            backfill(table, index, &mut self.cx()).await
+        }
     }
 
     /// Makes the descriptor of an index. `label` is the end of a generated name (`None`: `idx`).
@@ -131,7 +141,7 @@ impl Ddl<'_> {
 }
 
 /// Writes the entries of an index for all existing rows. Its functions run as the owner of the table.
-pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>) -> Result<()> {
+async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &mut Cx<'_>) -> Result<()> {
     let _owner = FixedRole::owner_of(table, cx.session());
     let layout = cx.layout(table)?;
     let mut scan = super::rewrite::TableScan::new(table, cx)?;
@@ -190,30 +200,4 @@ pub(super) async fn backfill(table: &Arc<TableDescriptor>, index: IndexId, cx: &
         }
     }
     Ok(())
-}
-
-/// The error 23505 for existing rows that have the same key in a new unique index.
-pub(super) fn duplicated(
-    table: &Arc<TableDescriptor>,
-    index: IndexId,
-    row: &[Datum],
-    cx: &Cx<'_>,
-) -> Result<Error> {
-    let layout = cx.layout(table)?;
-    let descriptor =
-        table.index(index).ok_or_else(|| crate::error::corrupt("the new index does not exist"))?;
-    let exprs = match layout.index(index) {
-        Some(index) => RowWriter::expression_values(index, row, &cx.eval())?,
-        None => Vec::new(),
-    };
-    let key = violation::index_key(table, descriptor, row, &exprs, cx.eval().settings());
-    let key = crate::table_key::with_routine_names(key, &cx.session().catalog);
-    let mut error = violation::unique(table, descriptor, row, &exprs, cx);
-    let fields = error.fields_mut();
-    fields.message = format!("could not create unique index \"{}\"", descriptor.name);
-    fields.detail = Some(match fields.detail {
-        Some(_) => format!("Key {key} is duplicated."),
-        None => "Duplicate keys exist.".to_owned(),
-    });
-    Ok(error)
 }

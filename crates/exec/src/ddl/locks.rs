@@ -17,11 +17,15 @@ use catalog::{DescriptorId, RelationKind, SESSION_SCHEMA, TableDescriptor};
 use datum::Result;
 use sql::Statement;
 use sql::statement::*;
+use table_locks::conflict;
 
 use super::Ddl;
 use super::authorize::is_authorized;
+use crate::builds::{self, Partner};
+use crate::dml::erased;
+use crate::node::Node;
 use crate::operators::Cx;
-use crate::state::StatementSession;
+use crate::state::{StatementSession, Tx};
 use crate::table_locks::Mode::{AccessExclusive, Exclusive, Share, ShareRowExclusive, ShareUpdateExclusive};
 use crate::table_locks::{Fence, Locker, Mode, Wait};
 
@@ -211,8 +215,41 @@ fn mode_of(statement: &Statement) -> Mode {
     }
 }
 
+/// For a statement that is online: leaves the locks that keep writers out to the commit, and takes only one that keeps
+/// other DDL out. A table whose rows the transaction has used is locked at once.
+pub(crate) fn defer_locks(node: &Node, tx: &mut Tx, locks: &mut [(DescriptorId, Mode)]) {
+    let committed = node.catalog.latest();
+    for (id, mode) in locks.iter_mut().filter(|(_, mode)| conflict(*mode, Mode::RowExclusive)) {
+        let is_unused = committed.table_by_id(*id).is_some_and(|table| builds::has_unused_rows(tx, table));
+        if tx.online.pinned.contains(id) {
+            *mode = ShareUpdateExclusive;
+        } else if is_unused && builds::is_shared(node, *id) {
+            tx.online.deferred.insert(*id);
+            *mode = ShareUpdateExclusive;
+        }
+    }
+}
+
+/// Before a statement reads the rows of tables itself: settles their builds. See [`Partner::use_rows`].
+pub(super) async fn use_rows(tables: &[(DescriptorId, bool)], cx: &mut Cx<'_>) -> Result<()> {
+    let (shared, runner) = (cx.session().shared.clone(), cx.state.calls.runner);
+    let tx = cx.txn.tx();
+    if !tx.online.is_open() {
+        return Ok(());
+    }
+    let why = why_blocking(tx);
+    erased(Partner::new(cx.node, &shared, tx, runner).use_rows(tables, &why)).await
+}
+
+/// Why the current statement reads rows itself.
+pub(super) fn why_blocking(tx: &Tx) -> String {
+    tx.online.obstacle.clone().unwrap_or_else(|| "This kind of statement has no online form.".to_owned())
+}
+
 /// Keeps the writers of a table out, unless the transaction does so already. One that reads the past cannot conflict.
 pub(super) async fn lock_for_scan(table: DescriptorId, cx: &mut Cx<'_>) -> Result<()> {
+    use_rows(&[(table, true)], cx).await?;
+    cx.txn.tx().online.scanned.insert(table);
     let shared = cx.session().shared.clone();
     if cx.txn.tx().is_as_of || shared.keeps_writers_out(table) {
         return Ok(());
@@ -261,6 +298,9 @@ impl Ddl<'_> {
         locks.retain(|(id, _)| named.iter().all(|(named, _)| named != id));
         if locks.is_empty() {
             return Ok(());
+        }
+        if self.tx.online.draft.is_some() {
+            defer_locks(self.node, self.tx, &mut locks);
         }
         let mut locker = Locker { node: self.node, shared: self.shared, tx: &mut *self.tx };
         locker.lock(&locks, Wait::Block, Fence::Never).await.map(drop)

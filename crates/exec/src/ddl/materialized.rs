@@ -30,7 +30,7 @@ impl Ddl<'_> {
         if refresh.with_data {
             self.fill_from(&new, Arc::new(refresh.query.clone()), past)
                 .await
-                .map_err(super::rewrite::as_existing_duplicate)?;
+                .map_err(crate::dml::existing_rows::as_existing_duplicate)?;
         }
         Ok(())
     }

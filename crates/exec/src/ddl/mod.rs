@@ -2,7 +2,7 @@
 //!
 //! Each change is part of the transaction that makes it: it writes the descriptors, its later statements see them, and
 //! a rollback undoes them. The same transaction writes rows that must be created or copied (for a new index or a new
-//! primary key).
+//! primary key). For a large table a job does that (`online`).
 
 mod access;
 mod alter;
@@ -28,6 +28,7 @@ mod locks;
 mod materialized;
 mod mistyped;
 mod names;
+mod online;
 mod owned;
 mod partition_triggers;
 mod partitions;
@@ -66,7 +67,8 @@ use crate::node::Node;
 use crate::operators::{Cx, StatementState};
 use crate::state::{SessionShared, StatementSession, Tx};
 
-pub(crate) use locks::named_locks;
+pub(crate) use locks::{defer_locks, named_locks};
+pub(crate) use online::{OnlineIf, also_scanned, moves_sequence, online_if};
 
 /// The context of a DDL statement.
 pub(crate) struct Ddl<'s> {
@@ -224,12 +226,17 @@ impl Ddl<'_> {
     /// has the same purpose.
     pub async fn next_id_for(&self, purpose: &str) -> Result<DescriptorId> {
         let recorded = &self.state.session.recorded;
-        if let Some(id) = recorded.id(purpose).filter(|id| self.tx.take_id(*id)) {
-            return Ok(id);
+        let (draft, again) = (self.tx.online.draft.as_ref(), recorded.id(purpose));
+        let earlier = draft.and_then(|draft| draft.lock().earlier_id(purpose)).or(again);
+        let id = match earlier.filter(|id| self.tx.take_id(*id)) {
+            Some(id) => id,
+            None => DescriptorId(self.node.catalog.next_id().await?),
+        };
+        if again != Some(id) {
+            recorded.note_id(purpose, id);
         }
-        let id = DescriptorId(self.node.catalog.next_id().await?);
-        recorded.note_id(purpose, id);
         self.tx.take_id(id);
+        draft.into_iter().for_each(|draft| draft.lock().ids.push((purpose.to_owned(), id.0)));
         Ok(id)
     }
 

@@ -12,8 +12,9 @@ use super::Ddl;
 use super::inheritance::{check_fits, mismatch, shared_checks, wrong_type};
 use super::names::{has_constraint, joined};
 use super::rewrite::TableScan;
+use crate::dml::existing_rows::outside_partition;
 use crate::dml::routing::PartitionConstraint;
-use crate::dml::violation::schema_name;
+use crate::state::builds::records::Work;
 
 /// The OIDs of the indexes and foreign keys that a partitioned table passes on.
 pub(super) fn patterns(table: &TableDescriptor) -> Vec<DescriptorId> {
@@ -101,14 +102,16 @@ impl Ddl<'_> {
         self.refresh();
         for table in self.catalog().with_descendants(id) {
             self.change_table(table.id, |_| {})?;
+            if self.defer_check(&table, || Ok(Work::Partition(problem(&table.name))))? {
+                continue;
+            }
             let mut cx = self.cx();
             let constraint = PartitionConstraint::new(&table, &cx.session().catalog)?;
             let mut scan = TableScan::new(&table, &mut cx)?;
             while let Some(batch) = scan.next(&mut cx).await? {
                 for row in batch.rows() {
                     if !constraint.holds(row, &cx.eval())? {
-                        let error = Error::new(sqlstate::CHECK_VIOLATION, problem(&table.name));
-                        return Err(error.table(schema_name(&table, &cx), &table.name));
+                        return Err(outside_partition(&table, &problem(&table.name), &cx));
                     }
                 }
             }
@@ -277,7 +280,7 @@ impl Ddl<'_> {
             new.indexes.push(index);
             let table = self.put_table(new)?;
             self.refresh();
-            super::index::backfill(&table, id, &mut self.cx()).await?;
+            self.fill_index(&table, id).await?;
         }
         Ok(oid)
     }

@@ -16,7 +16,6 @@ use datum::{Error, Result};
 use sql::statement::{Reindex, ReindexTarget};
 
 use super::Ddl;
-use super::index::backfill;
 use crate::api::Severity;
 use crate::error::denied;
 
@@ -130,7 +129,7 @@ impl Ddl<'_> {
             next.indexes.iter_mut().filter(|it| it.oid == oid).for_each(|it| it.id = id);
             let table = self.put_table(next)?;
             self.refresh();
-            backfill(&table, id, &mut self.cx()).await?;
+            self.fill_index(&table, id).await?;
             self.discard(keys::index_span(old.storage_id, index.id));
         }
         if statement.verbose {

@@ -3,18 +3,20 @@
 use std::sync::Arc;
 
 use catalog::*;
-use datum::error::sqlstate;
 use datum::{Batch, ColumnType, Datum, Expr, Result};
 use proto::ScanRows;
 use txn::{OwnWrites, ScanOptions, ScanStream};
 
 use super::Ddl;
 use super::mistyped::EarlierTypes;
+use crate::builds::{self, RowMapper};
 use crate::counters::ScanTarget;
 use crate::dml::RowWriter;
+use crate::dml::existing_rows::{as_existing_duplicate, contains_nulls};
 use crate::error::corrupt;
-use crate::operators::{Cx, eval_rows};
+use crate::operators::Cx;
 use crate::state::FixedRole;
+use crate::state::builds::records::Work;
 
 /// The current rows of a table, batch by batch, including the transaction's own writes.
 pub(super) struct TableScan {
@@ -25,6 +27,8 @@ pub(super) struct TableScan {
     counted: Option<ScanTarget>,
     /// Writers of the table have to be kept out before the first page is read.
     must_lock: bool,
+    /// After so many more rows the client is told that writers wait.
+    until_large: Option<u64>,
 }
 
 impl TableScan {
@@ -44,11 +48,18 @@ impl TableScan {
         let earlier = EarlierTypes::new(table, cx)?;
         let counted = (!untracked).then_some(ScanTarget::Table(table.id));
         counted.into_iter().for_each(|table| cx.counters().scanned(table, 1, 0));
-        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted, must_lock: !untracked })
+        let must_lock = !untracked;
+        let blocks = must_lock && builds::is_available(cx.node) && !cx.txn.tx().is_as_of;
+        let until_large = blocks.then(|| builds::large_rows(&cx.session().shared)).flatten();
+        Ok(TableScan { stream: cx.txn.scan(span, options), layout, earlier, counted, must_lock, until_large })
     }
 
     pub async fn next(&mut self, cx: &mut Cx<'_>) -> Result<Option<Batch>> {
         cx.yield_point().await?;
+        if self.layout.table.is_partitioned() {
+            // It has no rows of its own, so it needs no lock.
+            return Ok(None);
+        }
         if std::mem::take(&mut self.must_lock) {
             super::locks::lock_for_scan(self.layout.table.id, cx).await?;
         }
@@ -57,6 +68,12 @@ impl TableScan {
             return Err(corrupt("a scan without a program returned rows of a program"));
         };
         self.counted.into_iter().for_each(|table| cx.counters().scanned(table, 0, rows.len() as u64));
+        self.until_large = self.until_large.map(|left| left.saturating_sub(rows.len() as u64));
+        let table = self.layout.table.id;
+        if self.until_large.take_if(|left| *left == 0).is_some() && builds::is_shared(cx.node, table) {
+            let (shared, why) = (cx.session().shared.clone(), super::locks::why_blocking(cx.txn.tx()));
+            builds::tell_blocking(cx.txn.tx(), &shared, table, &why);
+        }
         let decoder = self.layout.primary.decoder(None);
         let width = self.layout.table.columns.len();
         let mut batch = Batch::with_capacity(width, rows.len());
@@ -83,7 +100,9 @@ impl Ddl<'_> {
         mut new: TableDescriptor,
         columns: Vec<Option<Expr>>,
     ) -> Result<Arc<TableDescriptor>> {
-        new.storage_id = self.next_id().await?.0;
+        // It is taken in any case, so that a replay gives the same ids to other objects.
+        let (storage, deferred) = (self.next_id().await?.0, self.deferred_storage(old).await?);
+        new.storage_id = deferred.unwrap_or(storage);
         for column in &mut new.columns {
             // All columns of every row are written.
             column.missing = Datum::Null;
@@ -91,45 +110,42 @@ impl Ddl<'_> {
         new.indexes.iter_mut().for_each(|index| index.method.collations.renew());
         let new = self.put_table(new)?;
         self.refresh();
+        self.discard(keys::storage_span(old.storage_id));
+        if deferred.is_some() {
+            return self.defer_rewrite(old, &new, columns).await.map(|()| new);
+        }
         let mut cx = self.cx();
         let mut scan = TableScan::new(old, &mut cx)?;
         let writer = RowWriter::filling(&new, &cx)?;
-        let generated = sql::bind_generated(&new, &cx.session().catalog)?;
+        let mapper = RowMapper::new(&new, columns, &cx)?;
         while let Some(batch) = scan.next(&mut cx).await? {
             let mut rows: Vec<Vec<Datum>> = Vec::with_capacity(batch.len());
-            let session = cx.session().clone();
-            eval_rows(&mut cx, |eval| {
-                while rows.len() < batch.len() {
-                    let input = batch.row(rows.len());
-                    let mut row = Vec::with_capacity(columns.len());
-                    for column in &columns {
-                        row.push(match column {
-                            Some(expr) => expr.eval(input, eval)?,
-                            None => Datum::Null,
-                        });
-                    }
-                    for (at, expr) in &generated {
-                        row[*at] = expr.eval(&row, eval)?;
-                    }
-                    session.row_done();
-                    rows.push(row);
-                }
-                Ok(())
-            })
-            .await?;
-            for row in &mut rows {
-                writer.complete(row, &cx);
-                if let Some(at) = (0..row.len()).find(|i| row[*i].is_null() && !new.columns[*i].nullable) {
-                    return Err(contains_nulls(&new, &new.columns[at].name, &cx));
-                }
-            }
+            mapper.map(&batch.rows().collect::<Vec<_>>(), &mut rows, &mut cx).await?;
             let all: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
             // For the functions of indexes.
             let _owner = FixedRole::owner_of(&new, cx.session());
             writer.insert(&all, &mut cx).await.map_err(as_existing_duplicate)?;
         }
-        self.discard(keys::storage_span(old.storage_id));
         Ok(new)
+    }
+
+    /// Returns 23502 if a row of a table has NULL in this column.
+    pub(super) async fn require_not_null(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        column: &str,
+    ) -> Result<()> {
+        if self.defer_check(table, || Ok(Work::NotNull(column.to_owned())))? {
+            return Ok(());
+        }
+        let (at, mut cx) = (super::alter::ordinal(table, column)?, self.cx());
+        let mut scan = TableScan::new(table, &mut cx)?;
+        while let Some(batch) = scan.next(&mut cx).await? {
+            if batch.rows().any(|row| row[at].is_null()) {
+                return Err(contains_nulls(table, column, &cx));
+            }
+        }
+        Ok(())
     }
 
     /// All columns of a table unchanged: the starting point of a rewrite.
@@ -141,27 +157,4 @@ impl Ddl<'_> {
             .map(|(i, column)| Some(Expr::Column(i as u32, column.ty.ty)))
             .collect()
     }
-}
-
-/// The error 23502 for existing rows.
-pub(super) fn contains_nulls(table: &TableDescriptor, column: &str, cx: &Cx<'_>) -> datum::Error {
-    let schema = cx.session().catalog.snapshot.schema_by_id(table.schema).map(|s| s.name.clone());
-    datum::Error::new(
-        sqlstate::NOT_NULL_VIOLATION,
-        format!("column \"{column}\" of relation \"{}\" contains null values", table.name),
-    )
-    .table(schema.unwrap_or_default(), &table.name)
-    .column(column)
-}
-
-/// Rewords the error 23505 for a duplicate that is an existing row, not a new one.
-pub(super) fn as_existing_duplicate(mut error: datum::Error) -> datum::Error {
-    if error.code() == sqlstate::UNIQUE_VIOLATION {
-        let fields = error.fields_mut();
-        let name = fields.constraint.clone().unwrap_or_default();
-        fields.message = format!("could not create unique index \"{name}\"");
-        fields.detail =
-            fields.detail.take().map(|detail| detail.replace(" already exists.", " is duplicated."));
-    }
-    error
 }

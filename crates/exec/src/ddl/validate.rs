@@ -53,7 +53,9 @@ impl Ddl<'_> {
     ) -> Result<bool> {
         let mut tables = target.map_or_else(Vec::new, |target| self.catalog().with_descendants(target));
         tables.push(table.clone());
-        if tables.iter().any(|table| self.tx.txn.has_writes_in(&keys::storage_span(table.storage_id))) {
+        if tables.iter().any(|table| self.tx.txn.has_writes_in(&keys::storage_span(table.storage_id)))
+            || self.is_building(tables.iter().map(|table| table.id))
+        {
             return Ok(false);
         }
         let read_ts = self.tx.txn.read_ts();

@@ -27,7 +27,7 @@ fn foreign_key(table: &TableDescriptor, oid: DescriptorId) -> Option<&ForeignKey
     table.foreign_keys.iter().find(|key| key.oid == oid)
 }
 
-pub(super) fn values_of(table: &TableDescriptor, columns: &[ColumnId], row: &[Datum]) -> Vec<Datum> {
+pub(crate) fn values_of(table: &TableDescriptor, columns: &[ColumnId], row: &[Datum]) -> Vec<Datum> {
     columns
         .iter()
         .map(|id| table.column_ordinal(*id).map(|ordinal| row[ordinal].clone()).unwrap_or_default())
@@ -35,7 +35,7 @@ pub(super) fn values_of(table: &TableDescriptor, columns: &[ColumnId], row: &[Da
 }
 
 /// Whether keys are equal and also written alike: 1.0 and 1.00 are not, nor are two citext values in different case.
-pub(super) fn are_identical(a: &[Datum], b: &[Datum]) -> bool {
+pub(crate) fn are_identical(a: &[Datum], b: &[Datum]) -> bool {
     let bytes = |value: &Datum| {
         let mut out = Vec::new();
         datum::codec::put_datum(&mut out, value);
@@ -80,13 +80,54 @@ fn may_get_target(table: &TableDescriptor, key: &ForeignKeyDescriptor, cx: &Cx<'
         || cx.state.calls.is_one_by_one
 }
 
-/// Checks rows with new values in the columns of a foreign key.
-async fn refers(
+/// Checks the foreign keys of rows at once, without reading the rows again.
+pub(crate) async fn require_targets(
+    table: &Arc<TableDescriptor>,
+    rows: &[Vec<Datum>],
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let rows: Vec<&[Datum]> = rows.iter().map(Vec::as_slice).collect();
+    for key in &table.foreign_keys {
+        check_present(&checks_of(table, key, &rows, false, cx)?, cx).await?;
+    }
+    Ok(())
+}
+
+/// The table that the only foreign key of `table` references, or one of its partitions, with the referenced columns.
+pub(crate) fn referenced_in(
+    table: &TableDescriptor,
+    member: DescriptorId,
+    cx: &Cx<'_>,
+) -> Result<(Arc<TableDescriptor>, Vec<ColumnId>)> {
+    let found = table.foreign_keys.first().zip(cx.session().catalog.snapshot.table_by_id(member));
+    let (key, member) = found.ok_or_else(|| corrupt("the foreign key to be checked does not exist"))?;
+    let target = target_of(key, cx)?;
+    Ok((
+        member.clone(),
+        key.target_columns.iter().filter_map(|id| member.same_column(&target, *id)).collect(),
+    ))
+}
+
+/// A row of `table`, if one references these values of [`referenced_in`].
+pub(crate) async fn first_reference(
+    table: &Arc<TableDescriptor>,
+    member: DescriptorId,
+    values: &[Datum],
+    cx: &mut Cx<'_>,
+) -> Result<Vec<Vec<Datum>>> {
+    let (target, columns) = referenced_in(table, member, cx)?;
+    let own = table.foreign_keys.first().map_or(&[][..], |key| &key.columns[..]);
+    referencing(values, (&*target, &columns[..]), (table, own), 1, cx).await
+}
+
+/// The checks for rows whose key is not NULL. A check that waits is dropped with its row, so it cannot stand for others.
+fn checks_of(
     table: &Arc<TableDescriptor>,
     key: &ForeignKeyDescriptor,
     rows: &[&[Datum]],
-    cx: &mut Cx<'_>,
-) -> Result<()> {
+    may_wait: bool,
+    cx: &Cx<'_>,
+) -> Result<Vec<Check>> {
     let layout = cx.layout(table)?;
     let mut checks = Vec::new();
     let mut seen: HashSet<Vec<Datum>> = HashSet::default();
@@ -99,12 +140,22 @@ async fn refers(
             }
             continue;
         }
-        // A check that waits is dropped with its row, so it cannot stand for other rows.
-        if may_wait(table, key, cx) || seen.insert(values.clone()) {
+        if may_wait || seen.insert(values.clone()) {
             let row = layout.row_key(row)?;
             checks.push(Check { table: table.clone(), constraint: key.oid, row, values });
         }
     }
+    Ok(checks)
+}
+
+/// Checks rows with new values in the columns of a foreign key.
+async fn refers(
+    table: &Arc<TableDescriptor>,
+    key: &ForeignKeyDescriptor,
+    rows: &[&[Datum]],
+    cx: &mut Cx<'_>,
+) -> Result<()> {
+    let checks = checks_of(table, key, rows, may_wait(table, key, cx), cx)?;
     if checks.is_empty() {
         return Ok(());
     }
@@ -304,26 +355,27 @@ fn unique_key(
     columns: &[ColumnId],
     values: &[Datum],
 ) -> Result<Option<(Key, ScanTarget)>> {
-    let table = &layout.table;
-    for index in table.indexes.iter().filter(|index| index.unique && index.state == IndexState::Public) {
-        let keys = layout::key_columns(index);
-        if keys.len() != columns.len()
-            || index.keys.len() != columns.len()
-            || index.predicate.is_some()
-            || !index.has_equality_of(table)
-        {
-            continue;
-        }
-        let ordered: Option<Vec<Datum>> =
-            keys.iter().map(|id| columns.iter().position(|c| c == id).map(|at| values[at].clone())).collect();
-        if let Some(ordered) = ordered {
-            let layout = layout.row_layout(index.id)?;
-            return layout
-                .encode_key_prefix(&ordered)
-                .map(|key| Some((Key::from(key), ScanTarget::index(table, index))));
-        }
-    }
-    Ok(None)
+    let Some(index) = unique_index(&layout.table, columns) else { return Ok(None) };
+    let value = |id: &ColumnId| columns.iter().position(|c| c == id).map(|at| values[at].clone());
+    let ordered: Vec<Datum> = layout::key_columns(index).iter().filter_map(value).collect();
+    let key = layout.row_layout(index.id)?.encode_key_prefix(&ordered)?;
+    Ok(Some((Key::from(key), ScanTarget::index(&layout.table, index))))
+}
+
+/// The index in which a foreign key looks up these columns.
+pub(crate) fn unique_index<'t>(
+    table: &'t TableDescriptor,
+    columns: &[ColumnId],
+) -> Option<&'t IndexDescriptor> {
+    let is_key = |key: &IndexKey| matches!(&key.what, IndexKeyKind::Column(id) if columns.contains(id));
+    table.indexes.iter().find(|index| {
+        index.unique
+            && index.state == IndexState::Public
+            && index.keys.len() == columns.len()
+            && index.keys.iter().all(is_key)
+            && index.predicate.is_none()
+            && index.has_equality_of(table)
+    })
 }
 
 /// Checks that the targets of foreign keys exist.

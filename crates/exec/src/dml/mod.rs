@@ -15,6 +15,7 @@ pub(crate) mod changed;
 mod claims;
 pub(crate) mod delete;
 pub(crate) mod exclusion;
+pub(crate) mod existing_rows;
 pub(crate) mod foreign_keys;
 pub(crate) mod insert;
 pub(crate) mod inverted;

@@ -178,7 +178,7 @@ async fn check_waiting(pending: &UniqueKeys, cx: &mut Cx<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn check_key(
+pub(crate) async fn check_key(
     table: &TableDescriptor,
     index: &IndexLayout,
     key: &Key,

@@ -16,7 +16,7 @@ pub(crate) fn schema_name(table: &TableDescriptor, cx: &Cx<'_>) -> String {
     catalog.schema_by_id(table.schema).map(|s| s.name.clone()).unwrap_or_default()
 }
 
-pub(super) fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx: &Cx<'_>) -> Error {
+pub(crate) fn with_failing_row(error: Error, table: &TableDescriptor, row: &[Datum], cx: &Cx<'_>) -> Error {
     let all: Vec<_> = table.columns.iter().zip(row).filter(|(column, _)| !column.hidden).collect();
     let (mut names, mut values) = (Vec::new(), Vec::new());
     for (column, datum) in

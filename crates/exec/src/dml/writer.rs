@@ -40,6 +40,21 @@ pub(crate) struct Entry {
     pub unique: bool,
 }
 
+/// The value of a row in the primary index. `buffer` is only for reuse.
+pub(crate) fn row_value(
+    layout: &TableLayout,
+    row: &[Datum],
+    xmin: Option<u32>,
+    buffer: &mut Vec<u8>,
+) -> Result<Bytes> {
+    buffer.clear();
+    layout.primary.encode_value_into(row, buffer)?;
+    if let Some(xmin) = xmin {
+        layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
+    }
+    Ok(Bytes::copy_from_slice(buffer))
+}
+
 impl RowWriter {
     pub fn new(table: &Arc<TableDescriptor>, cx: &Cx<'_>) -> Result<RowWriter> {
         let catalog = &cx.session().catalog;
@@ -169,16 +184,6 @@ impl RowWriter {
         Ok(Some(Entry { key, value, unique }))
     }
 
-    /// The value of a row in the primary index. `buffer` is only for reuse.
-    fn value(&self, row: &[Datum], xmin: Option<u32>, buffer: &mut Vec<u8>) -> Result<Bytes> {
-        buffer.clear();
-        self.layout.primary.encode_value_into(row, buffer)?;
-        if let Some(xmin) = xmin {
-            self.layout.primary.append_to_value(catalog::XMIN_ID, &Datum::Oid(xmin), buffer);
-        }
-        Ok(Bytes::copy_from_slice(buffer))
-    }
-
     /// Inserts rows. Unique keys are checked for all of them at once. The caller has called [`RowWriter::complete`]
     /// and [`RowWriter::check`] for each row.
     pub async fn insert(&self, rows: &[&[Datum]], cx: &mut Cx<'_>) -> Result<()> {
@@ -195,7 +200,7 @@ impl RowWriter {
             if self.hidden_key.is_none() {
                 uniques.push((None, i, puts.len()));
             }
-            puts.push((self.layout.row_key(row)?, self.value(row, xmin, &mut buffer)?));
+            puts.push((self.layout.row_key(row)?, row_value(&self.layout, row, xmin, &mut buffer)?));
             for (at, index) in self.layout.secondary.iter().enumerate() {
                 if index.state == IndexState::DeleteOnly {
                     continue;
@@ -328,7 +333,7 @@ impl RowWriter {
                     deletes.push(old_key);
                     checks.push((new_key.clone(), i, None));
                 }
-                puts.push((new_key, self.value(new, xmin, &mut buffer)?));
+                puts.push((new_key, row_value(&self.layout, new, xmin, &mut buffer)?));
                 for (at, index) in self.layout.secondary.iter().enumerate() {
                     let before = cx.waiting(|cx| Self::entry(index, old, &cx.eval())).await?;
                     let after = cx.waiting(|cx| Self::entry(index, new, &cx.eval())).await?;

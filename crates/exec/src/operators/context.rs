@@ -182,8 +182,16 @@ impl Cx<'_> {
     async fn wait(&mut self, error: datum::Error) -> Result<()> {
         match self.state.session.take_operation().ok_or(error)? {
             AsyncOperation::Routine => self.state.calls.runner.call_function(self).await?,
-            AsyncOperation::LargeObject => crate::large_objects::call(self).await?,
+            AsyncOperation::LargeObject => {
+                self.txn.tx().has_used_large_objects = true;
+                crate::large_objects::call(self).await?;
+            }
             operation => {
+                if let AsyncOperation::Look(sequence) | AsyncOperation::Set(sequence, ..) = operation
+                    && self.txn.tx().online.is_open()
+                {
+                    self.state.calls.runner.use_sequence(self, sequence).await?;
+                }
                 self.session().perform(operation).await?;
                 // Under READ COMMITTED the next statement sees what the last holder has committed.
                 if matches!(operation, AsyncOperation::Advisory(call) if call.takes())

@@ -17,6 +17,7 @@ use super::selection::Selection;
 use super::{Options, Plan, Request, Restore, Source, Within, contents};
 use crate::error::{from_txn, is_retryable};
 use crate::node::Node;
+use crate::state::builds::ONLINE_INDEX_IDS;
 use crate::state::{ReadsAt, Tx, transaction};
 use crate::stored_catalog::{self, VERSION_WAIT_MAX, changed_concurrently};
 
@@ -154,6 +155,9 @@ async fn prepare(
     // Neither the objects that keep their ids nor large objects may meet a new one with the same OID.
     let floor =
         if matches!(options.request, Request::Tables { .. }) { FIRST_USER_ID } else { Plan::id_end(source) };
+    // S6: nor may an index that was built online.
+    let indexes = trial.tables().flat_map(|table| &table.indexes).filter(|index| index.id > ONLINE_INDEX_IDS);
+    let floor = indexes.map(|index| (index.id - ONLINE_INDEX_IDS).saturating_add(1)).fold(floor, u32::max);
     let mut zones = trial.zones();
     let mut tx = begin(node).await?;
     tx.lock_catalog(VERSION_WAIT_MAX).await?;

@@ -298,6 +298,10 @@ impl Session {
         if present && self.shared.on_commit.load(Ordering::Relaxed) {
             self.ddl_context(&Statement::Nothing(""), Arc::from([])).await?.on_commit().await?;
         }
+        if present && self.has_online_changes() {
+            let (cancel, deadline) = (self.shared.cancel.clone(), self.statement_deadline());
+            guard(&cancel, deadline, crate::dml::erased(self.publish_builds())).await?;
+        }
         if present && !self.shared.table_locks.barriers().is_empty() {
             self.check_barriers().await?;
         }
@@ -343,6 +347,9 @@ impl Session {
 
     /// Checks constraints that were deferred.
     pub(super) async fn check_deferred(&mut self, at_commit: bool) -> Result<()> {
+        if self.has_online_changes() && self.has_deferred() {
+            crate::dml::erased(self.use_rows_of_deferred()).await?;
+        }
         let mut state = self.statement_state(Arc::from([]))?;
         let Some(tx) = &mut self.tx else { return Ok(()) };
         let mut cx = Cx::new(tx, &mut state, &self.node);

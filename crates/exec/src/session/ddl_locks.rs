@@ -1,6 +1,7 @@
 //! Takes the table locks of a DDL statement between its binding and its run.
 
 use datum::Result;
+use sql::Statement;
 
 use super::Session;
 use super::portal::Bound;
@@ -17,7 +18,10 @@ impl Session {
         if self.tx.is_none() || self.shared.is_read_only() || self.check_outside_block(statement).is_err() {
             return Ok(false);
         }
-        let locks = crate::ddl::named_locks(statement, &self.statement_session());
+        let mut locks = crate::ddl::named_locks(statement, &self.statement_session());
+        if !locks.is_empty() || matches!(statement, Statement::Reindex(_)) || self.has_online_changes() {
+            self.choose_way(statement, &mut locks).await?;
+        }
         if locks.is_empty() {
             return Ok(false);
         }

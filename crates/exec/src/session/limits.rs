@@ -26,6 +26,9 @@ impl Session {
         if self.shared.table_locks.is_releasing() {
             Box::pin(self.shared.table_locks.released()).await;
         }
+        if self.shared.builds.is_used() {
+            Box::pin(self.shared.builds.ended()).await;
+        }
         if self.tx.as_mut().is_none_or(|tx| std::mem::take(&mut tx.txn.is_unlocking))
             && let Some(txn) = self.shared.txn()
         {

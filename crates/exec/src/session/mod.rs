@@ -34,6 +34,7 @@ mod listen;
 mod lock_table;
 mod nested;
 mod observe;
+mod online;
 mod output;
 mod owner;
 mod past_source;

@@ -98,6 +98,10 @@ impl Session {
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let context = self.observer.context();
         let result = trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))).await;
+        let result = match result {
+            Err(error) if self.shared.builds.is_used() => Err(erased(self.stop_builds(error)).await),
+            result => result,
+        };
         let result = result
             .map_err(|error| sql::error_without_secrets(self.explained(error), portal.prepared.as_sent()));
         if !matches!(result, Ok(Completion::CopyIn)) {

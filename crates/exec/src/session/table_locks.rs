@@ -13,7 +13,7 @@ use super::{Block, Session};
 use crate::conflict::serialization_failure;
 use crate::planted::{self, Bug};
 use crate::state::Tx;
-use crate::table_locks::{Locker, LostLock, Noted, Wait, WeakLocks};
+use crate::table_locks::{Locker, LostLock, Mode, Noted, Wait, WeakLocks};
 
 impl Session {
     /// Takes table locks for the current transaction.
@@ -34,10 +34,13 @@ impl Session {
     /// Before a statement runs: adds its guards (K5), and takes the weak locks that it lacks, as a cached plan of a
     /// routine does. Returns 40001 if its tables change during a wait: the retry keeps the locks.
     pub(super) async fn lock_weakly_to_run(&mut self, bound: &Bound) -> Result<()> {
-        match self.begin_weak_locks(bound, true) {
-            None => Ok(()),
-            Some(noted) => Box::pin(self.finish_as_bound(bound, noted)).await,
+        if let Some(noted) = self.begin_weak_locks(bound, true) {
+            Box::pin(self.finish_as_bound(bound, noted)).await?;
         }
+        if self.tx.as_ref().is_some_and(|tx| tx.online.is_open()) {
+            crate::dml::erased(self.use_rows_of(bound)).await?;
+        }
+        Ok(())
     }
 
     async fn finish_as_bound(&mut self, bound: &Bound, noted: Noted) -> Result<()> {
@@ -141,6 +144,16 @@ impl Session {
         if error.code() == sqlstate::DEADLOCK_DETECTED || planted::on(Bug::ReplanDropsTableLock) {
             locks.end_transaction();
             locks.released().await;
+        }
+        if self.shared.builds.all().iter().any(|job| !job.details.origin.is_alone) {
+            // The replay of a block may be long, and takes the locks of its online changes again at its end.
+            let mut paused = locks.strong_locks();
+            paused.retain(|(table, mode)| {
+                matches!(mode, Mode::Exclusive | Mode::AccessExclusive)
+                    && locks.holds(*table, Mode::ShareUpdateExclusive)
+                    && !self.shared.uses_table(*table)
+            });
+            locks.give_up(&paused);
         }
         locks.begin_replay();
     }

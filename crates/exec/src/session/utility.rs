@@ -244,11 +244,11 @@ impl Session {
                     Ok(Completion::Done(tag.to_owned()))
                 }
                 statement @ Statement::CreateSchema { name, owner, elements, .. } if !elements.is_empty() => {
-                    self.ddl(statement, portal.params.clone(), tag).await?;
+                    self.ddl(statement, portal, tag).await?;
                     crate::dml::erased(self.create_schema_elements(name, owner.as_deref(), elements)).await?;
                     done(tag)
                 }
-                other => self.ddl(other, portal.params.clone(), tag).await.map(Completion::Done),
+                other => self.ddl(other, portal, tag).await.map(Completion::Done),
             }
         })
     }
@@ -257,10 +257,24 @@ impl Session {
     fn ddl<'a>(
         &'a mut self,
         statement: &'a Statement,
-        params: Arc<[Datum]>,
+        portal: &Portal,
         tag: &'a str,
     ) -> BoxFuture<'a, Result<String>> {
+        let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
         Box::pin(async move {
+            if let Some(tx) = &mut self.tx {
+                if tx.online.draft.is_some() {
+                    return Err(crate::builds::needs_blocking(
+                        "It calls a function that changes the schema.",
+                    ));
+                }
+                if std::mem::take(&mut tx.online.is_chosen)
+                    && let Some(tag) =
+                        crate::dml::erased(self.run_online(statement, (&prepared, &params), tag)).await?
+                {
+                    return Ok(tag);
+                }
+            }
             let tag = self.ddl_context(statement, params).await?.run(statement, tag).await?;
             self.claim_names().await.map(|()| tag)
         })

@@ -8,6 +8,7 @@
 
 mod async_operation;
 mod build_progress;
+pub(crate) mod builds;
 pub(crate) mod call_stack;
 mod catalog_queries;
 mod current_of;

@@ -88,6 +88,7 @@ pub struct SessionShared {
     pub(crate) seeded: Mutex<Option<super::seeded_random::SeededRandom>>,
     pub(crate) advisory: SessionLocks,
     pub(crate) table_locks: table_locks::SessionLocks,
+    pub(crate) builds: super::builds::OwnedJobs,
     pub(crate) counters: SessionCounters,
     pub(crate) compiled: super::routine_cache::RoutineCache,
     pub(crate) call_stack: super::call_stack::CallStack,
@@ -150,6 +151,7 @@ impl SessionShared {
             seeded: Mutex::default(),
             advisory,
             table_locks,
+            builds: Default::default(),
             counters: SessionCounters::new(started),
             call_stack: Default::default(),
             compiled: Default::default(),
@@ -312,6 +314,7 @@ impl SessionShared {
         self.cancel.transaction_ends();
         self.advisory.end_transaction();
         self.table_locks.end_transaction();
+        self.builds.end_transaction(committed);
         self.transaction_ids.lock().clear();
         if let Some(frame) = self.frame.lock().take() {
             let mut settings = self.settings.lock();

@@ -13,6 +13,7 @@ use proto::Notification;
 use sql::plan::Query;
 use txn::{FirstAttempt, TxnOptions};
 
+use super::builds::Online;
 use super::deferred::Deferred;
 use super::open_objects::OpenObjects;
 use super::own_catalog::{OwnCatalog, SavedCatalog};
@@ -39,6 +40,8 @@ pub(crate) struct Tx {
     pub txn: Txn,
     /// It reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
+    /// It belongs to a build, and only evaluates expressions. It takes no locks.
+    pub is_detached: bool,
     /// The catalog as this transaction sees it, including its own changes.
     pub catalog: Arc<Snapshot>,
     /// The committed catalog.
@@ -58,6 +61,7 @@ pub(crate) struct Tx {
     pub deferred: Arc<Mutex<Deferred>>,
     /// Spans whose rows are dropped: they are deleted once no reader needs them any more.
     pub discarded: Vec<Span>,
+    pub online: Online,
     pub savepoints: Vec<SavepointFrame>,
     pub notifications: Vec<Notification>,
     /// The number of statements that have succeeded.
@@ -65,6 +69,7 @@ pub(crate) struct Tx {
     /// The number of cursor names that routines have generated. A replay generates the same names.
     pub unnamed_cursors: u64,
     pub open_objects: OpenObjects,
+    pub has_used_large_objects: bool,
 }
 
 /// A named savepoint, and the state that it restores.
@@ -74,6 +79,7 @@ pub(crate) struct SavepointFrame {
     catalog: SavedCatalog,
     deferred: Deferred,
     discarded: usize,
+    online: Online,
     settings: Settings,
     frame: Option<SettingsFrame>,
     notifications: usize,
@@ -81,6 +87,14 @@ pub(crate) struct SavepointFrame {
     changes: crate::counters::SavedChanges,
     /// The position to restore in [`SessionLocks`](crate::advisory::SessionLocks).
     pub advisory: usize,
+}
+
+/// The state before a DDL statement that may have to run again.
+pub(crate) struct DdlMark {
+    savepoint: txn::Savepoint,
+    catalog: SavedCatalog,
+    discarded: usize,
+    builds: usize,
 }
 
 /// How often a transaction is begun that meets a conflict before its first statement.
@@ -139,11 +153,21 @@ impl Tx {
         Ok(Tx::new(Txn::new(txn), self.catalog.clone(), &self.stored, false))
     }
 
+    /// A transaction that reads at exactly this timestamp, with this catalog.
+    pub async fn detached(stored: &Arc<StoredCatalog>, at: Timestamp, catalog: Arc<Snapshot>) -> Result<Tx> {
+        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
+        let mut txn =
+            Txn::new(stored.coordinator().wait_begin(options).await.map_err(|error| from_txn(&error))?);
+        txn.begin_statement()?;
+        Ok(Tx { is_detached: true, ..Tx::new(txn, catalog, stored, false) })
+    }
+
     fn new(txn: Txn, catalog: Arc<Snapshot>, stored: &Arc<StoredCatalog>, is_as_of: bool) -> Tx {
         let own = OwnCatalog::new(catalog.clone(), txn.read_ts());
         Tx {
             txn,
             is_as_of,
+            is_detached: false,
             stored: stored.clone(),
             own,
             catalog,
@@ -154,11 +178,13 @@ impl Tx {
             has_passed: false,
             deferred: Arc::default(),
             discarded: Vec::new(),
+            online: Online::default(),
             savepoints: Vec::new(),
             notifications: Vec::new(),
             statements: 0,
             unnamed_cursors: 0,
             open_objects: OpenObjects::default(),
+            has_used_large_objects: false,
         }
     }
 
@@ -175,6 +201,11 @@ impl Tx {
     /// Whether a statement has used or changed a table.
     pub fn has_used(&self, table: DescriptorId) -> bool {
         self.planned.contains(&table) || self.has_changed(table)
+    }
+
+    /// Whether a statement has used a table, a view or a large object.
+    pub fn has_used_a_table(&self) -> bool {
+        self.has_used_large_objects || self.planned.iter().any(|id| self.catalog.table_by_id(*id).is_some())
     }
 
     /// Adds the descriptors that a query depends on to the read set.
@@ -237,6 +268,32 @@ impl Tx {
         }
     }
 
+    /// Before a DDL statement. [`Tx::keep_ddl`] or [`Tx::undo_ddl`] must follow, unless the statement is stopped.
+    pub fn mark_ddl(&mut self) -> DdlMark {
+        let (discarded, builds) = (self.discarded.len(), self.online.builds.len());
+        DdlMark { savepoint: self.txn.savepoint(), catalog: self.save_catalog(), discarded, builds }
+    }
+
+    pub fn keep_ddl(&mut self, mark: DdlMark) {
+        self.txn.release(mark.savepoint);
+    }
+
+    /// Takes back what the statement has written. Its locks stay.
+    pub fn undo_ddl(&mut self, mark: DdlMark) {
+        self.txn.rollback_to(mark.savepoint);
+        self.txn.release(mark.savepoint);
+        self.discarded.truncate(mark.discarded);
+        self.online.builds.truncate(mark.builds);
+        self.restore_catalog(mark.catalog);
+    }
+
+    /// The commit must lock a table whose lock was given up. No rollback to a savepoint brings that back.
+    pub fn defer_earlier_lock(&mut self, table: DescriptorId) {
+        for online in self.savepoints.iter_mut().map(|frame| &mut frame.online).chain([&mut self.online]) {
+            online.deferred.insert(table);
+        }
+    }
+
     /// SAVEPOINT.
     pub fn set_savepoint(&mut self, name: &str, shared: &SessionShared) {
         let savepoint = self.txn.savepoint();
@@ -248,6 +305,7 @@ impl Tx {
             catalog: self.save_catalog(),
             deferred: self.deferred.lock().clone(),
             discarded: self.discarded.len(),
+            online: self.online.clone(),
             settings: shared.settings(),
             frame: shared.frame.lock().clone(),
             notifications: self.notifications.len(),
@@ -281,6 +339,7 @@ impl Tx {
         });
         *shared.frame.lock() = frame.frame.clone();
         self.discarded.truncate(frame.discarded);
+        self.online = frame.online.clone();
         self.notifications.truncate(frame.notifications);
         shared.advisory.rollback_to(frame.advisory);
         shared.table_locks.rollback_to(at + 1);

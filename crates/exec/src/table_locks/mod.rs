@@ -10,6 +10,7 @@ mod barriers;
 mod statement;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::version::Version;
 use catalog::{DescriptorId, Snapshot};
@@ -68,7 +69,7 @@ impl Locker<'_> {
     /// # Errors
     /// 55P03, 40P01, or 40001 if the snapshot cannot move. Under [`Fence::Explicit`] it stays then.
     pub async fn lock(&mut self, locks: &[(DescriptorId, Mode)], wait: Wait, fence: Fence) -> Result<bool> {
-        if !self.node.version.is_active(Version::RELEASE_0_3) || self.tx.is_as_of {
+        if !self.node.version.is_active(Version::RELEASE_0_3) || self.tx.is_as_of || self.tx.is_detached {
             return Ok(false);
         }
         let (session, committed) = (&self.shared.table_locks, self.node.catalog.latest());
@@ -92,11 +93,28 @@ impl Locker<'_> {
         Ok(is_granted)
     }
 
+    /// Waits for all users of these tables, and then keeps blocks that may write from reading them.
+    pub async fn hold_back_blocks(&self, tables: &[u32]) -> Result<()> {
+        let held =
+            self.shared.table_locks.hold_back_with(tables, self.options(Wait::Block, Fence::Never)).await;
+        held.map(drop).map_err(|error| self.explain(error))
+    }
+
+    /// Takes a strong lock without a barrier, and leaves the snapshot where it is. Returns whether it is granted within
+    /// the limit.
+    pub async fn try_lock(&self, table: u32, mode: Mode, wait: Wait, limit: Duration) -> Result<bool> {
+        let options = Options { wait, fence: Fence::Never, timeout: Some(limit) };
+        match self.shared.table_locks.lock(&[(table, mode)], options).await {
+            Err(table_locks::Error::Timeout) => Ok(false),
+            locked => locked.map_err(|error| self.explain(error)),
+        }
+    }
+
     /// Takes the weak locks of a statement, as far as that needs no waiting. If it returns something,
     /// [`Locker::finish_weak`] must follow. `runs`: the statement is about to run. Only then it adds its guards,
     /// because its snapshot may be a later one than at its binding.
     pub fn begin_weak(&mut self, weak: &WeakLocks, runs: bool) -> Option<Noted> {
-        if weak.locks.is_empty() || self.tx.is_as_of {
+        if weak.locks.is_empty() || self.tx.is_as_of || self.tx.is_detached {
             return None;
         }
         let noted = self.shared.table_locks.note(&weak.locks, self.tx.txn.read_ts());

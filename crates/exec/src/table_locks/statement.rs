@@ -22,6 +22,8 @@ pub(crate) struct WeakLocks {
     pub(super) locks: Vec<(u32, Mode)>,
     /// The guard of each table that it may write (K5).
     pub(super) guards: Vec<(u32, [Span; 2])>,
+    /// The number of locks on tables that its plan names. Foreign keys lead to the others.
+    named: usize,
 }
 
 /// What a statement may do to the rows of a table.
@@ -49,6 +51,7 @@ impl WeakLocks {
         for (id, _) in &query.depends_on {
             reach.lock_tree(*id, Mode::AccessShare);
         }
+        let named = reach.locks.len();
         for plan in if query.writes { query.nodes() } else { Vec::new() } {
             match &plan.kind {
                 PlanKind::LockRows { targets, .. } => {
@@ -70,7 +73,7 @@ impl WeakLocks {
                 _ => {}
             }
         }
-        reach.finish(owner)
+        WeakLocks { named, ..reach.finish(owner) }
     }
 
     /// The locks of COPY FROM.
@@ -85,6 +88,12 @@ impl WeakLocks {
         let mut reach = Reach::new(catalog);
         tables.iter().for_each(|table| reach.lock(*table, mode));
         reach.finish(owner)
+    }
+
+    /// Its tables, each with whether it does more there than check a foreign key.
+    pub fn tables(&self) -> impl Iterator<Item = (DescriptorId, bool)> {
+        let is_direct = |at: usize, mode: Mode| at < self.named || mode == Mode::RowExclusive;
+        self.locks.iter().enumerate().map(move |(at, (id, mode))| (DescriptorId(*id), is_direct(at, *mode)))
     }
 
     /// Whether it has a lock on this table.
@@ -193,6 +202,10 @@ impl<'a> Reach<'a> {
     fn finish(self, owner: Owner) -> WeakLocks {
         let locks: Vec<(u32, Mode)> = self.locks.into_iter().map(|(id, mode)| (id.0, mode)).collect();
         let written = locks.iter().filter(|(_, mode)| needs_guard(*mode));
-        WeakLocks { guards: written.map(|(table, _)| (*table, guard_spans(*table, owner))).collect(), locks }
+        WeakLocks {
+            guards: written.map(|(table, _)| (*table, guard_spans(*table, owner))).collect(),
+            locks,
+            named: 0,
+        }
     }
 }

@@ -612,6 +612,7 @@ impl Start {
         let measured = Arc::downgrade(&expiry);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
         self.spawn_until_stop("oldest expired rows", expiry.measure());
+        kinds.workers.push(exec::build_jobs::worker(node));
         self.spawn_until_stop("jobs", node.durable_jobs.clone().work(kinds));
     }
 

@@ -309,7 +309,8 @@ impl Session {
         let since = *self.log.since.get_or_insert_with(Instant::now);
         let config = &self.node.config;
         self.log.runs.saturating_sub(self.log.escalation.uncounted_runs) >= config.attempts_max
-            || since.elapsed() > config.replay_time_max
+            // A build takes as long as it takes, and a replay does not repeat it.
+            || since.elapsed() > config.replay_time_max && !self.shared.builds.is_used()
     }
 
     /// Ends the current attempt.
