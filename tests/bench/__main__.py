@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import backups, comparison, queries, scaling
+from . import backups, comparison, queries, scaling, schema_changes
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -57,10 +57,13 @@ def parse() -> argparse.Namespace:
     add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
     add("--queries", action="store_true", help="instead of workloads: the time of queries that applications send, with one client")
     add("--backups", action="store_true", help="instead of workloads: backups and restores of --megabytes, and the cost of continuous backup")
+    add("--schema-changes", type=some_of(schema_changes.PARTS), nargs="?", const="all", metavar="A,B",
+        help=f"instead of workloads: online schema changes; of {', '.join(schema_changes.PARTS)} (all)")
+    add("--rate", type=positive, default=30, help="transactions a second during --schema-changes (30)")
     add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling 16)")
     add("--seconds", type=positive, default=3, help="of one run (3)")
     add("--pairs", type=positive, default=5, help="runs of each side (5)")
-    add("--rows", type=positive, default=1_000_000, help="of the large tables; upsert and transfer use a tenth (1000000)")
+    add("--rows", type=positive, help="of the large tables; upsert and transfer use a tenth (1000000; with --schema-changes 10000000)")
     add("--nodes", type=int, choices=(1, 3), default=1, help="with 3, PostgreSQL has two synchronous standbys")
     add("--follower", action="store_true", help="Holdfast's clients use a node that leads no range")
     add("--tls", action="store_true", help="both sides use TLS, passwords and privileges")
@@ -74,6 +77,7 @@ def parse() -> argparse.Namespace:
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     options = parser.parse_args()
     options.clients = options.clients or ([16] if options.scaling else [1, 16, 64])
+    options.rows = options.rows or (10_000_000 if options.schema_changes else 1_000_000)
     if options.follower and options.nodes == 1:
         parser.error("--follower needs --nodes 3")
     if options.scaling and (options.against or options.tls_cost):
@@ -82,9 +86,12 @@ def parse() -> argparse.Namespace:
         parser.error("--queries takes none of --scaling, --workloads and --tls-cost")
     if options.backups and (options.queries or options.scaling or options.workloads or options.against or options.tls or options.tls_cost):
         parser.error("--backups takes none of --queries, --scaling, --workloads, --against and the options for TLS")
+    if options.schema_changes and (options.backups or options.queries or options.scaling or options.workloads or options.against
+                                   or options.tls or options.tls_cost or options.nodes > 1):
+        parser.error("--schema-changes takes none of --backups, --queries, --scaling, --workloads, --against, --nodes and the options for TLS")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
-    if not (options.scaling or options.against):
+    if not (options.scaling or options.against) and "postgres" in (options.schema_changes or ["postgres"]):
         if not (options.postgres and (options.postgres / "initdb").exists()):
             parser.error("PostgreSQL's server is not installed, or --postgres does not name its programs")
         options.postgres = options.postgres.resolve()
@@ -102,6 +109,9 @@ def main() -> int:
     try:
         if options.backups:
             backups.run(options)
+            return 0
+        if options.schema_changes:
+            schema_changes.run(options)
             return 0
         if options.queries:
             queries.run(options, report)

@@ -86,7 +86,7 @@ class Holdfast(Server):
             stack.callback(node.kill)
         self.pids = [node.process.pid for node in self.nodes]
         wait_until(self._serves, "all nodes serve")
-        wait_until(self._is_whole, "all ranges have their replicas")
+        self.wait_until_whole()
         self.preferred = self._leader() if places and count > 1 else None
         if self.preferred:
             self.sql(f"ALTER RANGE default CONFIGURE ZONE USING lease_preferences = '[[+zone=z{self.preferred.number}]]'")
@@ -110,6 +110,14 @@ class Holdfast(Server):
     def _is_whole(self) -> bool:
         return all(one["mode"] == "target" and one["replicas"].count(",") + 1 == len(self.nodes) for one in self._ranges())
 
+    def wait_until_whole(self) -> None:
+        wait_until(self._is_whole, "all ranges have their replicas", 900)
+
+    def spread_leaders(self) -> None:
+        """Leaves it to the cluster which node leads a range."""
+        self.sql("ALTER RANGE default CONFIGURE ZONE USING lease_preferences = '[]'")
+        self.preferred = None
+
     def _leader(self) -> Node:
         """The node that leads most ranges."""
         if len(self.nodes) == 1:
@@ -129,7 +137,7 @@ class Holdfast(Server):
 
     def finish_load(self) -> str:
         self.sql("ANALYZE")
-        wait_until(self._is_whole, "all ranges have their replicas")
+        self.wait_until_whole()
         if leader := self.preferred:
             wait_until(lambda: all(one["leaseholder"] == leader.id for one in self._ranges()), "one node leads all ranges")
         return f"`{self.binary}`; nodes: {len(self.nodes)}, ranges: {len(self._ranges())}"

@@ -48,10 +48,14 @@ class Table:
             for chunk in chunks:
                 copy.write(chunk)
 
-    def load(self, server: Server) -> None:
+    def prepare(self, server: Server) -> None:
+        """Creates it with its ranges."""
         self.create(server)
         if keys := sorted({part * self.rows // self.ranges + 1 for part in range(1, self.ranges)}):
             server.split(self.name, keys)
+
+    def load(self, server: Server) -> None:
+        self.prepare(server)
         with psycopg.connect(server.admin(), autocommit=True) as session:
             for chunk in self.chunks():
                 self.copy(session, [chunk])
