@@ -22,6 +22,7 @@ def session(database):
             INSERT INTO items SELECT i, 0, 'old' FROM generate_series(1, {ROWS}) i;
             CREATE TABLE report (n bigint);
             CREATE MATERIALIZED VIEW total AS SELECT sum(n) FROM items;
+            SET schema_change_online_rows = -1;
             SET statement_timeout = '60s'""")
         yield c
 

@@ -12,8 +12,16 @@ use crate::stages::{Stages, Stop};
 use crate::{lint, rocksdb, setup, sim, tidy};
 
 /// The parts of `tests/` that run without `--long`. `.config/nextest.toml` says the same for the tests in Rust.
-const QUICK_FOLDERS: &[&str] =
-    &["docs", "drivers", "locks", "psql/test_psql.py", "backup/test_restore.py", "backup/test_released.py"];
+const QUICK_FOLDERS: &[&str] = &[
+    "docs",
+    "drivers",
+    "locks",
+    "psql/test_psql.py",
+    "backup/test_restore.py",
+    "backup/test_released.py",
+    "schema/test_transactions.py",
+    "schema/test_kinds.py::test_common",
+];
 
 /// These run again where each connection leads to another of three nodes.
 const CLIENT_FOLDERS: &[&str] = &["drivers", "programs", "suites", "psql/test_psql.py"];

@@ -1,0 +1,1 @@
+"""Online schema changes, as clients see them."""
