@@ -28,7 +28,8 @@ pub(crate) fn note(node: &Node, span: &Span) -> (Key, Bytes) {
     (keys::garbage(node.catalog.next_version()), value.into())
 }
 
-fn read(bytes: &[u8]) -> datum::Result<(u64, Span)> {
+/// The time and the span of a record.
+pub(crate) fn read(bytes: &[u8]) -> datum::Result<(u64, Span)> {
     let unknown = || corrupt("a record of dropped data has an unknown format");
     let [1, rest @ ..] = bytes else { return Err(unknown()) };
     let mut rest = rest;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::Span;
 use catalog::{SessionCatalog, encoding, keys};
 use datum::Result;
 use proto::BoxFuture;
@@ -15,6 +16,28 @@ pub fn collect_garbage(node: &Arc<Node>) -> BoxFuture<'_, Result<()>> {
     Box::pin(async move {
         crate::temporary::collect(node).await?;
         crate::dropped_data::collect(node).await.map(|_| ())
+    })
+}
+
+/// What no job may leave behind: reservations, and keys that belong neither to a table nor to dropped data (J2).
+pub fn leftovers(node: &Node) -> BoxFuture<'_, Result<Vec<String>>> {
+    Box::pin(async move {
+        let (mut txn, snapshot) = node.read_now().await?;
+        let notes = txn.scan_now(keys::all_garbage()).await?;
+        let rows = txn.scan_now(Span::prefix(keys::first_row())).await?;
+        let mut known = Vec::new();
+        for (_, note) in &notes {
+            known.push(crate::dropped_data::read(note)?.1);
+        }
+        for database in snapshot.databases() {
+            known.push(keys::storage_span(snapshot.large_object_storage(database.id)));
+            for table in snapshot.tables(database.id) {
+                known.extend(table.indexes.iter().map(|index| keys::index_span(table.storage_id, index.id)));
+            }
+        }
+        let stray = rows.iter().find(|(key, _)| !known.iter().any(|span| span.contains(key.as_bytes())));
+        let reservations = snapshot.reservations().map(|it| format!("the reservation {}", it.id.0));
+        Ok(reservations.chain(stray.map(|(key, _)| format!("the key {key}"))).collect())
     })
 }
 

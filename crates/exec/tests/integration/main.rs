@@ -22,6 +22,7 @@ mod ranges;
 mod replay;
 mod restore;
 mod rows_read;
+mod schema_changes;
 mod sessions;
 mod small_scope;
 mod spill;
