@@ -16,6 +16,7 @@ use tokio::sync::{Notify, watch};
 use crate::bucket::Bucket;
 use crate::clock::SimClock;
 use crate::disk::Disk;
+use crate::invariants::Leftovers;
 use crate::journal::Journal;
 use crate::net::{Host, Network, SimNet};
 use crate::process::Process;
@@ -39,6 +40,10 @@ pub struct Cluster {
     pub follows_exports: Rc<Cell<bool>>,
     /// Whether a disk has been full. Its node has then ignored the protections of jobs (J5).
     pub had_full_disk: Rc<Cell<bool>>,
+    /// See [`workload::Workload::target`].
+    pub target: Option<Host>,
+    /// What jobs have left behind.
+    pub leftovers: Leftovers,
     machines: Vec<Machine>,
     bucket: Bucket,
     journal: Rc<Journal>,
@@ -137,6 +142,8 @@ impl Cluster {
             network,
             follows_exports: Rc::default(),
             had_full_disk: Rc::default(),
+            target: None,
+            leftovers: Leftovers::new(),
             machines,
             bucket,
             journal,
@@ -191,7 +198,7 @@ impl Cluster {
         }
         let (is_member, transfer) = (machine.is_member.clone(), machine.transfer.clone());
         let (has_served, mut leaving) = (machine.has_served.clone(), machine.leaving.subscribe());
-        let process = Process::new();
+        let (process, leftovers) = (Process::new(), self.leftovers.clone());
         process.spawn(async move {
             let end = match Node::start(env, config, engines, Box::new(|_| Ok(()))).await {
                 Ok(running) => {
@@ -228,6 +235,7 @@ impl Cluster {
                         () = drain.notified() => None,
                         () = transferring => None,
                         () = departing => None,
+                        () = leftovers.search(running.sql()) => None,
                     };
                     match ended {
                         Some(end) => end,

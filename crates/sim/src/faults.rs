@@ -4,6 +4,7 @@
 //! and a part can have one fault at a time: a disk may be slow while its node is isolated, but no process is killed
 //! twice.
 
+mod ambush;
 mod bad_clock;
 mod blackout;
 mod broken_disk;
@@ -96,10 +97,13 @@ const KINDS: &[(&str, Draw)] = &[
     ("set-back", set_back::draw),
     ("torn-log", torn_log::draw),
     (FAST_LEADER, fast_leader::draw),
+    (AMBUSH, ambush::draw),
 ];
 
 /// It needs a large `--max-offset` to do more than `kill`. So a run has it only if it is named.
 const FAST_LEADER: &str = "fast-leader";
+/// It keeps all other faults of the network away. So a run has it only if it is named.
+const AMBUSH: &str = "ambush";
 
 /// Draws the parameters of faults.
 pub struct Dice {
@@ -153,7 +157,7 @@ impl Plan {
             return Err(format!("unknown fault `{unknown}`; the faults are {}", known.join(", ")));
         }
         let drawn = |name: &str| match only {
-            [] => name != FAST_LEADER && dice.rng.below(3) == 0,
+            [] => name != FAST_LEADER && name != AMBUSH && dice.rng.below(3) == 0,
             _ => only.iter().any(|wanted| wanted == name),
         };
         let there = KINDS.iter().filter(|(name, _)| without.iter().all(|other| other != name));

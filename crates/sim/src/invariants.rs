@@ -1,5 +1,6 @@
 //! Invariants over the disks of all nodes.
 
+mod leftovers;
 mod replicated;
 mod same_data;
 mod tiling;
@@ -12,6 +13,7 @@ use base::RangeId;
 use proto::RangeDescriptor;
 use storage::MemEngine;
 
+pub use leftovers::Leftovers;
 pub use replicated::replicated;
 pub use same_data::same_data;
 pub use tiling::tiling;

@@ -85,6 +85,11 @@ impl Network {
         self.change(from, to, |path| path.blocked = path.blocked.or(Some(time::now())));
     }
 
+    /// Whether a path is blocked.
+    pub fn is_blocked(&self, from: Host, to: Host) -> bool {
+        self.0.lock().paths[from][to].blocked.is_some()
+    }
+
     /// Unblocks a path. All waiting data arrives at once, in order.
     pub fn release(&self, from: Host, to: Host) {
         self.change(from, to, |path| path.blocked = None);

@@ -94,6 +94,25 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("replan-drops-table-lock", "--faults hand-over --workloads table-lock", || {
         exec(exec::planted::Bug::ReplanDropsTableLock)
     }),
+    ("miss-removed-key", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::MissRemovedKey)
+    }),
+    ("insert-before-delete", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::InsertBeforeDelete)
+    }),
+    ("skip-last-round", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::SkipLastRound)
+    }),
+    ("reuse-index-id", "--faults clock-jump --workloads online-ddl", || {
+        exec(exec::planted::Bug::ReuseIndexId)
+    }),
+    ("publish-without-barrier", "--faults ambush --workloads online-ddl", || {
+        exec(exec::planted::Bug::PublishWithoutBarrier)
+    }),
+    // A second time, because a build relies on it too.
+    ("writer-ignores-barrier", "--faults ambush --workloads online-ddl", || {
+        exec(exec::planted::Bug::WriterIgnoresBarrier)
+    }),
     ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
     ("doomed-commits", "--workloads claims", || exec(exec::planted::Bug::DoomedCommits)),
     ("late-unlock-frees", "--faults slow-disk --workloads claims", || {

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use base::env::Rng;
+use tokio::task::AbortHandle;
 use tokio::time::timeout;
 use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
 
@@ -61,6 +62,9 @@ pub struct Session {
     /// The client's random number generator.
     pub rng: Rng,
     connection: Client,
+    /// The task that has the socket.
+    driver: AbortHandle,
+    answer_timeout: Duration,
     network: Network,
     node: Host,
     journal: Rc<Journal>,
@@ -104,10 +108,39 @@ impl Session {
             let mut config = Config::new();
             config.user("root").dbname(database);
             let (connection, driving) = config.connect_raw(stream, NoTls).await.ok()?;
-            tokio::task::spawn_local(driving);
-            Some(Session { client, rng, connection, network: network.clone(), node, journal })
+            let (driver, network) = (tokio::task::spawn_local(driving).abort_handle(), network.clone());
+            Some(Session {
+                client,
+                rng,
+                connection,
+                driver,
+                answer_timeout: ANSWER_TIMEOUT,
+                network,
+                node,
+                journal,
+            })
         };
         timeout(ANSWER_TIMEOUT, connecting).await.ok()?
+    }
+
+    /// The same session, which waits so long for each answer.
+    pub fn patient(self, answer_timeout: Duration) -> Session {
+        Session { answer_timeout, ..self }
+    }
+
+    /// Closes the connection, also in the middle of a statement.
+    pub fn hang_up(&self) {
+        self.driver.abort();
+    }
+
+    /// The node that it is connected to.
+    pub fn node(&self) -> Host {
+        self.node
+    }
+
+    /// Whether its node cannot send to several other nodes.
+    pub fn is_cut_off(&self) -> bool {
+        (0..NODES.len()).filter(|other| self.network.is_blocked(self.node, *other)).count() > 1
     }
 
     /// Runs a statement.
@@ -116,7 +149,7 @@ impl Session {
     /// If it fails or there is no answer.
     pub async fn ask(&self, sql: &str) -> Result<Rows, Failure> {
         let asked = time::now();
-        let answer = match timeout(ANSWER_TIMEOUT, self.connection.simple_query(sql)).await {
+        let answer = match timeout(self.answer_timeout, self.connection.simple_query(sql)).await {
             Ok(Ok(answer)) => Ok(rows(answer)),
             Ok(Err(error)) => Err(failure(&error)),
             Err(_) => Err((Failure::Silence, "no answer".to_owned())),

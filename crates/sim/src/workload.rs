@@ -15,6 +15,7 @@ mod export;
 mod history;
 mod levels;
 mod on_call;
+mod online_ddl;
 mod queue;
 mod register;
 mod sequence;
@@ -28,6 +29,7 @@ use futures::future::LocalBoxFuture;
 pub use self::backup::Backup;
 pub use self::export::follow_exports;
 use crate::Options;
+use crate::net::Host;
 use crate::session::{Failure, Rows, Session};
 
 /// A workload.
@@ -40,6 +42,11 @@ pub trait Workload {
 
     /// A statement that splits a range of the tables at a random key.
     fn split(&self, rng: &Rng) -> String;
+
+    /// The node whose loss would do most harm now. The fault `ambush` cuts it off.
+    fn target(&self) -> Option<Host> {
+        None
+    }
 
     /// Statements that each node must answer after all faults. Writes must succeed, and all nodes must return the same
     /// rows.
@@ -73,6 +80,7 @@ const KINDS: &[(&str, Make)] = &[
     ("export", || Box::new(export::Export)),
     ("levels", || Box::new(levels::Levels::default())),
     ("on-call", || Box::new(on_call::OnCall)),
+    ("online-ddl", || Box::new(online_ddl::OnlineDdl::default())),
     ("queue", || Box::new(queue::Queue::default())),
     ("register", || Box::new(register::Register::default())),
     ("sequence", || Box::new(sequence::Sequence::default())),

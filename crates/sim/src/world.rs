@@ -74,6 +74,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     let workloads = workload::choose(&rng, options, backup)?;
     let names: Vec<&str> = workloads.iter().map(|(name, _)| *name).collect();
     cluster.follows_exports.set(names.contains(&"export"));
+    let has_builds = names.contains(&"online-ddl");
     let names = names.join(", ");
     // Frequent splits test whether new ranges respect earlier reads.
     let splits =
@@ -125,6 +126,7 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     }
     bucket.set_faulty(true);
     while time::now() < end {
+        cluster.target = shared.workloads.iter().find_map(|(_, workload)| workload.target());
         plan.tick(&mut cluster);
         step(&mut cluster)?;
     }
@@ -136,9 +138,13 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
         step(&mut cluster)?;
     }
     invariants::tiling(&cluster.disks())?;
+    if has_builds {
+        cluster.leftovers.ask();
+    }
     let until = time::now() + invariants::WHOLE_WITHIN;
-    while let Err(why) =
-        invariants::replicated(&cluster.disks()).and_then(|()| invariants::upgraded(&cluster, nodes))
+    while let Err(why) = invariants::replicated(&cluster.disks())
+        .and_then(|()| invariants::upgraded(&cluster, nodes))
+        .and_then(|()| cluster.leftovers.check())
     {
         if time::now() > until {
             return Err(why);
