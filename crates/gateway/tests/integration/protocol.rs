@@ -68,6 +68,7 @@ fn what_a_statement_tells_arrives_while_it_runs() {
     let script = "Connect 3.0 user=postgres database=postgres\n\nQuery 'SELECT 1; SELECT pg_sleep(60)'\n";
     let said = world::with_node(async |node| {
         let telling = async {
+            // The runtime has `start_paused`, so this ends when the session can do no more.
             tokio::time::sleep(Duration::from_secs(2)).await;
             let notice = datum::Error::new(datum::error::sqlstate::SUCCESSFUL_COMPLETION, "waiting");
             node.sessions()[0].tell(notice);
