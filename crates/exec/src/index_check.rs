@@ -8,7 +8,6 @@
 //! So an intact table costs one scan of each index, and one page of memory. Only the lookups report problems: an entry
 //! that an older version wrote may have other bytes and still be right.
 
-use std::hash::Hasher as _;
 use std::time::Duration;
 
 use base::Key;
@@ -19,11 +18,11 @@ use catalog::{
 use datum::row::Decoder;
 use datum::{Datum, EvalContext, Result};
 use proto::{BoxFuture, ScanRows};
-use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use txn::{ScanOptions, ScanStream};
 
 use crate::dml::RowWriter;
 use crate::error::corrupt;
+use crate::key_sums::hash;
 use crate::kv::Txn;
 use crate::node::Node;
 use crate::table_key::TableKey;
@@ -360,12 +359,4 @@ impl<'a> StoredIndex<'a> {
 fn decode(decoder: &Decoder, key: &Key, value: &[u8]) -> Option<Vec<Datum>> {
     let mut row = Vec::with_capacity(decoder.width());
     decoder.decode(key.as_bytes(), value, &mut row).ok().map(|()| row)
-}
-
-pub(crate) fn hash(key: &Key, value: &[u8]) -> u128 {
-    let mut hasher = SipHasher13::new();
-    hasher.write_usize(value.len());
-    hasher.write(value);
-    hasher.write(key.as_bytes());
-    hasher.finish128().as_u128()
 }

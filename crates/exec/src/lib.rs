@@ -65,6 +65,7 @@ mod hot_rows;
 pub mod index_check;
 mod job_rows;
 pub mod jobs;
+mod key_sums;
 mod kv;
 mod large_object_store;
 mod large_objects;

@@ -57,6 +57,7 @@ const MODULES: &Table = &[
             "hot_rows",
             "job_rows",
             "jobs",
+            "key_sums",
             "kv",
             "large_object_store",
             "layout_cache",

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::context::BuildContext;
 use super::task::{Moment, Task};
 use crate::error::corrupt;
-use crate::index_check::hash;
-use crate::state::builds::records::{Checkpoint, Sums};
+use crate::key_sums::{Sums, hash};
+use crate::state::builds::records::Checkpoint;
 
 /// So much is sorted at once, so that most batches lie in one range. Then the piece saves its progress.
 const SORT_BYTES: usize = 24 << 20;
@@ -23,7 +23,6 @@ const ENTRY_BYTES: usize = 128;
 const BATCH_BYTES: usize = 1 << 20;
 /// Batches that are committed at the same time.
 const BATCHES_AT_ONCE: usize = 3;
-const BUCKETS: usize = 256;
 
 /// Keys of one step, in the input of a piece.
 #[derive(Clone, Serialize, Deserialize)]
@@ -44,24 +43,6 @@ struct Progress {
     /// The first key of the next part that is not done.
     resume: Key,
     bytes: u64,
-}
-
-impl Sums {
-    fn add(&mut self, key: &Key, value: &[u8]) {
-        self.hash = self.hash.wrapping_add(hash(key, value));
-        self.counts.resize(BUCKETS, 0);
-        self.counts[bucket(key)] += 1;
-    }
-
-    pub(super) fn join(&mut self, other: &Sums) {
-        self.hash = self.hash.wrapping_add(other.hash);
-        self.counts.resize(BUCKETS, 0);
-        self.counts.iter_mut().zip(&other.counts).for_each(|(own, other)| *own += other);
-    }
-}
-
-pub(super) fn bucket(key: &Key) -> usize {
-    hash(key, &[]) as usize % BUCKETS
 }
 
 /// Whether the pieces of this stage read targets back.

@@ -13,7 +13,8 @@ use super::pieces::{self, Part};
 use super::rounds::now;
 use super::task::{Moment, Task};
 use crate::error::from_kv;
-use crate::state::builds::records::{Checkpoint, Copying, Following, Position, Sums};
+use crate::key_sums::{Sums, bucket};
+use crate::state::builds::records::{Checkpoint, Copying, Following, Position};
 
 /// Each node reads the records of all pieces once a second.
 const PIECES_MAX: usize = 256;
@@ -76,7 +77,7 @@ pub(crate) async fn copy(context: &BuildContext, job: &Run) -> Result<()> {
                 let short =
                     written.counts.iter().zip(&found.counts).position(|(written, found)| found < written);
                 let Some(short) = short else { return Err(task.differs().into()) };
-                let is_suspect = |key: &base::Key| pieces::bucket(key) == short;
+                let is_suspect = |key: &base::Key| bucket(key) == short;
                 return Err(pieces::find_duplicate(&task, step.source.clone(), source, &is_suspect)
                     .await?
                     .into());

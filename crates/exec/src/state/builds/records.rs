@@ -5,6 +5,8 @@ use bytes::Bytes;
 use catalog::IndexId;
 use serde::{Deserialize, Serialize};
 
+use crate::key_sums::Sums;
+
 /// What the job of one statement does.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Details {
@@ -142,14 +144,6 @@ pub(crate) struct OpenRound {
     pub is_inserting: bool,
     /// The first key of the source that is not done.
     pub resume: Key,
-}
-
-/// Stands for a set of keys with values.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Sums {
-    pub hash: u128,
-    /// The number of keys, by a byte of their hash. A key that was written twice lies where one is missing later.
-    pub counts: Vec<u64>,
 }
 
 #[cfg(test)]
