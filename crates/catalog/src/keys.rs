@@ -6,6 +6,7 @@
 //!   02 a j …                       jobs and schedules (`jobs::keys`)
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
+//!   02 a p n …                     notes of transactions for change streams (`streams::notes`)
 //!   02 a r                         the next free range id
 //!   02 a q <id>                    the state of a sequence
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
@@ -123,6 +124,11 @@ pub fn next_id() -> Key {
 /// The prefix of the keys of jobs and schedules.
 pub fn jobs() -> Key {
     Key::from(apart(b'j'))
+}
+
+/// The prefix of the notes for change streams.
+pub fn stream_notes() -> Key {
+    Key::from([&apart(b'p'), b"n".as_slice()].concat())
 }
 
 /// An external connection.

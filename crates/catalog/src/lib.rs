@@ -24,6 +24,7 @@ mod object_name;
 pub mod planted;
 mod session_catalog;
 mod snapshot;
+pub mod streams;
 pub mod system;
 mod system_ids;
 pub mod system_tables;

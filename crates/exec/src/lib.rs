@@ -33,8 +33,7 @@
 //! starts:
 //! - above this one if it runs SQL or needs a [`Node`], as backups do. It opens a [`Session`] as `gateway`
 //!   does, and lists its work with [`Node::begin_job`].
-//! - beside this one, on `txn` and `catalog`, if it works on keys, timestamps and descriptors, as change streams
-//!   would. A statement that controls it only writes a descriptor here.
+//! - beside this one, on `txn` and `catalog`, if it works on keys, timestamps and descriptors, as jobs do.
 //!
 //! Statements reach a crate above this one through a trait, such as [`backups::Backups`].
 

@@ -11,6 +11,7 @@ use base::{NodeId, ProcessId, Timestamp, TxnId};
 use hybrid_clock::Clock;
 use proto::{KvError, KvSender, Partition, Request, Response, TxnRef};
 
+use crate::buffer::WriteBuffer;
 use crate::buffer::run::SpillDir;
 use crate::commit::promises::Promises;
 use crate::error::Error;
@@ -134,6 +135,11 @@ impl Coordinator {
     /// The limits in force.
     pub fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// A buffer for sorting, which uses the temporary files of this node beyond `bytes_max`.
+    pub fn sort_buffer(&self, account: &Account, bytes_max: u64) -> WriteBuffer {
+        WriteBuffer::new(account, bytes_max, self.spill_dir.clone())
     }
 
     /// The transactions of this process that hold locks or are being committed.

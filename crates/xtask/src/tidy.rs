@@ -58,9 +58,10 @@ const LAYERS: &[(&str, u32)] = &[
     ("gateway", 9),
     ("backup", 9),
     ("row-ttl", 9),
-    ("server", 10),
-    ("holdfast", 11),
-    ("sim", 11),
+    ("change-streams", 9),
+    ("server", 11),
+    ("holdfast", 12),
+    ("sim", 12),
     ("xtask", 99),
     ("fuzz", 99),
 ];
@@ -100,6 +101,7 @@ const SQL_LAYER: &[&str] = &[
     "jobs",
     "backup",
     "row-ttl",
+    "change-streams",
 ];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];
 

@@ -1,0 +1,200 @@
+//! [`Note`]: what a transaction tells change streams beyond its rows.
+//!
+//! ```text
+//!   <database> m <transaction> <number> <part> <bytes>     a part of a message
+//!   <database> t <table> <event>                           a new storage of a table, and why it has one
+//! ```
+//! A transaction writes a note by *deleting* its key. An export shows the tombstone, and garbage collection removes it
+//! with the rest of the history. So nothing has to clean up, and two messages never conflict.
+
+use base::encoding::{put_u32, put_u64, take, take_u8, take_u32, take_u64};
+use base::{Key, Span, TxnId};
+use datum::Result;
+
+use crate::{DescriptorId, corrupt, keys};
+
+/// The greatest size of a message's prefix and content. A reader has a whole message in memory.
+pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
+const PART_BYTES: usize = 4 << 10;
+
+const MESSAGE: u8 = b'm';
+const TABLE: u8 = b't';
+
+/// A decoded key.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Note<'a> {
+    /// The parts of a message follow each other in key order. Together they are the input of [`Message::decode`].
+    MessagePart {
+        /// It begins a message.
+        is_first: bool,
+        /// Its bytes.
+        bytes: &'a [u8],
+    },
+    /// Something has happened to a table.
+    Table(DescriptorId, TableEvent),
+}
+
+/// What a transaction has done to the storage of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableEvent {
+    /// TRUNCATE.
+    Truncated {
+        /// CASCADE.
+        cascade: bool,
+        /// RESTART IDENTITY.
+        restart_identity: bool,
+    },
+    /// The transaction itself has copied all rows to a new storage. These versions are no changes.
+    Rewritten,
+    /// It has also changed rows, before or after that. They cannot be told from the copies.
+    ChangedBesideRewrite,
+}
+
+/// A message of `pg_logical_emit_message`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message {
+    /// If not, it is the only write of its transaction.
+    pub is_transactional: bool,
+    /// Chosen by the application.
+    pub prefix: String,
+    /// Any bytes.
+    pub content: Vec<u8>,
+}
+
+fn head(database: DescriptorId) -> Vec<u8> {
+    let mut key = keys::stream_notes().as_bytes().to_vec();
+    put_u32(&mut key, database.0);
+    key
+}
+
+/// All notes of a database.
+pub fn span(database: DescriptorId) -> Span {
+    Span::prefix(Key::from(head(database)))
+}
+
+impl TableEvent {
+    /// The key to delete.
+    pub fn key(self, database: DescriptorId, table: DescriptorId) -> Key {
+        let mut key = head(database);
+        key.push(TABLE);
+        put_u32(&mut key, table.0);
+        key.push(match self {
+            TableEvent::Truncated { cascade, restart_identity } => {
+                u8::from(cascade) | (u8::from(restart_identity) << 1)
+            }
+            TableEvent::Rewritten => 4,
+            TableEvent::ChangedBesideRewrite => 5,
+        });
+        Key::from(key)
+    }
+}
+
+impl Message {
+    /// The keys to delete. `number` grows with each message of the transaction.
+    pub fn keys(&self, database: DescriptorId, txn: TxnId, number: u64) -> Vec<Key> {
+        let mut bytes = vec![u8::from(self.is_transactional)];
+        put_u32(&mut bytes, self.prefix.len() as u32);
+        bytes.extend_from_slice(self.prefix.as_bytes());
+        bytes.extend_from_slice(&self.content);
+        let key = |(part, bytes): (u32, &[u8])| {
+            let mut key = head(database);
+            key.push(MESSAGE);
+            key.extend_from_slice(&txn.to_bytes());
+            put_u64(&mut key, number);
+            put_u32(&mut key, part);
+            key.extend_from_slice(bytes);
+            Key::from(key)
+        };
+        (0..).zip(bytes.chunks(PART_BYTES)).map(key).collect()
+    }
+
+    /// The message with these parts.
+    ///
+    /// # Errors
+    /// XX001 if they are none.
+    pub fn decode(mut bytes: &[u8]) -> Result<Message> {
+        let mut read = || {
+            let is_transactional = take_u8(&mut bytes).ok()? != 0;
+            let length = take_u32(&mut bytes).ok()? as usize;
+            let prefix = String::from_utf8(take(&mut bytes, length).ok()?.to_vec()).ok()?;
+            Some(Message { is_transactional, prefix, content: bytes.to_vec() })
+        };
+        read().ok_or_else(unknown)
+    }
+}
+
+impl<'a> Note<'a> {
+    /// The note in a key. `None` for a key that lies elsewhere.
+    ///
+    /// # Errors
+    /// XX001 if it has an unknown format.
+    pub fn decode(key: &'a Key) -> Result<Option<Note<'a>>> {
+        let Some(rest) = key.as_bytes().strip_prefix(keys::stream_notes().as_bytes()) else {
+            return Ok(None);
+        };
+        Note::read(rest).map(Some).ok_or_else(unknown)
+    }
+
+    fn read(mut rest: &'a [u8]) -> Option<Note<'a>> {
+        take_u32(&mut rest).ok()?;
+        match take_u8(&mut rest).ok()? {
+            MESSAGE => {
+                take(&mut rest, size_of::<TxnId>()).ok()?;
+                take_u64(&mut rest).ok()?;
+                Some(Note::MessagePart { is_first: take_u32(&mut rest).ok()? == 0, bytes: rest })
+            }
+            TABLE => {
+                let table = DescriptorId(take_u32(&mut rest).ok()?);
+                let event = match *rest {
+                    [flags @ 0..4] => {
+                        TableEvent::Truncated { cascade: flags & 1 != 0, restart_identity: flags & 2 != 0 }
+                    }
+                    [4] => TableEvent::Rewritten,
+                    [5] => TableEvent::ChangedBesideRewrite,
+                    _ => return None,
+                };
+                Some(Note::Table(table, event))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn unknown() -> datum::Error {
+    corrupt("a note for change streams has an unknown format")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DATABASE: DescriptorId = DescriptorId(5);
+
+    #[test]
+    fn the_keys_of_events_keep_their_bytes() {
+        let truncated = TableEvent::Truncated { cascade: false, restart_identity: true };
+        for (event, last) in
+            [(truncated, 2), (TableEvent::Rewritten, 4), (TableEvent::ChangedBesideRewrite, 5)]
+        {
+            let key = event.key(DATABASE, DescriptorId(7));
+            assert_eq!(key.as_bytes(), [b"\x02apn\0\0\0\x05t\0\0\0\x07".as_slice(), &[last]].concat());
+            assert_eq!(Note::decode(&key), Ok(Some(Note::Table(DescriptorId(7), event))));
+        }
+    }
+
+    #[test]
+    fn a_long_message_is_its_parts_in_key_order() {
+        let content = (0..3 * PART_BYTES).map(|at| (255 - at % 251) as u8).collect();
+        let message = Message { is_transactional: true, prefix: "outbox".into(), content };
+        let keys = message.keys(DATABASE, TxnId(9), 1);
+        assert!(keys.len() == 4 && keys.is_sorted());
+        let mut all = Vec::new();
+        for key in &keys {
+            assert!(span(DATABASE).contains(key.as_bytes()));
+            let Ok(Some(Note::MessagePart { is_first, bytes })) = Note::decode(key) else { panic!("{key}") };
+            assert_eq!(is_first, all.is_empty());
+            all.extend_from_slice(bytes);
+        }
+        assert_eq!(Message::decode(&all), Ok(message));
+    }
+}

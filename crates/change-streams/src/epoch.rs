@@ -1,0 +1,111 @@
+//! [`Epoch`]: the tables that a reader follows between two changes of the catalog.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+
+use base::encoding::take_u32;
+use base::{Key, Timestamp};
+use catalog::layout::TABLE_PREFIX;
+use catalog::{DescriptorId, IndexId, RelationKind, Snapshot, TableDescriptor};
+use datum::Result;
+
+use crate::table::Table;
+
+/// Chooses the tables of a stream. Positions count their changes, so the choice may depend on the catalog alone (N2).
+pub trait Selection: Send + Sync + 'static {
+    /// The tables that are followed while this catalog holds. They [can be streamed](is_streamable). A partitioned one
+    /// does not stand for its partitions: only its TRUNCATE is seen.
+    fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>>;
+}
+
+/// All tables of the database that can be streamed.
+pub struct AllTables;
+
+impl Selection for AllTables {
+    fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>> {
+        catalog.tables(database).filter(|table| is_streamable(table, catalog)).cloned().collect()
+    }
+}
+
+/// Whether it is a table that is neither temporary nor a materialized view.
+pub fn is_streamable(table: &TableDescriptor, catalog: &Snapshot) -> bool {
+    let is_permanent = catalog.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none());
+    table.kind == RelationKind::Table && table.materialized.is_none() && is_permanent
+}
+
+/// The tables of a stream from one commit of DDL to the next.
+pub(crate) struct Epoch {
+    /// The first commit timestamp that belongs to it.
+    pub since: Timestamp,
+    pub catalog: Arc<Snapshot>,
+    /// By their storage.
+    members: BTreeMap<u32, Member>,
+}
+
+/// A table of an epoch.
+pub(crate) struct Member {
+    pub descriptor: Arc<TableDescriptor>,
+    /// Higher than that of the tables which it refers to, unless they refer to it too.
+    pub rank: u32,
+    /// Most tables have no change in most epochs.
+    table: OnceLock<Arc<Table>>,
+}
+
+impl Epoch {
+    pub fn new(since: Timestamp, catalog: Arc<Snapshot>, tables: Vec<Arc<TableDescriptor>>) -> Epoch {
+        let ranks = ranks(&catalog, tables.iter().map(|table| table.id).collect());
+        let member = |descriptor: Arc<TableDescriptor>| {
+            let rank = ranks.get(&descriptor.id).copied().unwrap_or_default();
+            (descriptor.storage_id, Member { descriptor, rank, table: OnceLock::new() })
+        };
+        Epoch { since, members: tables.into_iter().map(member).collect(), catalog }
+    }
+
+    pub fn len(&self) -> usize {
+        self.members.len()
+    }
+
+    /// The primary indexes that have rows.
+    pub fn indexes(&self) -> impl Iterator<Item = (u32, IndexId)> {
+        let stored = self.members.values().filter(|member| !member.descriptor.is_partitioned());
+        stored
+            .filter_map(|member| Some((member.descriptor.storage_id, member.descriptor.indexes.first()?.id)))
+    }
+
+    /// The table of which this is the key of a row.
+    pub fn owner_of(&self, key: &Key) -> Option<&Member> {
+        let mut rest = key.as_bytes().strip_prefix(&[TABLE_PREFIX])?;
+        let member = self.members.get(&take_u32(&mut rest).ok()?)?;
+        (member.descriptor.indexes.first()?.id == take_u32(&mut rest).ok()?).then_some(member)
+    }
+
+    pub fn member(&self, table: DescriptorId) -> Option<&Member> {
+        self.members.get(&self.catalog.table_by_id(table)?.storage_id)
+    }
+
+    pub fn table(&self, member: &Member) -> Result<Arc<Table>> {
+        if let Some(table) = member.table.get() {
+            return Ok(table.clone());
+        }
+        let table = Arc::new(Table::new(member.descriptor.clone(), self.catalog.clone())?);
+        Ok(member.table.get_or_init(|| table).clone())
+    }
+}
+
+/// Numbers tables in the order of their ids, but each after those that its foreign keys refer to.
+fn ranks(catalog: &Snapshot, tables: BTreeSet<DescriptorId>) -> BTreeMap<DescriptorId, u32> {
+    let (mut ranks, mut entered) = (BTreeMap::new(), BTreeSet::new());
+    // A table is on it twice: to be entered, and below its targets to be numbered.
+    let mut pending: Vec<(DescriptorId, bool)> = tables.into_iter().rev().map(|id| (id, false)).collect();
+    while let Some((id, is_due)) = pending.pop() {
+        if is_due {
+            ranks.insert(id, ranks.len() as u32);
+        } else if entered.insert(id) {
+            pending.push((id, true));
+            let keys = catalog.table_by_id(id).into_iter().flat_map(|table| &table.foreign_keys);
+            let targets = keys.flat_map(|key| catalog.with_descendants(key.target));
+            pending.extend(targets.map(|target| (target.id, false)));
+        }
+    }
+    ranks
+}

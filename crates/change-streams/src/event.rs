@@ -1,0 +1,92 @@
+//! [`Event`]: what a reader hands out.
+
+use std::sync::Arc;
+
+use base::{Timestamp, TxnId};
+use catalog::streams::Lsn;
+use catalog::streams::notes::Message;
+use datum::Datum;
+
+use crate::table::Table;
+
+/// The values of all columns of [`Table::descriptor`], hidden and generated ones too.
+pub type Row = Vec<Datum>;
+
+/// One step of a stream. Positions never decrease.
+///
+/// A transaction is `Begin`, at most one `Truncate`, its rows, its messages, and `Commit`. One that has none of these is
+/// left out.
+#[derive(Clone)]
+pub enum Event {
+    /// A transaction begins, at [`Commit::first_lsn`].
+    Begin(Commit),
+    /// These tables were emptied, before the rows that follow.
+    Truncate {
+        /// Its position.
+        lsn: Lsn,
+        /// At least one.
+        tables: Vec<Arc<Table>>,
+        /// CASCADE.
+        cascade: bool,
+        /// RESTART IDENTITY.
+        restart_identity: bool,
+    },
+    /// The net change of one primary key.
+    Row {
+        /// Its position.
+        lsn: Lsn,
+        /// The table that stores the row, so never a partitioned one.
+        table: Arc<Table>,
+        /// The change.
+        change: RowChange,
+    },
+    /// A message. One that is not transactional stands between transactions, and a reader can go on from its position.
+    Message {
+        /// Its position.
+        lsn: Lsn,
+        /// The message.
+        message: Message,
+    },
+    /// The transaction ends. A reader can go on from [`Commit::end_lsn`].
+    Commit(Commit),
+    /// All commits below this boundary were handed out, so all up to [`Lsn::snapshot`] (N3). A reader can go on from it.
+    Resolved(Lsn),
+}
+
+/// What has happened to a row.
+#[derive(Clone, Debug)]
+pub enum RowChange {
+    /// It is new.
+    Insert(Row),
+    /// It has kept its primary key. Its values may be the same too.
+    Update {
+        /// Before the transaction.
+        old: Row,
+        /// After it.
+        new: Row,
+    },
+    /// It is gone. These were its values.
+    Delete(Row),
+}
+
+/// A committed transaction, and its positions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Commit {
+    /// Its id.
+    pub txn: TxnId,
+    /// Its commit timestamp. Others may have the same.
+    pub commit_ts: Timestamp,
+    /// The position of its first change.
+    pub first_lsn: Lsn,
+    /// The position of its commit.
+    pub commit_lsn: Lsn,
+    /// The position after that.
+    pub end_lsn: Lsn,
+}
+
+impl Commit {
+    /// Its number in PostgreSQL's protocols. It is positive as an `integer`, and none of the special ids below 3.
+    pub fn xid(&self) -> u32 {
+        (self.txn.0 as u32 & (u32::MAX >> 1)).max(3)
+    }
+}

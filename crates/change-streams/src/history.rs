@@ -1,0 +1,126 @@
+//! [`History`]: reads of the past that wait while the cluster cannot answer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::memory::Account;
+use base::{Key, Span, Timestamp};
+use bytes::Bytes;
+use catalog::Snapshot;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use parking_lot::Mutex;
+use proto::ScanRows;
+use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions, Transaction, TxnOptions};
+
+/// The wait before a read is tried again.
+const PAUSE: Duration = Duration::from_millis(200);
+/// The message of a stream whose next versions were collected.
+const LOST: &str = "the history that the change stream needs is no longer stored";
+
+/// What one reader reads with.
+pub(crate) struct History {
+    pub node: Arc<exec::Node>,
+    pub memory: Account,
+    /// Why the last read has to be tried again.
+    pub obstacle: Mutex<Option<String>>,
+}
+
+/// Whether a reader has failed because garbage collection has removed versions that it had not read. No reader can go on
+/// from that position.
+pub fn is_history_lost(error: &Error) -> bool {
+    error.code() == sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE && error.fields().message == LOST
+}
+
+pub(crate) fn to_sql(error: txn::Error) -> Error {
+    jobs::Error::from(error).into_sql()
+}
+
+impl History {
+    pub fn new(node: Arc<exec::Node>) -> History {
+        let memory = node.memory.child("change stream", node.config.session_bytes_max);
+        History { node, memory, obstacle: Mutex::default() }
+    }
+
+    /// All versions of a span in `(after, upto]`.
+    pub fn export(&self, span: Span, after: Timestamp, upto: Timestamp) -> ExportStream {
+        self.node.coordinator.export(ExportOptions { span, after, upto, all_versions: true })
+    }
+
+    pub async fn next_page(&self, export: &mut ExportStream) -> Result<Option<Vec<ExportedVersion>>> {
+        loop {
+            if let Some(page) = self.outcome(export.next_page().await).await? {
+                return Ok(page);
+            }
+        }
+    }
+
+    pub async fn catalog(&self, at: Timestamp) -> Result<Arc<Snapshot>> {
+        loop {
+            if let Some(catalog) = self.outcome(self.node.catalog_at(at).await).await? {
+                return Ok(catalog);
+            }
+        }
+    }
+
+    pub async fn values(&self, keys: &[Key], at: Timestamp) -> Result<Vec<Option<Bytes>>> {
+        loop {
+            let read = async { self.begin(at).await?.get(keys, None).await };
+            if let Some(values) = self.outcome(read.await).await? {
+                return Ok(values);
+            }
+        }
+    }
+
+    /// The first rows of a span, which then begins behind them. `None` if it is empty.
+    pub async fn first_rows(&self, span: &mut Span, at: Timestamp) -> Result<Option<Vec<(Key, Bytes)>>> {
+        loop {
+            let read = async {
+                let mut txn = self.begin(at).await?;
+                let mut scan = txn.scan(span.clone(), ScanOptions::default());
+                let page = scan.next_page(&mut txn).await?;
+                txn::Result::Ok((page, scan.remaining().map(|rest| rest.start.clone())))
+            };
+            let Some((page, resume)) = self.outcome(read.await).await? else { continue };
+            span.start = resume.unwrap_or_else(|| span.end.clone());
+            return match page {
+                None => Ok(None),
+                Some(ScanRows::Raw(rows)) => Ok(Some(rows)),
+                Some(ScanRows::Program(_)) => Err(Error::internal("a scan without a program has run one")),
+            };
+        }
+    }
+
+    async fn begin(&self, at: Timestamp) -> txn::Result<Transaction> {
+        let options = TxnOptions { read_at: Some(at), ..TxnOptions::default() };
+        let mut txn = self.node.coordinator.wait_begin(options).await?;
+        txn.begin_statement()?;
+        Ok(txn)
+    }
+
+    /// `None`, after a pause, if the read should be tried again.
+    async fn outcome<T>(&self, read: std::result::Result<T, impl Into<jobs::Error>>) -> Result<Option<T>> {
+        let error = match read.map_err(Into::into) {
+            Ok(value) => {
+                *self.obstacle.lock() = None;
+                return Ok(Some(value));
+            }
+            Err(jobs::Error::Interrupted(error)) => error,
+            Err(error) => return Err(explained(error.into_sql())),
+        };
+        *self.obstacle.lock() = Some(match error.code() {
+            sqlstate::SERIALIZATION_FAILURE => "a long commit has not ended".to_owned(),
+            _ => error.fields().message.clone(),
+        });
+        tokio::time::sleep(PAUSE).await;
+        Ok(None)
+    }
+}
+
+fn explained(error: Error) -> Error {
+    match error.code() {
+        sqlstate::SNAPSHOT_TOO_OLD => Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, LOST)
+            .detail(error.fields().message.clone()),
+        _ => error,
+    }
+}

@@ -1,0 +1,29 @@
+//! Reads committed transactions from the versions of rows: whole, in commit order, with positions that are the same at
+//! each node. docs/internals/change-streams.md has the invariants N1 to N5.
+//!
+//! ```text
+//!   exports of one window ──► sorted by commit ──► one transaction, put in order ──► numbered ──► Reader::next
+//!        `window`                `sorter`              `draft`, `unique_order`       `numbering`
+//! ```
+//! There is no log beside the data. Slots and changefeeds use this crate, and protect the history that they need.
+
+mod draft;
+mod epoch;
+mod event;
+mod history;
+mod numbering;
+pub mod planted;
+mod reader;
+mod sorter;
+mod spans;
+mod table;
+mod unique_order;
+mod window;
+
+pub use catalog::streams::Lsn;
+pub use catalog::streams::notes::Message;
+pub use epoch::{AllTables, Selection, is_streamable};
+pub use event::{Commit, Event, Row, RowChange};
+pub use history::is_history_lost;
+pub use reader::{DELAY, Reader, ReaderOptions};
+pub use table::Table;

@@ -1,0 +1,55 @@
+//! [`Sorter`]: sorts records by distinct keys, in bounded memory.
+
+use std::collections::VecDeque;
+
+use base::{Key, Span};
+use bytes::Bytes;
+use datum::Result;
+use txn::{OwnWrites, WriteBuffer};
+
+use crate::history::{History, to_sql};
+
+/// More than this goes to temporary files.
+const MEMORY_BYTES: u64 = 16 << 20;
+/// So much of the result is read at once.
+const CHUNK_BYTES: usize = 1 << 20;
+
+/// Takes records, and then returns them in the order of their keys.
+pub(crate) struct Sorter {
+    buffer: WriteBuffer,
+    chunk: VecDeque<(Key, Bytes)>,
+    /// Where the next chunk begins, if there is one.
+    resume: Option<Key>,
+}
+
+impl Sorter {
+    pub fn new(history: &History) -> Sorter {
+        let buffer = history.node.coordinator.sort_buffer(&history.memory, MEMORY_BYTES);
+        Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN) }
+    }
+
+    /// The key must lie below [`Key::MAX`].
+    pub fn push(&mut self, key: Vec<u8>, record: Bytes) -> Result<()> {
+        self.buffer.put(Key::from(key), Some(record)).map_err(to_sql)
+    }
+
+    /// The next record. Nothing is pushed after the first call.
+    pub fn pop(&mut self) -> Result<Option<(Key, Bytes)>> {
+        if self.chunk.is_empty()
+            && let Some(start) = self.resume.take()
+        {
+            let all = self.buffer.read_sequence(OwnWrites::All);
+            let (mut cursor, mut bytes) = (self.buffer.cursor(&Span::new(start, Key::MAX), false, all), 0);
+            while let Some((key, record)) = cursor.next().map_err(to_sql)? {
+                if bytes >= CHUNK_BYTES {
+                    self.resume = Some(key);
+                    break;
+                }
+                let record = record.unwrap_or_default();
+                bytes += key.as_bytes().len() + record.len();
+                self.chunk.push_back((key, record));
+            }
+        }
+        Ok(self.chunk.pop_front())
+    }
+}

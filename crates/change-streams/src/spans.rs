@@ -1,0 +1,72 @@
+//! Chooses the spans that a reader exports.
+//!
+//! Each span costs a request in each window. A span over several tables also returns what lies between their rows, which
+//! is dropped. So a few tables get a span each, and many are joined where few others lie between them.
+
+use std::collections::BTreeSet;
+
+use base::Span;
+use catalog::{IndexId, Snapshot, keys};
+
+/// Up to so many tables are never joined.
+const SEPARATE_MAX: usize = 8;
+const SPANS_MAX: usize = 32;
+
+/// Spans that cover these indexes, which are named by their storage.
+pub(crate) fn covering(indexes: &BTreeSet<(u32, IndexId)>, catalog: &Snapshot) -> Vec<Span> {
+    let mut others = Vec::new();
+    if indexes.len() > SEPARATE_MAX {
+        let tables = catalog.databases().flat_map(|database| catalog.tables(database.id));
+        let stored = tables.filter(|table| !table.indexes.is_empty() && !table.is_partitioned());
+        others.extend(stored.map(|table| table.storage_id));
+        others.sort_unstable();
+    }
+    joined(&indexes.iter().copied().collect::<Vec<_>>(), &others)
+}
+
+fn joined(indexes: &[(u32, IndexId)], storages: &[u32]) -> Vec<Span> {
+    // For each index but the first: how many other tables lie just before it, and its position.
+    let mut gaps: Vec<(usize, usize)> = Vec::new();
+    for (at, pair) in indexes.windows(2).enumerate() {
+        let after = storages.partition_point(|storage| *storage <= pair[0].0);
+        gaps.push((storages.partition_point(|storage| *storage < pair[1].0).saturating_sub(after), at + 1));
+    }
+    if indexes.len() > SEPARATE_MAX {
+        gaps.retain(|(tables, _)| *tables > 0);
+        gaps.sort_unstable_by(|a, b| b.cmp(a));
+        gaps.truncate(SPANS_MAX - 1);
+    }
+    let starts: BTreeSet<usize> = gaps.into_iter().map(|(_, at)| at).collect();
+    let mut spans: Vec<Span> = Vec::new();
+    for (at, (storage, index)) in indexes.iter().enumerate() {
+        let span = keys::index_span(*storage, *index);
+        match spans.last_mut() {
+            Some(last) if !starts.contains(&at) => last.end = span.end,
+            _ => spans.push(span),
+        }
+    }
+    spans
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn count(watched: impl Iterator<Item = u32>) -> usize {
+        let indexes: Vec<(u32, IndexId)> = watched.map(|storage| (storage, 1)).collect();
+        let spans = joined(&indexes, &(0..1000).collect::<Vec<_>>());
+        for (storage, index) in indexes {
+            assert!(spans.iter().any(|span| span.contains_span(&keys::index_span(storage, index))));
+        }
+        spans.len()
+    }
+
+    #[test]
+    fn the_number_of_requests_does_not_grow_with_the_tables() {
+        assert_eq!(count(0..0), 0);
+        assert_eq!(count(0..5), 5);
+        assert_eq!(count(0..1000), 1);
+        assert_eq!(count((0..400).chain(600..1000)), 2);
+        assert_eq!(count((0..1000).step_by(2)), SPANS_MAX);
+    }
+}

@@ -1,0 +1,214 @@
+//! [`Window`]: all versions of a stream in some cells, sorted by their commits.
+//!
+//! A window may be as long as the backlog, because each one scans the ranges whose changed keys are not known. It is read
+//! in two steps. The changes of descriptors say which tables are followed when (N4). Then their rows are exported.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use base::{Key, Span, Timestamp, TxnId};
+use bytes::Bytes;
+use catalog::streams::{Lsn, notes};
+use catalog::{DescriptorId, Snapshot, corrupt, keys};
+use datum::Result;
+use futures::{StreamExt as _, TryStreamExt as _};
+use parking_lot::Mutex;
+use proto::BoxFuture;
+use serde::{Deserialize, Serialize};
+use txn::ExportedVersion;
+
+use crate::epoch::{Epoch, Selection};
+use crate::history::History;
+use crate::planted::{self, Bug};
+use crate::sorter::Sorter;
+use crate::spans;
+
+/// A window ends early after so many commits of DDL, or when its epochs have so many tables together.
+const DDL_COMMITS_MAX: usize = 4096;
+const MEMBERS_MAX: usize = 200_000;
+const EXPORTS_AT_ONCE: usize = 8;
+
+/// What a transaction has done to a key.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct KeyChange {
+    pub key: Key,
+    pub old: Option<Bytes>,
+    pub new: Option<Bytes>,
+}
+
+/// Where a reader stands, and what it follows there.
+pub(crate) struct Frontier {
+    /// A boundary.
+    pub lsn: Lsn,
+    database: DescriptorId,
+    selection: Arc<dyn Selection>,
+    epoch: Arc<Epoch>,
+    /// Those of the epoch.
+    spans: Vec<Span>,
+}
+
+/// The versions between two boundaries.
+pub(crate) struct Window {
+    /// The first one began before the window.
+    epochs: Vec<Arc<Epoch>>,
+    sorter: Mutex<Sorter>,
+}
+
+impl Frontier {
+    pub async fn at(
+        lsn: Lsn,
+        database: DescriptorId,
+        selection: Arc<dyn Selection>,
+        history: &History,
+    ) -> Result<Frontier> {
+        let catalog = history.catalog(lsn.snapshot()).await?;
+        let tables = selection.tables(&catalog, database);
+        let epoch = Arc::new(Epoch::new(Timestamp::ZERO, catalog, tables));
+        let spans = spans_of(std::slice::from_ref(&epoch), database);
+        Ok(Frontier { lsn, database, selection, epoch, spans })
+    }
+
+    /// Makes the ranges list their changed keys from now on. So one window has to scan them, and not two.
+    pub async fn announce(&self, now: Timestamp, history: &History) -> Result<()> {
+        let announcing = self.spans.iter().map(|span| -> BoxFuture<'_, Result<()>> {
+            let mut export = history.export(span.clone(), now, now);
+            Box::pin(async move {
+                while history.next_page(&mut export).await?.is_some() {}
+                Ok(())
+            })
+        });
+        together(announcing.collect()).await
+    }
+
+    /// Reads the next window, and moves to its end. That is `end`, or an earlier boundary.
+    pub async fn advance(&mut self, end: Lsn, history: &History) -> Result<Window> {
+        let (epochs, end) = self.epochs_until(end, history).await?;
+        let of_all = (epochs.len() > 1).then(|| spans_of(&epochs, self.database));
+        let window = Window { epochs, sorter: Mutex::new(Sorter::new(history)) };
+        let (after, upto) = (self.lsn.snapshot(), end.snapshot());
+        let spans = of_all.as_ref().unwrap_or(&self.spans).iter();
+        together(spans.map(|span| window.collect(span.clone(), after, upto, history)).collect()).await?;
+        if let [_, .., last] = &window.epochs[..] {
+            self.spans = spans_of(std::slice::from_ref(last), self.database);
+            self.epoch = last.clone();
+        }
+        self.lsn = end;
+        Ok(window)
+    }
+
+    async fn epochs_until(&self, mut end: Lsn, history: &History) -> Result<(Vec<Arc<Epoch>>, Lsn)> {
+        let mut export = history.export(keys::descriptors(), self.lsn.snapshot(), end.snapshot());
+        let mut commits = BTreeSet::new();
+        while let Some(page) = history.next_page(&mut export).await? {
+            commits.extend(page.iter().map(|version| version.commit_ts));
+            while commits.len() > DDL_COMMITS_MAX
+                && let Some(&last) = commits.last().filter(|last| Lsn::below(**last) > self.lsn)
+            {
+                end = end.min(Lsn::below(last));
+                commits.remove(&last);
+            }
+        }
+        let (mut epochs, mut members) = (vec![self.epoch.clone()], 0);
+        let mut previous = self.epoch.catalog.clone();
+        for commit_ts in commits {
+            if commit_ts > end.snapshot() {
+                break;
+            }
+            let catalog = history.catalog(commit_ts).await?;
+            if !differs_in_temporary_objects_only(&previous, &catalog) {
+                let tables = self.selection.tables(&catalog, self.database);
+                let epoch = Epoch::new(commit_ts, catalog.clone(), tables);
+                members += epoch.len();
+                epochs.push(Arc::new(epoch));
+            }
+            if members > MEMBERS_MAX {
+                end = end.min(Lsn::above(commit_ts));
+            }
+            previous = catalog;
+        }
+        Ok((epochs, end))
+    }
+}
+
+fn differs_in_temporary_objects_only(old: &Snapshot, new: &Snapshot) -> bool {
+    old.changes_to(new).iter().all(|change| {
+        change.old.is_none_or(|form| old.is_temporary(form))
+            && change.new.is_none_or(|form| new.is_temporary(form))
+    })
+}
+
+fn spans_of(epochs: &[Arc<Epoch>], database: DescriptorId) -> Vec<Span> {
+    let indexes = epochs.iter().flat_map(|epoch| epoch.indexes()).collect();
+    let rows = epochs.last().map(|last| spans::covering(&indexes, &last.catalog));
+    rows.into_iter().flatten().chain([notes::span(database)]).collect()
+}
+
+async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
+    futures::stream::iter(all).buffer_unordered(EXPORTS_AT_ONCE).try_collect().await
+}
+
+impl Window {
+    /// The epoch of a commit timestamp.
+    pub fn epoch_at(&self, commit_ts: Timestamp) -> &Arc<Epoch> {
+        let after = self.epochs.partition_point(|epoch| epoch.since <= commit_ts);
+        &self.epochs[if planted::on(Bug::CatalogOfWindow) { 0 } else { after.saturating_sub(1) }]
+    }
+
+    /// The next version, in the order of commit timestamp, transaction and key.
+    pub fn pop(&self) -> Result<Option<(Timestamp, TxnId, KeyChange)>> {
+        let Some((order, record)) = self.sorter.lock().pop()? else { return Ok(None) };
+        let damaged = || corrupt("a temporary file of a change stream is damaged");
+        let (commit_ts, rest) = order.as_bytes().split_first_chunk().ok_or_else(damaged)?;
+        let (txn, key) = rest.split_first_chunk().ok_or_else(damaged)?;
+        let (old, new) = jobs::decode(&record)?;
+        let change = KeyChange { key: Key::from(key), old, new };
+        Ok(Some((Timestamp::from_bytes(*commit_ts), TxnId::from_bytes(*txn), change)))
+    }
+
+    /// Adds the versions of a span. The old value of each is the next older version: in the window, or at its start.
+    fn collect<'a>(
+        &'a self,
+        span: Span,
+        after: Timestamp,
+        upto: Timestamp,
+        history: &'a History,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let mut export = history.export(span, after, upto);
+            // The next page may have older versions of its key.
+            let mut last: Option<ExportedVersion> = None;
+            loop {
+                let page = history.next_page(&mut export).await?;
+                let (is_done, mut oldest) = (page.is_none(), Vec::new());
+                for version in page.into_iter().flatten() {
+                    match last.take() {
+                        Some(newer) if newer.key == version.key => self.push(newer, version.value.clone())?,
+                        other => oldest.extend(other),
+                    }
+                    if version.key < keys::first_row() {
+                        self.push(version, None)?;
+                    } else if self.epoch_at(version.commit_ts).owner_of(&version.key).is_some() {
+                        last = Some(version);
+                    }
+                }
+                oldest.extend(last.take_if(|_| is_done));
+                if !oldest.is_empty() {
+                    let keys: Vec<Key> = oldest.iter().map(|version| version.key.clone()).collect();
+                    for (version, old) in oldest.into_iter().zip(history.values(&keys, after).await?) {
+                        self.push(version, old)?;
+                    }
+                }
+                if is_done {
+                    return Ok(());
+                }
+                admission::yield_point().await;
+            }
+        })
+    }
+
+    fn push(&self, version: ExportedVersion, old: Option<Bytes>) -> Result<()> {
+        let order =
+            [&version.commit_ts.to_bytes()[..], &version.txn.to_bytes(), version.key.as_bytes()].concat();
+        self.sorter.lock().push(order, jobs::encode(&(old, version.value)))
+    }
+}
