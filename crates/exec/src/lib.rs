@@ -52,6 +52,7 @@ mod conflict;
 mod copy;
 pub mod counters;
 mod ddl;
+mod destinations;
 mod dml;
 mod domains;
 mod dropped_data;
@@ -114,6 +115,7 @@ pub use catalog::keys::{
     first_row as first_row_key, next_id as next_id_key, next_node as next_node_key,
     next_range as next_range_key,
 };
+pub use destinations::Destinations;
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts};

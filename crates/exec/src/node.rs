@@ -19,6 +19,7 @@ use txn::Coordinator;
 use crate::advisory::{Claims, Manager};
 use crate::backups::Backups;
 use crate::cancel::Reason;
+use crate::destinations::Destinations;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
 use crate::jobs::Jobs;
@@ -56,6 +57,8 @@ pub struct NodeConfig {
     pub zone: Zone,
     /// Clients authenticate, and privileges are always checked.
     pub secure: bool,
+    /// See [`Node::check_destination`].
+    pub allowed_destinations: Option<Destinations>,
     /// Takes the records of the audit log. Without it they go to the log of the node.
     pub audit_file: Option<tokio::sync::mpsc::Sender<String>>,
     /// The default of `log_min_duration_statement`.
@@ -78,6 +81,7 @@ impl Default for NodeConfig {
             commit_max: Duration::ZERO,
             zone: Zone::default(),
             secure: false,
+            allowed_destinations: None,
             audit_file: None,
             slow_after: None,
             shown_settings: Vec::new(),

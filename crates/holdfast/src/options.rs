@@ -162,6 +162,15 @@ pub struct StartOptions {
     /// not exist [default: none].
     #[arg(long, env = "HOLDFAST_EXTERNAL_IO_DIR", value_name = "DIR")]
     pub external_io_dir: Option<PathBuf>,
+    /// Where subscriptions and changefeeds may connect: names, *.DOMAIN, addresses, networks such as 10.0.0.0/8, or *
+    /// [default: nowhere; with --insecure anywhere].
+    #[arg(
+        long,
+        env = "HOLDFAST_ALLOWED_DESTINATIONS",
+        value_name = "HOST[:PORT],...",
+        value_delimiter = ','
+    )]
+    pub allowed_destinations: Option<Vec<String>>,
     /// Greatest number of client connections [default: 10000].
     #[arg(long, env = "HOLDFAST_MAX_CONNECTIONS", value_name = "N")]
     pub max_connections: Option<usize>,
@@ -279,6 +288,7 @@ impl StartOptions {
             old_encryption_key_file: self.old_encryption_key_file.or(file.old_encryption_key_file),
             data_key_lifetime: self.data_key_lifetime.or(file.data_key_lifetime),
             external_io_dir: self.external_io_dir.or(file.external_io_dir),
+            allowed_destinations: self.allowed_destinations.or(file.allowed_destinations),
             max_connections: self.max_connections.or(file.max_connections),
             max_statement_bytes: self.max_statement_bytes.or(file.max_statement_bytes),
             process_bytes: self.process_bytes.or(file.process_bytes),

@@ -14,7 +14,7 @@ use s3_client::S3Stores;
 use security::Security;
 use server::placement::{Limits, Locality, RANGE_BYTES_MIN};
 use server::telemetry::Telemetry;
-use server::{Config, Listening, Node, descriptors};
+use server::{Config, Destinations, Listening, Node, descriptors};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cert::HOW_TO;
@@ -68,6 +68,7 @@ struct NodeSettings {
     security: Option<Security>,
     audit_file: Option<PathBuf>,
     external_io_dir: Option<PathBuf>,
+    allowed_destinations: Option<Destinations>,
     encryption: Encryption,
     bootstrap_expect: Option<u32>,
     join: Vec<String>,
@@ -110,6 +111,12 @@ impl NodeSettings {
         let external_io_dir = options.external_io_dir.as_deref();
         let external_io_dir =
             external_io_dir.map(|dir| external_io::check_dir(dir, &data_dir)).transpose()?;
+        let allowed_destinations = options.allowed_destinations.as_deref().map(Destinations::parse);
+        let allowed_destinations = allowed_destinations.transpose().map_err(|entry| {
+            wrong(&format!(
+                "--allowed-destinations: `{entry}` is not such as db.example.com:5432 or 10.0.0.0/8"
+            ))
+        })?;
         let locality = Locality::parse(options.locality.as_deref().unwrap_or_default())
             .map_err(|_| wrong("--locality must be KEY=VALUE,... such as region=eu,zone=a"))?;
         let range_max_bytes = options.range_max_bytes.unwrap_or(Limits::default().bytes);
@@ -143,6 +150,7 @@ impl NodeSettings {
             audit_file: options.audit_file.clone(),
             encryption: Encryption::of(options)?,
             external_io_dir,
+            allowed_destinations,
             bootstrap_expect: options.bootstrap_expect,
             join: options.join.clone(),
             max_offset: max_offset.unwrap_or(Duration::from_millis(250)),
@@ -347,6 +355,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         security: settings.security.clone(),
         audit_file: settings.audit_file.clone(),
         external_io_dir: settings.external_io_dir.clone(),
+        allowed_destinations: settings.allowed_destinations.clone(),
         object_stores: Some(Arc::new(S3Stores::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),

@@ -28,6 +28,8 @@ pub struct Config {
     pub audit_file: Option<PathBuf>,
     /// The directory of `nodelocal://` URLs. Without it this node has none.
     pub external_io_dir: Option<PathBuf>,
+    /// Where subscriptions and changefeeds may connect. Without a list: nowhere, unless the node is insecure.
+    pub allowed_destinations: Option<exec::Destinations>,
     /// Opens `s3://` URLs.
     pub object_stores: Option<Arc<dyn Stores>>,
     /// The slow-statement log, traces, and the filter of the log.

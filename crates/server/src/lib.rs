@@ -31,4 +31,5 @@ pub mod telemetry;
 pub use backup::Limits as BackupLimits;
 pub use cluster::Identity;
 pub use config::Config;
+pub use exec::Destinations;
 pub use node::{Identify, Listening, Node, StartError};

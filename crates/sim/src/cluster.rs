@@ -433,6 +433,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
         security: None,
         audit_file: None,
         external_io_dir: None,
+        allowed_destinations: None,
         object_stores: Some(Arc::new(bucket.clone())),
         telemetry: Default::default(),
         advertise_addr: None,

@@ -48,6 +48,7 @@ const MODULES: &Table = &[
             "cancel",
             "conflict",
             "counters",
+            "destinations",
             "domains",
             "dropped_data",
             "error",

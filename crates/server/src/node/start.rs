@@ -530,6 +530,7 @@ impl Start {
                 garbage_ttl: config.gc_ttl,
                 commit_max: config.commit_deadline_max,
                 secure: config.security.is_some(),
+                allowed_destinations: config.allowed_destinations.clone(),
                 audit_file,
                 slow_after: config.telemetry.slow_after,
                 shown_settings: vec![

@@ -68,6 +68,7 @@ pub async fn start(
         security: None,
         audit_file: None,
         external_io_dir: None,
+        allowed_destinations: None,
         object_stores: None,
         telemetry: Default::default(),
         advertise_addr: None,
