@@ -33,8 +33,8 @@ class Node:
     With `certs` it is secure. `options` replace those for a cluster of one node, and `flags` are added.
     """
 
-    def __init__(self, directory, *options, certs=None, flags=(), sql_host="127.0.0.1", http_addr="127.0.0.1:0"):
-        self.host, self.http_addr, self.http_flag = sql_host, http_addr, http_addr
+    def __init__(self, directory, *options, certs=None, flags=(), sql_host="127.0.0.1", sql_port=0, http_addr="127.0.0.1:0"):
+        self.host, self.port_flag, self.http_addr, self.http_flag = sql_host, sql_port, http_addr, http_addr
         self.certs, self.flags = certs, [*(certs.flags if certs else ["--insecure"]), *flags]
         self.directory = pathlib.Path(directory)
         self.options = options
@@ -51,7 +51,7 @@ class Node:
         assert binary, "HOLDFAST_BIN names no binary: run `cargo xtask test`"
         options = self.options or ["--bootstrap-expect", "1", "--rpc-addr", "127.0.0.1:0"]
         command = [binary, "start", "--data-dir", str(self.directory), *self.flags,
-                   "--sql-addr", f"{self.host}:0", "--http-addr", self.http_flag, *options]
+                   "--sql-addr", f"{self.host}:{self.port_flag}", "--http-addr", self.http_flag, *options]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
 

@@ -1,0 +1,1 @@
+"""Change streams, with the real programs at their other end."""
