@@ -96,6 +96,7 @@ fn is_same(a: &Descriptor, b: &Descriptor) -> bool {
         (D::Type(a), D::Type(b)) => Arc::ptr_eq(a, b),
         (D::Schema(a), D::Schema(b)) => Arc::ptr_eq(a, b),
         (D::Role(a), D::Role(b)) => Arc::ptr_eq(a, b),
+        (D::Publication(a), D::Publication(b)) => Arc::ptr_eq(a, b),
         (D::Access(_, a), D::Access(_, b)) => Arc::ptr_eq(a, b),
         (D::Comment(on, a), D::Comment(other, b)) => (on, a) == (other, b),
         _ => false,

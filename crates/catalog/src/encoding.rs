@@ -6,6 +6,7 @@ mod collation;
 mod constraints;
 mod distribution;
 mod first_release;
+mod publication;
 mod reader;
 mod restore;
 mod routine;
@@ -33,6 +34,7 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
     match descriptor {
         Descriptor::Database(d) if d.large_objects != d.id.0 => w.restored_database(d),
         Descriptor::Reservation(d) => w.reservation(d),
+        Descriptor::Publication(d) => w.publication(d),
         Descriptor::Database(d) => {
             w.byte(if d.collation.is_some() { collation::DATABASE_KIND } else { 1 });
             w.id(d.id);
@@ -168,6 +170,7 @@ pub fn decode(bytes: &[u8]) -> Result<Descriptor> {
         }
         restore::DATABASE_KIND => Descriptor::Database(r.restored_database()?.into()),
         restore::RESERVATION_KIND => Descriptor::Reservation(r.reservation()?.into()),
+        publication::PUBLICATION_KIND => Descriptor::Publication(r.publication()?.into()),
         collation::COLLATION_KIND => Descriptor::Collation(r.collation_descriptor()?.into()),
         kind @ (2 | 8) => Descriptor::Schema(
             SchemaDescriptor {

@@ -99,6 +99,7 @@ pub fn name_lock(name: &ObjectName, object: &Descriptor) -> Option<Key> {
         ObjectName::Role(name) => (b'u', 0, name),
         ObjectName::Schema(database, name) => (b's', database.0, name),
         ObjectName::Extension(database, name) => (b'e', database.0, name),
+        ObjectName::Publication(database, name) => (b'p', database.0, name),
         ObjectName::Relation(schema, name) => (b'r', schema.0, name),
         ObjectName::Routine(schema, name) => (b'f', schema.0, name),
         ObjectName::Collation(schema, name) => (b'c', schema.0, name),

@@ -46,6 +46,7 @@ pub use lookups::{Lookups, Recording, Reliance, Search};
 pub use object_name::ObjectName;
 pub use session_catalog::SessionCatalog;
 pub use snapshot::{Relation, Snapshot};
+pub use streams::{KeyedChange, Published, RowFilter};
 pub use table_layout::{IndexExprs, IndexLayout, TableLayout};
 
 /// The error for stored bytes that cannot be decoded.

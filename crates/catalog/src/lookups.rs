@@ -42,6 +42,7 @@ pub(crate) enum Listing {
     Accesses,
     Defaults,
     Zones,
+    Publications,
 }
 
 impl Listing {
@@ -54,6 +55,7 @@ impl Listing {
             Listing::Accesses => matches!(descriptor, Descriptor::Access(..)),
             Listing::Defaults => matches!(descriptor, Descriptor::DefaultPrivileges(_)),
             Listing::Zones => matches!(descriptor, Descriptor::Zone(..)),
+            Listing::Publications => matches!(descriptor, Descriptor::Publication(_)),
         }
     }
 }

@@ -13,6 +13,8 @@ pub enum ObjectName {
     Schema(DescriptorId, String),
     /// An extension of a database.
     Extension(DescriptorId, String),
+    /// A publication of a database.
+    Publication(DescriptorId, String),
     /// A table, view, sequence, index or type in a schema. Each table is also a type.
     Relation(DescriptorId, String),
     /// The routines of this name in a schema.
@@ -40,6 +42,7 @@ impl Descriptor {
             Descriptor::Role(d) => vec![N::Role(d.name.clone())],
             Descriptor::Schema(d) => vec![N::Schema(d.database, d.name.clone())],
             Descriptor::Extension(d) => vec![N::Extension(d.database, d.name.clone())],
+            Descriptor::Publication(d) => vec![N::Publication(d.database, d.name.clone())],
             Descriptor::Table(d) => {
                 let indexes = d.indexes.iter().filter(|index| !index.name.is_empty());
                 let parts =

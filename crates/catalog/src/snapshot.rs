@@ -49,6 +49,8 @@ pub struct Snapshot {
     collations: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Extensions by database and name.
     extensions: OrdMap<(DescriptorId, String), DescriptorId>,
+    /// Publications by database and name.
+    publications: OrdMap<(DescriptorId, String), DescriptorId>,
     /// Indexes by their OID, which is not the id of a descriptor.
     index_oids: OrdMap<DescriptorId, (DescriptorId, IndexId)>,
     comments: OrdMap<DescriptorId, DescriptorId>,
@@ -111,6 +113,9 @@ impl Snapshot {
             }
             Descriptor::Extension(d) => {
                 self.extensions.insert((d.database, d.name.clone()), id);
+            }
+            Descriptor::Publication(d) => {
+                self.publications.insert((d.database, d.name.clone()), id);
             }
             Descriptor::Collation(d) => {
                 self.collations.insert((d.schema, d.name.clone()), id);
@@ -189,6 +194,12 @@ impl Snapshot {
                 let name = (d.database, d.name.clone());
                 if self.extensions.get(&name) == Some(&id) {
                     self.extensions.remove(&name);
+                }
+            }
+            Descriptor::Publication(d) => {
+                let name = (d.database, d.name.clone());
+                if self.publications.get(&name) == Some(&id) {
+                    self.publications.remove(&name);
                 }
             }
             Descriptor::Collation(d) => {
@@ -549,6 +560,36 @@ impl Snapshot {
     /// All such extensions of a database.
     pub fn extensions(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<ExtensionDescriptor>> {
         datum::extensions::EXTENSIONS.iter().filter_map(move |known| self.extension(database, known.name))
+    }
+
+    /// A publication by name.
+    pub fn publication(&self, database: DescriptorId, name: &str) -> Option<&Arc<PublicationDescriptor>> {
+        self.note_name(|| ObjectName::Publication(database, name.to_owned()));
+        self.publication_by_id(*self.publications.get(&(database, name.to_owned()))?)
+    }
+
+    /// A publication.
+    pub fn publication_by_id(&self, id: DescriptorId) -> Option<&Arc<PublicationDescriptor>> {
+        match self.get(id) {
+            Some(Descriptor::Publication(publication)) => Some(publication),
+            _ => None,
+        }
+    }
+
+    /// The publications of a database, by name.
+    pub fn publications(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<PublicationDescriptor>> {
+        self.note_listing(Listing::Publications);
+        let own = self
+            .publications
+            .range((database, String::new())..)
+            .take_while(move |(key, _)| key.0 == database);
+        own.filter_map(|(_, id)| self.publication_by_id(*id))
+    }
+
+    /// Whether any database has a publication. Writers of rows ask this first, and it notes no lookup.
+    #[inline]
+    pub fn has_publications(&self) -> bool {
+        !self.publications.is_empty()
     }
 
     /// A collation by name, including the predefined ones.

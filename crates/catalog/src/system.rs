@@ -80,6 +80,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         comments: Vec::new(),
         options: Vec::new(),
         ttl: Default::default(),
+        replica_identity: Default::default(),
         on_commit: OnCommit::PreserveRows,
     }
 }

@@ -74,6 +74,7 @@ pub fn table() -> TableDescriptor {
         comments: vec![(0, "hello".into())],
         options: vec![("fillfactor".into(), "100".into())],
         ttl: Default::default(),
+        replica_identity: Default::default(),
         on_commit: OnCommit::DeleteRows,
     }
 }

@@ -39,6 +39,7 @@ impl Snapshot {
                     || expressions(table).any(in_expression)
             }
             (_, Descriptor::Sequence(sequence)) => sequence.owned_by.is_some_and(|(table, _)| table == id),
+            (_, Descriptor::Publication(it)) => it.tables.contains_key(&id) || it.schemas.contains_key(&id),
             (_, Descriptor::Type(ty)) => {
                 let in_domain = |domain: &DomainDescriptor| {
                     domain.checks.iter().map(|check| &check.expr).chain(&domain.default).any(in_expression)
@@ -95,6 +96,7 @@ impl Descriptor {
             Descriptor::Collation(d) => Some(d.database),
             Descriptor::Type(d) => Some(d.database),
             Descriptor::Extension(d) => Some(d.database),
+            Descriptor::Publication(d) => Some(d.database),
             Descriptor::DefaultPrivileges(d) => Some(d.database),
             Descriptor::Settings(d) => d.database,
             Descriptor::Database(_)

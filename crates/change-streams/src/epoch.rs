@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use base::encoding::take_u32;
 use base::{Key, Timestamp};
 use catalog::layout::TABLE_PREFIX;
-use catalog::{DescriptorId, IndexId, RelationKind, Snapshot, TableDescriptor};
+use catalog::{DescriptorId, IndexId, Snapshot, TableDescriptor};
 use datum::Result;
 
 use crate::table::Table;
@@ -29,8 +29,7 @@ impl Selection for AllTables {
 
 /// Whether it is a table that is neither temporary nor a materialized view.
 pub fn is_streamable(table: &TableDescriptor, catalog: &Snapshot) -> bool {
-    let is_permanent = catalog.schema_by_id(table.schema).is_some_and(|schema| schema.temporary.is_none());
-    table.kind == RelationKind::Table && table.materialized.is_none() && is_permanent
+    catalog.is_publishable(table)
 }
 
 /// The tables of a stream from one commit of DDL to the next.

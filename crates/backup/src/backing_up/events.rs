@@ -33,6 +33,7 @@ pub fn name_of(id: DescriptorId, catalog: &Snapshot) -> Option<(&'static str, Ve
         Descriptor::Type(user_type) => ("type", &user_type.name),
         Descriptor::Role(role) => ("role", &role.name),
         Descriptor::Extension(extension) => ("extension", &extension.name),
+        Descriptor::Publication(publication) => ("publication", &publication.name),
         _ => return None,
     };
     let database =

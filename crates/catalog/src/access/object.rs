@@ -195,12 +195,15 @@ impl Snapshot {
                 Descriptor::Type(t) => {
                     (ObjectKind::Type, "type", &t.name, &t.owner, Some(t.schema), t.database)
                 }
-                // Collations and extensions have an owner, but no privileges. No statement grants any.
+                // These have an owner, but no privileges. No statement grants any.
                 Descriptor::Collation(c) => {
                     (ObjectKind::Type, "collation", &c.name, &c.owner, Some(c.schema), c.database)
                 }
                 Descriptor::Extension(e) => {
                     (ObjectKind::Type, "extension", &e.name, &e.owner, None, e.database)
+                }
+                Descriptor::Publication(p) => {
+                    (ObjectKind::Type, "publication", &p.name, &p.owner, None, p.database)
                 }
                 _ => return None,
             }

@@ -32,6 +32,10 @@ impl Descriptor {
             Descriptor::DefaultPrivileges(d) => vec![d.id],
             Descriptor::Collation(d) => vec![d.id],
             Descriptor::Reservation(d) => vec![d.id],
+            Descriptor::Publication(d) => {
+                let parts = d.tables.values().map(|member| member.oid).chain(d.schemas.values().copied());
+                std::iter::once(d.id).chain(parts).collect()
+            }
             Descriptor::Comment(..) | Descriptor::Zone(..) => Vec::new(),
             Descriptor::Access(_, access) => access.policies.iter().map(|policy| policy.id).collect(),
             Descriptor::Table(d) => {
@@ -64,6 +68,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.owner.as_str(),
             Descriptor::Type(d) => d.owner.as_str(),
             Descriptor::Extension(d) => d.owner.as_str(),
+            Descriptor::Publication(d) => d.owner.as_str(),
             Descriptor::Role(_)
             | Descriptor::Settings(_)
             | Descriptor::DefaultPrivileges(_)

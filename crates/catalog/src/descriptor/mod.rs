@@ -8,6 +8,7 @@ mod index_method;
 mod inheritance;
 mod objects;
 mod partition;
+mod publication;
 mod reservation;
 mod routine;
 mod table;
@@ -25,6 +26,7 @@ pub use index_method::*;
 pub use inheritance::*;
 pub use objects::*;
 pub use partition::*;
+pub use publication::*;
 pub use reservation::*;
 pub use routine::*;
 pub use table::*;
@@ -76,6 +78,8 @@ pub enum Descriptor {
     Collation(Arc<CollationDescriptor>),
     /// Storage that a restore fills.
     Reservation(Arc<Reservation>),
+    /// A publication.
+    Publication(Arc<PublicationDescriptor>),
 }
 
 /// A role.

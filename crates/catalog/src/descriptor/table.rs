@@ -70,6 +70,8 @@ pub struct TableDescriptor {
     pub options: Vec<(String, String)>,
     /// When its rows expire.
     pub ttl: super::RowTtl,
+    /// How logical replication names its rows.
+    pub replica_identity: super::ReplicaIdentity,
     /// What COMMIT does to a temporary table.
     pub on_commit: OnCommit,
 }

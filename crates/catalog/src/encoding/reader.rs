@@ -200,6 +200,7 @@ impl<'a> Reader<'a> {
             comments: self.list(|r| Ok((r.small()?, r.text()?)))?,
             options: self.pairs()?,
             ttl: Default::default(),
+            replica_identity: Default::default(),
             on_commit,
         };
         self.sections(table)

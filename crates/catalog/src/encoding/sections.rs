@@ -7,6 +7,7 @@ use datum::Result;
 
 use super::collation::{INDEX_COLLATIONS, PARTITION_COLLATIONS};
 use super::constraints::{DELETE_COLUMNS, NOT_VALID};
+use super::publication::REPLICA_IDENTITY;
 use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
@@ -28,6 +29,7 @@ impl Writer {
             self.byte(ROW_TTL);
             self.pairs(&table.ttl.options);
         }
+        self.replica_identity(table.replica_identity);
         Ok(())
     }
 }
@@ -45,6 +47,7 @@ impl Reader<'_> {
                 super::triggers::KEY_RULES => self.key_rules(&mut table)?,
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
                 ROW_TTL => table.ttl.options = self.pairs()?,
+                REPLICA_IDENTITY => table.replica_identity = self.replica_identity()?,
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }

@@ -1,7 +1,9 @@
-//! What writers and readers of change streams must agree on: positions, and the keys of notes.
+//! What writers and readers of change streams must agree on: positions, the keys of notes, and what is published.
 //! docs/internals/change-streams.md has the design.
 
 mod lsn;
 pub mod notes;
+mod published;
 
 pub use lsn::Lsn;
+pub use published::{KeyedChange, Published, RowFilter};

@@ -98,6 +98,7 @@ impl Ddl<'_> {
             comments: Vec::new(),
             options: Vec::new(),
             ttl: Default::default(),
+            replica_identity: Default::default(),
             on_commit: OnCommit::PreserveRows,
         })
     }

@@ -56,6 +56,7 @@ impl Mapper<'_> {
                 let new = CollationDescriptor { id, database, schema, name, owner, definition, version };
                 Descriptor::Collation(Arc::new(new))
             }
+            Descriptor::Publication(it) => Descriptor::Publication(Arc::new(self.publication(it))),
             Descriptor::Comment(on, text) => Descriptor::Comment(ids.object(*on), text.clone()),
             Descriptor::Zone(of, config) => Descriptor::Zone(ids.object(*of), config.clone()),
             Descriptor::Access(of, it) => Descriptor::Access(ids.object(*of), Arc::new(self.access(*of, it))),
@@ -206,6 +207,38 @@ impl Mapper<'_> {
             row_security: *row_security,
             force_row_security: *force_row_security,
             policies: policies.iter().map(policy).collect(),
+        }
+    }
+
+    /// It comes with its whole database. Its filters name only columns and built-in objects.
+    fn publication(&self, old: &PublicationDescriptor) -> PublicationDescriptor {
+        let PublicationDescriptor {
+            id,
+            database,
+            name,
+            owner,
+            all_tables,
+            actions,
+            via_root,
+            tables,
+            schemas,
+        } = old.clone();
+        let ids = self.ids;
+        let tables = tables.into_iter().filter_map(|(table, member)| {
+            let PublicationMember { oid, columns, filter, filter_columns } = member;
+            Some((ids.own(table)?, PublicationMember { oid: ids.id(oid), columns, filter, filter_columns }))
+        });
+        let schemas = schemas.into_iter().filter_map(|(schema, oid)| Some((ids.own(schema)?, ids.id(oid))));
+        PublicationDescriptor {
+            id: ids.object(id),
+            database: ids.object(database),
+            name,
+            owner: self.owner(owner),
+            all_tables,
+            actions,
+            via_root,
+            tables: tables.collect(),
+            schemas: schemas.collect(),
         }
     }
 
@@ -382,6 +415,7 @@ impl Mapper<'_> {
             comments,
             options,
             mut ttl,
+            replica_identity,
             on_commit: _,
         } = old.clone();
         let (ids, home) = (self.ids, (database, schema));
@@ -428,6 +462,10 @@ impl Mapper<'_> {
             comments,
             options,
             ttl,
+            replica_identity: match replica_identity {
+                ReplicaIdentity::Index(oid) => ReplicaIdentity::Index(ids.id(oid)),
+                other => other,
+            },
             on_commit: OnCommit::PreserveRows,
         })
     }

@@ -135,6 +135,7 @@ fn users_object(restore: &Restore<'_>, database: Option<DescriptorId>) -> Option
         | Descriptor::Routine(_)
         | Descriptor::Type(_)
         | Descriptor::Extension(_)
+        | Descriptor::Publication(_)
         | Descriptor::Collation(_)
         | Descriptor::DefaultPrivileges(_) => true,
         Descriptor::Comment(..)

@@ -236,6 +236,7 @@ async fn lock_names(tx: &mut Tx, draft: &Draft) -> Result<()> {
     let is_visible = |name: &ObjectName| match name {
         ObjectName::Schema(parent, _)
         | ObjectName::Extension(parent, _)
+        | ObjectName::Publication(parent, _)
         | ObjectName::Relation(parent, _)
         | ObjectName::Routine(parent, _)
         | ObjectName::Collation(parent, _) => tx.catalog.get(*parent).is_some(),

@@ -135,6 +135,7 @@ impl TestCatalog {
             comments: Vec::new(),
             options: Vec::new(),
             ttl: Default::default(),
+            replica_identity: Default::default(),
             on_commit: OnCommit::PreserveRows,
         }
     }
