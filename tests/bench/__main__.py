@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import backups, comparison, queries, scaling, schema_changes
+from . import backups, comparison, queries, scaling, schema_changes, streams
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -60,7 +60,9 @@ def parse() -> argparse.Namespace:
     add("--schema-changes", type=some_of(schema_changes.PARTS), nargs="?", const="all", metavar="A,B",
         help=f"instead of workloads: online schema changes; of {', '.join(schema_changes.PARTS)} (all)")
     add("--rate", type=positive, default=30, help="transactions a second during --schema-changes (30)")
-    add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling 16)")
+    add("--streams", action="store_true", help="instead of workloads: the delay of a change stream, and what it costs")
+    add("--idle-ranges", type=positive, default=100, metavar="N", help="that the idle stream of --streams watches (100)")
+    add("--clients", type=numbers, metavar="N,M", help="connections (1,16,64; with --scaling or --streams 16)")
     add("--seconds", type=positive, default=3, help="of one run (3)")
     add("--pairs", type=positive, default=5, help="runs of each side (5)")
     add("--rows", type=positive, help="of the large tables; upsert and transfer use a tenth (1000000; with --schema-changes 10000000)")
@@ -76,7 +78,7 @@ def parse() -> argparse.Namespace:
     add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     options = parser.parse_args()
-    options.clients = options.clients or ([16] if options.scaling else [1, 16, 64])
+    options.clients = options.clients or ([16] if options.scaling or options.streams else [1, 16, 64])
     options.rows = options.rows or (10_000_000 if options.schema_changes else 1_000_000)
     if options.follower and options.nodes == 1:
         parser.error("--follower needs --nodes 3")
@@ -89,6 +91,9 @@ def parse() -> argparse.Namespace:
     if options.schema_changes and (options.backups or options.queries or options.scaling or options.workloads or options.against
                                    or options.tls or options.tls_cost or options.nodes > 1):
         parser.error("--schema-changes takes none of --backups, --queries, --scaling, --workloads, --against, --nodes and the options for TLS")
+    if options.streams and (options.backups or options.schema_changes or options.queries or options.scaling or options.workloads
+                            or options.against or options.tls or options.tls_cost):
+        parser.error("--streams takes none of --backups, --schema-changes, --queries, --scaling, --workloads, --against and the options for TLS")
     if not shutil.which("pgbench"):
         parser.error("pgbench is not installed")
     if not (options.scaling or options.against) and "postgres" in (options.schema_changes or ["postgres"]):
@@ -112,6 +117,9 @@ def main() -> int:
             return 0
         if options.schema_changes:
             schema_changes.run(options)
+            return 0
+        if options.streams:
+            streams.run(options)
             return 0
         if options.queries:
             queries.run(options, report)

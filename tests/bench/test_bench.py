@@ -41,6 +41,12 @@ def test_schema_changes():
     assert (idle[0], index[0], small[0], large[0]) == ("none", "`CREATE INDEX ON accounts (balance)`", "100", "1,000")
 
 
+def test_streams():
+    light, pairs, loaded, _, idle = bench("--streams --clients 2 --idle-ranges 4")
+    assert light[2].startswith("median") and loaded[2].startswith("median") and float(pairs[1].split()[0]) > 0
+    assert idle[0] == "an idle stream on 4 ranges"
+
+
 class Database(Server):
     """A database of the tests' shared node."""
 
