@@ -78,10 +78,11 @@ class Bank:
             raise self.failure
         return self.acknowledged[-1]
 
-    def split(self):
-        """Splits both tables where they are written."""
-        self.database.split("accounts", random.randint(2, ACCOUNTS))
-        self.database.split("history", next(self.ids) + 5)
+    def split(self, copy=None):
+        """Splits both tables where they are written, or those of a copy."""
+        database = copy or self.database
+        database.split("accounts", random.randint(2, ACCOUNTS))
+        database.split("history", next(self.ids) + 5)
 
 
 class Teller:

@@ -12,6 +12,9 @@ from conftest import Founder
 from streams.database import Database
 from streams.postgres import Postgres
 
+# It runs only if it is named.
+collect_ignore = ["test_debezium.py"]
+
 
 @pytest.fixture
 def start_postgres():

@@ -52,7 +52,10 @@ pub fn test_tools() -> Result<()> {
         packages.push("libpostgresql-jdbc-java");
     }
     apt(&packages)?;
-    promtool()?;
+    wal2json()?;
+    // Since Debian 13 it has a package of its own.
+    unpack("promtool", &["promtool", "prometheus"])?;
+    unpack("prometheus-postgres-exporter", &["prometheus-postgres-exporter"])?;
     nextest()
 }
 
@@ -79,24 +82,33 @@ pub fn script_tools() -> Result<()> {
     apt(&script_packages())
 }
 
-/// Unpacks Debian's promtool into the cache. To install its package would also start a Prometheus server.
-fn promtool() -> Result<()> {
-    let target = cache_dir()?.join("promtool");
-    if has("promtool") || target.is_file() {
+/// Unpacks a program into the cache, from the first of these packages that Debian has. To install the package would also
+/// start a service.
+fn unpack(program: &str, packages: &[&str]) -> Result<()> {
+    let target = cache_dir()?.join(program);
+    if has(program) || target.is_file() {
         return Ok(());
     }
     if !has("apt-get") {
-        bail!("please install promtool, which comes with Prometheus, then try again");
+        bail!("please put {program} on the PATH, then try again");
     }
-    let work = cache_dir()?.join(format!("promtool-{}", std::process::id()));
+    let work = cache_dir()?.join(format!("{program}-{}", std::process::id()));
     std::fs::create_dir_all(&work)?;
-    // Since Debian 13 it has a package of its own.
-    let script = "(apt-get download -qq promtool 2>/dev/null || apt-get download -qq prometheus) && dpkg-deb -x ./*.deb .";
-    let unpack = || run(Command::new("sh").current_dir(&work).args(["-c", script]));
+    let script = "for name; do apt-get download -qq $name && break; done && dpkg-deb -x ./*.deb .";
+    let download = || run(Command::new("sh").current_dir(&work).args(["-c", script, "sh"]).args(packages));
     // The lists of packages may be missing or old. Any installation updates them.
-    unpack().or_else(|_| apt(&["dpkg"]).and_then(|()| unpack()))?;
-    std::fs::rename(work.join("usr/bin/promtool"), target)?;
+    download().or_else(|_| apt(&["dpkg"]).and_then(|()| download()))?;
+    std::fs::rename(work.join("usr/bin").join(program), target)?;
     Ok(std::fs::remove_dir_all(work)?)
+}
+
+/// The output plugin for Debian's PostgreSQL 15, with which Holdfast's is compared.
+fn wal2json() -> Result<()> {
+    let server = Path::new("/usr/lib/postgresql/15");
+    if !server.join("bin/initdb").is_file() || server.join("lib/wal2json.so").is_file() {
+        return Ok(());
+    }
+    apt(&["postgresql-15-wal2json"])
 }
 
 fn postgres_packages() -> Vec<&'static str> {

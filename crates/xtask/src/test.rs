@@ -19,6 +19,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "psql/test_psql.py",
     "backup/test_restore.py",
     "backup/test_released.py",
+    "streams/test_postgres_subscribes.py::test_copy_changes_and_refresh",
     "schema/test_transactions.py",
     "schema/test_kinds.py::test_common",
 ];
