@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import urllib.error
 
+import psycopg
 import pytest
 from chaos.cluster import RPC_PORTS, own_host
 from conftest import Node, eventually
@@ -79,3 +80,14 @@ def test_scrapes_also_while_a_slot_streams(one_node, exporter, tmp_path):
             return values(metrics, "pg_replication_slots_active", slot) == [1] and len(lags) == 2 and lags[0] >= 0
 
         eventually(shows_lag, 20)
+
+
+def test_what_the_default_collectors_of_later_versions_call(one_node):
+    [(segments, size)] = one_node.run("SELECT count(*), sum(size) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'")
+    assert (segments, size) == (1, 0)
+    assert one_node.run("""SELECT datname, relid::regclass::text, phase, param20
+        FROM pg_stat_get_progress_info('VACUUM'::text) p(pid, datid, relid, phase) LEFT JOIN pg_database d ON d.oid = datid""") == []
+    with pytest.raises(psycopg.errors.InvalidParameterValue):
+        one_node.run("SELECT pg_stat_get_progress_info('other')")
+    assert one_node.run("""SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), pg_last_xact_replay_timestamp(),
+        pg_current_wal_lsn() - '0/0' > 0""") == [(None, None, None, True)]

@@ -51,6 +51,7 @@ pub use crate::bind::routine_body::{
 pub use crate::bind::routine_call::stored_routine_name;
 pub use crate::bind::routine_of_text;
 pub use crate::bind::semantics::renew_index;
+pub use crate::bind::set_functions::{SET_FUNCTIONS, declared_set_function};
 pub use crate::bind::statistics::COUNTER_FUNCTIONS;
 pub use crate::bind::system_time::{SystemTime, TimeBound};
 pub use crate::bind::table::{

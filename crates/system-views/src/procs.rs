@@ -188,7 +188,7 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
             strict: f.strict,
             volatility: f.volatility,
         });
-    let sets = all_set_functions().iter().map(|f| Proc {
+    let sets = all_set_functions().iter().chain(sql::SET_FUNCTIONS).map(|f| Proc {
         oid: f.oid,
         name: f.name,
         args: arguments(f.args, f.variadic),

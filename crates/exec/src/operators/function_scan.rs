@@ -41,7 +41,9 @@ pub(super) fn call(
         let rows = eval.session.call_routine(&values, &types)?;
         return Ok(SetRows::made(rows.iter().map(|value| vec![value.clone()]).collect()));
     }
-    if let Some(function) = datum::function::set_function(name, &types) {
+    if let Some(function) =
+        datum::function::set_function(name, &types).or_else(|| sql::declared_set_function(name))
+    {
         return function.rows(&values, eval);
     }
     match datum::function::function(name, &types) {

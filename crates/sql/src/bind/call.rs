@@ -8,6 +8,7 @@ use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use super::Binder;
 use super::coerce::{Candidate, Choice, Coercion, choose, resolve_polymorphic, result_type};
 use super::errors::no_function;
+use super::set_functions::set_functions;
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{self, FunctionCall, OpName, Pos};
 
@@ -267,7 +268,7 @@ impl Binder<'_> {
             if let Some(found) = self.scalar_call(name, args.clone(), call.variadic, pos)? {
                 return Ok(found);
             }
-            if !function::set_functions(name).is_empty()
+            if !set_functions(name).is_empty()
                 && let Some((function, wanted)) = self.choose_set_function(name, &types, pos)?
             {
                 return self.set_call(function, args, wanted, pos);
@@ -310,7 +311,7 @@ impl Binder<'_> {
         types: &[Type],
         pos: Pos,
     ) -> Result<Option<(&'static function::SetFunction, Vec<Type>)>> {
-        let all = function::set_functions(name);
+        let all = set_functions(name);
         let candidates: Vec<Candidate<'_>> = all
             .iter()
             .enumerate()

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use catalog::access::Privileges;
 use catalog::{RelationKind, SECURITY_BARRIER, SequenceDescriptor, TableDescriptor};
 use datum::error::sqlstate;
-use datum::{ColumnType, Datum, Error, Expr, Result, Type, function};
+use datum::{ColumnType, Datum, Error, Expr, Result, Type};
 use smol_str::SmolStr;
 
 use super::coerce::result_type;
 use super::join::join;
 use super::scope::{Clause, Level, ScopeCol, ScopeItem};
+use super::set_functions::set_functions;
 use super::{Binder, CteKind, missing_relation};
 use crate::logical::{ColId, Rel};
 use crate::parse::ast::{self, Alias, Name, Pos, TableRef};
@@ -417,7 +418,7 @@ impl Binder<'_> {
                 let in_catalog = self.is_member_set_function(&call.name)?
                     || call.name.len() == 1
                     || call.name.first().is_some_and(|s| s.text == "pg_catalog");
-                if in_catalog && !function::set_functions(&name).is_empty() {
+                if in_catalog && !set_functions(&name).is_empty() {
                     if call.distinct
                         || call.filter.is_some()
                         || call.over.is_some()

@@ -47,6 +47,7 @@ mod row_security;
 mod sample;
 pub(crate) mod scope;
 pub(crate) mod semantics;
+pub(crate) mod set_functions;
 mod statement;
 pub(crate) mod statistics;
 pub(crate) mod system_time;

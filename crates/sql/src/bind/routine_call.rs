@@ -14,6 +14,7 @@ use super::errors::no_function;
 use super::from::without_position;
 use super::routine_overloads::{Overload, PolymorphicTypes, overloads};
 use super::scope::{Clause, Level};
+use super::set_functions::set_functions;
 use crate::logical::{same_expr, volatile};
 use crate::parse::ast::{FunctionCall, NO_POS, Name, Pos, TypeName};
 use crate::statement::Call;
@@ -264,10 +265,8 @@ impl Binder<'_> {
             .iter()
             .filter(|f| self.sees_function(f.oid))
             .map(|f| (f.args, f.variadic));
-        let sets = function::set_functions(name)
-            .iter()
-            .filter(|f| self.sees_function(f.oid))
-            .map(|f| (f.args, f.variadic));
+        let sets =
+            set_functions(name).iter().filter(|f| self.sees_function(f.oid)).map(|f| (f.args, f.variadic));
         let built_in =
             scalars.chain(sets).map(|(args, variadic)| Candidate { args, variadic, index: usize::MAX });
         let mut built_in: Vec<Candidate<'_>> = built_in.collect();

@@ -4,10 +4,11 @@
 
 use catalog::access::{Privileges, Rights};
 use catalog::{ColumnId, DescriptorId, SECURITY_INVOKER, TableDescriptor};
-use datum::function::{self, ArgType, Function, ReturnType, Volatility};
+use datum::function::{ArgType, Function, ReturnType, Volatility};
 use datum::{Expr, Result, Type};
 
 use super::Binder;
+use super::set_functions::set_functions;
 use crate::logical::{ColId, Rel};
 use crate::plan::WindowFunctionKind;
 use crate::stack::with_stack;
@@ -167,7 +168,7 @@ fn functions_of(rel: &Rel, out: &mut Vec<(u32, &'static str)>) {
         functions_in(expr, out);
     }
     // The tree has only the names of these, so all functions of the name count.
-    let sets = |name| function::set_functions(name).iter().map(|function| (function.oid, function.name));
+    let sets = |name| set_functions(name).iter().map(|function| (function.oid, function.name));
     match rel {
         Rel::Functions { calls, .. } => out.extend(calls.iter().flat_map(|call| sets(call.0))),
         Rel::ProjectSet { calls, .. } => out.extend(calls.iter().flat_map(|call| sets(call.1))),

@@ -1,0 +1,74 @@
+//! Set-returning functions that the binder declares, and the lookup among them and those of `datum`.
+
+use datum::error::sqlstate;
+use datum::function::{self, ArgType, ReturnType, SetFunction, Volatility};
+use datum::{Datum, Error, EvalContext, Result, Type};
+
+const OID: ReturnType = ReturnType::Exact(Type::Oid);
+const INT8: ReturnType = ReturnType::Exact(Type::Int8);
+
+/// The functions, with PostgreSQL's OIDs. A name has no overloads.
+pub static SET_FUNCTIONS: &[SetFunction] = &[
+    SetFunction {
+        name: "pg_ls_waldir",
+        oid: 3354,
+        args: &[],
+        variadic: false,
+        columns: &[
+            ("name", ReturnType::Exact(Type::Text)),
+            ("size", INT8),
+            ("modification", ReturnType::Exact(Type::TimestampTz)),
+        ],
+        strict: true,
+        volatility: Volatility::Volatile,
+        eval: pg_ls_waldir,
+    },
+    SetFunction {
+        name: "pg_stat_get_progress_info",
+        oid: 3318,
+        args: &[ArgType::Exact(Type::Text)],
+        variadic: false,
+        columns: PROGRESS_COLUMNS,
+        strict: true,
+        volatility: Volatility::Stable,
+        eval: pg_stat_get_progress_info,
+    },
+];
+
+#[rustfmt::skip]
+const PROGRESS_COLUMNS: &[(&str, ReturnType)] = &[
+    ("pid", ReturnType::Exact(Type::Int4)), ("datid", OID), ("relid", OID),
+    ("param1", INT8), ("param2", INT8), ("param3", INT8), ("param4", INT8), ("param5", INT8),
+    ("param6", INT8), ("param7", INT8), ("param8", INT8), ("param9", INT8), ("param10", INT8),
+    ("param11", INT8), ("param12", INT8), ("param13", INT8), ("param14", INT8), ("param15", INT8),
+    ("param16", INT8), ("param17", INT8), ("param18", INT8), ("param19", INT8), ("param20", INT8),
+];
+
+/// The binder's own function of this name.
+pub fn declared_set_function(name: &str) -> Option<&'static SetFunction> {
+    SET_FUNCTIONS.iter().find(|function| function.name == name)
+}
+
+/// All set-returning functions of this name.
+pub(super) fn set_functions(name: &str) -> &'static [SetFunction] {
+    declared_set_function(name).map_or_else(|| function::set_functions(name), std::slice::from_ref)
+}
+
+/// There are no such files. Without any row, monitors get a NULL for the sum of the sizes and fail.
+fn pg_ls_waldir(_: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let now = Datum::TimestampTz(context.session.transaction_timestamp());
+    Ok(vec![vec![Datum::text("000000010000000000000000"), Datum::Int8(0), now]])
+}
+
+/// Agrees with the views `pg_stat_progress_…`, which are empty but for that of indexes.
+fn pg_stat_get_progress_info(args: &[Datum], _: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let command = args.first().and_then(Datum::as_str).unwrap_or_default();
+    match command.to_ascii_uppercase().as_str() {
+        "ANALYZE" | "BASEBACKUP" | "CLUSTER" | "COPY" | "VACUUM" => Ok(Vec::new()),
+        "CREATE INDEX" => Err(Error::unsupported("pg_stat_get_progress_info for CREATE INDEX")
+            .hint("Use the view pg_stat_progress_create_index.")),
+        _ => {
+            Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("invalid command name: \"{command}\"")))
+        }
+    }
+}
