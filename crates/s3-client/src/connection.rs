@@ -1,6 +1,5 @@
 //! [`Connection`]: TCP and TLS to a server. It is given up when no byte moves, however long a request takes.
 
-use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -13,26 +12,16 @@ use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use object_store::client::{HttpError, HttpErrorKind, HttpRequestBody};
 use parking_lot::Mutex;
+use security::client::{self, Verify};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+use tokio_rustls::rustls;
 use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) const SILENT_MAX: Duration = Duration::from_secs(12);
 /// A SeaweedFS that has just started takes up to 15 s for the first write to a bucket.
 pub(crate) const SILENT_WRITE_MAX: Duration = Duration::from_secs(20);
-
-/// Where Debian, Red Hat, SUSE and Alpine keep the certificates of the authorities.
-const SYSTEM_AUTHORITIES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 
 /// Where a request goes. It is shown as the header `Host` has it.
 #[derive(PartialEq, Eq)]
@@ -102,10 +91,10 @@ async fn connect(env: &Env, server: &Server, progress: Progress) -> io::Result<S
     if !server.is_secure {
         return Ok(Box::new(stream));
     }
-    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     // For each connection, so that new authorities need no restart.
-    let config = env.run_blocking(tls_config).await?;
-    Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
+    let config =
+        env.run_blocking(|| client::system_config(Verify::Host, None)).await.map_err(io::Error::other)?;
+    Ok(client::connect(Box::new(stream), host, config).await?.0)
 }
 
 /// Without a limit the kernel takes megabytes at once, and a slow upload then looks like a silent server.
@@ -120,23 +109,6 @@ fn limit_unsent_bytes(socket: &TcpStream) {
 
 #[cfg(not(target_os = "linux"))]
 fn limit_unsent_bytes(_socket: &TcpStream) {}
-
-/// Trusts the authorities of the system, and those of `SSL_CERT_FILE`.
-fn tls_config() -> io::Result<ClientConfig> {
-    let mut files = Vec::from_iter(SYSTEM_AUTHORITIES.iter().find_map(|path| std::fs::read(path).ok()));
-    if let Some(path) = std::env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from) {
-        let unreadable =
-            |error| io::Error::other(format!("cannot read SSL_CERT_FILE {}: {error}", path.display()));
-        files.push(std::fs::read(&path).map_err(unreadable)?);
-    }
-    let mut roots = RootCertStore::empty();
-    for pem in &files {
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).map_while(Result::ok));
-    }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
-}
 
 /// When a connection has last moved a byte.
 #[derive(Clone)]

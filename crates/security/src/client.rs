@@ -1,7 +1,10 @@
-//! The client's side of TLS: for nodes that connect to each other, and for commands that connect to a node.
+//! The client's side of TLS: for nodes that connect to each other or to other servers, and for commands.
 
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::env::Stream;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{
@@ -12,9 +15,18 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use tokio_rustls::TlsConnector;
 
 use crate::certificate::{Facts, NODE, parse_all};
 use crate::{Error, Result};
+
+/// Where Debian, Red Hat, SUSE and Alpine keep the certificates of the authorities.
+const SYSTEM_AUTHORITIES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
 
 /// What a client requires of the server's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +50,47 @@ pub fn config(verify: Verify, authorities: &[u8], identity: Option<(&[u8], &[u8]
         Verify::Nothing => Arc::new(RootCertStore::empty()),
         _ => roots(authorities)?,
     };
+    trusting(verify, roots, identity)
+}
+
+/// The same with the authorities of the system, and those of `SSL_CERT_FILE`. It reads their files, so it blocks.
+///
+/// # Errors
+/// If `SSL_CERT_FILE` or the identity cannot be read.
+pub fn system_config(verify: Verify, identity: Option<(&[u8], &[u8])>) -> Result<ClientConfig> {
+    let mut files = Vec::from_iter(SYSTEM_AUTHORITIES.iter().find_map(|path| std::fs::read(path).ok()));
+    if let Some(path) = std::env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from) {
+        let unreadable = |error| Error(format!("cannot read SSL_CERT_FILE {}: {error}", path.display()));
+        files.push(std::fs::read(&path).map_err(unreadable)?);
+    }
+    let mut roots = RootCertStore::empty();
+    for pem in &files {
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).map_while(|found| found.ok()));
+    }
+    trusting(verify, Arc::new(roots), identity)
+}
+
+/// The handshake with a server. Also returns the hash of its certificate, for the channel binding of SCRAM.
+///
+/// # Errors
+/// If it fails.
+pub async fn connect(
+    stream: Stream,
+    host: &str,
+    config: ClientConfig,
+) -> io::Result<(Stream, Option<Vec<u8>>)> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
+    let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+    let end_point = certificate.and_then(|own| Facts::of(own)?.end_point);
+    Ok((Box::new(stream), end_point))
+}
+
+fn trusting(
+    verify: Verify,
+    roots: Arc<RootCertStore>,
+    identity: Option<(&[u8], &[u8])>,
+) -> Result<ClientConfig> {
     let verifier = Verifier { verify, roots, algorithms: provider().signature_verification_algorithms };
     let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let builder = builder.map_err(|error| Error(error.to_string()))?;

@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use admission::Admission;
-use base::env::Env;
+use base::env::{Env, Net};
 use base::memory::Account;
 use base::metrics::Registry;
 use base::{NodeId, ProcessId};
@@ -83,6 +83,7 @@ const CATCH_UP_WAIT_MAX: Duration = Duration::from_millis(250);
 /// A node whose ports are open, and that answers health checks. Its engines may take long to open.
 pub struct Listening {
     env: Env,
+    plain_net: Arc<dyn Net>,
     config: Config,
     health: Arc<http::Health>,
     sql_port: Port,
@@ -99,6 +100,7 @@ impl Listening {
     /// # Errors
     /// If a port or the audit file cannot be opened.
     pub async fn open(env: Env, config: Config) -> Result<Listening, StartError> {
+        let plain_net = env.net().clone();
         let env = match &config.security {
             Some(security) => {
                 let net = security::net::Mutual::of_node(env.net().clone(), security.clone());
@@ -119,6 +121,7 @@ impl Listening {
         let http = env.spawn("http", http::serve(http_port.listener, health.clone(), running.stop.clone()));
         Ok(Listening {
             env,
+            plain_net,
             config,
             health,
             sql_port,
@@ -155,13 +158,24 @@ impl Listening {
         identify: Identify,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
-            let Listening { env, config, health, sql_port, rpc_port, rpc_pending, http_addr, http, running } =
-                self;
+            let Listening {
+                env,
+                plain_net,
+                config,
+                health,
+                sql_port,
+                rpc_port,
+                rpc_pending,
+                http_addr,
+                http,
+                running,
+            } = self;
             let (sql_addr, rpc_addr) = (sql_port.addr.clone(), rpc_port.addr.clone());
             let workers = tokio::runtime::Handle::current().metrics().num_workers();
             let mut start = Start {
                 admission: Admission::new(workers, config.slice_keys, &health.metrics),
                 env,
+                plain_net,
                 config,
                 engines,
                 metrics: health.metrics.clone(),
@@ -202,6 +216,8 @@ impl Listening {
 struct Start {
     admission: Admission,
     env: Env,
+    /// The network of `env` without the TLS between nodes.
+    plain_net: Arc<dyn Net>,
     config: Config,
     engines: Engines,
     metrics: Registry,
@@ -522,7 +538,8 @@ impl Start {
         let node = exec::Node::new(exec::NodeParts {
             coordinator: coordinator.clone(),
             ranges: ranges.clone(),
-            env: self.env.child(),
+            // SQL connects only to hosts outside of the cluster.
+            env: self.env.child().with_net(self.plain_net.clone()),
             memory: memory.clone(),
             metrics: self.metrics.clone(),
             config: exec::NodeConfig {
