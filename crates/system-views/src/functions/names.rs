@@ -325,11 +325,7 @@ pub fn type_name(catalog: &SessionCatalog, id: u32) -> Option<String> {
 
 pub(super) fn system_type_name(id: u32) -> Option<String> {
     match Type::from_oid(id) {
-        Some(ty) => Some(ColumnType::plain(ty).to_string()).map(|name| match ty {
-            Type::Bpchar => "character".to_owned(),
-            Type::Builtin(datum::builtin::Builtin::Bit) => "bit".to_owned(),
-            _ => name,
-        }),
+        Some(ty) => Some(ty.to_string()),
         None => PSEUDO_TYPES.iter().find(|(oid, ..)| *oid == id).map(|(_, name, ..)| quote_identifier(name)),
     }
 }
