@@ -28,6 +28,12 @@ pub fn qualified_name(catalog: &SessionCatalog, schema: DescriptorId, name: &str
     }
 }
 
+/// What pg_get_expr says of a stored expression.
+pub fn expression_text(catalog: &SessionCatalog, stored: &str) -> String {
+    let reader = Reader { catalog, session: &datum::expr::NoSession, user: "" };
+    deparse::reprint(datum::semantics::unmarked(stored), reader.style(false))
+}
+
 /// The session that reads a definition.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {

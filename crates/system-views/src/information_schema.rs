@@ -159,13 +159,8 @@ pub(super) fn data_type(ty: Type) -> String {
 
 /// The schema and the name of a type in pg_type.
 pub(super) fn udt(ctx: &VirtualContext<'_>, ty: ColumnType) -> (Datum, Datum) {
-    match super::user_types::schema_and_name(ctx.catalog, ctx.catalog.snapshot.type_oid(ty)) {
-        Some((schema, name)) => (ctx.schema_name(schema), text(name)),
-        None => {
-            let schema = super::extensions::schema_of(ctx.catalog, ty.ty.oid());
-            (ctx.schema_name(schema.unwrap_or(system::PG_CATALOG)), text(ty.ty.pg_name()))
-        }
-    }
+    let (schema, name) = super::user_types::type_schema_and_name(ctx.catalog, ty);
+    (ctx.schema_name(schema), text(name))
 }
 
 /// The columns that describe a type, without its name.

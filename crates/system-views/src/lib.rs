@@ -60,8 +60,9 @@ pub use acl::shown as shown_acl;
 pub use cluster::TABLESPACES;
 pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
+pub use definitions::expression_text;
 pub use empty::TABLES as EMPTY_TABLES;
-pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name};
+pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name, type_name_with};
 pub use index_builds::IndexBuild;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
@@ -71,6 +72,7 @@ pub use state::{
     StatementStatistics, StoredJob, Topic,
 };
 pub use statements::{is_new_column, is_reported};
+pub use user_types::type_schema_and_name;
 
 /// The input for the rows of a virtual table.
 pub struct VirtualContext<'a> {

@@ -195,6 +195,14 @@ pub fn schema_and_name(catalog: &SessionCatalog, oid: u32) -> Option<(Descriptor
     Some((found.schema, format!("{}{}", if found.oid == oid { "" } else { "_" }, found.name)))
 }
 
+/// The schema and the name of any type, as pg_type has them.
+pub fn type_schema_and_name(catalog: &SessionCatalog, ty: ColumnType) -> (DescriptorId, String) {
+    schema_and_name(catalog, catalog.snapshot.type_oid(ty)).unwrap_or_else(|| {
+        let schema = super::extensions::schema_of(catalog, ty.ty.oid());
+        (schema.unwrap_or(catalog::system::PG_CATALOG), ty.ty.pg_name().into_owned())
+    })
+}
+
 /// pg_type_is_visible; `None` if it is a built-in type.
 pub fn is_visible(catalog: &SessionCatalog, id: DescriptorId) -> Option<bool> {
     TypeIdentity::by_oid(catalog, id.0).map(|found| found.is_first(catalog))

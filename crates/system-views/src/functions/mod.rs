@@ -17,7 +17,7 @@ use datum::{Datum, Error, Result, Type};
 
 use crate::definitions::Reader;
 use crate::privileges::Inquiry;
-pub use names::{named_object, type_name};
+pub use names::{named_object, type_name, type_name_with};
 pub(crate) use names::{procedure, type_oid};
 
 /// The lists of functions, one per file.

@@ -339,13 +339,17 @@ fn format_type(catalog: &SessionCatalog, ty: &Datum, typmod: &Datum) -> Option<S
     if id == 0 {
         return Some("-".to_owned());
     }
-    let modifier = typmod.as_i64().and_then(|n| i32::try_from(n).ok());
-    Some(match (Type::from_oid(id), modifier) {
+    Some(type_name_with(catalog, id, typmod.as_i64().and_then(|n| i32::try_from(n).ok())))
+}
+
+/// The result of format_type.
+pub fn type_name_with(catalog: &SessionCatalog, id: u32, modifier: Option<i32>) -> String {
+    match (Type::from_oid(id), modifier) {
         (Some(known), Some(typmod)) if datum::extensions::of_member(id).is_none() => {
             ColumnType::with_typmod(known, typmod).to_string()
         }
         _ => type_name(catalog, id).unwrap_or_else(|| "???".to_owned()),
-    })
+    }
 }
 
 /// The built-in type for the text of a `::regtype`, with or without pg_catalog and a modifier.
