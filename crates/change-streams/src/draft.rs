@@ -17,7 +17,7 @@ use datum::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
-use crate::event::{Event, RowChange};
+use crate::event::{Cause, Event, RowChange};
 use crate::history::History;
 use crate::planted::{self, Bug};
 use crate::sorter::Sorter;
@@ -41,6 +41,8 @@ enum Place {
 #[derive(Serialize, Deserialize)]
 enum Item {
     Row(KeyChange),
+    /// The delete or the insert of a split update.
+    Half(KeyChange),
     /// A row of this table before its rewrite.
     Replaced(u32, KeyChange),
     Message(Bytes),
@@ -191,8 +193,8 @@ impl Draft {
 
     fn split(&mut self, rank: u32, update: &KeyChange) -> Result<()> {
         base::sometimes!("a change stream has split an update");
-        self.push(Place::Delete(rank), &Item::Row(KeyChange { new: None, ..update.clone() }))?;
-        self.push(Place::Insert(rank), &Item::Row(KeyChange { old: None, ..update.clone() }))
+        self.push(Place::Delete(rank), &Item::Half(KeyChange { new: None, ..update.clone() }))?;
+        self.push(Place::Insert(rank), &Item::Half(KeyChange { old: None, ..update.clone() }))
     }
 
     fn push(&mut self, place: Place, item: &Item) -> Result<()> {
@@ -247,12 +249,14 @@ impl Draft {
             return Ok(Some((Event::Truncate { lsn, tables, cascade, restart_identity }, 0)));
         }
         let Some((_, record)) = self.items.pop()? else { return Ok(None) };
-        let (table, KeyChange { key, old, new }) = match jobs::decode(&record)? {
+        let item: Item = jobs::decode(&record)?;
+        let cause = if matches!(item, Item::Half(_)) { Cause::SplitUpdate } else { Cause::Statement };
+        let (table, KeyChange { key, old, new }) = match item {
             Item::Message(bytes) => {
                 return Ok(Some((Event::Message { lsn, message: Message::decode(&bytes)? }, record.len())));
             }
             Item::Replaced(id, change) => (self.replaced.get(&id).cloned(), change),
-            Item::Row(change) => {
+            Item::Row(change) | Item::Half(change) => {
                 (self.epoch.owner_of(&change.key).map(|member| self.epoch.table(member)).transpose()?, change)
             }
         };
@@ -265,6 +269,7 @@ impl Draft {
             (Some(old), None) => RowChange::Delete(old),
             (None, None) => return Err(damaged()),
         };
-        Ok(Some((Event::Row { lsn, table, change }, record.len())))
+        let cause = if self.replaced.contains_key(&table.descriptor.id.0) { Cause::Rewrite } else { cause };
+        Ok(Some((Event::Row { lsn, table, change, cause }, record.len())))
     }
 }

@@ -39,6 +39,8 @@ pub enum Event {
         table: Arc<Table>,
         /// The change.
         change: RowChange,
+        /// Whether the application has asked for just this change.
+        cause: Cause,
     },
     /// A message. One that is not transactional stands between transactions, and a reader can go on from its position.
     Message {
@@ -67,6 +69,17 @@ pub enum RowChange {
     },
     /// It is gone. These were its values.
     Delete(Row),
+}
+
+/// Why a row is handed out. A consumer that leaves out deletes or inserts must take both or neither of a pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// Statements have made this change.
+    Statement,
+    /// A delete and an insert stand for an update (N5).
+    SplitUpdate,
+    /// All old rows are deleted and all new ones inserted, because rows were changed beside a rewrite.
+    Rewrite,
 }
 
 /// A committed transaction, and its positions.

@@ -23,7 +23,7 @@ mod window;
 pub use catalog::streams::Lsn;
 pub use catalog::streams::notes::Message;
 pub use epoch::{AllTables, Selection, is_streamable};
-pub use event::{Commit, Event, Row, RowChange};
+pub use event::{Cause, Commit, Event, Row, RowChange};
 pub use history::is_history_lost;
 pub use reader::{DELAY, Reader, ReaderOptions};
 pub use table::Table;
