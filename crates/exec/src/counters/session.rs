@@ -108,7 +108,7 @@ impl SessionCounters {
         self.fetched(target, found);
     }
 
-    /// Counts rows that were written.
+    /// Counts rows that were written. Change streams rely on [`Counter::Changes`] of the open transaction.
     pub fn changed(&self, table: &TableDescriptor, change: RowChange, rows: usize) {
         let (rows, mut state) = (rows as i64, self.0.lock());
         let counts = state.open.entry(table.id).or_default();

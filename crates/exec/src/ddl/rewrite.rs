@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::{Batch, ColumnType, Datum, Expr, Result};
 use proto::ScanRows;
@@ -113,6 +114,9 @@ impl Ddl<'_> {
         self.discard(keys::storage_span(old.storage_id));
         if deferred.is_some() {
             return self.defer_rewrite(old, &new, columns).await.map(|()| new);
+        }
+        if !new.is_partitioned() {
+            self.tx.note_for_streams(self.node, &new, TableEvent::Rewritten)?;
         }
         let mut cx = self.cx();
         let mut scan = TableScan::new(old, &mut cx)?;

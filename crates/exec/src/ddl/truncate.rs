@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use catalog::streams::notes::TableEvent;
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{Error, Result};
@@ -82,6 +83,7 @@ impl Ddl<'_> {
         for &id in &wanted {
             let old = self.table(id)?;
             self.replace_storage(&old).await?;
+            self.tx.note_for_streams(self.node, &old, TableEvent::Truncated { cascade, restart_identity })?;
             if restart_identity {
                 for sequence in self.catalog().owned_sequences(&old, None) {
                     let sequence = self.catalog().sequence_by_id(sequence).cloned();
@@ -100,7 +102,9 @@ impl Ddl<'_> {
         let rows = keys::storage_span(old.storage_id);
         let first = ScanOptions { own_writes: OwnWrites::All, row_limit: 1, ..ScanOptions::default() };
         // The snapshot of an earlier statement could miss rows that were committed before this one.
-        if self.tx.statements == 0 && self.tx.txn.scan_keys(rows.clone(), first).await?.is_empty() {
+        // A routine may have deleted the rows itself, and a stream must not show that after the TRUNCATE.
+        let is_untouched = self.tx.statements == 0 && !self.tx.txn.has_writes_in(&rows);
+        if is_untouched && self.tx.txn.scan_keys(rows.clone(), first).await?.is_empty() {
             self.tx.add_table_reads(&[(old.id, old.version)]);
             return Ok(());
         }

@@ -305,7 +305,8 @@ impl Session {
         if present && !self.shared.table_locks.barriers().is_empty() {
             self.check_barriers().await?;
         }
-        if self.tx.as_ref().is_some_and(Tx::has_ddl) {
+        if let Some(tx) = self.tx.as_mut().filter(|tx| tx.has_ddl()) {
+            tx.note_changes_beside_rewrites(&self.shared)?;
             self.lock_catalog().await?;
         }
         Ok(())

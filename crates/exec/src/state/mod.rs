@@ -29,6 +29,7 @@ mod shared;
 mod signals;
 pub(crate) mod snapshot;
 mod statement;
+mod stream_notes;
 mod told;
 pub(crate) mod transaction;
 mod transaction_ids;
