@@ -342,6 +342,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
         S::CreateCollation { .. } => StatementKind::Ddl("CREATE COLLATION"),
         S::AlterCollation { .. } => StatementKind::Ddl("ALTER COLLATION"),
         S::Extension(change) => StatementKind::Ddl(change.tag()),
+        S::Publication(publication) => StatementKind::Ddl(publication.action.tag()),
         S::Policy(policy) => StatementKind::Ddl(match policy.action {
             PolicyAction::Create { .. } => "CREATE POLICY",
             PolicyAction::Alter | PolicyAction::Rename(_) => "ALTER POLICY",

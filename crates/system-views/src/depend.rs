@@ -8,6 +8,7 @@ use datum::composite::{ROW_ARRAY_BITS, ROW_TYPE_BIT};
 use datum::{Batch, Datum, Expr, Result, Type};
 
 use super::collations::COLLATION_CLASS;
+use super::publications::{MEMBER_CLASS, PUBLICATION_CLASS, SCHEMA_MEMBER_CLASS};
 use super::relations::{attrdef_oid, mentioned_columns, target_index};
 use super::rows::{Rows, oid, shown_columns, shown_indexes, text};
 use super::{VirtualContext, VirtualTable, virtual_table};
@@ -319,6 +320,26 @@ impl Edges<'_> {
         }
     }
 
+    fn publication(&mut self, publication: &PublicationDescriptor) {
+        let whole = Object(PUBLICATION_CLASS, publication.id, 0);
+        for (table, member) in &publication.tables {
+            let from = Object(MEMBER_CLASS, member.oid, 0);
+            self.push(from, whole, AUTO);
+            self.push(from, Object(CLASS, *table, 0), AUTO);
+            self.columns(
+                from,
+                *table,
+                member.filter_columns.iter().chain(member.columns.iter().flatten()).copied(),
+                NORMAL,
+            );
+        }
+        for (schema, own) in &publication.schemas {
+            let from = Object(SCHEMA_MEMBER_CLASS, *own, 0);
+            self.push(from, whole, AUTO);
+            self.push(from, Object(NAMESPACE, *schema, 0), AUTO);
+        }
+    }
+
     fn sequence(&mut self, sequence: &SequenceDescriptor) {
         let from = Object(CLASS, sequence.id, 0);
         self.push(from, Object(NAMESPACE, sequence.schema, 0), NORMAL);
@@ -380,6 +401,9 @@ pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     }
     for table in snapshot.tables(database) {
         edges.table(table);
+    }
+    for publication in snapshot.publications(database) {
+        edges.publication(publication);
     }
     for (table, policy) in super::policies::all(ctx) {
         edges.push(Object(POLICY, policy.id, 0), Object(CLASS, table.id, 0), AUTO);

@@ -31,6 +31,7 @@ mod policies;
 mod prepared;
 mod privileges;
 mod procs;
+mod publications;
 mod range_types;
 mod relations;
 mod routine_text;
@@ -153,6 +154,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     policies::TABLES,
     prepared::TABLES,
     procs::TABLES,
+    publications::TABLES,
     range_types::TABLES,
     relations::TABLES,
     shared_depend::TABLES,

@@ -1,7 +1,9 @@
 //! pg_class and related tables: pg_attribute, pg_attrdef, pg_index, pg_constraint, pg_sequence, pg_description …
 
 use catalog::system_tables::pg_catalog::*;
-use catalog::{Generated, IndexKeyKind, ReferentialAction, RelationKind, TableDescriptor, constraint_of};
+use catalog::{
+    Generated, IndexKeyKind, ReferentialAction, RelationKind, ReplicaIdentity, TableDescriptor, constraint_of,
+};
 use datum::semantics::unmarked;
 use datum::{Batch, Datum, Result, Type};
 
@@ -97,6 +99,10 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ),
             _ => (false, false),
         };
+        let identity = match &relation {
+            Relation::Table(t) if matches!(kind, "r" | "p" | "m") => t.replica_identity,
+            _ => ReplicaIdentity::Nothing,
+        };
         rows.push([
             ("oid", oid(id)),
             ("relname", text(name)),
@@ -121,7 +127,7 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("relispartition", Datum::Bool(is_partition)),
             ("relhassubclass", Datum::Bool(has_children)),
             ("relpartbound", super::rows::optional(table.and_then(|t| super::inheritance::bound(ctx, t)))),
-            ("relreplident", text(if matches!(kind, "r" | "p" | "m") { "d" } else { "n" })),
+            ("relreplident", text(char::from(identity.letter()).to_string())),
             ("reloptions", if options.is_empty() { Datum::Null } else { Datum::array(Type::Text, options) }),
         ]);
     }
@@ -330,6 +336,7 @@ fn index(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("indimmediate", Datum::Bool(!i.rules.deferrable)),
                 ("indisready", Datum::Bool(public)),
                 ("indislive", Datum::Bool(true)),
+                ("indisreplident", Datum::Bool(table.replica_identity == ReplicaIdentity::Index(i.oid))),
                 ("indkey", vector(Type::Int2, keys)),
                 ("indcollation", vector(Type::Oid, collations)),
                 ("indclass", vector(Type::Oid, classes)),
@@ -549,8 +556,15 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let collations = snapshot
         .collations(ctx.catalog.database)
         .map(|own| (own.id, own.id, super::collations::COLLATION_CLASS));
-    for (id, on, class) in
-        schemas.chain(types).chain(collations).chain(routines).chain(constraints).chain(triggers)
+    let publications = super::publications::all(ctx.catalog)
+        .map(|own| (own.id, own.id, super::publications::PUBLICATION_CLASS));
+    for (id, on, class) in schemas
+        .chain(types)
+        .chain(publications)
+        .chain(collations)
+        .chain(routines)
+        .chain(constraints)
+        .chain(triggers)
     {
         if let Some((_, comment)) = snapshot.comment(on) {
             push(id, class, 0, comment);

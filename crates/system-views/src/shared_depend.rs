@@ -25,6 +25,7 @@ fn shared_depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
             Descriptor::Type(_) => TYPE,
             Descriptor::Routine(_) => PROC,
             Descriptor::Extension(_) => EXTENSION_CLASS,
+            Descriptor::Publication(_) => super::publications::PUBLICATION_CLASS,
             _ => continue,
         };
         let Some(object) = snapshot.object(id) else { continue };

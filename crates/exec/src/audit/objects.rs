@@ -111,6 +111,10 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
         S::AlterCollation { collation, .. } => one(collation.id),
         S::Extension(change) => (Vec::new(), change.names().iter().map(|name| quote(name)).collect()),
         S::Policy(policy) => one(policy.table),
+        S::Publication(change) => {
+            let tables = change.tables.iter().map(|(table, _)| table.id);
+            (tables.collect(), change.names.iter().map(|name| quote(name)).collect())
+        }
         S::Trigger(trigger) => one(trigger.table),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => one(of.table.id),
         S::ConfigureZone { of: ZoneOf::Object(id), .. } => one(*id),

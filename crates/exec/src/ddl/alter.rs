@@ -79,6 +79,7 @@ impl Ddl<'_> {
             AlterAction::ForceRowSecurity(on) => {
                 self.put_access(id, Access { force_row_security: *on, ..self.access(id) })
             }
+            AlterAction::ReplicaIdentity(choice) => self.set_replica_identity(&old, choice),
             AlterAction::Inheritance(change) => Box::pin(self.change_inheritance(id, change)).await,
             AlterAction::EnableTriggers(which, mode) => self.enable_triggers(&old, which, *mode),
             AlterAction::Nothing => Ok(()),
@@ -508,7 +509,15 @@ impl Ddl<'_> {
             kind: ConstraintKind::PrimaryKey { columns, include, buckets: index.buckets },
             ..spec.clone()
         };
-        Box::pin(self.alter_add_constraint(table.id, &spec)).await
+        Box::pin(self.alter_add_constraint(table.id, &spec)).await?;
+        if table.replica_identity != ReplicaIdentity::Index(index.oid) {
+            return Ok(());
+        }
+        self.change_table(table.id, |table| {
+            if let Some(key) = table.indexes.iter().find(|key| key.primary) {
+                table.replica_identity = ReplicaIdentity::Index(key.oid);
+            }
+        })
     }
 
     pub(super) async fn alter_drop_constraint(

@@ -36,6 +36,7 @@ impl Ddl<'_> {
         let change = Renaming::Column { table: old.id, column, name: new_name };
         let views = self.rename_in_views(views, change)?;
         self.rename_column(old, name, new_name)?;
+        self.rename_in_publications(old)?;
         self.put_views(views)?;
         self.check_meanings(&meanings)
     }
@@ -116,6 +117,12 @@ impl Ddl<'_> {
                 sqlstate::INVALID_TABLE_DEFINITION,
                 format!("column \"{name}\" is in a primary key"),
             ));
+        } else if old
+            .identity_index()
+            .is_some_and(|index| layout::key_columns(index).contains(&old.columns[at].id))
+        {
+            let message = format!("column \"{name}\" is in index used as replica identity");
+            return Err(Error::new(sqlstate::INVALID_TABLE_DEFINITION, message));
         }
         self.change_column(old, name, |column| {
             column.nullable = !not_null;
@@ -157,7 +164,7 @@ impl Ddl<'_> {
         self.rewrite(old, new, columns).await.map(|_| ())
     }
 
-    /// Refuses to change the type of a column that a view, a policy, a routine or a trigger uses.
+    /// Refuses to change the type of a column that a view, a policy, a routine, a publication or a trigger uses.
     fn check_column_users(&self, old: &TableDescriptor, at: usize, ty: ColumnType) -> Result<()> {
         let (column, name) = (old.columns[at].id, &old.columns[at].name);
         // An unchanged type only rewrites the table.
@@ -186,6 +193,15 @@ impl Ddl<'_> {
             let message = "cannot alter type of a column used by a function or procedure";
             return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message)
                 .detail(format!("{} depends on column \"{name}\"", self.describe(*routine))));
+        }
+        if old.columns[at].ty != ty
+            && let Some(publication) = self.publications_over(old.id, column).first()
+        {
+            let message = "cannot alter type of a column used by a publication WHERE clause";
+            return Err(Error::new(sqlstate::FEATURE_NOT_SUPPORTED, message).detail(format!(
+                "{} depends on column \"{name}\"",
+                self.describe_member(*publication, old.id)
+            )));
         }
         if let Some((_, trigger)) = self.triggers_over_column(old, column).first() {
             let message = "cannot alter type of a column used in a trigger definition";

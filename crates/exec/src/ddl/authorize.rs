@@ -1,6 +1,6 @@
 //! Who may run which DDL statement. The rules are PostgreSQL 15's. Roles and grants have theirs in their own files.
 
-use catalog::access::{ObjectKind, Privileges, Rights};
+use catalog::access::{Authority, ObjectKind, Privileges, Rights};
 use catalog::*;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Result};
@@ -123,6 +123,7 @@ impl Rules<'_> {
             S::CreateIndex(create) => self.change_index(&create.table),
             S::RenameIndex { table, .. } => self.change_index(table),
             S::Policy(policy) => rights.require_owner(policy.table),
+            S::Publication(change) => self.publication(change),
             S::Trigger(change) => match &change.action {
                 TriggerAction::Create { definition, .. } => {
                     let from = definition.constraint.and_then(|constraint| constraint.from);
@@ -283,6 +284,48 @@ impl Rules<'_> {
         }
     }
 
+    /// Only a superuser may publish tables that do not exist yet.
+    fn publication(&self, change: &PublicationChange) -> Result<()> {
+        for publication in
+            change.names.iter().filter_map(|name| self.catalog.publication(self.database, name))
+        {
+            match &change.action {
+                PublicationAction::Create { .. } => {}
+                PublicationAction::Name(name) => self.change_name(publication.id, name)?,
+                _ => self.rights.require_owner(publication.id)?,
+            }
+        }
+        let has_schemas = !change.schemas.is_empty();
+        let refusal = match change.action {
+            PublicationAction::Create { all_tables, .. } => {
+                self.rights.require(self.database, Privileges::CREATE)?;
+                let of_schemas = has_schemas.then_some("create FOR TABLES IN SCHEMA publication");
+                all_tables.then_some("create FOR ALL TABLES publication").or(of_schemas)
+            }
+            PublicationAction::Add | PublicationAction::Set => has_schemas.then_some("add or set schemas"),
+            _ => return Ok(()),
+        };
+        match refusal {
+            Some(what) => Err(denied(format!("must be superuser to {what}"))),
+            None => change.tables.iter().try_for_each(|(table, _)| self.rights.require_owner(table.id)),
+        }
+    }
+
+    /// The new owner of a publication could have created it.
+    fn own_publication(&self, publication: &PublicationDescriptor, owner: &Authority) -> Result<()> {
+        if let Some(database) = self.rights.object(self.database)
+            && !self.rights.privileges(owner, &database).0.has(Privileges::CREATE)
+        {
+            return Err(database.denied());
+        }
+        if owner.unrestricted || !publication.all_tables && publication.schemas.is_empty() {
+            return Ok(());
+        }
+        let kind = if publication.all_tables { "ALL TABLES" } else { "TABLES IN SCHEMA" };
+        Err(denied(format!("permission denied to change owner of publication \"{}\"", publication.name))
+            .hint(format!("The owner of a FOR {kind} publication must be a superuser.")))
+    }
+
     /// RENAME TO, SET SCHEMA, OWNER TO: the object could have been created like that.
     fn change_name(&self, id: DescriptorId, change: &NameChange) -> Result<()> {
         let rights = self.rights;
@@ -297,6 +340,9 @@ impl Rules<'_> {
                 None => return Ok(()),
             },
         };
+        if let Some(publication) = self.catalog.publication_by_id(id) {
+            return new_owner.map_or(Ok(()), |owner| self.own_publication(publication, &owner));
+        }
         match (object.kind, object.schema.and_then(|schema| rights.object(schema)), new_owner) {
             (ObjectKind::Database, _, None) => self.create_databases("rename"),
             (ObjectKind::Database, _, Some(_)) => self.create_databases("change owner of"),

@@ -30,6 +30,8 @@ enum Dependent {
     Relation(DescriptorId),
     /// A policy: its table, and its name.
     Policy(DescriptorId, String),
+    /// A publication, and the table that it lists with a row filter or a column list.
+    Member(DescriptorId, DescriptorId),
     /// A part of this table that calls a routine.
     Caller(DescriptorId, Caller),
     /// A trigger: its table, and its name.
@@ -144,6 +146,7 @@ impl Ddl<'_> {
             Some(Descriptor::Schema(schema)) => format!("schema {}", schema.name),
             Some(Descriptor::Type(ty)) => format!("type {}", self.catalog().shown_name(ty.schema, &ty.name)),
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
+            Some(Descriptor::Publication(publication)) => format!("publication {}", publication.name),
             _ => match self.state.session.catalog.collation_name(id) {
                 Some(name) => format!("collation {name}"),
                 None => format!("object {}", id.0),
@@ -157,6 +160,7 @@ impl Ddl<'_> {
                 format!("constraint {name} on {}", self.describe(*table))
             }
             Dependent::Policy(table, name) => format!("policy {name} on {}", self.describe(*table)),
+            Dependent::Member(publication, table) => self.describe_member(*publication, *table),
             Dependent::Caller(table, caller) => self.describe_caller(*table, caller),
             Dependent::Trigger(table, name) => format!("trigger {name} on {}", self.describe(*table)),
             Dependent::View(id) | Dependent::Relation(id) => self.describe(*id),
@@ -317,8 +321,8 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    /// Views, routines, policies and triggers that name a dropped column, and the users of its sequences: CASCADE drops
-    /// them, otherwise the statement fails.
+    /// Views, routines, policies, triggers and publications that name a dropped column, and the users of its sequences:
+    /// CASCADE drops them, otherwise the statement fails.
     pub(super) fn drop_dependents_of_column(
         &mut self,
         table: &catalog::TableDescriptor,
@@ -333,6 +337,8 @@ impl Ddl<'_> {
         views.extend(policies.into_iter().map(|(table, name)| Dependent::Policy(table, name)));
         let triggers = self.triggers_over_column(table, column);
         views.extend(triggers.into_iter().map(|(table, name)| Dependent::Trigger(table, name)));
+        let publications = self.publications_over(table.id, column);
+        views.extend(publications.into_iter().map(|publication| Dependent::Member(publication, table.id)));
         // The defaults of the column itself and of its copies in descendants go with it.
         let own_default =
             |table: &TableDescriptor| Some((table.id, table.columns[table.column_named(name)?].id));
@@ -453,6 +459,7 @@ impl Ddl<'_> {
         match dependent {
             Dependent::ForeignKey(table, name) => self.remove_foreign_key(*table, name)?,
             Dependent::Policy(table, name) => self.remove_policy(*table, name)?,
+            Dependent::Member(publication, table) => self.leave_publication(*publication, *table)?,
             Dependent::Caller(table, caller) => self.remove_caller(*table, caller)?,
             Dependent::Trigger(table, name) => self.remove_trigger(*table, name)?,
             Dependent::Default(table, column) => self.remove_caller(*table, &Caller::Default(*column))?,
@@ -475,6 +482,7 @@ impl Ddl<'_> {
         match descriptor {
             Descriptor::Table(table) => {
                 self.leave_parents(&table)?;
+                self.leave_publications(id)?;
                 self.release_triggers(&table)?;
                 let targets: BTreeSet<DescriptorId> =
                     table.foreign_keys.iter().map(|key| key.target).filter(|target| *target != id).collect();
@@ -685,6 +693,7 @@ impl Ddl<'_> {
             along.push(self.describe(extension.id));
             self.drop_extension(&extension, true, along).await?;
         }
+        self.leave_publications(schema.id)?;
         self.remove(schema.id)
     }
 
@@ -754,6 +763,7 @@ impl Ddl<'_> {
                 Descriptor::Collation(c) if c.database == database.id => Some((id, None)),
                 Descriptor::Routine(r) if r.database == database.id => Some((id, None)),
                 Descriptor::Extension(e) if e.database == database.id => Some((id, None)),
+                Descriptor::Publication(p) if p.database == database.id => Some((id, None)),
                 Descriptor::Schema(s) if s.database == database.id => Some((id, None)),
                 Descriptor::Settings(s) if s.database == Some(database.id) => Some((id, None)),
                 _ => None,

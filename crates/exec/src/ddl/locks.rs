@@ -92,6 +92,9 @@ impl LockList<'_> {
             S::AlterSequence { sequence, .. } => self.one(sequence.id, ShareRowExclusive),
             S::AlterSequenceName { sequence, .. } => self.one(sequence.id, AccessExclusive),
             S::Policy(change) => self.one(change.table, mode_of(statement)),
+            S::Publication(change) if change.action != PublicationAction::Remove => {
+                change.tables.iter().for_each(|(table, _)| self.one(table.id, ShareUpdateExclusive));
+            }
             S::Trigger(change) => {
                 if let Some(table) = session.catalog.snapshot.table_by_id(change.table) {
                     self.with_partitions(table, mode_of(statement));
@@ -118,6 +121,7 @@ impl LockList<'_> {
                     | AlterAction::SetOptions(_)
                     | AlterAction::RowSecurity(_)
                     | AlterAction::ForceRowSecurity(_)
+                    | AlterAction::ReplicaIdentity(_)
                     | AlterAction::Inheritance(_)
             )
         };

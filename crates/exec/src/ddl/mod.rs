@@ -33,7 +33,9 @@ mod owned;
 mod partition_triggers;
 mod partitions;
 mod policies;
+mod publications;
 mod reindex;
+mod replica_identity;
 mod rewrite;
 mod roles;
 mod routine_dependencies;
@@ -147,6 +149,7 @@ impl Ddl<'_> {
             Statement::Grant(grant) => self.grant(grant).await?,
             Statement::Extension(change) => self.change_extension(change).await?,
             Statement::Policy(change) => self.policy(change).await?,
+            Statement::Publication(change) => crate::dml::erased(self.publication(change)).await?,
             Statement::Trigger(change) => self.trigger_with_partitions(change).await?,
             Statement::Owned { roles, new_owner: Some(owner), .. } => {
                 self.reassign_owned(roles, owner).await?

@@ -42,6 +42,9 @@ impl Ddl<'_> {
             Descriptor::Extension(e) => {
                 Descriptor::Extension(Arc::new(ExtensionDescriptor { owner, ..(**e).clone() }))
             }
+            Descriptor::Publication(p) => {
+                Descriptor::Publication(Arc::new(PublicationDescriptor { owner, ..(**p).clone() }))
+            }
             Descriptor::Schema(s) => {
                 Descriptor::Schema(Arc::new(SchemaDescriptor { owner, ..(**s).clone() }))
             }
@@ -130,6 +133,10 @@ impl Ddl<'_> {
                 Descriptor::Type(ty) => DropObject::Type(ty),
                 Descriptor::Collation(collation) => DropObject::Collation(collation),
                 Descriptor::Schema(schema) => DropObject::Schema(schema.name.clone()),
+                Descriptor::Publication(publication) => {
+                    self.remove(publication.id)?;
+                    continue;
+                }
                 Descriptor::Extension(extension) => {
                     extensions.push(extension.name.clone());
                     continue;

@@ -56,6 +56,7 @@ impl Ddl<'_> {
             || catalog.sequences(database).any(|sequence| sequence.schema == public)
             || catalog.types(database).any(|ty| ty.schema == public)
             || catalog.collations(database).next().is_some()
+            || catalog.publications(database).next().is_some()
             || catalog.routines(database).any(|routine| routine.schema == public)
             || catalog.default_privileges().any(|defaults| defaults.database == database)
             || catalog.access(public).is_some()

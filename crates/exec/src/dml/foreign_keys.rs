@@ -533,6 +533,13 @@ async fn act(gone: RemovedKey, unreferenced: &mut Vec<UnreferencedKey>, cx: &mut
                     }
                 }
                 ReferentialAction::Cascade | ReferentialAction::SetNull | ReferentialAction::SetDefault => {
+                    let catalog = &cx.session().catalog.snapshot;
+                    if catalog.has_publications() {
+                        let deletes = action == ReferentialAction::Cascade && new.is_none();
+                        let change =
+                            if deletes { catalog::KeyedChange::Delete } else { catalog::KeyedChange::Update };
+                        catalog.check_replica_identity(&child, change)?;
+                    }
                     let rows = referencing(&old, here, (&child, &key.columns), usize::MAX, cx).await?;
                     let has_triggers = has_triggers(&child, cx);
                     // Statement triggers fire even if there are no rows.

@@ -1,12 +1,13 @@
 //! [`RowWriter`]: writes rows of one table and their index entries, and checks the constraints.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::Key;
 use base::map::HashSet;
 use base::version::Version;
 use bytes::Bytes;
-use catalog::{IndexLayout, IndexState, TableDescriptor, TableLayout};
+use catalog::{IndexLayout, IndexState, KeyedChange, TableDescriptor, TableLayout};
 use datum::{Datum, EvalContext, Expr, Result};
 use parking_lot::Mutex;
 
@@ -28,6 +29,8 @@ pub(crate) struct RowWriter {
     greatest: Mutex<Option<Key>>,
     /// The keys that the table may have, if it is a partition.
     constraint: PartitionConstraint,
+    /// For each [`KeyedChange`], whether the publications of the table are known to allow it.
+    is_allowed: [AtomicBool; 2],
     /// For a table with its descendants: writes the rows in place of this writer.
     pub tree: Option<Box<TreeWriter>>,
 }
@@ -69,7 +72,8 @@ impl RowWriter {
             [one] if table.columns[*one].hidden => Some(*one),
             _ => None,
         };
-        Ok(RowWriter { layout, not_null, hidden_key, greatest: Mutex::new(None), constraint, tree })
+        let (greatest, is_allowed) = (Mutex::new(None), Default::default());
+        Ok(RowWriter { layout, not_null, hidden_key, greatest, constraint, is_allowed, tree })
     }
 
     /// A writer for a new storage that no other writer uses.
@@ -93,6 +97,17 @@ impl RowWriter {
             }
             _ => true,
         }
+    }
+
+    /// See [`catalog::Snapshot::check_replica_identity`].
+    #[inline]
+    fn check_replica_identity(&self, change: KeyedChange, cx: &Cx<'_>) -> Result<()> {
+        let (catalog, is_allowed) = (&cx.session().catalog.snapshot, &self.is_allowed[change as usize]);
+        if catalog.has_publications() && !is_allowed.load(Ordering::Relaxed) {
+            catalog.check_replica_identity(&self.layout.table, change)?;
+            is_allowed.store(true, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     pub fn table(&self) -> &Arc<TableDescriptor> {
@@ -299,6 +314,7 @@ impl RowWriter {
 
     fn delete_entries(&self, row: &[Datum], cx: &mut Cx<'_>) -> Result<()> {
         super::changed::require_same_layout(&self.layout.table, cx)?;
+        self.check_replica_identity(KeyedChange::Delete, cx)?;
         let mut keys = vec![self.layout.row_key(row)?];
         {
             let eval = cx.eval();
@@ -319,6 +335,9 @@ impl RowWriter {
             return Box::pin(tree.update(pairs, cx)).await;
         }
         super::changed::require_same_layout(&self.layout.table, cx)?;
+        if !pairs.is_empty() {
+            self.check_replica_identity(KeyedChange::Update, cx)?;
+        }
         cx.node.changes.add(self.layout.table.id, pairs.len());
         let mut deletes: Vec<Key> = Vec::new();
         let mut puts: Vec<(Key, Bytes)> = Vec::new();

@@ -210,7 +210,7 @@ impl Mapper<'_> {
         }
     }
 
-    /// It comes with its whole database. Its filters name only columns and built-in objects.
+    /// It comes with its whole database.
     fn publication(&self, old: &PublicationDescriptor) -> PublicationDescriptor {
         let PublicationDescriptor {
             id,
@@ -226,6 +226,7 @@ impl Mapper<'_> {
         let ids = self.ids;
         let tables = tables.into_iter().filter_map(|(table, member)| {
             let PublicationMember { oid, columns, filter, filter_columns } = member;
+            let filter = filter.map(|text| ids.text(&text));
             Some((ids.own(table)?, PublicationMember { oid: ids.id(oid), columns, filter, filter_columns }))
         });
         let schemas = schemas.into_iter().filter_map(|(schema, oid)| Some((ids.own(schema)?, ids.id(oid))));

@@ -48,6 +48,7 @@ mod procedures;
 mod ranges;
 mod refresh;
 mod replay;
+mod replica_identity;
 mod restart;
 mod routine_settings;
 mod run;

@@ -186,7 +186,8 @@ impl Session {
             self.node.require_version(Version::RELEASE_0_3, "the system column xmin")?;
         }
         self.node.counters.plans.inc();
-        let denied = privileges::check(&statement, &uses, &session.rights).err();
+        let denied = privileges::check(&statement, &uses, &session.rights);
+        let denied = denied.and_then(|()| super::replica_identity::check(&statement, snapshot)).err();
         let objects = self.audit_objects(&statement, &uses, &session);
         if let Statement::Query(query) = &mut statement
             && query.writes

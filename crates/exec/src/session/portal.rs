@@ -142,7 +142,7 @@ pub(super) struct Bound {
     pub params: Vec<Type>,
     /// The columns, unless it returns no rows.
     pub fields: Option<Arc<Vec<Field>>>,
-    /// The privilege that is missing. As in PostgreSQL, a statement can be prepared without it.
+    /// The privilege or the replica identity that is missing. As in PostgreSQL, a statement can be prepared without it.
     pub denied: Option<Error>,
     /// What it uses, for the audit log.
     pub objects: Objects,
@@ -154,7 +154,7 @@ pub(super) struct Bound {
 }
 
 impl Bound {
-    /// Returns 42501 if the statement may not run.
+    /// Returns 42501, or the error about a replica identity, if the statement may not run.
     pub fn check_privileges(&self) -> Result<()> {
         self.denied.clone().map_or(Ok(()), Err)
     }

@@ -319,6 +319,8 @@ pub enum AlterAction {
     RowSecurity(bool),
     /// \[NO\] FORCE ROW LEVEL SECURITY.
     ForceRowSecurity(bool),
+    /// REPLICA IDENTITY
+    ReplicaIdentity(crate::clause::IdentityChoice),
     /// ATTACH, DETACH, INHERIT, NO INHERIT
     Inheritance(super::InheritanceChange),
     /// ENABLE TRIGGER, DISABLE TRIGGER.

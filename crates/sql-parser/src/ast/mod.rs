@@ -7,6 +7,7 @@ mod expr;
 mod inheritance;
 mod job;
 mod maintenance;
+mod publication;
 mod query;
 mod routine;
 mod trigger;
@@ -18,6 +19,7 @@ pub use expr::*;
 pub use inheritance::*;
 pub use job::*;
 pub use maintenance::*;
+pub use publication::*;
 pub use query::*;
 pub use routine::*;
 pub use trigger::*;
@@ -252,6 +254,7 @@ pub enum Statement {
     },
     Grant(Box<Grant>),
     Policy(Box<Policy>),
+    Publication(Box<Publication>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<Trigger>),
     Extension(crate::clause::ExtensionChange),

@@ -4,6 +4,7 @@ mod alter;
 mod extension;
 mod job;
 mod locking;
+mod publication;
 mod role;
 mod session;
 mod trigger;
@@ -12,6 +13,7 @@ pub use alter::{AlterDatabase, NameChange, ZoneChange};
 pub use extension::ExtensionChange;
 pub use job::{Argument, Control, IfExists, JobCommand, TableTarget, Targets};
 pub use locking::{LockWaitPolicy, RowLock};
+pub use publication::{IdentityChoice, PublicationAction, PublicationOptions};
 pub use role::{GrantChange, PolicyAction, RoleOptions};
 pub use session::{
     Discard, FetchDirection, IsolationLevel, REQUESTED_ISOLATION, TableLockMode, TransactionModes,

@@ -1,8 +1,10 @@
 //! The actions of ALTER TABLE. ALTER INDEX, VIEW and SEQUENCE share some of them.
 
+use catalog::ReplicaIdentity;
 use datum::Result;
 
 use crate::ast::*;
+use crate::clause::IdentityChoice;
 use crate::keywords::K;
 use crate::lexer::Tok;
 use crate::parser::Parser;
@@ -115,11 +117,16 @@ impl Parser<'_> {
             }
             K::REPLICA => {
                 self.expect(K::IDENTITY)?;
-                if self.eat(K::USING) {
-                    self.expect(K::INDEX)?;
-                }
-                self.col_label()?;
-                Ok(AlterAction::Nothing)
+                let word = self.next();
+                Ok(AlterAction::ReplicaIdentity(match word.kw {
+                    K::DEFAULT => IdentityChoice::Plain(ReplicaIdentity::Default),
+                    K::FULL => IdentityChoice::Plain(ReplicaIdentity::Full),
+                    K::NOTHING => IdentityChoice::Plain(ReplicaIdentity::Nothing),
+                    K::USING if self.eat(K::INDEX) => {
+                        IdentityChoice::Index(self.col_label()?.text.to_string())
+                    }
+                    _ => return Err(self.error_at(word)),
+                }))
             }
             K::ENABLE | K::DISABLE => self.enable_triggers(t.kw == K::ENABLE),
             K::ATTACH | K::DETACH | K::INHERIT | K::NO => self.inheritance_change(t.kw),

@@ -28,6 +28,7 @@ impl Parser<'_> {
             K::COLUMN => CommentOn::Column(self.qname()?),
             K::LARGE if self.eat(K::OBJECT) => CommentOn::LargeObject(self.large_object_id()?),
             K::TRIGGER => return self.comment_on_trigger(),
+            K::PUBLICATION => return self.comment_on_publication(),
             K::CONSTRAINT => {
                 let name = self.col_id()?;
                 self.expect(K::ON)?;

@@ -34,6 +34,10 @@ impl Parser<'_> {
                 self.next();
                 return self.drop_extension();
             }
+            K::PUBLICATION => {
+                self.next();
+                return self.drop_publication();
+            }
             K::POLICY => {
                 self.next();
                 return self.drop_policy();
@@ -42,7 +46,6 @@ impl Parser<'_> {
             K::RULE
             | K::CAST
             | K::OPERATOR
-            | K::PUBLICATION
             | K::SUBSCRIPTION
             | K::STATISTICS
             | K::TABLESPACE

@@ -18,6 +18,7 @@ mod inheritance;
 mod large_object;
 mod materialized;
 mod policy;
+mod publication;
 mod role;
 mod routine;
 mod schema;
@@ -96,11 +97,14 @@ impl Parser<'_> {
             K::CAST => self.refuse("CREATE CAST"),
             K::COLLATION => self.create_collation(),
             K::OPERATOR => self.refuse("CREATE OPERATOR"),
+            K::PUBLICATION => {
+                self.next();
+                self.create_publication()
+            }
             K::POLICY => {
                 self.next();
                 self.create_policy()
             }
-            K::PUBLICATION => self.refuse("CREATE PUBLICATION"),
             K::SUBSCRIPTION => self.refuse("CREATE SUBSCRIPTION"),
             K::STATISTICS => self.refuse("CREATE STATISTICS"),
             K::TABLESPACE => self.refuse("CREATE TABLESPACE"),
@@ -213,6 +217,7 @@ impl Parser<'_> {
             K::ROLE | K::USER | K::GROUP => self.alter_role(),
             K::DEFAULT => self.default_privileges(),
             K::POLICY => self.alter_policy(),
+            K::PUBLICATION => self.alter_publication(),
             K::TRIGGER => self.alter_trigger(),
             K::EXTENSION => self.alter_extension(),
             K::LARGE => self.alter_large_object(),
@@ -224,7 +229,6 @@ impl Parser<'_> {
             K::OPERATOR
             | K::CONVERSION
             | K::LANGUAGE
-            | K::PUBLICATION
             | K::RULE
             | K::SERVER
             | K::STATISTICS

@@ -118,13 +118,15 @@ pub(crate) enum Clause {
     MergeWhen,
     TriggerWhen,
     Policy,
+    /// WHERE of a publication.
+    RowFilter,
 }
 
 impl Clause {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Clause::Select => "SELECT",
-            Clause::Where => "WHERE",
+            Clause::Where | Clause::RowFilter => "WHERE",
             Clause::GroupBy => "GROUP BY",
             Clause::Having => "HAVING",
             Clause::OrderBy => "ORDER BY",
@@ -192,6 +194,7 @@ impl Clause {
             Clause::CopyWhere => Some("COPY FROM WHERE condition"),
             Clause::SplitAt => Some("SPLIT AT"),
             Clause::TriggerWhen => Some("trigger WHEN condition"),
+            Clause::RowFilter => Some("publication WHERE expression"),
             Clause::SystemTime => Some("AS OF SYSTEM TIME"),
             Clause::JobOperand => Some("statements about backups and jobs"),
             _ => None,

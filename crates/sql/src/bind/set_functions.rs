@@ -10,6 +10,20 @@ const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 /// The functions, with PostgreSQL's OIDs. A name has no overloads.
 pub static SET_FUNCTIONS: &[SetFunction] = &[
     SetFunction {
+        name: "pg_get_publication_tables",
+        oid: 6119,
+        args: &[ArgType::Exact(Type::Text)],
+        variadic: false,
+        columns: &[
+            ("relid", OID),
+            ("attrs", ReturnType::Exact(Type::Int2Vector)),
+            ("qual", ReturnType::Exact(Type::NodeTree)),
+        ],
+        strict: true,
+        volatility: Volatility::Stable,
+        eval: pg_get_publication_tables,
+    },
+    SetFunction {
         name: "pg_ls_waldir",
         oid: 3354,
         args: &[],
@@ -52,6 +66,16 @@ pub fn declared_set_function(name: &str) -> Option<&'static SetFunction> {
 /// All set-returning functions of this name.
 pub(super) fn set_functions(name: &str) -> &'static [SetFunction] {
     declared_set_function(name).map_or_else(|| function::set_functions(name), std::slice::from_ref)
+}
+
+/// The session returns the rows as an array of records.
+fn pg_get_publication_tables(args: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let records = context.session.call("pg_get_publication_tables", args)?;
+    let row = |item: &Datum| match item {
+        Datum::Record(record) => Some(record.fields.clone()),
+        _ => None,
+    };
+    Ok(records.as_array().map_or_else(Vec::new, |array| array.items.iter().filter_map(row).collect()))
 }
 
 /// There are no such files. Without any row, monitors get a NULL for the sum of the sizes and fail.

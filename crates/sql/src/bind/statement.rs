@@ -196,6 +196,7 @@ impl Binder<'_> {
             Ast::AlterCollation { name, change } => self.alter_collation(name, change.as_ref()),
             Ast::Extension(change) => Ok(Statement::Extension(change.clone())),
             Ast::Policy(policy) => self.policy(policy),
+            Ast::Publication(publication) => self.publication(publication),
             Ast::Trigger(trigger) => self.trigger(trigger),
             Ast::Owned { roles, new_owner, cascade } => Ok(Statement::Owned {
                 roles: roles.iter().map(|role| self.role_name(role)).collect(),

@@ -138,11 +138,13 @@ pub enum AlterAction {
     RowSecurity(bool),
     /// \[NO\] FORCE ROW LEVEL SECURITY.
     ForceRowSecurity(bool),
+    /// REPLICA IDENTITY.
+    ReplicaIdentity(super::IdentityChoice),
     /// ATTACH, DETACH, INHERIT, NO INHERIT.
     Inheritance(super::InheritanceChange),
     /// ENABLE TRIGGER, DISABLE TRIGGER.
     EnableTriggers(super::Triggers, catalog::TriggerMode),
-    /// SET STATISTICS, CLUSTER ON, REPLICA IDENTITY, SET STORAGE …: accepted.
+    /// SET STATISTICS, CLUSTER ON, SET STORAGE …: accepted.
     Nothing,
 }
 

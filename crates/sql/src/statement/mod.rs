@@ -10,6 +10,7 @@ mod inheritance;
 mod job;
 mod maintenance;
 mod objects;
+mod publication;
 mod role;
 mod routine;
 mod table;
@@ -21,6 +22,7 @@ pub use inheritance::*;
 pub use job::*;
 pub use maintenance::*;
 pub use objects::*;
+pub use publication::*;
 pub use role::*;
 pub use routine::*;
 pub use sql_parser::StatementKind;
@@ -305,6 +307,8 @@ pub enum Statement {
     Grant(Box<Grant>),
     /// CREATE POLICY, ALTER POLICY, DROP POLICY.
     Policy(Box<PolicyChange>),
+    /// CREATE, ALTER, DROP or COMMENT ON PUBLICATION.
+    Publication(Box<PublicationChange>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<TriggerChange>),
     /// CREATE, ALTER, DROP or COMMENT ON EXTENSION.

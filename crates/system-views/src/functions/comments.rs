@@ -10,6 +10,7 @@ use super::{CatalogCall, CatalogFunction, function, oid, optional, rule_oid};
 use crate::definitions::relation_name;
 use crate::descriptions::{BUILT_IN, OPERATOR_CLASS, PROC_CLASS};
 use crate::procs::proc_by_oid;
+use crate::publications::{self, MEMBER_CLASS, PUBLICATION_CLASS, SCHEMA_MEMBER_CLASS};
 use crate::rows::{shown_columns, shown_indexes};
 
 /// The functions of this file.
@@ -81,6 +82,7 @@ fn description<'a>(snapshot: &'a Snapshot, id: DescriptorId, class: Option<&str>
             snapshot.object(id).filter(|object| object.noun == "extension").and_then(|_| other())
         }
         Some("pg_namespace") => snapshot.schema_by_id(id).and_then(|_| other()),
+        Some("pg_publication") => snapshot.publication_by_id(id).and_then(|_| other()),
         Some("pg_collation") => snapshot.collation_by_id(id).and_then(|_| other()),
         Some("pg_type") => snapshot.type_by_id(id).and_then(|_| other()),
         Some("pg_constraint") if snapshot.index_by_oid(id).is_some() => {
@@ -124,6 +126,7 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
         crate::collations::COLLATION_CLASS => {
             catalog.collation_name(id).map(|name| format!("collation {name}"))
         }
+        PUBLICATION_CLASS | MEMBER_CLASS | SCHEMA_MEMBER_CLASS => publications::describe(catalog, id),
         NAMESPACE_CLASS => snapshot.schema_by_id(id).map(|s| format!("schema {}", s.name)),
         DATABASE_CLASS => snapshot.database_by_id(id).map(|d| format!("database {}", d.name)),
         ROLE_CLASS => snapshot.role_by_id(id).map(|r| format!("role {}", r.name)),

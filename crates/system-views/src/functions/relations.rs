@@ -13,6 +13,8 @@ use crate::rows::Relation as Listed;
 /// The functions of this file.
 pub(super) static FUNCTIONS: &[CatalogFunction] = &[
     function("pg_column_is_updatable", pg_column_is_updatable),
+    function("pg_get_publication_tables", crate::publications::pg_get_publication_tables),
+    function("pg_get_replica_identity_index", pg_get_replica_identity_index),
     function("pg_get_serial_sequence", pg_get_serial_sequence),
     function("pg_index_column_has_property", pg_index_column_has_property),
     function("pg_index_has_property", pg_index_has_property),
@@ -31,6 +33,11 @@ fn pg_column_is_updatable(call: &CatalogCall<'_>) -> Result<Datum> {
         let columns = sql::updatable_columns(table, call.catalog, call.flag(2));
         is_stored(table) || columns.iter().any(|id| Some(i64::from(*id)) == column.as_i64())
     })))
+}
+
+fn pg_get_replica_identity_index(call: &CatalogCall<'_>) -> Result<Datum> {
+    let index = call.snapshot().table_by_id(call.id()).and_then(|table| table.identity_index());
+    Ok(index.map_or(Datum::Null, |index| Datum::Oid(index.oid.0)))
 }
 
 fn pg_get_serial_sequence(call: &CatalogCall<'_>) -> Result<Datum> {
@@ -96,7 +103,14 @@ fn pg_relation_filenode(call: &CatalogCall<'_>) -> Result<Datum> {
 }
 
 fn pg_relation_is_publishable(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(Datum::Bool(call.snapshot().table_by_id(call.id()).is_some_and(|table| is_stored(table))))
+    let (snapshot, id) = (call.snapshot(), call.id());
+    Ok(match snapshot.table_by_id(id) {
+        Some(table) => Datum::Bool(snapshot.is_publishable(table)),
+        None if snapshot.index_by_oid(id).is_some() || snapshot.sequence_by_id(id).is_some() => {
+            Datum::Bool(false)
+        }
+        None => Datum::Null,
+    })
 }
 
 /// The bits for insert, update and delete.

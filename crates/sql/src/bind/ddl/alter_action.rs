@@ -59,6 +59,7 @@ impl Binder<'_> {
             Alter::Inheritance(change) => AlterAction::Inheritance(self.inheritance_change(table, change)?),
             Alter::RowSecurity(on) => AlterAction::RowSecurity(*on),
             Alter::ForceRowSecurity(on) => AlterAction::ForceRowSecurity(*on),
+            Alter::ReplicaIdentity(choice) => AlterAction::ReplicaIdentity(choice.clone()),
             Alter::DropColumn(name, if_exists, cascade) => {
                 drop_column(table, name, *if_exists, *cascade, known, state)?
             }

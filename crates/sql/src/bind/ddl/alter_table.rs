@@ -92,6 +92,7 @@ impl Binder<'_> {
                             | Alter::SetSchema(_)
                             | Alter::OwnerTo(_)
                             | Alter::SetOptions(_)
+                            | Alter::ReplicaIdentity(_)
                             | Alter::Nothing
                     ) || (matches!(a, Alter::SetDefault(..)) && table.materialized.is_none())
                 });

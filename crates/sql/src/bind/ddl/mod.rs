@@ -22,6 +22,7 @@ mod materialized;
 mod names;
 mod partition;
 mod policy;
+mod publication;
 mod range_type;
 mod role;
 mod routine;
