@@ -44,6 +44,7 @@ pub use crate::bind::current_of::CURRENT_OF;
 pub use crate::bind::exclusion_operator;
 pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESET_STATEMENTS};
 pub use crate::bind::index_key_name;
+pub use crate::bind::messages::MESSAGE_FUNCTIONS;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
 pub use crate::bind::routine_body::{
     BodyColumns, ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
@@ -71,6 +72,8 @@ pub use crate::statement::{Statement, StatementKind};
 pub const SESSION_FUNCTIONS: &[&str] = &[
     "cluster_logical_timestamp",
     "follower_read_timestamp",
+    "pg_get_publication_tables",
+    catalog::streams::notes::EMIT_MESSAGE,
     CURRENT_OF,
     IDENTITY_NEXTVAL,
     MAY_RESET_STATEMENTS,

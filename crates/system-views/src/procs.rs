@@ -175,8 +175,12 @@ fn arguments(args: &[ArgType], variadic: bool) -> Vec<u32> {
 
 /// All functions with an OID, ordered by OID.
 pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
-    let scalar =
-        all_functions().iter().chain(&sql::EXTENSION_FUNCTIONS).chain(sql::COUNTER_FUNCTIONS).map(|f| Proc {
+    let scalar = all_functions()
+        .iter()
+        .chain(&sql::EXTENSION_FUNCTIONS)
+        .chain(&sql::MESSAGE_FUNCTIONS)
+        .chain(sql::COUNTER_FUNCTIONS)
+        .map(|f| Proc {
             oid: f.oid,
             name: f.name,
             args: arguments(f.args, f.variadic),

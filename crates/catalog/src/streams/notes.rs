@@ -9,13 +9,17 @@
 
 use base::encoding::{put_u32, put_u64, take, take_u8, take_u32, take_u64};
 use base::{Key, Span, TxnId};
-use datum::Result;
+use datum::error::sqlstate;
+use datum::{Datum, Error, Expr, Result};
 
 use crate::{DescriptorId, corrupt, keys};
 
 /// The greatest size of a message's prefix and content. A reader has a whole message in memory.
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
 const PART_BYTES: usize = 4 << 10;
+
+/// The function that writes a message.
+pub const EMIT_MESSAGE: &str = "pg_logical_emit_message";
 
 const MESSAGE: u8 = b'm';
 const TABLE: u8 = b't';
@@ -61,6 +65,12 @@ pub struct Message {
     pub content: Vec<u8>,
 }
 
+/// Whether an expression may write in its transaction: see [`Expr::may_write`]. A message is such a write too.
+pub fn may_write_or_emit(expr: &Expr) -> bool {
+    expr.may_write()
+        || expr.any(&|part| matches!(part, Expr::Call { function, .. } if function.name == EMIT_MESSAGE))
+}
+
 fn head(database: DescriptorId) -> Vec<u8> {
     let mut key = keys::stream_notes().as_bytes().to_vec();
     put_u32(&mut key, database.0);
@@ -90,6 +100,21 @@ impl TableEvent {
 }
 
 impl Message {
+    /// The message for these arguments of [`EMIT_MESSAGE`].
+    ///
+    /// # Errors
+    /// 54000 above [`MESSAGE_BYTES_MAX`].
+    pub fn new(is_transactional: bool, prefix: &Datum, content: &Datum) -> Result<Message> {
+        let prefix = prefix.as_str().unwrap_or_default();
+        let content = content.as_str().map(str::as_bytes).or_else(|| content.as_bytes()).unwrap_or_default();
+        let bytes = prefix.len() + content.len();
+        if bytes > MESSAGE_BYTES_MAX {
+            let text = format!("message size {bytes} exceeds the maximum {MESSAGE_BYTES_MAX}");
+            return Err(Error::new(sqlstate::PROGRAM_LIMIT_EXCEEDED, text));
+        }
+        Ok(Message { is_transactional, prefix: prefix.to_owned(), content: content.to_vec() })
+    }
+
     /// The keys to delete. `number` grows with each message of the transaction.
     pub fn keys(&self, database: DescriptorId, txn: TxnId, number: u64) -> Vec<Key> {
         let mut bytes = vec![u8::from(self.is_transactional)];
@@ -160,7 +185,7 @@ impl<'a> Note<'a> {
     }
 }
 
-fn unknown() -> datum::Error {
+fn unknown() -> Error {
     corrupt("a note for change streams has an unknown format")
 }
 

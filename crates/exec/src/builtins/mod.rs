@@ -8,6 +8,7 @@ mod compatibility;
 mod counters;
 mod current_session;
 mod large_objects;
+mod messages;
 mod sequences;
 mod server;
 mod session_state;
@@ -31,6 +32,7 @@ static FUNCTIONS: &[&[SessionFunction]] = &[
     counters::FUNCTIONS,
     current_session::FUNCTIONS,
     large_objects::FUNCTIONS,
+    messages::FUNCTIONS,
     sequences::FUNCTIONS,
     server::FUNCTIONS,
     sizes::FUNCTIONS,

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use catalog::streams::notes::may_write_or_emit;
 use datum::aggregate::AggregateCall;
 use datum::program::Output;
 use datum::{Batch, Datum, Expr, Program, Result};
@@ -187,7 +188,7 @@ impl<'p> PushedAggregate<'p> {
         match &input.kind {
             PlanKind::Scan(scan) => Some((scan, None)),
             PlanKind::Project { input, exprs } => match &input.kind {
-                PlanKind::Scan(_) if exprs.iter().any(Expr::may_write) => None,
+                PlanKind::Scan(_) if exprs.iter().any(may_write_or_emit) => None,
                 PlanKind::Scan(scan) => Some((scan, Some(exprs))),
                 _ => None,
             },

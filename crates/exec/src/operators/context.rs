@@ -186,6 +186,7 @@ impl Cx<'_> {
                 self.txn.tx().has_used_large_objects = true;
                 crate::large_objects::call(self).await?;
             }
+            AsyncOperation::Message => super::messages::emit(self).await?,
             operation => {
                 if let AsyncOperation::Look(sequence) | AsyncOperation::Set(sequence, ..) = operation
                     && self.txn.tx().online.is_open()

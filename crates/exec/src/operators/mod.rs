@@ -23,6 +23,7 @@ mod limit;
 mod lock_rows;
 mod lookup_join;
 mod mass_change;
+mod messages;
 mod nested_loop_join;
 mod one_by_one;
 mod partitions;

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use base::{Key, Span};
+use catalog::streams::notes::may_write_or_emit;
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
 use datum::program::{OnRow, RowCheck};
@@ -359,8 +360,8 @@ async fn insert(
         PlanKind::Values(rows) if rows.len() == 1 => rows,
         _ => return Ok(None),
     };
-    // The leaseholder would commit the row without its large objects.
-    if values[0].iter().chain(row).chain(checks.iter().map(|(_, check)| check)).any(Expr::may_write) {
+    // The leaseholder would commit the row without its large objects and messages.
+    if values[0].iter().chain(row).chain(checks.iter().map(|(_, check)| check)).any(may_write_or_emit) {
         return Ok(None);
     }
     // Row security may look at the row that an upsert has replaced. The leaseholder has only the new one.

@@ -31,6 +31,7 @@ impl StatementSession {
                 Err(datum::Error::unsupported("a user-defined function in this place"))
             }
             AsyncOperation::LargeObject => Err(datum::Error::unsupported("a large object in this place")),
+            AsyncOperation::Message => Err(datum::Error::unsupported("a message in this place")),
             AsyncOperation::Advisory(call) => self.do_advisory(call).await,
             AsyncOperation::Signal(pid, signal) => {
                 let found = self.may_signal(pid, signal).await? && self.node.signal(pid, signal).await;

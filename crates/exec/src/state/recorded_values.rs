@@ -127,6 +127,8 @@ struct Recording {
     ids: Series<(String, DescriptorId)>,
     /// The sequences that DDL has restarted: the counter, and its next value.
     restarted: Series<(DescriptorId, i64)>,
+    /// The digests of the messages that were emitted outside of the transaction.
+    emitted: Series<u128>,
     /// The values of the statements inside of these functions.
     nested: Option<Arc<RecordedValues>>,
 }
@@ -168,6 +170,7 @@ impl RecordedValues {
         // They do not belong to a row.
         recording.ids.to_start();
         recording.restarted.to_start();
+        recording.emitted.to_start();
         recording.advised = Series::default();
         recording.called = Series::default();
         recording.nested.clone()
@@ -256,6 +259,17 @@ impl RecordedValues {
     pub fn note_restarted(&self, counter: DescriptorId, next: i64) {
         self.recording.lock().restarted.note((counter, next));
         self.was_restarted(counter, next);
+    }
+
+    /// Whether an earlier run has emitted this message.
+    pub fn was_emitted(&self, digest: u128) -> bool {
+        self.recording.lock().emitted.has(digest)
+    }
+
+    /// Records a message that is not transactional.
+    pub fn note_emitted(&self, digest: u128) {
+        self.recording.lock().emitted.note(digest);
+        self.was_emitted(digest);
     }
 
     /// Whether this setval has been executed.

@@ -68,6 +68,8 @@ pub(crate) enum AsyncOperation {
     Routine,
     /// A call of a function on large objects. The recorded values have its name and its arguments.
     LargeObject,
+    /// A call of pg_logical_emit_message, recorded in the same way.
+    Message,
 }
 
 /// The session as the expressions of one statement see it.
@@ -206,9 +208,19 @@ impl StatementSession {
 
     /// Calls a function on large objects. The row is evaluated again when it has returned.
     pub fn large_object(&self, name: &str, args: &[Datum]) -> Result<Datum> {
+        self.call_in_transaction(AsyncOperation::LargeObject, name, args)
+    }
+
+    /// The same for any built-in function that needs the transaction.
+    pub fn call_in_transaction(
+        &self,
+        operation: AsyncOperation,
+        name: &str,
+        args: &[Datum],
+    ) -> Result<Datum> {
         let call: Vec<Datum> = [Datum::text(name)].into_iter().chain(args.iter().cloned()).collect();
         let result = self.recorded.called(&call, &[]).and_then(|result| result.first().cloned());
-        result.ok_or_else(|| self.wait_for(AsyncOperation::LargeObject))
+        result.ok_or_else(|| self.wait_for(operation))
     }
 
     /// pg_sleep: the row is evaluated again when the time has passed.

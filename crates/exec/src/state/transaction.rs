@@ -68,6 +68,8 @@ pub(crate) struct Tx {
     pub statements: u64,
     /// The number of cursor names that routines have generated. A replay generates the same names.
     pub unnamed_cursors: u64,
+    /// The number of its last message for change streams.
+    pub messages: u64,
     pub open_objects: OpenObjects,
     pub has_used_large_objects: bool,
 }
@@ -183,6 +185,7 @@ impl Tx {
             notifications: Vec::new(),
             statements: 0,
             unnamed_cursors: 0,
+            messages: 0,
             open_objects: OpenObjects::default(),
             has_used_large_objects: false,
         }

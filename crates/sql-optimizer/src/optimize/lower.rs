@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use catalog::TableDescriptor;
+use catalog::streams::notes::may_write_or_emit;
 use datum::aggregate::AggregateCall;
 use datum::{Error, Expr, Result};
 use sql_parser::stack::with_stack;
@@ -27,7 +28,7 @@ const TRIAL_NODES_MAX: u32 = 2000;
 
 /// Whether a column of a projection is computed. A function that may write runs even if its result is not needed.
 fn is_kept((id, value): &(ColId, Expr), needed: &ColumnSet) -> bool {
-    needed.contains(id) || value.may_write()
+    needed.contains(id) || may_write_or_emit(value)
 }
 
 /// The columns that are needed from a node.

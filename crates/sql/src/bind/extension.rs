@@ -35,6 +35,9 @@ pub static EXTENSION_FUNCTIONS: [Function; 4] = [reset(3), reset(2), reset(1), r
 impl Binder<'_> {
     /// The functions of this name. A view or a default may store the call, so the cluster version is checked here.
     pub(super) fn extension_functions(&self, name: &str) -> Result<&'static [Function]> {
+        if name == catalog::streams::notes::EMIT_MESSAGE {
+            return Ok(&super::messages::MESSAGE_FUNCTIONS);
+        }
         if name != RESET_STATEMENTS {
             return Ok(super::statistics::functions(name));
         }

@@ -32,6 +32,7 @@ mod join;
 pub(crate) mod locking;
 mod members;
 mod merge;
+pub(crate) mod messages;
 mod named_arguments;
 pub(crate) mod nested;
 mod populate;

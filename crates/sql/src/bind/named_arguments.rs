@@ -65,6 +65,7 @@ const PARAMETERS: &[(&[&str], &[&str])] = &[
         &["target", "path", "vars='{}'", "silent=false"],
     ),
     (&["pg_terminate_backend"], &["pid", "timeout="]),
+    (&["pg_logical_emit_message"], &["transactional", "prefix", "message", "flush="]),
     (&["pg_stat_statements_reset"], &["userid=0", "dbid=0", "queryid=0"]),
 ];
 
