@@ -1,0 +1,54 @@
+-- What becomes of a publication when its tables, columns, schemas and owner change.
+CREATE SCHEMA s;
+CREATE TABLE a (id int PRIMARY KEY, x text, y int, z int);
+CREATE TABLE b (id int PRIMARY KEY);
+CREATE TABLE s.c (id int PRIMARY KEY);
+CREATE VIEW listed AS SELECT * FROM pg_publication_tables ORDER BY 1, 2, 3;
+CREATE PUBLICATION filtered FOR TABLE a WHERE (y > 0), b, TABLES IN SCHEMA s;
+CREATE PUBLICATION narrow FOR TABLE a (id, x);
+ALTER TABLE a RENAME y TO "Why";
+ALTER TABLE a RENAME x TO ex;
+ALTER TABLE a RENAME TO first;
+ALTER SCHEMA s RENAME TO second;
+ALTER TABLE first ALTER "Why" TYPE bigint;
+ALTER TABLE first ALTER ex TYPE varchar(5);
+ALTER TABLE first ALTER z TYPE bigint;
+SELECT * FROM listed;
+ALTER TABLE first DROP "Why";
+ALTER TABLE first DROP ex;
+ALTER TABLE first DROP z;
+ALTER TABLE first DROP ex CASCADE;
+DROP TABLE b;
+SELECT * FROM listed;
+DROP SCHEMA second CASCADE;
+SELECT (SELECT count(*) FROM pg_publication_rel), (SELECT count(*) FROM pg_publication_namespace);
+
+CREATE ROLE publishing;
+ALTER PUBLICATION narrow OWNER TO missing;
+ALTER PUBLICATION narrow OWNER TO publishing;
+ALTER ROLE publishing RENAME TO published;
+SELECT pubname, pubowner::regrole FROM pg_publication ORDER BY 1;
+DROP ROLE published;
+REASSIGN OWNED BY published TO root;
+ALTER PUBLICATION filtered OWNER TO published;
+DROP OWNED BY published;
+DROP ROLE published;
+SELECT pubname, pubowner::regrole FROM pg_publication ORDER BY 1;
+
+-- Partitions.
+CREATE TABLE whole (id int PRIMARY KEY, v int) PARTITION BY RANGE (id);
+CREATE TABLE low PARTITION OF whole FOR VALUES FROM (0) TO (10);
+CREATE TABLE high PARTITION OF whole FOR VALUES FROM (10) TO (30) PARTITION BY RANGE (id);
+CREATE TABLE teens PARTITION OF high FOR VALUES FROM (10) TO (20);
+CREATE PUBLICATION bad FOR TABLE whole WHERE (id > 1);
+CREATE PUBLICATION bad FOR TABLE whole (id);
+CREATE PUBLICATION leaves FOR TABLE whole, low WHERE (id > 2);
+CREATE PUBLICATION roots FOR TABLE whole WHERE (id > 1), teens WITH (publish_via_partition_root = true);
+CREATE PUBLICATION middle FOR TABLE high (id), low WITH (publish_via_partition_root = on);
+CREATE PUBLICATION all_roots FOR ALL TABLES WITH (publish_via_partition_root = 1);
+CREATE PUBLICATION all_leaves FOR TABLES IN SCHEMA public;
+SELECT * FROM listed;
+ALTER PUBLICATION roots SET (publish_via_partition_root = false);
+ALTER PUBLICATION middle SET (publish_via_partition_root = false);
+ALTER TABLE whole DETACH PARTITION high;
+SELECT * FROM listed;
