@@ -7,6 +7,7 @@
 //!   l j <job>         a job that has not ended
 //!   l p <job> <n>     a piece
 //!   l s <schedule>    a schedule
+//!   p <owner>         a protection that belongs to no job
 //!   x <job> a         when its partner was last alive
 //!   x <job> c         the checkpoint of a job
 //!   x <job> d         its details
@@ -75,6 +76,14 @@ pub fn schedule(schedule: ScheduleId) -> Key {
 
 pub fn all_schedules() -> Span {
     Span::prefix(key(&[b"ls"]))
+}
+
+pub fn protection(owner: &str) -> Key {
+    key(&[b"p", owner.as_bytes()])
+}
+
+pub fn all_protections() -> Span {
+    Span::prefix(key(&[b"p"]))
 }
 
 pub fn attendance(job: JobId) -> Key {

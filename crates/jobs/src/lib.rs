@@ -41,6 +41,7 @@ pub use error::{Error, Problem, Result};
 pub use owned::OwnedSchedule;
 pub use partner::Standing;
 pub use piece::PieceRun;
+pub use protection::Protection;
 pub use records::{JobId, Schedule, ScheduleId, decode, encode};
 pub use recurrence::Recurrence;
 pub use run::{NewPiece, Run, Saver, Stage};
