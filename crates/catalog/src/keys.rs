@@ -7,6 +7,7 @@
 //!   02 a l <database> <lock>       an advisory lock: the processes that hold it
 //!   02 a m                         the last node id that was assigned
 //!   02 a p n …                     notes of transactions for change streams (`streams::notes`)
+//!   02 a p s <name>                a replication slot
 //!   02 a r                         the next free range id
 //!   02 a q <id>                    the state of a sequence
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
@@ -130,6 +131,11 @@ pub fn jobs() -> Key {
 /// The prefix of the notes for change streams.
 pub fn stream_notes() -> Key {
     Key::from([&apart(b'p'), b"n".as_slice()].concat())
+}
+
+/// A replication slot. Without a name it is the prefix of all.
+pub fn replication_slot(name: &str) -> Key {
+    Key::from([&apart(b'p'), b"s".as_slice(), name.as_bytes()].concat())
 }
 
 /// An external connection.

@@ -22,6 +22,8 @@ pub struct Startup {
     pub database: String,
     /// Settings given at start-up (`application_name`, `client_encoding`, and those of `options=-c …`).
     pub settings: Vec<(String, String)>,
+    /// `replication=database`: the client may send the commands of logical replication.
+    pub is_replication: bool,
     /// Peer address, for pg_stat_activity.
     pub peer: String,
     /// The result of the TLS handshake, if there was one.

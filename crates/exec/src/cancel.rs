@@ -176,7 +176,7 @@ impl CancelHandle {
     }
 
     /// Resolves when the running statement has to stop.
-    pub(crate) async fn stopped(&self) -> Error {
+    pub async fn stopped(&self) -> Error {
         loop {
             let changed = self.0.changed.notified();
             tokio::pin!(changed);

@@ -80,6 +80,7 @@ mod open_writers;
 mod operators;
 pub mod planted;
 mod plpgsql;
+pub mod publisher;
 mod pushdown;
 mod replay_metrics;
 pub mod restore;

@@ -116,6 +116,9 @@ impl Node {
         let mut settings = self.first_settings(&catalog, database, role.id, &startup.settings)?;
         let enforced = settings.fast().enforce_privileges;
         let rights = Rights::new(catalog.clone(), None, database.id, (role.id, &role.name), enforced);
+        if startup.is_replication && !role.replication && !rights.user.unrestricted {
+            return Err(denied("must be superuser or replication role to start walsender"));
+        }
         if rights.require(database.id, Privileges::CONNECT).is_err() {
             let message = format!("permission denied for database \"{name}\"");
             return Err(denied(message).detail("User does not have CONNECT privilege."));

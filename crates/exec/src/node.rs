@@ -133,6 +133,7 @@ pub struct Node {
     /// The stored jobs and schedules of the cluster.
     pub durable_jobs: Arc<::jobs::Jobs>,
     pub(crate) backups: OnceLock<Weak<dyn Backups>>,
+    pub(crate) publisher: OnceLock<Weak<dyn crate::publisher::Publisher>>,
     /// It takes part in the jobs of schema changes, so its sessions may start them.
     pub(crate) runs_builds: AtomicBool,
     pub(crate) barriers: Arc<StoredBarriers>,
@@ -243,6 +244,7 @@ impl Node {
         let node = Arc::new(Node {
             durable_jobs,
             backups: OnceLock::new(),
+            publisher: OnceLock::new(),
             runs_builds: AtomicBool::new(false),
             is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
@@ -318,7 +320,7 @@ impl Node {
     }
 
     /// See [`Node::set_sole_gateway`].
-    pub(crate) fn is_sole_gateway(&self) -> bool {
+    pub fn is_sole_gateway(&self) -> bool {
         self.sole.load(Ordering::SeqCst)
     }
 
@@ -373,6 +375,9 @@ impl Node {
         session.table_locks.end_transaction();
         session.builds.end_transaction(false);
         self.keep_counts(session);
+        if let Some(publisher) = self.publisher() {
+            publisher.end_session(session.pid);
+        }
         if self.sessions.lock().remove(&session.pid).is_some() {
             self.counters.sessions.add(-1);
         }

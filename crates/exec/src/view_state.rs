@@ -101,6 +101,11 @@ pub(crate) async fn gather(
                 session.measurements(|known| known.counters.get(&scope).cloned().unwrap_or_default());
         }
         Topic::TransactionCounters => report.counters = Arc::new(session.shared.counters.of_transaction()),
+        Topic::Slots(view) => {
+            if let Some(publisher) = node.publisher() {
+                report.slots = publisher.rows(session.caller(), view).await?;
+            }
+        }
         Topic::Statements => {
             let answers = node.statements().await;
             report.statements = answers.found.rows.into_iter().map(statement).collect();

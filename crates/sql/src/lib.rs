@@ -46,6 +46,9 @@ pub use crate::bind::extension::{EXTENSION_FUNCTIONS, MAY_RESET_STATEMENTS, RESE
 pub use crate::bind::index_key_name;
 pub use crate::bind::messages::MESSAGE_FUNCTIONS;
 pub use crate::bind::nested::{RoutineNames, bind_in_routine, transition_table_id};
+pub use crate::bind::replication::{
+    CURRENT_LSN, PUBLISHER_CALL, REPLICATION_FUNCTIONS, REPLICATION_SET_FUNCTIONS,
+};
 pub use crate::bind::routine_body::{
     BodyColumns, ExpectedResult, RoutineParameters, bind_result, columns_in_body, parse_body, result_columns,
 };
@@ -77,6 +80,7 @@ pub const SESSION_FUNCTIONS: &[&str] = &[
     CURRENT_OF,
     IDENTITY_NEXTVAL,
     MAY_RESET_STATEMENTS,
+    PUBLISHER_CALL,
     RESET_STATEMENTS,
 ];
 

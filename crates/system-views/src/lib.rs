@@ -38,6 +38,7 @@ mod routine_text;
 mod routines;
 mod rows;
 mod shared_depend;
+mod slots;
 mod state;
 mod statements;
 mod statistics;
@@ -70,7 +71,7 @@ pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
 pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
-    StatementStatistics, StoredJob, Topic,
+    SlotView, StatementStatistics, StoredJob, Topic,
 };
 pub use statements::{is_new_column, is_reported};
 pub use user_types::type_schema_and_name;
@@ -107,6 +108,9 @@ impl VirtualTable {
             "pg_class" if uses("relpages") => &[Topic::Sizes],
             "pg_sequences" if uses("last_value") => &[Topic::Sequences],
             "pg_locks" => &[Topic::Locks],
+            "pg_replication_slots" => &[Topic::Slots(SlotView::Slots)],
+            "pg_stat_replication" => &[Topic::Slots(SlotView::Senders)],
+            "pg_stat_replication_slots" => &[Topic::Slots(SlotView::Totals)],
             "pg_stat_activity" if uses("wait_event_type") || uses("wait_event") => &[Topic::WaitingSessions],
             "pg_stat_activity" | "pg_stat_gssapi" => &[Topic::Sessions],
             "pg_stat_progress_create_index" => &[Topic::IndexBuilds],
@@ -158,6 +162,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     range_types::TABLES,
     relations::TABLES,
     shared_depend::TABLES,
+    slots::TABLES,
     statements::TABLES,
     statistics::TABLES,
     type_views::TABLES,

@@ -180,6 +180,7 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
         .chain(&sql::EXTENSION_FUNCTIONS)
         .chain(&sql::MESSAGE_FUNCTIONS)
         .chain(sql::COUNTER_FUNCTIONS)
+        .chain(sql::REPLICATION_FUNCTIONS)
         .map(|f| Proc {
             oid: f.oid,
             name: f.name,
@@ -192,21 +193,24 @@ pub static PROCS: LazyLock<Vec<Proc>> = LazyLock::new(|| {
             strict: f.strict,
             volatility: f.volatility,
         });
-    let sets = all_set_functions().iter().chain(sql::SET_FUNCTIONS).map(|f| Proc {
-        oid: f.oid,
-        name: f.name,
-        args: arguments(f.args, f.variadic),
-        variadic: f.variadic,
-        result: match f.columns {
-            [(_, only)] => result(*only),
-            _ => Type::Record.oid(),
-        },
-        columns: if f.columns.len() > 1 { f.columns } else { &[] },
-        kind: 'f',
-        set: true,
-        strict: f.strict,
-        volatility: f.volatility,
-    });
+    let sets =
+        all_set_functions().iter().chain(sql::SET_FUNCTIONS).chain(sql::REPLICATION_SET_FUNCTIONS).map(|f| {
+            Proc {
+                oid: f.oid,
+                name: f.name,
+                args: arguments(f.args, f.variadic),
+                variadic: f.variadic,
+                result: match f.columns {
+                    [(_, only)] => result(*only),
+                    _ => Type::Record.oid(),
+                },
+                columns: if f.columns.len() > 1 { f.columns } else { &[] },
+                kind: 'f',
+                set: true,
+                strict: f.strict,
+                volatility: f.volatility,
+            }
+        });
     let plain = |oid, name, args: &[ArgType], ret, kind| Proc {
         oid,
         name,

@@ -144,12 +144,25 @@ pub enum Topic {
     RelationCounters,
     /// What the session's transaction has added to these.
     TransactionCounters,
+    /// The replication slots.
+    Slots(SlotView),
     /// The statistics of statements.
     Statements,
     /// The jobs.
     Jobs,
     /// The schedules.
     Schedules,
+}
+
+/// A view of the replication slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SlotView {
+    /// pg_replication_slots
+    Slots,
+    /// pg_stat_replication
+    Senders,
+    /// pg_stat_replication_slots
+    Totals,
 }
 
 /// What the nodes have reported on some [`Topic`]s. The fields of the other topics are empty.
@@ -167,6 +180,8 @@ pub struct ClusterReport {
     pub last_values: HashMap<DescriptorId, i64>,
     /// The counters.
     pub counters: Arc<CounterReport>,
+    /// The rows of one [`SlotView`] for the current user.
+    pub slots: Vec<Vec<datum::Datum>>,
     /// The statistics of each statement.
     pub statements: Vec<StatementStatistics>,
     /// How often statements were dropped for lack of room.

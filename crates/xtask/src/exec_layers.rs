@@ -70,6 +70,7 @@ const MODULES: &Table = &[
             "observer",
             "open_writers",
             "planted",
+            "publisher",
             "pushdown",
             "replay_metrics",
             "restore",

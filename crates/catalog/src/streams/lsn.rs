@@ -8,8 +8,9 @@
 use std::fmt;
 
 use base::Timestamp;
+use datum::builtin::Builtin;
 use datum::error::sqlstate;
-use datum::{Error, Result};
+use datum::{Datum, Error, Result, Type};
 
 /// A position in a change stream. It has the same meaning at all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,6 +43,20 @@ impl Lsn {
     /// The last timestamp before its cell. A stream that goes on from here reads the history from then on.
     pub fn snapshot(self) -> Timestamp {
         Timestamp::new(self.cell().0, 0).prev()
+    }
+
+    /// The type pg_lsn.
+    pub const TYPE: Type = Type::Builtin(Builtin::Lsn);
+
+    /// It as a value of that type.
+    pub fn to_datum(self) -> Datum {
+        Builtin::Lsn.value(self.0.to_be_bytes())
+    }
+
+    /// The inverse of [`Lsn::to_datum`]. `None` for NULL.
+    pub fn from_datum(value: &Datum) -> Option<Lsn> {
+        let Datum::Packed(Builtin::Lsn, bytes) = value else { return None };
+        Some(Lsn(u64::from_be_bytes(*bytes.first_chunk::<8>()?)))
     }
 
     /// Reads PostgreSQL's form, such as `16/B374D848`.

@@ -1,6 +1,6 @@
 //! The tables of pg_catalog and information_schema: names, OIDs and columns as in PostgreSQL 15.
 //!
-//! Columns of these types are text: aclitem, pg_lsn, xid8, inet, anyarray.
+//! Columns of these types are text: aclitem, xid8, inet, anyarray, and pg_lsn in views that are always empty.
 
 #[macro_use]
 mod table;

@@ -3,6 +3,7 @@
 use datum::Type::*;
 
 use super::table::SystemTable;
+use crate::streams::Lsn;
 use crate::system_ids::PG_CATALOG;
 
 system_tables! { PG_CATALOG:
@@ -210,7 +211,7 @@ system_tables! { PG_CATALOG:
     }
     PG_REPLICATION_SLOTS = pg_replication_slots(12108) {
         slot_name Name, plugin Name, slot_type Text, datoid Oid, database Name, temporary Bool, active Bool,
-        active_pid Int4, xmin Xid, catalog_xmin Xid, restart_lsn Text, confirmed_flush_lsn Text,
+        active_pid Int4, xmin Xid, catalog_xmin Xid, restart_lsn Lsn::TYPE, confirmed_flush_lsn Lsn::TYPE,
         wal_status Text, safe_wal_size Int8, two_phase Bool,
     }
     PG_REWRITE = pg_rewrite(2618) {

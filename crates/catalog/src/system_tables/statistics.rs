@@ -4,6 +4,7 @@
 use datum::Type::*;
 
 use super::table::SystemTable;
+use crate::streams::Lsn;
 use crate::system_ids::PG_CATALOG;
 
 system_tables! { PG_CATALOG:
@@ -95,8 +96,8 @@ system_tables! { PG_CATALOG:
     }
     PG_STAT_REPLICATION = pg_stat_replication(12122) {
         pid Int4, usesysid Oid, usename Name, application_name Text, client_addr Text, client_hostname Text,
-        client_port Int4, backend_start TimestampTz, backend_xmin Xid, state Text, sent_lsn Text,
-        write_lsn Text, flush_lsn Text, replay_lsn Text, write_lag Interval, flush_lag Interval,
+        client_port Int4, backend_start TimestampTz, backend_xmin Xid, state Text, sent_lsn Lsn::TYPE,
+        write_lsn Lsn::TYPE, flush_lsn Lsn::TYPE, replay_lsn Lsn::TYPE, write_lag Interval, flush_lag Interval,
         replay_lag Interval, sync_priority Int4, sync_state Text, reply_time TimestampTz,
     }
     PG_STAT_REPLICATION_SLOTS = pg_stat_replication_slots(12123) {

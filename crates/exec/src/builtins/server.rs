@@ -21,6 +21,7 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("version", |_| Ok(Datum::text(version()))),
     function(datum::extensions::SECRET_BYTES, secret_bytes),
     function(sql::MAY_RESET_STATEMENTS, may_reset_statements),
+    function(sql::PUBLISHER_CALL, |call| call.session.publisher_call(call.args)),
     function(sql::RESET_STATEMENTS, |call| call.session.reset_statements(call.args)),
 ];
 

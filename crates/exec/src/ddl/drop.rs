@@ -738,6 +738,9 @@ impl Ddl<'_> {
         if database.id == self.database() {
             return Err(Error::new(sqlstate::OBJECT_IN_USE, "cannot drop the currently open database"));
         }
+        if let Some(publisher) = self.node.publisher() {
+            publisher.check_unused(database.clone()).await?;
+        }
         let remaining = self.remaining_sessions(database.id, force).await?;
         if remaining > 0 {
             let sessions = match remaining {

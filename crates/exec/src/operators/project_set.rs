@@ -1,6 +1,7 @@
 //! Set-returning functions in a select list: returns each input row as often as its longest set has rows.
 
 use base::memory::Reservation;
+use datum::function::return_type;
 use datum::functions::series::SetRows;
 use datum::{Batch, Datum, Expr, Result, Type};
 
@@ -20,6 +21,14 @@ impl<'p> ProjectSet<'p> {
     pub fn new(input: BoxOperator<'p>, calls: &'p [Call]) -> ProjectSet<'p> {
         ProjectSet { input, calls, batch: None, sets: None }
     }
+}
+
+/// The types in a row of a function. The binary format of a record has them.
+fn field_types(name: &str, count: usize) -> Vec<Type> {
+    let declared = sql::declared_set_function(name).and_then(|function| {
+        function.columns.iter().map(|(_, ty)| return_type(*ty, &[], &[])).collect::<Option<Vec<Type>>>()
+    });
+    declared.unwrap_or_else(|| vec![Type::Text; count])
 }
 
 impl Operator for ProjectSet<'_> {
@@ -59,13 +68,13 @@ impl Operator for ProjectSet<'_> {
                 let input_bytes = row_bytes(row);
                 while out.len() < BATCH_ROWS && bytes < BATCH_BYTES as u64 {
                     let mut any = false;
-                    for set in sets.iter_mut() {
+                    for (set, (name, ..)) in sets.iter_mut().zip(self.calls) {
                         members.push(match set.next()? {
                             Some(mut values) => {
                                 any = true;
                                 match values.len() {
                                     1 => values.swap_remove(0),
-                                    n => Datum::record(values, vec![Type::Text; n]),
+                                    n => Datum::record(values, field_types(name, n)),
                                 }
                             }
                             None => Datum::Null,

@@ -23,6 +23,7 @@ impl Session {
         }
         self.leave_present("SET TRANSACTION SNAPSHOT must be called before any query")?;
         self.read_at = Some(at);
+        *self.shared.imported.lock() = Some((at, self.shared.began()));
         self.shared.set_read_only(true);
         Ok(())
     }

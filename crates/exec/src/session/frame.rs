@@ -500,6 +500,7 @@ impl<'a> Frame<'a> {
         }
         // A retry of the client's statement would repeat what is committed.
         session.log.bar("a procedure that has ended a transaction");
+        session.recorded.forget_published();
         session.ensure_tx().await
     }
 

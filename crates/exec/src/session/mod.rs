@@ -49,6 +49,7 @@ mod ranges;
 mod refresh;
 mod replay;
 mod replica_identity;
+mod replication;
 mod restart;
 mod routine_settings;
 mod run;

@@ -94,6 +94,8 @@ struct Start {
     notices: usize,
     /// All recorded values are its own, so it can get the same ones again.
     may_rewind: bool,
+    /// Without the recorded results, it would lose the changes that it has taken from a replication slot.
+    slot_calls: u64,
     /// `None` if it cannot write.
     changes: Option<SavedChanges>,
     /// The names of the cursors, with their positions.
@@ -105,7 +107,7 @@ impl Start {
         let shared = &cx.state.session.shared;
         let may_call = cx.state.session.catalog.snapshot.has_routines();
         let changes = (may_call || running.writes()).then(|| shared.counters.savepoint());
-        let notices = shared.notices.lock().len();
+        let (notices, slot_calls) = (shared.notices.lock().len(), slot_calls(cx));
         let may_rewind = !cx.state.calls.is_nested() && cx.state.session.recorded.bytes() == 0;
         let cursors =
             portals(cx).map(|all| all.iter().map(|(name, it)| (name.clone(), position(it))).collect());
@@ -120,6 +122,7 @@ impl Start {
             notifications: tx.notifications.len(),
             notices,
             may_rewind,
+            slot_calls,
             changes,
             cursors: cursors.unwrap_or_default(),
         }
@@ -132,6 +135,7 @@ impl Start {
         });
         are_cursors_unmoved
             && self.lasting == lasting(cx)
+            && (self.may_rewind || self.slot_calls == slot_calls(cx))
             && cx.session().deferred.lock().has_only_grown(self.deferred)
     }
 
@@ -166,6 +170,10 @@ impl Start {
 
 fn lasting(cx: &mut Cx<'_>) -> (u64, usize) {
     (cx.txn.tx().catalog_writes(), cx.state.session.shared.advisory.calls())
+}
+
+fn slot_calls(cx: &Cx<'_>) -> u64 {
+    cx.state.session.shared.slot_calls.load(std::sync::atomic::Ordering::Relaxed)
 }
 
 fn portals<'a>(cx: &'a mut Cx<'_>) -> Option<&'a mut HashMap<String, Portal>> {

@@ -600,6 +600,7 @@ impl Session {
         );
         session.semantics = self.nesting.semantics;
         session.is_as_of = past.is_some();
+        session.is_in_block = self.block == Block::Explicit;
         session.shares_snapshot = self.nesting.shares_snapshot;
         session.has_written = self.tx.as_ref().is_some_and(|tx| tx.txn.has_writes());
         session.may_export = self.shared.is_read_only()

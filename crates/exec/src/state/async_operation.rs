@@ -32,6 +32,7 @@ impl StatementSession {
             }
             AsyncOperation::LargeObject => Err(datum::Error::unsupported("a large object in this place")),
             AsyncOperation::Message => Err(datum::Error::unsupported("a message in this place")),
+            AsyncOperation::Publisher => Box::pin(self.call_publisher()).await,
             AsyncOperation::Advisory(call) => self.do_advisory(call).await,
             AsyncOperation::Signal(pid, signal) => {
                 let found = self.may_signal(pid, signal).await? && self.node.signal(pid, signal).await;

@@ -52,6 +52,8 @@ pub(crate) struct Measurements {
     pub backends: HashMap<u32, i32>,
     pub blockers: HashMap<i32, Blocked>,
     pub locks: Arc<Vec<Lock>>,
+    /// pg_current_wal_lsn()
+    pub lsn: Option<datum::Datum>,
 }
 
 impl Measurements {

@@ -21,6 +21,7 @@ mod listed_statement;
 mod measurements;
 pub(crate) mod open_objects;
 mod own_catalog;
+mod publisher_calls;
 pub(crate) mod read_only;
 mod recorded_values;
 mod routine_cache;

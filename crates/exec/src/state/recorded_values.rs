@@ -117,6 +117,8 @@ struct Recording {
     reset: Series<StatementKey>,
     /// pg_stat_reset, pg_stat_reset_single_table_counters
     reset_counters: Series<Option<DescriptorId>>,
+    /// Calls of functions on replication slots, with their results.
+    published: Series<(Vec<Datum>, Datum)>,
     /// Calls of advisory lock functions in the current row. After the row, the session's locks remember them.
     advised: Series<(Call, bool)>,
     /// The results of user functions in the current row. A replay calls the functions again.
@@ -146,6 +148,7 @@ impl Recording {
         visit(&mut self.signalled, usize::MAX);
         visit(&mut self.reset, usize::MAX);
         visit(&mut self.reset_counters, usize::MAX);
+        visit(&mut self.published, usize::MAX);
     }
 }
 
@@ -199,7 +202,13 @@ impl RecordedValues {
         let recording = self.recording.lock();
         let next: usize = recording.next.values().map(|series| 64 + series.bytes()).sum();
         let nested = recording.nested.as_ref().map_or(0, |values| values.bytes());
-        nested + recording.clock.bytes() + recording.random.bytes() + recording.uuids.bytes() + next
+        let published: usize = recording.published.values.iter().map(|(_, rows)| rows.memory_size()).sum();
+        nested
+            + published
+            + recording.clock.bytes()
+            + recording.random.bytes()
+            + recording.uuids.bytes()
+            + next
     }
 
     fn recording(&self) -> parking_lot::MutexGuard<'_, Recording> {
@@ -333,6 +342,31 @@ impl RecordedValues {
         rows
     }
 
+    /// The result of this call of the publisher, if it has been made. If not, the row waits for it. A replay may make
+    /// its calls in another order, and must not lose the changes that one of them has consumed.
+    pub fn published(&self, call: &[Datum]) -> Option<Datum> {
+        let recording = &mut *self.recording();
+        let Series { values, next, .. } = &mut recording.published;
+        let Some(skipped) = values.iter().skip(*next).position(|(before, _)| before[..] == *call) else {
+            recording.pending_call = Some((call.to_vec(), Vec::new()));
+            return None;
+        };
+        values[*next..=*next + skipped].rotate_right(1);
+        *next += 1;
+        Some(values[*next - 1].1.clone())
+    }
+
+    /// Records the result of such a call.
+    pub fn note_published(&self, call: Vec<Datum>, result: Datum) {
+        let published = &mut self.recording().published;
+        published.values.insert(published.next, (call, result));
+    }
+
+    /// The statement cannot be replayed any more.
+    pub fn forget_published(&self) {
+        self.recording().published = Series::default();
+    }
+
     /// The call that the row waits for.
     pub fn take_pending_call(&self) -> Option<(Vec<Datum>, Vec<Type>)> {
         self.recording().pending_call.take()
@@ -436,6 +470,19 @@ mod tests {
         recorded.rewind();
         assert!(!recorded.was_set(SEQUENCE, 6, true), "another value was not set");
         assert!(recorded.was_set(SEQUENCE, 5, true));
+    }
+
+    #[test]
+    fn consumed_changes_are_returned_again_in_any_order() {
+        let (recorded, call) = (RecordedValues::default(), |slot: &str| vec![Datum::text(slot)]);
+        for (slot, rows) in [("a", 1), ("b", 2)] {
+            assert_eq!(recorded.published(&call(slot)), None);
+            recorded.note_published(call(slot), Datum::Int4(rows));
+            assert_eq!(recorded.published(&call(slot)), Some(Datum::Int4(rows)));
+        }
+        recorded.rewind();
+        let again = ["b", "c", "a", "a"].map(|slot| recorded.published(&call(slot)));
+        assert_eq!(again, [Some(Datum::Int4(2)), None, Some(Datum::Int4(1)), None]);
     }
 
     #[test]

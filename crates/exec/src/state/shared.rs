@@ -102,6 +102,10 @@ pub struct SessionShared {
     /// See [`SessionShared::isolation`].
     pub(super) isolation: Mutex<sql::statement::IsolationLevel>,
     pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
+    /// The last imported snapshot, and when its transaction began.
+    pub(crate) imported: Mutex<Option<(base::Timestamp, i64)>>,
+    /// Counts the calls of functions on replication slots.
+    pub(crate) slot_calls: std::sync::atomic::AtomicU64,
     /// COMMIT may have to empty or drop temporary tables.
     pub(crate) on_commit: AtomicBool,
     /// The number of triggers that are running.
@@ -161,6 +165,8 @@ impl SessionShared {
             read_only: AtomicBool::new(false),
             isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
             transaction_ids: Mutex::default(),
+            imported: Mutex::default(),
+            slot_calls: Default::default(),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),
             fixed_roles: Default::default(),

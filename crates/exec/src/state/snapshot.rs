@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use base::Timestamp;
 use datum::{Datum, Error, Result};
 
-use super::StatementSession;
+use super::{SessionShared, StatementSession};
 use crate::error::from_txn;
 
 impl StatementSession {
@@ -35,7 +35,16 @@ impl StatementSession {
     }
 }
 
-fn identifier(at: Timestamp) -> String {
+impl SessionShared {
+    /// The timestamp that SET TRANSACTION SNAPSHOT has given to the open transaction.
+    pub fn imported_snapshot(&self) -> Option<Timestamp> {
+        let (read_ts, began) = (*self.imported.lock())?;
+        (began == self.began() && self.busy_since().is_some()).then_some(read_ts)
+    }
+}
+
+/// What SET TRANSACTION SNAPSHOT takes for a timestamp.
+pub fn identifier(at: Timestamp) -> String {
     format!("{:016X}-{:08X}-1", at.wall, at.logical)
 }
 

@@ -64,6 +64,8 @@ pub(crate) enum AsyncOperation {
     Measure(Measurement),
     /// pg_stat_reset, or the reset of one relation's counters, at all nodes.
     ResetCounters(Option<DescriptorId>),
+    /// A call of a function on replication slots. The recorded values have its name and its arguments.
+    Publisher,
     /// A call of a user's function. The recorded values have its arguments.
     Routine,
     /// A call of a function on large objects. The recorded values have its name and its arguments.
@@ -91,6 +93,8 @@ pub(crate) struct StatementSession {
     pub new_feature: Mutex<Option<String>>,
     /// The transaction reads AS OF SYSTEM TIME.
     pub is_as_of: bool,
+    /// The statement follows a BEGIN.
+    pub is_in_block: bool,
     /// The statement runs in a function that is not volatile, at the snapshot of its caller.
     pub shares_snapshot: bool,
     /// An earlier statement of the transaction has written.
@@ -143,6 +147,7 @@ impl StatementSession {
             semantics: Semantics::Current,
             new_feature: Mutex::default(),
             is_as_of: false,
+            is_in_block: false,
             shares_snapshot: false,
             has_written: false,
             snapshot: None,

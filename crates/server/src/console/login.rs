@@ -125,8 +125,7 @@ async fn check(console: &Console, peer: String, request: Request) -> Response {
         database: database.to_owned(),
         settings: vec![("application_name".to_owned(), "holdfast console".to_owned())],
         peer,
-        tls: None,
-        catalog: None,
+        ..Startup::default()
     };
     let (pass, observer) = match console.parts.gateway.log_in(startup, form.get("password").into()).await {
         Ok(admitted) => admitted,

@@ -678,6 +678,15 @@ pub struct LocalCte {
 
 /// Whether a tree can give another result, or has a side effect, each time it is computed.
 pub fn varies(rel: &Rel) -> bool {
-    let locks = matches!(rel, Rel::LockRows { .. });
-    locks || rel.exprs().iter().any(|e| volatile(e)) || with_stack(|| rel.inputs().into_iter().any(varies))
+    // The tree has only the name of a set-returning function.
+    let consumes = |name: &str| name.starts_with("pg_logical_slot_get_");
+    let has_effect = match rel {
+        Rel::LockRows { .. } => true,
+        Rel::Functions { calls, .. } => calls.iter().any(|call| consumes(call.0)),
+        Rel::ProjectSet { calls, .. } => calls.iter().any(|call| consumes(call.1)),
+        _ => false,
+    };
+    has_effect
+        || rel.exprs().iter().any(|e| volatile(e))
+        || with_stack(|| rel.inputs().into_iter().any(varies))
 }

@@ -103,6 +103,9 @@ impl Binder<'_> {
             all = self.extension_functions(name)?;
         }
         if all.is_empty() {
+            all = super::replication::functions(name);
+        }
+        if all.is_empty() {
             return Ok(None);
         }
         let types: Vec<Type> = args.iter().map(|(e, _)| e.ty()).collect();

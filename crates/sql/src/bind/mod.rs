@@ -40,6 +40,7 @@ mod prepare;
 mod query;
 mod ranges;
 mod repeated_subqueries;
+pub(crate) mod replication;
 mod result_types;
 pub(crate) mod routine_body;
 pub(crate) mod routine_call;

@@ -64,6 +64,18 @@ const PARAMETERS: &[(&[&str], &[&str])] = &[
         ],
         &["target", "path", "vars='{}'", "silent=false"],
     ),
+    (&["pg_copy_logical_replication_slot"], &["src_slot_name", "dst_slot_name", "temporary=", "plugin="]),
+    (&["pg_create_logical_replication_slot"], &["slot_name", "plugin", "temporary=false", "twophase=false"]),
+    (
+        &[
+            "pg_logical_slot_get_binary_changes",
+            "pg_logical_slot_get_changes",
+            "pg_logical_slot_peek_binary_changes",
+            "pg_logical_slot_peek_changes",
+        ],
+        &["slot_name", "upto_lsn", "upto_nchanges", "options="],
+    ),
+    (&["pg_replication_slot_advance"], &["slot_name", "upto_lsn"]),
     (&["pg_terminate_backend"], &["pid", "timeout="]),
     (&["pg_logical_emit_message"], &["transactional", "prefix", "message", "flush="]),
     (&["pg_stat_statements_reset"], &["userid=0", "dbid=0", "queryid=0"]),

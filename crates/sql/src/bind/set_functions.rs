@@ -4,6 +4,8 @@ use datum::error::sqlstate;
 use datum::function::{self, ArgType, ReturnType, SetFunction, Volatility};
 use datum::{Datum, Error, EvalContext, Result, Type};
 
+use super::replication::REPLICATION_SET_FUNCTIONS;
+
 const OID: ReturnType = ReturnType::Exact(Type::Oid);
 const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 
@@ -58,14 +60,19 @@ const PROGRESS_COLUMNS: &[(&str, ReturnType)] = &[
     ("param16", INT8), ("param17", INT8), ("param18", INT8), ("param19", INT8), ("param20", INT8),
 ];
 
-/// The binder's own function of this name.
+/// The binder's own function of this name. Its overloads have the same code and columns.
 pub fn declared_set_function(name: &str) -> Option<&'static SetFunction> {
-    SET_FUNCTIONS.iter().find(|function| function.name == name)
+    overloads(name).map(|all| &all[0])
+}
+
+fn overloads(name: &str) -> Option<&'static [SetFunction]> {
+    let lists = [SET_FUNCTIONS, REPLICATION_SET_FUNCTIONS].into_iter();
+    lists.flat_map(|list| list.chunk_by(|a, b| a.name == b.name)).find(|all| all[0].name == name)
 }
 
 /// All set-returning functions of this name.
 pub(super) fn set_functions(name: &str) -> &'static [SetFunction] {
-    declared_set_function(name).map_or_else(|| function::set_functions(name), std::slice::from_ref)
+    overloads(name).unwrap_or_else(|| function::set_functions(name))
 }
 
 /// The session returns the rows as an array of records.

@@ -1,0 +1,63 @@
+//! [`Publisher`]: what statements ask of the crate that keeps the replication slots, which lies above this one.
+
+use std::sync::{Arc, Weak};
+
+use base::Timestamp;
+use catalog::DatabaseDescriptor;
+use catalog::access::Rights;
+use datum::error::sqlstate;
+use datum::{Datum, Error, FormatSettings, Result};
+use proto::BoxFuture;
+pub use system_views::SlotView;
+
+use crate::node::Node;
+use crate::state::SessionShared;
+pub use crate::state::snapshot::identifier as snapshot_identifier;
+
+/// The replication slots of the cluster. It checks the privileges itself. Each future may be dropped at any time.
+pub trait Publisher: Send + Sync {
+    /// Runs a function of [`sql::PUBLISHER_CALL`]. A replay does not repeat the call.
+    fn call(self: Arc<Self>, caller: Caller, call: Vec<Datum>) -> BoxFuture<'static, Result<Datum>>;
+
+    /// The rows of a view.
+    fn rows(&self, caller: Caller, view: SlotView) -> BoxFuture<'_, Result<Vec<Vec<Datum>>>>;
+
+    /// Before DROP DATABASE: 55006 if one of its slots is active.
+    fn check_unused(&self, database: Arc<DatabaseDescriptor>) -> BoxFuture<'_, Result<()>>;
+
+    /// The session with this process id has ended.
+    fn end_session(&self, pid: i32);
+}
+
+/// Who calls a function, or sends a replication command.
+#[derive(Clone)]
+pub struct Caller {
+    /// The session.
+    pub session: Arc<SessionShared>,
+    /// What its current role may do.
+    pub rights: Arc<Rights>,
+    /// How it writes values as text.
+    pub format: Arc<FormatSettings>,
+    /// An earlier statement of its transaction has written.
+    pub has_written: bool,
+    /// The read timestamp, in a read-only block or AS OF SYSTEM TIME.
+    pub read_ts: Option<Timestamp>,
+}
+
+impl Node {
+    /// Sets who keeps the slots. Only the first call counts.
+    pub fn set_publisher(&self, publisher: Weak<dyn Publisher>) {
+        self.publisher.get_or_init(|| publisher);
+    }
+
+    pub(crate) fn publisher(&self) -> Option<Arc<dyn Publisher>> {
+        self.publisher.get().and_then(Weak::upgrade)
+    }
+}
+
+pub(crate) fn unavailable() -> Error {
+    Error::new(
+        sqlstate::CANNOT_CONNECT_NOW,
+        "replication slots are not available while the node starts or stops",
+    )
+}
