@@ -29,6 +29,7 @@ use crate::frame::{Frame, Framer, is_extended};
 use crate::function_call;
 use crate::handshake::Authenticated;
 use crate::registry::Entry;
+use crate::replication::Replication;
 use crate::sink::ClientSink;
 use crate::watched::Watched;
 use crate::wire::Wire;
@@ -51,6 +52,7 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     if gateway.draining() {
         return refuse(&mut sink, &no_new_sessions()).await;
     }
+    let replication = gateway.replication.clone().filter(|_| startup.is_replication);
     let session = Session::open(gateway.node.clone(), startup, entry.pid, entry.secret).await;
     let session = match session {
         Ok(session) => session,
@@ -72,11 +74,14 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
         cancel,
         drain,
         terminate,
+        replication,
         skip_to_sync: false,
     };
-    match connection.run().await {
+    let ended = connection.run().await;
+    let is_stuck = matches!(ended, Err(Closing::Stuck));
+    match ended {
         Ok(()) | Err(Closing::Terminate) => {}
-        Err(Closing::Quiet) => connection.session.count_abnormal_end(None),
+        Err(Closing::Quiet | Closing::Stuck) => connection.session.count_abnormal_end(None),
         Err(Closing::Fatal(error)) => {
             connection.session.count_abnormal_end(Some(&error));
             connection.sink.out.error(ErrorSeverity::Fatal, &error);
@@ -88,7 +93,9 @@ pub async fn serve(gateway: &Gateway, client: Authenticated) {
     // Roll back before the client sees the end of the connection, so that its next connection finds no locks of this
     // one.
     session.close().await;
-    sink.shutdown().await;
+    if !is_stuck {
+        sink.shutdown().await;
+    }
     drop(entry);
 }
 
@@ -115,6 +122,8 @@ enum Closing {
     Terminate,
     /// The client has disconnected.
     Quiet,
+    /// The client does not read, so nothing more is written.
+    Stuck,
     /// The server ends it and sends this error.
     Fatal(Error),
 }
@@ -154,6 +163,9 @@ macro_rules! watched {
     }};
 }
 
+// It uses the macro.
+mod command;
+
 struct Connection<'a, R, W> {
     gateway: &'a Gateway,
     reader: R,
@@ -167,6 +179,8 @@ struct Connection<'a, R, W> {
     cancel: CancelHandle,
     drain: Watched<'a>,
     terminate: Watched<'a>,
+    /// Only a replication connection has it.
+    replication: Option<Arc<dyn Replication>>,
     /// After an error in the extended protocol, all messages up to Sync are ignored.
     skip_to_sync: bool,
 }
@@ -278,6 +292,9 @@ where
     }
 
     async fn simple(&mut self, sql: &str) -> Result<(), Closing> {
+        if let Some(replication) = self.replication.clone().filter(|it| it.is_command(sql)) {
+            return Box::pin(self.command(replication, sql)).await;
+        }
         self.sink.describe_rows = true;
         let mut done = watched!(self, self.session.simple(sql, &mut self.sink));
         while let Ok(Completion::CopyIn) = done {

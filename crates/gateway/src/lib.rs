@@ -12,6 +12,7 @@ mod handshake;
 mod out;
 mod password_login;
 mod registry;
+pub mod replication;
 mod routine;
 mod sink;
 mod startup;
@@ -62,6 +63,7 @@ impl Default for Config {
 pub struct Gateway {
     node: Arc<exec::Node>,
     config: Config,
+    replication: Option<Arc<dyn replication::Replication>>,
     registry: Registry,
     pending: Pending,
     throttle: Throttle,
@@ -80,6 +82,7 @@ impl Gateway {
         Gateway {
             node,
             config,
+            replication: None,
             registry,
             pending,
             throttle: Throttle::default(),
@@ -87,6 +90,11 @@ impl Gateway {
             drain: CancellationToken::new(),
             terminate: CancellationToken::new(),
         }
+    }
+
+    /// Sets who runs the commands of replication connections.
+    pub fn with_replication(self, replication: Arc<dyn replication::Replication>) -> Gateway {
+        Gateway { replication: Some(replication), ..self }
     }
 
     /// Serves one connection to its end.

@@ -214,6 +214,11 @@ impl Out {
         });
     }
 
+    /// CopyBothResponse, in the text format and without columns.
+    pub fn copy_both_response(&mut self) {
+        self.buf.put_slice(b"W\0\0\0\x07\0\0\0");
+    }
+
     /// CopyData.
     pub fn copy_data(&mut self, data: &[u8]) {
         self.buf.put_u8(b'd');

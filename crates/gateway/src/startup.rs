@@ -115,10 +115,7 @@ fn startup(body: &[u8], minor: u32) -> Result<Opening> {
         match name {
             "user" => out.user = value.to_owned(),
             "database" => out.database = value.to_owned(),
-            "replication" if !matches!(value, "false" | "off" | "0" | "no") => {
-                return Err(Error::unsupported("replication connection"));
-            }
-            "replication" => {}
+            "replication" => out.is_replication = is_replication(value)?,
             "options" => out.settings.extend(options(value)?),
             _ if name.starts_with("_pq_.") => unknown.push(name.to_owned()),
             _ => out.settings.push((name.to_owned(), value.to_owned())),
@@ -133,6 +130,19 @@ fn startup(body: &[u8], minor: u32) -> Result<Opening> {
     }
     let negotiate = (minor > 0 || !unknown.is_empty()).then_some(unknown);
     Ok(Opening::Session { startup: out, negotiate })
+}
+
+fn is_replication(value: &str) -> Result<bool> {
+    match value.to_ascii_lowercase().as_str() {
+        "database" => Ok(true),
+        "false" | "off" | "0" | "no" => Ok(false),
+        "true" | "on" | "1" | "yes" => Err(Error::unsupported("physical replication")
+            .hint("Use replication=database for logical replication, and BACKUP instead of pg_basebackup.")),
+        _ => {
+            let message = format!("invalid value for parameter \"replication\": \"{value}\"");
+            Err(Error::new(sqlstate::INVALID_PARAMETER_VALUE, message))
+        }
+    }
 }
 
 /// Parses `-c name=value`, `-cname=value` and `--name=value`, separated by spaces. A backslash escapes the next
@@ -216,6 +226,8 @@ mod tests {
             (&packet(3 << 16, b"user\0a"), "08P01"),
             (&packet(3 << 16, b"user\0\xff\0\0"), "22021"),
             (&packet(3 << 16, b"database\0a\0\0"), "28000"),
+            (&packet(3 << 16, b"user\0a\0replication\0true\0\0"), "0A000"),
+            (&packet(3 << 16, b"user\0a\0replication\0maybe\0\0"), "22023"),
         ];
         for (bytes, code) in cases {
             let (opening, _) = open(bytes).await;
