@@ -11,7 +11,7 @@ from chaos.cluster import RPC_PORTS, own_host
 
 DESKTOP = {"viewport": {"width": 1280, "height": 800}}
 PHONE = {"viewport": {"width": 375, "height": 740}, "is_mobile": True, "has_touch": True, "color_scheme": "dark"}
-PAGES = ["Nodes", "Ranges", "Hot ranges", "Sessions", "Statements", "Jobs", "Placement"]
+PAGES = ["Nodes", "Ranges", "Hot ranges", "Sessions", "Statements", "Jobs", "Streams", "Placement"]
 
 # A page refreshes every three seconds, and the machine may be busy.
 expect.set_options(timeout=60_000)

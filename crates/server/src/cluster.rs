@@ -37,6 +37,7 @@ pub mod rediscovery;
 pub mod replica_gc;
 pub mod replication;
 mod sizes;
+mod slot_peers;
 mod table_gates;
 mod traced_requests;
 pub mod txn_status;

@@ -19,6 +19,7 @@ mod recent;
 mod request;
 mod sessions;
 mod statements;
+mod streams;
 mod units;
 
 use std::sync::Arc;
@@ -64,6 +65,8 @@ pub struct Parts {
     pub sql: Arc<exec::Node>,
     /// Checks logins.
     pub gateway: Arc<Gateway>,
+    /// The replication slots.
+    pub publisher: Arc<publisher::Service>,
     /// The ranges, and the other nodes.
     pub ranges: RangeStatuses,
     /// The waits for row locks in the ranges that this node leads.
@@ -156,6 +159,7 @@ impl Visit<'_> {
             Page::Sessions => sessions::page(self).await,
             Page::Statements => statements::page(self).await,
             Page::Jobs => jobs::page(self).await,
+            Page::Streams => streams::page(self).await,
             Page::Placement => ranges::decisions(self).await,
         }
     }

@@ -35,6 +35,8 @@ pub struct Running {
     pub alive: Box<dyn Fn() -> bool + Send + Sync>,
     /// Says why clients should go to another node.
     pub ready: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
+    /// Renders the series that come and go, which the registry cannot have.
+    pub series: Box<dyn Fn() -> String + Send + Sync>,
     /// Answers all other paths.
     pub pages: Router,
 }
@@ -158,7 +160,9 @@ async fn metrics(State(health): State<Arc<Health>>) -> impl IntoResponse {
     let ready = health.metrics.gauge("node_ready", &[], "1 while /readyz says that the node is ready.");
     ready.set(health.ready().is_ok().into());
     health.gauges.lock().iter().for_each(|update| update());
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], health.metrics.render())
+    let mut page = health.metrics.render();
+    page.extend(health.running.get().map(|running| (running.series)()));
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page)
 }
 
 async fn page(State(health): State<Arc<Health>>, request: Request) -> Response {

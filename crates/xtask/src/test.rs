@@ -20,6 +20,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "backup/test_restore.py",
     "backup/test_released.py",
     "streams/test_postgres_subscribes.py::test_copy_changes_and_refresh",
+    "streams/test_slots.py::test_get_peek_and_their_limits",
     "schema/test_transactions.py",
     "schema/test_kinds.py::test_common",
 ];

@@ -59,6 +59,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("backup", 9),
     ("row-ttl", 9),
     ("change-streams", 9),
+    ("publisher", 10),
     ("server", 11),
     ("holdfast", 12),
     ("sim", 12),
@@ -100,6 +101,7 @@ const SQL_LAYER: &[&str] = &[
     "router",
     "jobs",
     "backup",
+    "publisher",
     "row-ttl",
     "change-streams",
 ];

@@ -118,6 +118,11 @@ pub fn optional(value: Option<impl std::fmt::Display>) -> Html {
     value.map(text).unwrap_or_default()
 }
 
+/// A second line in a cell, or nothing.
+pub fn small(line: Option<impl std::fmt::Display>) -> Html {
+    line.map(|line| html!("<small>{}</small>", line)).unwrap_or_default()
+}
+
 /// A statement or a key, cut to this many bytes.
 pub fn code(value: &str, bytes_max: usize) -> Html {
     let (shown, rest) = value.split_at(value.floor_char_boundary(bytes_max));

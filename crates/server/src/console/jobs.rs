@@ -4,7 +4,7 @@ use exec::jobs::{JobState, ListedJob};
 use exec::to_postgres;
 
 use super::html::Column::{Long, Number, Word};
-use super::html::{Html, Tone, code, optional, table, text};
+use super::html::{Html, Tone, code, optional, small, table, text};
 use super::layout::{note, paged, warning};
 use super::{Visit, units};
 
@@ -124,8 +124,4 @@ async fn schedules(visit: &Visit<'_>) -> Html {
         Number("Next run (UTC)"),
     ];
     table(columns, rows, "")
-}
-
-fn small(line: Option<impl std::fmt::Display>) -> Html {
-    line.map(|line| html!("<small>{}</small>", line)).unwrap_or_default()
 }

@@ -19,18 +19,20 @@ pub enum Page {
     Sessions,
     Statements,
     Jobs,
+    Streams,
     Placement,
 }
 
 impl Page {
     /// In the order of the menu.
-    pub const ALL: [Page; 7] = [
+    pub const ALL: [Page; 8] = [
         Page::Nodes,
         Page::Ranges,
         Page::HotRanges,
         Page::Sessions,
         Page::Statements,
         Page::Jobs,
+        Page::Streams,
         Page::Placement,
     ];
 
@@ -46,6 +48,7 @@ impl Page {
             Page::Sessions => ("/sessions", "Sessions"),
             Page::Statements => ("/statements", "Statements"),
             Page::Jobs => ("/jobs", "Jobs"),
+            Page::Streams => ("/streams", "Streams"),
             Page::Placement => ("/placement", "Placement"),
         }
     }
@@ -56,6 +59,7 @@ impl Page {
             Page::Sessions => "pg_stat_activity",
             Page::Statements => "pg_stat_statements",
             Page::Jobs => "holdfast_jobs",
+            Page::Streams => "pg_replication_slots",
             _ if observer.sees_cluster() => return None,
             _ => {
                 return Some(

@@ -655,11 +655,15 @@ impl Start {
             security: self.config.security.clone(),
             secret: identity.cluster,
         };
-        let gateway = Arc::new(Gateway::new(node.clone(), limits, self.env.rng().child()));
+        let publisher = publisher::Service::new(node.clone(), Arc::new(peers.clone()), identity.cluster);
+        self.spawn_until_stop("replication slots", publisher.clone().keep());
+        let gateway = Gateway::new(node.clone(), limits, self.env.rng().child());
+        let gateway = Arc::new(gateway.with_replication(publisher.clone()));
         self.health.add_gauges(health::node_gauges(&status, &self.engines, &gateway, &memory, &self.metrics));
         let pages = console::router(console::Parts {
             sql: node.clone(),
             gateway: gateway.clone(),
+            publisher: publisher.clone(),
             ranges: status.clone(),
             waits: waits.clone(),
         });
@@ -738,6 +742,7 @@ impl Start {
         self.health.set_running(http::Running {
             alive: Box::new(move || failure.borrow().is_none()),
             ready: Box::new(move || readiness.check()),
+            series: Box::new(move || publisher.metrics()),
             pages,
         });
 
