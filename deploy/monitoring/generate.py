@@ -100,6 +100,11 @@ SQL = [
     Panel("Logins", "ops", "Many accepted logins mean that clients use no connection pool.", {"{{outcome}}": total("holdfast_sql_logins_total", "outcome")}),
     QUERY_MEMORY,
     Panel("Slow statements", "ops", "Statements that took at least log_min_duration_statement. The log has their plans.", {NODE: rate("holdfast_sql_slow_statements_total")}),
+    Panel("Lag of change streams", "s", "The age of the position from which each consumer goes on.", {
+        "slot {{slot}}": "max by (slot) (holdfast_replication_slot_lag_seconds)",
+        "subscriptions": "max(holdfast_subscription_lag_seconds)",
+        "changefeeds": "max(holdfast_changefeed_lag_seconds)",
+    }),
 ]
 
 RANGES = [

@@ -184,6 +184,36 @@ spec:
           annotations:
             summary: "An expired row should have been deleted {{ $value | humanizeDuration }} ago."
             runbook_url: docs/operate/runbooks/row-ttl.md
+    - name: holdfast-streams
+      rules:
+        - alert: HoldfastSlotBehind
+          expr: max by (namespace, job, slot) (holdfast_replication_slot_lag_seconds) > 3600
+          labels:
+            severity: warning
+          annotations:
+            summary: "The replication slot {{ $labels.slot }} is {{ $value | humanizeDuration }} behind."
+            runbook_url: docs/operate/runbooks/streams.md
+        - alert: HoldfastSlotLost
+          expr: max by (namespace, job, slot) (holdfast_replication_slot_state{state="lost"}) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "The replication slot {{ $labels.slot }} is lost, and its consumer gets no changes."
+            runbook_url: docs/operate/runbooks/streams.md
+        - alert: HoldfastSubscriptionBehind
+          expr: max by (namespace, job) (holdfast_subscription_lag_seconds) > 3600
+          labels:
+            severity: warning
+          annotations:
+            summary: "A subscription is {{ $value | humanizeDuration }} behind its publisher."
+            runbook_url: docs/operate/runbooks/streams.md
+        - alert: HoldfastChangefeedBehind
+          expr: max by (namespace, job) (holdfast_changefeed_lag_seconds) > 3600
+          labels:
+            severity: warning
+          annotations:
+            summary: "A changefeed is {{ $value | humanizeDuration }} behind."
+            runbook_url: docs/operate/runbooks/streams.md
     - name: holdfast-security
       rules:
         # cert-manager renews a certificate of 90 days when 30 are left.

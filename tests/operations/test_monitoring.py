@@ -29,8 +29,9 @@ def page(tmp_path_factory):
     directory = tmp_path_factory.mktemp("monitoring")
     node = Node(directory / "node", certs=make_certs(directory / "certs"), flags=["--audit-file", str(directory / "audit"), "--process-bytes", str(GIB)])
     try:
+        psql(node.url(), "-c", "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         # Some background tasks register their metrics when they begin.
-        eventually(lambda: all(name in node.get("/metrics") for name in ("gc_versions_total", "audit_file_failures_total")))
+        eventually(lambda: all(name in node.get("/metrics") for name in ("gc_versions_total", "audit_file_failures_total", "replication_slot_state")))
         return node.get("/metrics")
     finally:
         node.kill()
@@ -148,6 +149,10 @@ CASES = [
     ("BackupOverdue", "holdfast_backup_overdue_seconds", "0x20 60+60x9", "0x19 60+60x10", {"holdfast_backup_age_seconds": f"{DAY}x30"}),
     ("BackupChainDamaged", "holdfast_backup_damaged_chains", "1x20 0x9", "0x29 1", {}),
     ("RowTtlOverdue", "holdfast_row_ttl_overdue_seconds", "0+60x30", "3000+60x30", {"holdfast_row_ttl_oldest_expired_age_seconds": f"{DAY}x30"}),
+    ("SlotBehind", 'holdfast_replication_slot_lag_seconds{slot="s"}', "0+60x30", "3000+60x30", {}),
+    ("SlotLost", 'holdfast_replication_slot_state{slot="s", state="lost"}', "0x30", "0x29 1", {'holdfast_replication_slot_state{slot="t", state="active"}': "1x30"}),
+    ("SubscriptionBehind", "holdfast_subscription_lag_seconds", "0+60x30", "3000+60x30", {}),
+    ("ChangefeedBehind", "holdfast_changefeed_lag_seconds", "0+60x30", "3000+60x30", {}),
     ("CertificateExpiresSoon", 'holdfast_certificate_expiry_timestamp_seconds{certificate="ca"}', f"{29 * DAY}x30", f"{20 * DAY}x30", {}),
     ("CertificateExpires", 'holdfast_certificate_expiry_timestamp_seconds{certificate="node"}', f"{4 * DAY}x30", f"{2 * DAY}x30", {}),
     ("SecurityFilesUnusable", 'holdfast_security_files_unusable{files="rules"}', "0x28 1 1", "1x30", {}),
