@@ -85,7 +85,9 @@ impl Run {
             return Ok(job);
         }
         if let Ok(outcome) = result {
-            job.result = outcome.result.clone();
+            if !outcome.result.is_empty() {
+                job.result = outcome.result.clone();
+            }
             job.warnings.extend(outcome.warnings.iter().map(Problem::from));
         }
         (job.ended, job.claim) = (Some(now), Claim::default());

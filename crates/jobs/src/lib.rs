@@ -10,6 +10,7 @@
 //! This crate does not know what a job does: each kind of job brings a [`Worker`], and a [`Planner`] if it has schedules.
 
 mod claims;
+mod continuous;
 mod control;
 mod ending;
 mod error;
@@ -36,6 +37,7 @@ use proto::BoxFuture;
 use tokio::sync::watch;
 use txn::{Coordinator, Transaction, TxnOptions};
 
+pub use continuous::Progress;
 pub use control::Action;
 pub use error::{Error, Problem, Result};
 pub use owned::OwnedSchedule;
@@ -72,6 +74,8 @@ pub struct Jobs {
     changed: watch::Sender<()>,
     /// The schedules as the runner has last read them.
     known_schedules: watch::Sender<Vec<Schedule>>,
+    /// The same for the jobs that have not ended.
+    known_jobs: watch::Sender<Vec<JobStatus>>,
 }
 
 impl Jobs {
@@ -84,6 +88,7 @@ impl Jobs {
             peers: OnceLock::new(),
             changed: watch::Sender::new(()),
             known_schedules: watch::Sender::new(Vec::new()),
+            known_jobs: watch::Sender::new(Vec::new()),
         })
     }
 

@@ -236,7 +236,7 @@ impl Saver {
     }
 
     /// The record of the job, with a note that it has made progress.
-    async fn advanced(&self, txn: &mut Transaction) -> txn::Result<Job> {
+    pub(crate) async fn advanced(&self, txn: &mut Transaction) -> txn::Result<Job> {
         let mut job = held_job(txn, self.job, self.holder).await?;
         job.progress_at = self.jobs.now().await?;
         job.claim.forget_failures();

@@ -299,6 +299,7 @@ impl Runner {
         let age = live.protected(now).map_or(0, |oldest| now.wall.saturating_sub(oldest.wall));
         let help = "Age of the oldest timestamp that a job or schedule protects from garbage collection.";
         metrics.float_gauge("jobs_protected_age_seconds", &[], help).set(age as f64 / 1e9);
+        self.jobs.known_jobs.send_replace(live.jobs.values().map(|job| job.status(live)).collect());
         if *self.jobs.known_schedules.borrow() != live.schedules {
             self.jobs.known_schedules.send_replace(live.schedules.clone());
         }

@@ -79,7 +79,9 @@ pub struct JobStatus {
     pub node: Option<NodeId>,
     /// The schedule that has started it.
     pub schedule: Option<ScheduleId>,
-    /// [`crate::Outcome::result`], if it has succeeded.
+    /// What it keeps from garbage collection, until that is overdue (J6).
+    pub protected: Option<Timestamp>,
+    /// [`crate::Outcome::result`], if it has succeeded; or the last [`crate::Progress::result`].
     pub result: Bytes,
 }
 
@@ -246,6 +248,7 @@ impl Job {
             warnings: self.warnings.iter().map(Into::into).collect(),
             node: self.claim.holder.map(|holder| holder.node),
             schedule: self.schedule,
+            protected: self.protected,
             result: self.result.clone(),
         }
     }
