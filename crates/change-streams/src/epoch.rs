@@ -16,6 +16,9 @@ pub trait Selection: Send + Sync + 'static {
     /// The tables that are followed while this catalog holds. They [can be streamed](is_streamable). A partitioned one
     /// does not stand for its partitions: only its TRUNCATE is seen.
     fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>>;
+
+    /// Learns of each commit of DDL once and in order, before the reader hands out any event of that time.
+    fn note_catalog(&self, _commit_ts: Timestamp, _catalog: &Arc<Snapshot>) {}
 }
 
 /// All tables of the database that can be streamed.

@@ -18,8 +18,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The message of a stream whose next versions were collected.
 const LOST: &str = "the history that the change stream needs is no longer stored";
 
-/// What one reader reads with.
-pub(crate) struct History {
+/// What one reader reads with. Its consumer may have another, for the rows of a snapshot.
+pub struct History {
     pub node: Arc<exec::Node>,
     pub memory: Account,
     /// Why the last read has to be tried again.

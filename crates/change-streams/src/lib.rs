@@ -24,6 +24,6 @@ pub use catalog::streams::Lsn;
 pub use catalog::streams::notes::Message;
 pub use epoch::{AllTables, Selection, is_streamable};
 pub use event::{Cause, Commit, Event, Row, RowChange};
-pub use history::is_history_lost;
+pub use history::{History, is_history_lost};
 pub use reader::{DELAY, Reader, ReaderOptions};
 pub use table::Table;

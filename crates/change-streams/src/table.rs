@@ -59,6 +59,14 @@ impl Table {
         self.decoder.decode(key.as_bytes(), value, &mut row).map(|()| row)
     }
 
+    /// The key of a row in its primary index.
+    ///
+    /// # Errors
+    /// If no row can have these values.
+    pub fn key_of(&self, row: &Row) -> Result<Key> {
+        self.layout.primary.encode_key(row).map(Key::from)
+    }
+
     /// The secondary indexes that a consumer would check for each row.
     fn checked_indexes(&self) -> impl Iterator<Item = &IndexLayout> {
         let is_exclusion = |index: &IndexLayout| self.descriptor.indexes[index.position].is_exclusion();

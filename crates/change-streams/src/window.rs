@@ -116,6 +116,7 @@ impl Frontier {
             }
             let catalog = history.catalog(commit_ts).await?;
             if !differs_in_temporary_objects_only(&previous, &catalog) {
+                self.selection.note_catalog(commit_ts, &catalog);
                 let tables = self.selection.tables(&catalog, self.database);
                 let epoch = Epoch::new(commit_ts, catalog.clone(), tables);
                 members += epoch.len();
