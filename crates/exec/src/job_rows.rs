@@ -6,12 +6,13 @@
 use ::jobs::{JobStatus, ScheduleStatus};
 use base::Timestamp;
 use catalog::system_tables::statistics::HOLDFAST_SCHEDULES;
-use datum::Type::{Float8, Int8, Numeric, Text, TimestampTz};
+use datum::Type::{Bytea, Float8, Int8, Numeric, Text, TimestampTz};
 use datum::{Datum, Error, Type};
 use sql::statement::JobCommand;
 
 use crate::api::Field;
 use crate::backups::{BackedUpObject, Connection, FullBackup, HistoryEvent, Totals};
+use crate::changefeeds::FeedStatus;
 use crate::time::{to_numeric, to_postgres};
 
 pub(crate) type Row = Vec<Datum>;
@@ -41,6 +42,24 @@ const JOB: Columns = &[
     ("coordinator_id", Int8),
     ("schedule_id", Int8),
     ("warning", Text),
+];
+const FEED_MESSAGE: Columns = &[("table", Text), ("key", Bytea), ("value", Bytea)];
+const FEED: Columns = &[
+    ("job_id", Int8),
+    ("description", Text),
+    ("user_name", Text),
+    ("status", Text),
+    ("running_status", Text),
+    ("created", TimestampTz),
+    ("finished", TimestampTz),
+    ("high_water_timestamp", Numeric),
+    ("readable_high_water_timestamptz", TimestampTz),
+    ("error", Text),
+    ("sink_uri", Text),
+    ("full_table_names", Type::Array(&Text)),
+    ("topics", Text),
+    ("format", Text),
+    ("coordinator_id", Int8),
 ];
 const NEW_SCHEDULE: Columns = &[
     ("schedule_id", Int8),
@@ -84,6 +103,9 @@ pub(crate) fn fields(command: &JobCommand) -> Option<Vec<Field>> {
     let columns = match command {
         C::Backup { detached: true, .. } | C::Restore { detached: true, .. } => DETACHED,
         C::Backup { .. } | C::Restore { .. } => FINISHED,
+        C::Changefeed { has_sink: true, .. } => DETACHED,
+        C::Changefeed { has_sink: false, .. } => FEED_MESSAGE,
+        C::ShowChangefeeds => FEED,
         C::CreateSchedule { .. } => NEW_SCHEDULE,
         C::ShowJobs | C::ShowJob { .. } => JOB,
         C::ShowSchedules | C::ShowBackupSchedules | C::ShowSchedule => {
@@ -157,6 +179,27 @@ pub(crate) fn job(job: &JobStatus) -> Row {
         optional(job.node, |node| int8(node.0)),
         optional(job.schedule, |schedule| int8(schedule.0)),
         optional(warnings, Datum::text),
+    ]
+}
+
+pub(crate) fn feed(feed: &FeedStatus) -> Row {
+    let job = &feed.job;
+    vec![
+        int8(job.id.0),
+        Datum::text(&job.description),
+        Datum::text(&job.user),
+        Datum::text(job.state.name()),
+        optional(job.activity.as_ref(), Datum::text),
+        rounded_down(job.created),
+        optional(job.ended, rounded_down),
+        optional(feed.high_water, to_numeric),
+        optional(feed.high_water, rounded_down),
+        optional(job.error.as_ref().map(problem), Datum::text),
+        optional(feed.sink.as_ref(), Datum::text),
+        optional(feed.tables.as_ref(), |names| Datum::array(Text, names.iter().map(Datum::text).collect())),
+        optional(feed.topics.as_ref(), |topics| Datum::text(topics.join(","))),
+        Datum::text("json"),
+        optional(job.node, |node| int8(node.0)),
     ]
 }
 

@@ -48,6 +48,7 @@ pub mod build_jobs;
 mod builds;
 mod builtins;
 pub mod cancel;
+pub mod changefeeds;
 mod conflict;
 mod copy;
 pub mod counters;

@@ -19,6 +19,7 @@ use txn::Coordinator;
 use crate::advisory::{Claims, Manager};
 use crate::backups::Backups;
 use crate::cancel::Reason;
+use crate::changefeeds::Changefeeds;
 use crate::destinations::Destinations;
 use crate::gateways::Gateways;
 use crate::hot_rows::HotRows;
@@ -134,6 +135,7 @@ pub struct Node {
     pub durable_jobs: Arc<::jobs::Jobs>,
     pub(crate) backups: OnceLock<Weak<dyn Backups>>,
     pub(crate) publisher: OnceLock<Weak<dyn crate::publisher::Publisher>>,
+    pub(crate) changefeeds: OnceLock<Weak<dyn Changefeeds>>,
     /// It takes part in the jobs of schema changes, so its sessions may start them.
     pub(crate) runs_builds: AtomicBool,
     pub(crate) barriers: Arc<StoredBarriers>,
@@ -246,6 +248,7 @@ impl Node {
             backups: OnceLock::new(),
             publisher: OnceLock::new(),
             runs_builds: AtomicBool::new(false),
+            changefeeds: OnceLock::new(),
             is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
             barriers,
@@ -333,13 +336,26 @@ impl Node {
         })
     }
 
-    /// Ends the sessions that wait for a job, now and later. A drain waits for all other statements.
+    /// Ends the sessions that wait for a job or read a changefeed, now and later. A drain waits for all other statements.
     pub fn begin_drain(&self) {
         self.is_draining.send_replace(true);
     }
 
     pub(crate) fn is_draining(&self) -> bool {
         *self.is_draining.borrow()
+    }
+
+    /// Runs work that may have no end. Fails with 57P01 once the drain has begun.
+    pub(crate) async fn until_drain<T>(
+        &self,
+        work: impl Future<Output = datum::Result<T>>,
+    ) -> datum::Result<T> {
+        let code = datum::error::sqlstate::ADMIN_SHUTDOWN;
+        tokio::select! {
+            biased;
+            () = self.draining() => Err(datum::Error::new(code, "terminating connection because the node stops")),
+            done = work => done,
+        }
     }
 
     /// Resolves once the drain has begun.

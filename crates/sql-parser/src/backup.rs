@@ -74,6 +74,9 @@ impl Parser<'_> {
             return Err(error.at(self.pos() as usize));
         }
         self.expect(K::FOR)?;
+        if self.is_word(0, "changefeed") {
+            return Err(Error::unsupported("a schedule of changefeeds"));
+        }
         self.expect_word("backup")?;
         let targets = self.targets(false)?;
         self.expect(K::INTO)?;
@@ -162,7 +165,7 @@ impl Parser<'_> {
         self.list(table).map(Targets::Tables)
     }
 
-    fn table_parts(&mut self) -> Result<Vec<String>> {
+    pub(super) fn table_parts(&mut self) -> Result<Vec<String>> {
         let pos = self.pos() as usize;
         let name = self.qname();
         if name.is_err() && self.is_op("*") {

@@ -21,10 +21,11 @@ impl Parser<'_> {
     /// One of these statements, if the next words begin one.
     pub(super) fn job_statement(&mut self) -> Result<Option<Statement>> {
         let mut operands = Vec::new();
-        let command = match self.kw() {
-            K::SHOW => self.show_jobs(&mut operands)?,
-            K::CREATE => self.create_for_jobs(&mut operands)?,
-            _ => self.job_command(&mut operands)?,
+        let command = match (self.changefeed_command(&mut operands)?, self.kw()) {
+            (Some(command), _) => Some(command),
+            (None, K::SHOW) => self.show_jobs(&mut operands)?,
+            (None, K::CREATE) => self.create_for_jobs(&mut operands)?,
+            (None, _) => self.job_command(&mut operands)?,
         };
         Ok(command.map(|command| Statement::Job(Box::new(JobStatement { command, operands }))))
     }
@@ -152,13 +153,15 @@ impl Parser<'_> {
     /// A time is any expression. Other values are followed by words such as IN, so they are constants, parameters or
     /// expressions in parentheses, with the casts that drivers add.
     pub(super) fn operand(&mut self, argument: Argument) -> Result<Operand> {
-        use Argument::{AsOf, FirstRun, IntoDatabase, Name, NewDatabase, Retention, Schedule};
+        use Argument::{
+            AsOf, Cursor, EndTime, FirstRun, IntoDatabase, Name, NewDatabase, Retention, Schedule,
+        };
         let first = self.peek();
         let is_value = self.is_string()
             || self.is(K::CAST)
             || matches!(first.tok, Tok::Param | Tok::Integer | Tok::Punct(b'('));
         let value = match argument {
-            AsOf | Retention | FirstRun => self.expr()?,
+            AsOf | Cursor | EndTime | Retention | FirstRun => self.expr()?,
             _ if is_value => self.prefix()?,
             Schedule | Name | NewDatabase | IntoDatabase => {
                 Expr { kind: ExprKind::String(self.col_id()?.text.as_str().into()), pos: first.pos }

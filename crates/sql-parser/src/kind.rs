@@ -82,6 +82,7 @@ impl StatementKind {
                 | Fetch
                 | Move
                 | Utility(_)
+                | Job("CREATE CHANGEFEED" | "EXPERIMENTAL CHANGEFEED")
         )
     }
 

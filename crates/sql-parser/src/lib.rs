@@ -13,6 +13,7 @@
 
 pub mod ast;
 mod backup;
+mod changefeed;
 pub mod clause;
 mod copy;
 mod cursor;

@@ -1,4 +1,4 @@
-//! Secrets that the grammar knows: keys in the URL of a backup, passphrases, and passwords of roles.
+//! Secrets that the grammar knows: keys in the URL of a backup or a changefeed, passphrases, and passwords of roles.
 //!
 //! [`super::redact`] guesses from words, and takes all constants from a text. That is too much for pg_stat_activity
 //! and for errors, which applications expect as in PostgreSQL. And it is too little for a text that cannot be parsed:
@@ -17,8 +17,11 @@ use super::redact::{by_words, without_constants};
 use super::{Parsed, parse_bytes};
 
 /// How the statements begin that name a store.
-const STORE_STATEMENTS: [&str; 9] = [
+const STORE_STATEMENTS: [&str; 12] = [
     "backup ",
+    "create changefeed ",
+    "experimental changefeed ",
+    "alter changefeed ",
     "restore ",
     "show backup ",
     "show backups ",
@@ -31,10 +34,18 @@ const STORE_STATEMENTS: [&str; 9] = [
 const ROLE_STATEMENTS: [&str; 6] =
     ["create role ", "create user ", "create group ", "alter role ", "alter user ", "alter group "];
 /// Each statement with a secret has one of these words. Other texts need not be cut into tokens.
-const STATEMENT_WORDS: [&str; 5] = ["backup", "restore", "schedule", "external", "password"];
+const STATEMENT_WORDS: [&str; 6] = ["backup", "changefeed", "restore", "schedule", "external", "password"];
 /// A secret follows these wherever they stand: also in a comment, in the body of a routine, or behind a misspelled word.
-const MARKERS: [&str; 5] =
-    ["encryption_pass", "?aws_", "&aws_", "aws_secret_access_key=", "aws_session_token="];
+const MARKERS: [&str; 6] = [
+    "encryption_pass",
+    "webhook_auth_header",
+    "?aws_",
+    "&aws_",
+    "aws_secret_access_key=",
+    "aws_session_token=",
+];
+/// URLs that may have secrets wherever they stand.
+const SCHEMES: [&str; 4] = ["s3://", "kafka://", "webhook-http://", "webhook-https://"];
 /// None of the beginnings above is longer.
 const HEAD_BYTES_MAX: usize = 32;
 
@@ -96,7 +107,7 @@ fn source(text: &str, token: Token) -> &str {
 /// The first bytes of a text from which on secrets may follow.
 #[derive(Clone, Copy, Default)]
 struct Starts {
-    /// One of [`MARKERS`], or a URL of S3 that has more than a bucket and a path.
+    /// One of [`MARKERS`], or a URL of [`SCHEMES`] that has more than a host and a path.
     marker: Option<usize>,
     /// The first value of a statement that names a store.
     store: Option<usize>,
@@ -111,8 +122,9 @@ impl Starts {
             let mut rest = lower[at + scheme.len()..].chars();
             rest.find(|c| c.is_whitespace() || "'?@:".contains(*c)).is_some_and(|c| "?@:".contains(c))
         };
-        let url = lower.match_indices("s3://").find(has_more).map(|(at, _)| at);
-        let marker = MARKERS.iter().filter_map(|marker| lower.find(marker)).chain(url).min();
+        let urls = SCHEMES.iter().filter_map(|scheme| lower.match_indices(*scheme).find(has_more));
+        let marker =
+            MARKERS.iter().filter_map(|marker| lower.find(marker)).chain(urls.map(|(at, _)| at)).min();
         let mut starts = Starts { marker, ..Starts::default() };
         if STATEMENT_WORDS.iter().any(|word| lower.contains(word)) {
             starts.find_in_statements(&lower);
@@ -179,12 +191,12 @@ fn hidden(text: &str, starts: Starts) -> Option<String> {
 fn hidden_operand(operand: &Operand, text: &str) -> Option<String> {
     let written = text.get(operand.place.clone()).unwrap_or_default();
     let is_secret =
-        matches!(operand.argument, Argument::Url | Argument::Passphrase) || written.contains("://");
+        operand.argument == Argument::Url || operand.argument.is_secret() || written.contains("://");
     if !is_secret {
         return None;
     }
     let url = match &operand.value.kind {
-        ExprKind::String(url) if operand.argument != Argument::Passphrase => url,
+        ExprKind::String(url) if !operand.argument.is_secret() => url,
         _ => return Some(without_constants(written)).filter(|hidden| hidden != written),
     };
     let (place, query) = url.split_once('?').map_or((&**url, false), |(place, _)| (place, true));
@@ -230,6 +242,10 @@ mod tests {
             ("SHOW BACKUPS IN ('s3://b' || '?k=hush')", "SHOW BACKUPS IN ('<redacted>' || '<redacted>')"),
             ("RESTORE FROM 'x://b?k=hush' IN $1", "RESTORE FROM 'x://b?<redacted>' IN $1"),
             ("DO $$ BEGIN BACKUP INTO 's3://b?k=hush'; END $$", "DO '<redacted>'"),
+            (
+                "CREATE CHANGEFEED FOR t INTO 'kafka://b?sasl_password=hush' WITH resolved = '1s', webhok = 'hush'",
+                "CREATE CHANGEFEED FOR t INTO 'kafka://b?<redacted>' WITH resolved = '1s', webhok = '<redacted>'",
+            ),
             ("BACKUP 'x://b?k=hush'", "BACKUP <redacted>"),
             ("RESTORE LATEST IN 'x://b?k=hush'", "RESTORE LATEST IN <redacted>"),
             ("ALTER USER a PASSWORD 'hush'", "ALTER USER a PASSWORD '<redacted>'"),
@@ -253,6 +269,7 @@ mod tests {
     fn neither_a_cut_nor_a_missing_character_shows_a_secret() {
         for whole in [
             "SELECT 'é'; BACKUP TABLE t INTO 's3://b/p?AWS_SECRET_ACCESS_KEY=hush' WITH encryption_passphrase = 'hush'",
+            "CREATE CHANGEFEED FOR t INTO 'webhook-https://h/p?token=hush' WITH webhook_auth_header = 'hush'",
             "CREATE EXTERNAL CONNECTION c AS 's3://key:hush@b/p'",
             "DO $$ BEGIN EXECUTE 'SHOW BACKUP LATEST IN ''s3://b?AWS_SESSION_TOKEN=hush'''; END $$",
         ] {

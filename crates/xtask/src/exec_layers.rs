@@ -46,6 +46,7 @@ const MODULES: &Table = &[
             "bounds",
             "builtins",
             "cancel",
+            "changefeeds",
             "conflict",
             "counters",
             "destinations",

@@ -60,7 +60,7 @@ fn class_of(kind: StatementKind, bound: Option<&Bound>) -> Option<Class> {
         (K::Ddl("CREATE ROLE" | "ALTER ROLE" | "DROP ROLE" | "GRANT ROLE" | "REVOKE ROLE"), _)
         | (K::Ddl("GRANT" | "REVOKE" | "ALTER DEFAULT PRIVILEGES" | "REASSIGN OWNED" | "DROP OWNED"), _)
         | (K::Ddl("CREATE POLICY" | "ALTER POLICY" | "DROP POLICY"), _) => Class::Role,
-        (K::Job(tag), _) if tag.starts_with("SHOW") => Class::Read,
+        (K::Job(tag), _) if tag.starts_with("SHOW") || tag == "EXPERIMENTAL CHANGEFEED" => Class::Read,
         (K::Ddl(_) | K::Job(_), _) | (_, Some(Statement::SplitAt { .. } | Statement::Unsplit { .. })) => {
             Class::Ddl
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ::jobs::{Action, JobId, JobStatus, ScheduleId, ScheduleRef};
 use base::Timestamp;
+use catalog::DescriptorId;
 use datum::error::sqlstate;
 use datum::{Datum, Error, EvalContext, Expr, Result, Type};
 use sql::deparse::quote_string;
@@ -15,6 +16,7 @@ use super::as_of::to_timestamp;
 use super::backup_names::{restore_options, scope};
 use crate::api::Severity;
 use crate::backups::{Backup, Caller, Collection, FullBackups, Restore, Schedule, Secret};
+use crate::changefeeds::{FeedRequest, FeedRows};
 use crate::error::from_txn;
 use crate::job_rows::{self, Row};
 use crate::state::StatementSession;
@@ -27,7 +29,11 @@ pub(super) struct JobRequest {
     session: Arc<StatementSession>,
     /// None is NULL.
     values: Vec<(Argument, Datum)>,
+    /// AS OF SYSTEM TIME, or the cursor of a changefeed.
     pub as_of: Option<Timestamp>,
+    end_time: Option<Timestamp>,
+    /// See [`JobStatement::tables`].
+    tables: Vec<DescriptorId>,
     /// See [`Caller::description`].
     description: String,
 }
@@ -35,6 +41,8 @@ pub(super) struct JobRequest {
 /// What the client gets.
 pub(super) enum Reply {
     Rows(Vec<Row>),
+    /// The rows of a changefeed, as they come.
+    Feed(Box<dyn FeedRows>),
     /// The result or the error of this job, when it has one.
     ResultOf(JobId),
     /// The row of this job in SHOW JOBS, when it has ended.
@@ -68,7 +76,7 @@ fn action(control: Control) -> Action {
 /// What a description shows in place of an operand's text, if anything.
 fn described(operand: &Operand, value: &str) -> Option<String> {
     match operand.argument {
-        Argument::Passphrase => Some(quote_string("redacted")),
+        _ if operand.argument.is_secret() => Some(quote_string("redacted")),
         _ if operand.argument == Argument::Url || value.contains("://") => {
             Some(quote_string(&external_storage::redact(value)))
         }
@@ -84,7 +92,7 @@ impl JobRequest {
         parsed: &Parsed,
         params: &[Datum],
     ) -> Result<JobRequest> {
-        let (mut values, mut as_of, mut replacements) = (Vec::new(), None, Vec::new());
+        let (mut values, mut as_of, mut end_time, mut replacements) = (Vec::new(), None, None, Vec::new());
         let eval = EvalContext { params, registers: &[], session: &*session };
         for operand in &statement.operands {
             let (argument, ty) = (operand.argument, operand.value.ty());
@@ -99,16 +107,18 @@ impl JobRequest {
                 return Err(Error::new(sqlstate::NULL_VALUE_NOT_ALLOWED, message));
             }
             let text = datum::text::to_string(&value, ty, &session.format);
-            if text.is_empty() {
+            if text.is_empty() && !matches!(argument, Argument::FeedOption { .. }) {
                 return Err(invalid(format!("{} must not be empty", argument.name())));
             }
             replacements.extend(described(operand, &text).map(|shown| (operand.place.clone(), shown)));
             match argument {
-                Argument::AsOf => as_of = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
+                Argument::EndTime => end_time = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
+                _ if argument.is_moment() => as_of = Some(to_timestamp(value, ty, TimeBound::Exact, &eval)?),
                 _ => values.push((argument, value)),
             }
         }
-        Ok(JobRequest { session, values, as_of, description: parsed.text_with(&replacements) })
+        let (tables, description) = (statement.tables.clone(), parsed.text_with(&replacements));
+        Ok(JobRequest { session, values, as_of, end_time, tables, description })
     }
 
     /// Does what the statement asks for, but waits for no job.
@@ -143,6 +153,18 @@ impl JobRequest {
                 }
                 rows(created.as_slice(), job_rows::new_schedule)
             }
+            C::Changefeed { has_sink: true, options, .. } => started(
+                node.changefeeds()?.create(self.caller(), self.feed(options), self.url()?).await?,
+                true,
+            ),
+            C::Changefeed { options, .. } => Reply::Feed(node.changefeeds()?.open(self.feed(options)).await?),
+            C::ShowChangefeeds => {
+                let all = match self.value(Argument::Job) {
+                    Some(_) => vec![self.job().await?],
+                    None => self.visible_jobs().await?,
+                };
+                rows(&node.changefeeds()?.describe(all).await?, job_rows::feed)
+            }
             C::ControlJob(control) => {
                 jobs.control(self.job_id()?, action(*control)).await.map_err(|error| from_txn(&error))?;
                 done
@@ -167,11 +189,7 @@ impl JobRequest {
                 self.skip_missing(dropped, *if_exists)?;
                 done
             }
-            C::ShowJobs => {
-                let mut all = jobs.list().await.map_err(|error| from_txn(&error))?;
-                all.retain(|job| self.session.sees_work_of(&job.user));
-                rows(&all, job_rows::job)
-            }
+            C::ShowJobs => rows(&self.visible_jobs().await?, job_rows::job),
             C::ShowJob { when_complete: false } => rows(&[self.job().await?], job_rows::job),
             C::ShowJob { when_complete: true } => Reply::StatusWhenComplete(self.job().await?.id),
             C::ShowSchedules => rows(&self.session.schedules().await?, job_rows::schedule),
@@ -197,6 +215,27 @@ impl JobRequest {
     async fn backup(&self, targets: &Targets, revision_history: bool) -> Result<Backup> {
         let scope = scope(&self.session, targets, self.as_of).await?;
         Ok(Backup { scope, into: self.collection()?, revision_history })
+    }
+
+    fn feed(&self, options: &[String]) -> FeedRequest {
+        let value = |at| {
+            [false, true].into_iter().find_map(|is_secret| self.text(Argument::FeedOption { at, is_secret }))
+        };
+        let mut options: Vec<_> =
+            options.iter().enumerate().map(|(at, name)| (name.clone(), value(at))).collect();
+        options.retain(|(name, _)| match name.as_str() {
+            "cursor" => self.as_of.is_none(),
+            "end_time" => self.end_time.is_none(),
+            _ => true,
+        });
+        FeedRequest {
+            rights: self.session.rights.clone(),
+            database: self.session.catalog.database,
+            tables: self.tables.clone(),
+            cursor: self.as_of,
+            end_time: self.end_time,
+            options,
+        }
     }
 
     fn new_schedule(&self, backup: Backup, is_always_full: bool, if_exists: IfExists) -> Result<Schedule> {
@@ -234,6 +273,12 @@ impl JobRequest {
             Timestamp { wall: u64::MAX, .. } => Err(invalid("first_run is out of range")),
             at => Ok(Some(at)),
         }
+    }
+
+    async fn visible_jobs(&self) -> Result<Vec<JobStatus>> {
+        let mut all = self.session.node.durable_jobs.list().await.map_err(|error| from_txn(&error))?;
+        all.retain(|job| self.session.sees_work_of(&job.user));
+        Ok(all)
     }
 
     /// A job of another role does not exist for a role that may not see it.

@@ -16,6 +16,7 @@ use super::Session;
 use super::job_request::{JobRequest, Reply};
 use super::portal::Prepared;
 use crate::api::Severity;
+use crate::changefeeds::FeedRows;
 use crate::error::{denied, from_txn};
 use crate::job_rows::{self, Row};
 use crate::state::{SessionShared, read_only};
@@ -27,6 +28,16 @@ pub(super) enum Outstanding {
     Request,
     /// The job that it waits for.
     Job(JobId),
+}
+
+/// What one of these statements returns.
+pub(super) enum JobRows {
+    Ready(Vec<Row>),
+    Feed(Box<dyn FeedRows>),
+}
+
+fn is_feed_to_client(command: &JobCommand) -> bool {
+    matches!(command, JobCommand::Changefeed { has_sink: false, .. })
 }
 
 /// Shows a wait event until it is dropped.
@@ -52,12 +63,12 @@ impl Session {
         statement: &JobStatement,
         prepared: &Prepared,
         params: &[Datum],
-    ) -> Result<Vec<Row>> {
+    ) -> Result<JobRows> {
         let parsed =
             prepared.parsed.as_ref().ok_or_else(|| Error::internal("an empty statement has a job"))?;
         let command = &statement.command;
         if !command.only_shows() {
-            self.leave_transaction_for(command.tag(), parsed.is_alone())?;
+            self.leave_transaction_for(command, parsed.is_alone())?;
         }
         if self.tx.is_none() {
             // Without a transaction, the node's catalog may be old.
@@ -65,21 +76,25 @@ impl Session {
         }
         self.check_job_command(command)?;
         let request = JobRequest::new(self.statement_session(), statement, parsed, params)?;
-        if let (JobCommand::Backup { .. }, Some(at)) = (command, request.as_of) {
+        if let (JobCommand::Backup { .. } | JobCommand::Changefeed { .. }, Some(at)) =
+            (command, request.as_of)
+        {
             self.refuse_future(at)?;
         }
-        self.outstanding = (!command.only_shows()).then_some(Outstanding::Request);
+        self.outstanding =
+            (!command.only_shows() && !is_feed_to_client(command)).then_some(Outstanding::Request);
         let reply = request.run(command).await;
         self.outstanding = None;
         drop(request);
-        match reply? {
-            Reply::Rows(rows) => Ok(rows),
-            Reply::StatusWhenComplete(id) => Ok(vec![job_rows::job(&self.wait_for_job(id).await?)]),
+        Ok(JobRows::Ready(match reply? {
+            Reply::Rows(rows) => rows,
+            Reply::Feed(feed) => return Ok(JobRows::Feed(feed)),
+            Reply::StatusWhenComplete(id) => vec![job_rows::job(&self.wait_for_job(id).await?)],
             Reply::ResultOf(id) => {
                 let job = self.wait_for_job(id).await?;
-                self.result_of(job).map(|row| vec![row])
+                vec![self.result_of(job)?]
             }
-        }
+        }))
     }
 
     /// The error of one of these statements, with what goes on although the statement has ended.
@@ -97,27 +112,36 @@ impl Session {
     }
 
     /// Returns 25001 unless the statement is alone in its transaction. Then ends what Parse may have begun for others.
-    fn leave_transaction_for(&mut self, what: &str, is_alone_in_text: bool) -> Result<()> {
+    fn leave_transaction_for(&mut self, command: &JobCommand, is_alone_in_text: bool) -> Result<()> {
+        let what = command.tag();
         let refuse = |why: &str| Err(Error::new(sqlstate::ACTIVE_SQL_TRANSACTION, format!("{what} {why}")));
         if self.nesting.depth > 0 {
             return refuse("cannot be executed from a function");
         }
-        if self.is_in_block() || !is_alone_in_text || !self.queue.is_empty() {
+        let too_late = if is_feed_to_client(command) {
+            // Some drivers stream rows only in a block. It must hold nothing, because the feed has no end.
+            "must be the first statement of its transaction"
+        } else if self.is_in_block() || !is_alone_in_text || !self.queue.is_empty() {
             return refuse("cannot run inside a transaction block");
-        }
-        let in_pipeline = "cannot be executed within a pipeline";
+        } else {
+            "cannot be executed within a pipeline"
+        };
         if self.portals.values().any(|portal| portal.sees.is_some()) {
-            return refuse(in_pipeline);
+            return refuse(too_late);
         }
-        self.leave_present(&format!("{what} {in_pipeline}"))?;
+        self.leave_present(&format!("{what} {too_late}"))?;
         self.shared.table_locks.end_transaction();
         Ok(())
     }
 
     fn check_job_command(&mut self, command: &JobCommand) -> Result<()> {
-        let shows_jobs = matches!(command, JobCommand::ShowJobs | JobCommand::ShowJob { .. });
+        let shows_jobs = matches!(
+            command,
+            JobCommand::ShowJobs | JobCommand::ShowJob { .. } | JobCommand::ShowChangefeeds
+        );
         // These show each role what it may see.
         let is_public = shows_jobs
+            || is_feed_to_client(command)
             || matches!(
                 command,
                 JobCommand::ShowSchedules | JobCommand::ShowBackupSchedules | JobCommand::ShowSchedule
@@ -130,6 +154,7 @@ impl Session {
         }
         if self.shared.is_read_only()
             && !command.only_shows()
+            && !is_feed_to_client(command)
             && !matches!(command, JobCommand::Backup { .. })
         {
             return Err(read_only::refused(command.tag()));
@@ -143,15 +168,9 @@ impl Session {
         self.outstanding = (self.nesting.depth == 0).then_some(Outstanding::Job(id));
         let _event = WaitEvent::begin(self.shared.clone());
         let node = self.node.clone();
-        let job = tokio::select! {
-            biased;
-            job = node.durable_jobs.wait(id) => job.map_err(|error| from_txn(&error)),
-            () = node.draining() => {
-                return Err(Error::new(sqlstate::ADMIN_SHUTDOWN, "terminating connection because the node stops"));
-            }
-        };
+        let job = node.until_drain(async { Ok(node.durable_jobs.wait(id).await) }).await?;
         self.outstanding = None;
-        job
+        job.map_err(|error| from_txn(&error))
     }
 
     /// The row or the error of BACKUP or RESTORE.

@@ -119,6 +119,12 @@ impl<'r, 's> Output<'r, 's> {
         self.held.push(batch);
     }
 
+    /// Sends the collected results, and does not leave them in the buffer of the connection.
+    pub async fn send_now(&mut self) -> Result<()> {
+        self.flush().await?;
+        self.sink.flush().await.map_err(client_gone)
+    }
+
     /// Sends the collected results.
     pub async fn flush(&mut self) -> Result<()> {
         if !self.described {

@@ -16,6 +16,7 @@ use datum::{Batch, Datum, Result};
 
 use super::portal::Bound;
 use super::restart::{self, RowLimit};
+use crate::changefeeds::FeedRows;
 use crate::node::Node;
 use crate::operators::kept_rows::{KeptRows, PageCache};
 use crate::operators::{BATCH_ROWS, Cx, Running, StatementState, TxHandle, split};
@@ -32,6 +33,8 @@ pub(super) struct PortalRows {
     pub tag: Tag,
     /// Produces the remaining rows.
     source: Option<Source>,
+    /// The same for a changefeed, which needs no transaction.
+    feed: Option<Box<dyn FeedRows>>,
     /// Rows that are produced but not returned yet.
     ahead: VecDeque<Batch>,
     /// The memory of `ahead`, if these rows were produced before the first one was returned.
@@ -67,6 +70,7 @@ impl PortalRows {
             bound,
             tag,
             source: Some(source),
+            feed: None,
             ahead: VecDeque::new(),
             _memory: None,
             kept: None,
@@ -90,6 +94,7 @@ impl PortalRows {
             bound,
             tag,
             source: None,
+            feed: None,
             ahead: rows,
             _memory: memory,
             kept: None,
@@ -101,12 +106,23 @@ impl PortalRows {
         }
     }
 
+    /// The rows of a changefeed.
+    pub fn of_feed(feed: Box<dyn FeedRows>, bound: Arc<Bound>, tag: Tag) -> PortalRows {
+        PortalRows { feed: Some(feed), ..PortalRows::ready(VecDeque::new(), None, bound, tag) }
+    }
+
+    /// Whether the next rows may take any time, so that the client must get the earlier ones first.
+    pub fn is_feed(&self) -> bool {
+        self.feed.is_some()
+    }
+
     /// The same rows with a position of their own. Only for held portals, whose rows are all produced.
     pub fn fork(&self) -> PortalRows {
         PortalRows {
             bound: self.bound.clone(),
             tag: self.tag,
             source: None,
+            feed: None,
             ahead: self.ahead.clone(),
             _memory: None,
             kept: self.kept.clone(),
@@ -290,6 +306,9 @@ impl PortalRows {
         tx: Option<TxHandle<'_>>,
         node: &Arc<Node>,
     ) -> Result<Option<Batch>> {
+        if let Some(feed) = &mut self.feed {
+            return Box::pin(node.until_drain(feed.next())).await;
+        }
         let Some(Source { running, state }) = &mut self.source else { return Ok(None) };
         let mut tx = tx.ok_or_else(|| datum::Error::internal("a query runs without a transaction"))?;
         // Operators that lock rows lock only as many as are wanted.

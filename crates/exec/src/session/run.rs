@@ -439,12 +439,18 @@ impl Session {
         let Progress::Open(rows) = &mut portal.progress else { return Err(portal.cannot_run()) };
         let may_send = rows.may_send();
         let max = if run.max_rows == 0 { u64::MAX } else { run.max_rows as u64 };
-        let mut given = 0;
+        let (mut given, is_feed) = (0, rows.is_feed());
+        if is_feed {
+            Box::pin(output.send_now()).await?;
+        }
         while let Some(batch) =
             rows.next(max - given, TxHandle::of(&mut self.tx, &mut self.portals), &self.node).await?
         {
             given += batch.len() as u64;
             output.push(batch, may_send).await?;
+            if is_feed {
+                Box::pin(output.send_now()).await?;
+            }
             if given == max {
                 portal.suspend(self.tx.as_mut());
                 return Ok(Completion::Suspended);

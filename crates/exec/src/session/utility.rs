@@ -10,6 +10,7 @@ use sql::plan::Query;
 use sql::statement::{CopyWhat, Discard, Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
 
+use super::jobs::JobRows;
 use super::output::Output;
 use super::portal::{Bound, Portal, Prepared, Progress};
 use super::portal_rows::{PortalRows, Tag};
@@ -103,7 +104,14 @@ impl Session {
                 }
                 Statement::Job(job) => {
                     let (prepared, params) = (portal.prepared.clone(), portal.params.clone());
-                    let rows = crate::dml::erased(self.job_statement(job, &prepared, &params)).await?;
+                    let rows = match crate::dml::erased(self.job_statement(job, &prepared, &params)).await? {
+                        JobRows::Ready(rows) => rows,
+                        JobRows::Feed(feed) => {
+                            let rows = PortalRows::of_feed(feed, bound.clone(), Tag::Plain(tag));
+                            portal.progress = Progress::Open(Box::new(rows));
+                            return Ok(Completion::Suspended);
+                        }
+                    };
                     if bound.fields.is_none() {
                         return done(tag);
                     }

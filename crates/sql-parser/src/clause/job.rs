@@ -25,6 +25,12 @@ pub enum JobCommand {
         is_always_full: bool,
         if_exists: IfExists,
     },
+    /// Each table has one to three parts. `options` are the names behind WITH.
+    Changefeed {
+        tables: Vec<Vec<String>>,
+        has_sink: bool,
+        options: Vec<String>,
+    },
     ControlJob(Control),
     ControlSchedule {
         control: Control,
@@ -39,6 +45,8 @@ pub enum JobCommand {
     ShowJob {
         when_complete: bool,
     },
+    /// With [`Argument::Job`] it shows one.
+    ShowChangefeeds,
     ShowSchedules,
     ShowBackupSchedules,
     ShowSchedule,
@@ -95,7 +103,7 @@ pub enum IfExists {
 /// What a value of such a statement stands for. A statement has at most one of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Argument {
-    /// The URL of a collection of backups.
+    /// The URL of a collection of backups, or of the sink of a changefeed.
     Url,
     /// The option `encryption_passphrase`.
     Passphrase,
@@ -121,6 +129,17 @@ pub enum Argument {
     NewDatabase,
     /// The option `into_db`.
     IntoDatabase,
+    /// The option `cursor`.
+    Cursor,
+    /// The option `end_time`.
+    EndTime,
+    /// Another option of a changefeed.
+    FeedOption {
+        /// Its place among the options.
+        at: usize,
+        /// Its value is never shown.
+        is_secret: bool,
+    },
 }
 
 impl JobCommand {
@@ -130,6 +149,8 @@ impl JobCommand {
             JobCommand::Backup { .. } => "BACKUP",
             JobCommand::Restore { .. } => "RESTORE",
             JobCommand::CreateSchedule { .. } => "CREATE SCHEDULE",
+            JobCommand::Changefeed { has_sink: true, .. } => "CREATE CHANGEFEED",
+            JobCommand::Changefeed { has_sink: false, .. } => "EXPERIMENTAL CHANGEFEED",
             JobCommand::ControlJob(Control::Pause) => "PAUSE JOB",
             JobCommand::ControlJob(Control::Resume) => "RESUME JOB",
             JobCommand::ControlJob(Control::Cancel) => "CANCEL JOB",
@@ -143,6 +164,7 @@ impl JobCommand {
             JobCommand::ShowSchedules | JobCommand::ShowBackupSchedules | JobCommand::ShowSchedule => {
                 "SHOW SCHEDULES"
             }
+            JobCommand::ShowChangefeeds => "SHOW CHANGEFEED JOBS",
             JobCommand::ShowBackups => "SHOW BACKUPS",
             JobCommand::ShowBackup => "SHOW BACKUP",
             JobCommand::ShowHistory { .. } => "SHOW BACKUP HISTORY",
@@ -173,16 +195,27 @@ impl Argument {
             Argument::FirstRun => "first_run",
             Argument::NewDatabase => "new_db_name",
             Argument::IntoDatabase => "into_db",
+            Argument::Cursor => "cursor",
+            Argument::EndTime => "end_time",
+            Argument::FeedOption { .. } => "an option of the changefeed",
         }
+    }
+
+    /// Whether no part of its value is ever shown.
+    pub fn is_secret(self) -> bool {
+        matches!(self, Argument::Passphrase | Argument::FeedOption { is_secret: true, .. })
+    }
+
+    /// Whether its value is written as that of AS OF SYSTEM TIME.
+    pub fn is_moment(self) -> bool {
+        matches!(self, Argument::AsOf | Argument::Cursor | Argument::EndTime)
     }
 
     /// An error about its value. That of a secret loses its texts, because they may quote the value.
     pub fn error(self, error: datum::Error) -> datum::Error {
-        match self {
-            Argument::Url | Argument::Passphrase => {
-                datum::Error::new(error.code(), format!("invalid expression for {}", self.name()))
-            }
-            _ => error,
+        match self == Argument::Url || self.is_secret() {
+            true => datum::Error::new(error.code(), format!("invalid expression for {}", self.name())),
+            false => error,
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Statements about backups, jobs, schedules and external connections: the types of their values.
 
+use catalog::DescriptorId;
+use catalog::access::Privileges;
 use datum::error::sqlstate;
 use datum::{ColumnType, Error, Expr, Result, Type};
 
@@ -8,7 +10,7 @@ use super::coerce::Coercion;
 use super::scope::Clause;
 use super::system_time::TimeBound;
 use crate::parse::ast;
-use crate::statement::{Argument, JobStatement, Operand, Statement};
+use crate::statement::{Argument, JobCommand, JobStatement, Operand, Statement};
 
 impl Binder<'_> {
     pub(super) fn job_statement(&mut self, statement: &ast::JobStatement) -> Result<Statement> {
@@ -19,15 +21,33 @@ impl Binder<'_> {
             operands.push(Operand { argument: *argument, value, place: place.clone() });
         }
         let (command, params) = (statement.command.clone(), self.param_types()?);
-        Ok(Statement::Job(Box::new(JobStatement { command, operands, params })))
+        let tables = match &command {
+            JobCommand::Changefeed { tables, .. } => {
+                tables.iter().map(|parts| self.feed_table(parts)).collect::<Result<_>>()?
+            }
+            _ => Vec::new(),
+        };
+        Ok(Statement::Job(Box::new(JobStatement { command, operands, params, tables })))
+    }
+
+    /// The use is noted for the audit log. The feed itself checks the privileges on all columns.
+    fn feed_table(&mut self, parts: &[String]) -> Result<DescriptorId> {
+        let name: Vec<ast::Name> =
+            parts.iter().map(|part| ast::Name { text: part.as_str().into(), pos: ast::NO_POS }).collect();
+        let id = self.table(&name)?.id;
+        self.note_use(id, Privileges::SELECT);
+        Ok(id)
     }
 
     fn job_operand(&mut self, argument: Argument, written: &ast::Expr) -> Result<Expr> {
-        if argument == Argument::AsOf {
+        if argument.is_moment() {
             return match self.in_clause(Clause::SystemTime, |binder| binder.moment(written))? {
                 (value, TimeBound::Exact) => Ok(value),
-                _ => Err(Error::unsupported("with_min_timestamp or with_max_staleness for a backup")
-                    .at(written.pos as usize)),
+                _ => {
+                    let what = if argument == Argument::AsOf { "backup" } else { "changefeed" };
+                    let refused = format!("with_min_timestamp or with_max_staleness for a {what}");
+                    Err(Error::unsupported(refused).at(written.pos as usize))
+                }
             };
         }
         let value = self.in_clause(Clause::JobOperand, |binder| binder.expr(written))?;

@@ -114,6 +114,7 @@ impl<'a> Compiler<'a> {
             && [1, 3].iter().any(|n| self.is_at(*n, "function") || self.is_at(*n, "procedure"));
         // There, INTO names the store.
         let backs_up = self.is("backup")
+            || self.is("create") && self.is_at(1, "changefeed")
             || self.is("create") && self.is_at(if self.is_at(1, "or") { 3 } else { 1 }, "schedule");
         let (mut text, mut copied, mut into) = (String::new(), start, None);
         let (mut parentheses, mut blocks, mut previous) = (0usize, 0usize, K::IDENT);

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use catalog::DescriptorId;
 use datum::{Expr, Type};
 pub use sql_parser::clause::{Argument, Control, IfExists, JobCommand, TableTarget, Targets};
 
-/// One of these statements. It runs outside of any transaction, so its names are looked up when it runs.
+/// One of these statements. It runs outside of any transaction, so the names of backups are looked up when it runs.
 #[derive(Clone, Debug)]
 pub struct JobStatement {
     /// What it does.
@@ -14,6 +15,8 @@ pub struct JobStatement {
     pub operands: Vec<Operand>,
     /// The types of its parameters.
     pub params: Vec<Type>,
+    /// The tables of a changefeed.
+    pub tables: Vec<DescriptorId>,
 }
 
 /// A value in such a statement.
@@ -22,7 +25,7 @@ pub struct Operand {
     /// What it stands for.
     pub argument: Argument,
     /// It is text, except that a job's id is a bigint, a retention is an interval, a first run may be a timestamptz,
-    /// and AS OF is as [`crate::SystemTime::value`].
+    /// and a [moment](Argument::is_moment) is as [`crate::SystemTime::value`].
     pub value: Expr,
     /// Its bytes in the source text.
     pub place: Range<usize>,
