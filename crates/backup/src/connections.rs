@@ -1,11 +1,14 @@
 //! External connections: names for URLs, so that their keys are typed once and can be changed in one place.
 
+use std::sync::{Arc, Weak};
+
 use base::{NodeId, Span};
 use catalog::keys;
 use datum::error::sqlstate;
 use exec::backups::{Connection, IfExists};
 use external_storage::Location;
-use jobs::{Error, Result, decode, encode};
+use jobs::{Error, JobId, Result, decode, encode};
+use proto::BoxFuture;
 use serde::{Deserialize, Serialize};
 use txn::{ScanOptions, TxnOptions};
 
@@ -14,6 +17,15 @@ use crate::schedule::State;
 use crate::{BACKUP, Service};
 
 const SCHEME: &str = "external://";
+
+/// Changefeeds use connections too, and have further kinds of URLs.
+pub trait ConnectionUser: Send + Sync {
+    /// The kind of a URL, or why it is invalid. `None` if it is of none of the further kinds.
+    fn kind_of(&self, url: &str) -> Option<datum::Result<&'static str>>;
+
+    /// A job that needs this connection.
+    fn job_with<'a>(&'a self, connection: &'a str) -> BoxFuture<'a, Result<Option<JobId>>>;
+}
 
 /// Where backups go, as a statement has named it.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -33,11 +45,11 @@ struct Record {
 }
 
 impl Record {
-    fn location(&self, folder: &str) -> Result<Location> {
+    fn url(&self, folder: &str) -> String {
         let (place, query) = self.url.split_at(self.url.find('?').unwrap_or(self.url.len()));
         match folder {
-            "" => parse(&self.url, self.created_at),
-            _ => parse(&format!("{}/{folder}{query}", place.trim_end_matches('/')), self.created_at),
+            "" => self.url.clone(),
+            _ => format!("{}/{folder}{query}", place.trim_end_matches('/')),
         }
     }
 }
@@ -58,6 +70,34 @@ pub enum Write {
 }
 
 impl Service {
+    /// Sets who else uses connections. Only the first call counts.
+    pub fn share_connections(&self, user: Weak<dyn ConnectionUser>) {
+        self.connection_user.get_or_init(|| user);
+    }
+
+    /// The URL of a folder below a connection, and the node that `nodelocal://self` means in it.
+    ///
+    /// # Errors
+    /// 42704 if there is no such connection.
+    pub async fn connection_url(&self, name: &str, folder: &str) -> Result<(String, NodeId)> {
+        let found = self.records(Span::point(keys::external_connection(name))).await?.pop();
+        let record = found.ok_or_else(|| undefined(name))?;
+        Ok((record.url(folder), record.created_at))
+    }
+
+    fn other_user(&self) -> Option<Arc<dyn ConnectionUser>> {
+        self.connection_user.get().and_then(Weak::upgrade)
+    }
+
+    /// Also checks the URL.
+    fn shown(&self, record: Record) -> Result<Connection> {
+        let (url, kind) = match self.other_user().and_then(|user| user.kind_of(&record.url)) {
+            Some(kind) => (external_storage::redact(&record.url), kind?),
+            None => parse(&record.url, record.created_at).map(|it| (it.to_string(), it.kind()))?,
+        };
+        Ok(Connection { name: record.name, url, kind })
+    }
+
     pub(crate) fn destination(&self, url: &str) -> Result<Destination> {
         let Some((_, rest)) =
             url.split_at_checked(SCHEME.len()).filter(|(it, _)| it.eq_ignore_ascii_case(SCHEME))
@@ -77,8 +117,8 @@ impl Service {
         match destination {
             Destination::Url(location) => Ok(location.clone()),
             Destination::Connection(name, folder) => {
-                let found = self.records(Span::point(keys::external_connection(name))).await?.pop();
-                found.ok_or_else(|| undefined(name))?.location(folder)
+                let (url, created_at) = self.connection_url(name, folder).await?;
+                parse(&url, created_at)
             }
         }
     }
@@ -93,11 +133,8 @@ impl Service {
     }
 
     pub(crate) async fn list_connections(&self) -> Result<Vec<Connection>> {
-        let shown = |record: Record| {
-            let location = record.location("")?;
-            Ok(Connection { name: record.name, url: location.to_string(), kind: location.kind() })
-        };
-        self.records(Span::prefix(keys::external_connection(""))).await?.into_iter().map(shown).collect()
+        let records = self.records(Span::prefix(keys::external_connection(""))).await?;
+        records.into_iter().map(|record| self.shown(record)).collect()
     }
 
     /// Returns whether it has written.
@@ -111,7 +148,7 @@ impl Service {
             ));
         }
         let record = Record { name, url, created_at: self.node().coordinator.node() };
-        record.location("")?;
+        self.shown(record.clone())?;
         let writing = self.node().coordinator.run(TxnOptions::default(), |txn| {
             let record = record.clone();
             Box::pin(async move {
@@ -143,6 +180,12 @@ impl Service {
                     error.detail(format!("Schedule \"{}\" uses it.", schedule.name())),
                 ));
             }
+        }
+        if let Some(user) = self.other_user()
+            && let Some(JobId(job)) = user.job_with(&name).await?
+        {
+            let message = format!("cannot drop external connection \"{name}\" because job {job} uses it");
+            return Err(Error::Failed(datum::Error::new(sqlstate::DEPENDENT_OBJECTS_STILL_EXIST, message)));
         }
         let deleting = self.node().coordinator.run(TxnOptions::default(), |txn| {
             let name = name.clone();

@@ -22,7 +22,7 @@ mod statements;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 pub use backup_files::Limits;
@@ -36,6 +36,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 use txn::{Transaction, TxnOptions};
 
+pub use crate::connections::ConnectionUser;
 use crate::error::OrJobError as _;
 use crate::metrics::Metrics;
 
@@ -65,6 +66,7 @@ pub struct Service {
     selections: PerJob<backing_up::Selection>,
     checks: PerJob<backing_up::ChainCheck>,
     restores: PerJob<restoring::Input>,
+    connection_user: OnceLock<Weak<dyn ConnectionUser>>,
 }
 
 impl Service {
@@ -77,6 +79,7 @@ impl Service {
             selections: PerJob::default(),
             checks: PerJob::default(),
             restores: PerJob::default(),
+            connection_user: OnceLock::new(),
         });
         service.node().set_backups(Arc::<Service>::downgrade(&service));
         service

@@ -102,7 +102,7 @@ fn folder(path: &str) -> Result<String, String> {
 }
 
 /// Undoes percent escapes. A `+` stays: secret keys have it, and none has a space.
-fn decode(text: &str) -> Option<String> {
+pub fn decode(text: &str) -> Option<String> {
     let (mut bytes, mut decoded) = (text.bytes(), Vec::new());
     while let Some(byte) = bytes.next() {
         let mut digit = || char::from(bytes.next()?).to_digit(16);

@@ -3,12 +3,28 @@
 use crate::location::s3::PUBLIC_PARAMETERS;
 
 pub(crate) const HIDDEN: &str = "redacted";
+/// The parameters of the sinks of changefeeds whose values may be shown.
+const PUBLIC_SINK_PARAMETERS: [&str; 9] = [
+    "file_size",
+    "insecure_tls_skip_verify",
+    "partition_format",
+    "sasl_enabled",
+    "sasl_mechanism",
+    "sasl_user",
+    "tls_enabled",
+    "topic_name",
+    "topic_prefix",
+];
 
 /// The text without its secrets. It need not be a valid URL.
 pub fn redact(url: &str) -> String {
     let Some((place, query)) = url.split_once('?') else { return redact_place(url) };
     let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
-        Some((name, value)) if PUBLIC_PARAMETERS.contains(&name) => format!("{name}={}", redact_value(value)),
+        Some((name, value))
+            if PUBLIC_PARAMETERS.contains(&name) || PUBLIC_SINK_PARAMETERS.contains(&name) =>
+        {
+            format!("{name}={}", redact_value(value))
+        }
         Some((name, value)) if is_parameter(name, value) => format!("{name}={HIDDEN}"),
         _ if parameter.is_empty() => String::new(),
         _ => HIDDEN.to_owned(),

@@ -357,6 +357,7 @@ async fn config(env: &Env, settings: &NodeSettings, dir: &DataDir, telemetry: Te
         external_io_dir: settings.external_io_dir.clone(),
         allowed_destinations: settings.allowed_destinations.clone(),
         object_stores: Some(Arc::new(S3Stores::new(env.clone()))),
+        sinks: Some(Arc::new(sink_clients::SinkClients::new(env.clone()))),
         telemetry,
         join: settings.join.clone(),
         bootstrap_expect: settings.bootstrap_expect,

@@ -32,6 +32,8 @@ pub struct Config {
     pub allowed_destinations: Option<exec::Destinations>,
     /// Opens `s3://` URLs.
     pub object_stores: Option<Arc<dyn Stores>>,
+    /// Opens the webhooks and the clusters of Kafka that changefeeds name.
+    pub sinks: Option<Arc<dyn changefeeds::Sinks>>,
     /// The slow-statement log, traces, and the filter of the log.
     pub telemetry: Telemetry,
     /// The address at which other nodes reach this one; `None` means the rpc address.

@@ -435,6 +435,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
         external_io_dir: None,
         allowed_destinations: None,
         object_stores: Some(Arc::new(bucket.clone())),
+        sinks: None,
         telemetry: Default::default(),
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),

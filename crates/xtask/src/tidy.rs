@@ -60,7 +60,9 @@ const LAYERS: &[(&str, u32)] = &[
     ("row-ttl", 9),
     ("change-streams", 9),
     ("publisher", 10),
+    ("changefeeds", 10),
     ("server", 11),
+    ("sink-clients", 11),
     ("holdfast", 12),
     ("sim", 12),
     ("xtask", 99),
@@ -102,6 +104,7 @@ const SQL_LAYER: &[&str] = &[
     "jobs",
     "backup",
     "publisher",
+    "changefeeds",
     "row-ttl",
     "change-streams",
 ];

@@ -617,7 +617,7 @@ impl Start {
     fn start_jobs(&mut self, node: &Arc<exec::Node>, stores: Arc<dyn Stores>, cluster: u128) {
         let backups = backup::Service::new(backup::Parts {
             node: node.clone(),
-            stores,
+            stores: stores.clone(),
             cluster,
             limits: self.config.backup_limits,
             temp_dir: self.config.temp_dir.join("backup"),
@@ -625,6 +625,18 @@ impl Start {
         let measured = Arc::downgrade(&backups);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
         let mut kinds = backups.kinds();
+        let sinks = self.config.sinks.clone();
+        let feeds = changefeeds::Service::new(changefeeds::Parts {
+            node: node.clone(),
+            cluster,
+            backups,
+            stores,
+            sinks,
+        });
+        feeds.add_kinds(&mut kinds);
+        let measured = Arc::downgrade(&feeds);
+        self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
+        self.spawn_until_stop("late changefeeds", feeds.expire());
         let expiry = row_ttl::Service::new(node.clone());
         expiry.add_kinds(&mut kinds);
         let measured = Arc::downgrade(&expiry);

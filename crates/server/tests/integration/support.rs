@@ -70,6 +70,7 @@ pub async fn start(
         external_io_dir: None,
         allowed_destinations: None,
         object_stores: None,
+        sinks: None,
         telemetry: Default::default(),
         advertise_addr: None,
         join: Vec::new(),

@@ -1,0 +1,96 @@
+//! CREATE CHANGEFEED: the changes of tables as JSON messages. docs/internals/changefeeds.md has the invariants F1 to F6.
+//!
+//! ```text
+//!   change_streams::Reader ─┐                                  ┌─► client: rows of a statement
+//!                           ├─► source: messages and positions ┤
+//!   scans ──────────────────┘   (`envelope`, `scan`)           └─► delivery: a job ──► dyn Sink ──► checkpoint
+//! ```
+//! The sink for files is here. Those that open sockets come through [`Sinks`].
+
+mod address;
+mod client;
+mod delivery;
+mod envelope;
+mod files;
+mod json;
+mod options;
+pub mod planted;
+mod progress;
+mod scan;
+mod sink;
+mod source;
+mod spec;
+mod statements;
+mod tables;
+mod units;
+mod watch;
+
+use std::sync::Arc;
+
+use base::Timestamp;
+use datum::error::sqlstate;
+use datum::{Error, Result};
+use external_storage::Stores;
+use jobs::Kinds;
+
+pub use crate::sink::{
+    Batch, ClientOptions, Endpoint, Host, Mechanism, Message, Protocol, Remote, Sasl, Sink, Sinks, Tls,
+};
+use crate::watch::Metrics;
+pub use crate::watch::{Feed, list};
+
+/// The kind of its jobs, as SHOW JOBS names it.
+const KIND: &str = "CHANGEFEED";
+
+/// What a [`Service`] is built from.
+pub struct Parts {
+    /// The SQL layer of this node.
+    pub node: Arc<exec::Node>,
+    /// The id of the cluster.
+    pub cluster: u128,
+    /// It keeps the external connections.
+    pub backups: Arc<backup::Service>,
+    /// Opens the places of files.
+    pub stores: Arc<dyn Stores>,
+    /// Opens webhooks and Kafka.
+    pub sinks: Option<Arc<dyn Sinks>>,
+}
+
+/// Changefeeds at one node: it answers the statements of its sessions, and runs some of the jobs.
+pub struct Service {
+    parts: Parts,
+    metrics: Metrics,
+}
+
+impl Service {
+    /// Makes the service, and gives it to the sessions of the node. The caller runs its [kind](Service::add_kinds) and
+    /// [`Service::expire`].
+    pub fn new(parts: Parts) -> Arc<Service> {
+        let service = Arc::new(Service { metrics: Metrics::new(&parts.node.metrics), parts });
+        service.node().set_changefeeds(Arc::<Service>::downgrade(&service));
+        service.parts.backups.share_connections(Arc::<Service>::downgrade(&service));
+        service
+    }
+
+    /// Adds its kind of job.
+    pub fn add_kinds(self: &Arc<Self>, kinds: &mut Kinds) {
+        kinds.workers.push((KIND, Arc::new(delivery::FeedWorker(self.clone()))));
+    }
+
+    fn node(&self) -> &Arc<exec::Node> {
+        &self.parts.node
+    }
+}
+
+async fn now(node: &exec::Node) -> Result<Timestamp> {
+    node.coordinator.clock().wait_now().await.map_err(|error| to_sql(error.into()))
+}
+
+fn to_sql(error: txn::Error) -> Error {
+    jobs::Error::from(error).into_sql()
+}
+
+#[track_caller]
+fn invalid(message: impl Into<String>) -> Error {
+    Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+}

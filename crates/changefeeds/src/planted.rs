@@ -1,0 +1,14 @@
+//! Planted bugs of changefeeds, which [`base::planted`] explains.
+
+base::planted_bugs! {
+    /// Against F1: a checkpoint is saved before the sink has acknowledged its messages.
+    CheckpointBeforeAck,
+    /// Against F1: a scan that is resumed skips the rest of its table.
+    ResumeSkipsScan,
+    /// Against F2: a feed that goes on inside of a cell skips the rest of it.
+    CursorAtNextCell,
+    /// Against F3: a resolved timestamp is sent before the messages that it covers.
+    ResolvedBeforeRows,
+    /// Against F4: rows that DDL changes, adds or removes are not sent.
+    SchemaChangeWithoutScan,
+}

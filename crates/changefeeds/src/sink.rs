@@ -1,0 +1,199 @@
+//! [`Sink`]: where the messages of a job go. [`Sinks`]: opens those that need the network.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Timestamp;
+use datum::Result;
+use proto::BoxFuture;
+
+/// Takes the messages of one job, one call at a time.
+///
+/// `Ok` is an acknowledgement: the receiver has everything of the call, for each key in order, and does not lose it.
+/// After an error any part may have arrived, or may still arrive. Then the job drops the sink, opens another, and repeats
+/// the call. No error may have a secret.
+pub trait Sink: Send {
+    /// Sends at least one message.
+    fn send<'a>(&'a mut self, batch: Batch<'a>) -> BoxFuture<'a, Result<()>>;
+
+    /// Tells all consumers that they have all changes up to `resolved`. `value` is the JSON that says so.
+    fn resolve<'a>(&'a mut self, resolved: Timestamp, value: &'a [u8]) -> BoxFuture<'a, Result<()>>;
+}
+
+/// Opens webhooks and Kafka. The binary brings real clients, and the simulator its own.
+pub trait Sinks: Send + Sync + 'static {
+    /// CREATE CHANGEFEED calls it too, so that a mistake shows at once. It sends no message.
+    fn open(&self, remote: Remote) -> BoxFuture<'_, Result<Box<dyn Sink>>>;
+}
+
+impl fmt::Debug for dyn Sinks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Sinks")
+    }
+}
+
+/// The change of a row, or the marker of a transaction.
+pub struct Message {
+    /// Its topic.
+    pub topic: Arc<str>,
+    /// Messages of a topic with the same number have the same columns.
+    pub schema_version: u64,
+    /// A JSON array.
+    pub key: Vec<u8>,
+    /// A JSON object on one line. Only messages to Kafka and to the client may have none.
+    pub value: Option<Vec<u8>>,
+}
+
+/// The messages of one call.
+#[derive(Clone, Copy)]
+pub struct Batch<'a> {
+    /// In the order of their commits.
+    pub messages: &'a [Message],
+    /// The timestamp just above the job's checkpoint. No message has a lower one.
+    pub since: Timestamp,
+    /// Higher for each later attempt to run the job.
+    pub attempt: u64,
+    /// The messages that this attempt has sent before with the same `since`.
+    pub offset: u64,
+}
+
+/// A webhook or a cluster of Kafka, as one job uses it.
+pub struct Remote {
+    /// What its URL says.
+    pub endpoint: Endpoint,
+    /// What the options say.
+    pub options: ClientOptions,
+    /// All topics of the feed.
+    pub topics: Vec<String>,
+    pub(crate) node: Arc<exec::Node>,
+}
+
+/// The parts of a URL.
+pub struct Endpoint {
+    /// What is spoken there.
+    pub protocol: Protocol,
+    /// One for a webhook, and at least one for Kafka.
+    pub hosts: Vec<Host>,
+    /// `None` if the connections are not encrypted.
+    pub tls: Option<Tls>,
+}
+
+/// What an [`Endpoint`] speaks.
+pub enum Protocol {
+    /// HTTP.
+    Webhook {
+        /// The path and the query of the requests. It may have a secret.
+        target: String,
+    },
+    /// Kafka's.
+    Kafka {
+        /// The login.
+        sasl: Option<Sasl>,
+    },
+}
+
+/// A server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Host {
+    /// A name, or an address without brackets.
+    pub name: String,
+    /// Its port.
+    pub port: u16,
+}
+
+/// How connections are encrypted. Certificates and keys are in PEM format.
+#[derive(Clone)]
+pub struct Tls {
+    /// `None` means those of the system.
+    pub authorities: Option<Vec<u8>>,
+    /// The client's certificate, and its key.
+    pub identity: Option<(Vec<u8>, Vec<u8>)>,
+    /// If not, any certificate of the server is accepted.
+    pub verifies: bool,
+}
+
+/// A login at Kafka.
+pub struct Sasl {
+    /// Its mechanism.
+    pub mechanism: Mechanism,
+    /// The user.
+    pub user: String,
+    /// The password.
+    pub password: String,
+}
+
+/// A mechanism of SASL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mechanism {
+    /// PLAIN
+    Plain,
+    /// SCRAM-SHA-256
+    ScramSha256,
+    /// SCRAM-SHA-512
+    ScramSha512,
+}
+
+/// The options of a feed that concern its client.
+#[derive(Clone)]
+pub struct ClientOptions {
+    /// The header Authorization of a webhook.
+    pub authorization: Option<String>,
+    /// How long a webhook may take for a request.
+    pub timeout: Duration,
+    /// The name by which Kafka knows the client.
+    pub client_id: String,
+    /// Whether Kafka acknowledges only what all replicas have that are in sync.
+    pub waits_for_replicas: bool,
+    /// Whether batches for Kafka are compressed with gzip.
+    pub compresses: bool,
+}
+
+impl Message {
+    /// About what it takes in memory, and at least what it takes in a sink.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Message>() + self.key.len() + self.value.as_ref().map_or(0, Vec::len)
+    }
+}
+
+impl Remote {
+    /// Call it before each connection, also to a host that a server has named (F6).
+    ///
+    /// # Errors
+    /// 42501 if the operator does not allow it.
+    pub fn check_destination(&self, host: &Host) -> Result<()> {
+        self.node.check_destination(&host.name, host.port)
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name.contains(':') {
+            true => write!(f, "[{}]:{}", self.name, self.port),
+            false => write!(f, "{}:{}", self.name, self.port),
+        }
+    }
+}
+
+impl Mechanism {
+    /// Its name in URLs and in the protocol.
+    pub fn name(self) -> &'static str {
+        match self {
+            Mechanism::Plain => "PLAIN",
+            Mechanism::ScramSha256 => "SCRAM-SHA-256",
+            Mechanism::ScramSha512 => "SCRAM-SHA-512",
+        }
+    }
+}
+
+impl Default for ClientOptions {
+    fn default() -> ClientOptions {
+        ClientOptions {
+            authorization: None,
+            timeout: Duration::from_secs(10),
+            client_id: "holdfast".to_owned(),
+            waits_for_replicas: true,
+            compresses: false,
+        }
+    }
+}
