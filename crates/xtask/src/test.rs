@@ -19,6 +19,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "psql/test_psql.py",
     "backup/test_restore.py",
     "backup/test_released.py",
+    "streams/test_changefeeds.py::test_envelopes",
     "streams/test_postgres_subscribes.py::test_copy_changes_and_refresh",
     "streams/test_slots.py::test_get_peek_and_their_limits",
     "schema/test_transactions.py",
