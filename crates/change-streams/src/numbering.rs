@@ -9,6 +9,10 @@ use crate::event::Commit;
 /// two million, in 17 ms.
 const CHANGE_NUMBER_MAX: u64 = Lsn::CELL / 4 * 3;
 
+/// So many numbers are left out before a commit. Some clients confirm the position of a message plus its length, which
+/// must not pass a commit that they have not got.
+const COMMIT_GAP: u64 = 8192;
+
 /// Counts the changes and commits of a cell. It must see each transaction of a cell, in order.
 #[derive(Default)]
 pub(crate) struct Numbering {
@@ -19,7 +23,7 @@ impl Numbering {
     /// The positions of the next transaction, which has so many changes.
     pub fn next(&mut self, txn: TxnId, commit_ts: Timestamp, changes: u64) -> Commit {
         let before = self.last.max(Lsn::below(commit_ts));
-        let commit_lsn = Lsn(advanced(before, changes).0 + 1);
+        let commit_lsn = Lsn(advanced(before, changes + COMMIT_GAP).0 + 1);
         self.last = Lsn(commit_lsn.0 + 1);
         Commit { txn, commit_ts, first_lsn: advanced(before, 1), commit_lsn, end_lsn: self.last }
     }
@@ -46,10 +50,10 @@ mod tests {
 
     #[test]
     fn each_cell_counts_from_one() {
-        let numbering = &mut Numbering::default();
-        assert_eq!(numbers(numbering, Lsn::CELL + 9, 2), [1, 3, 4]);
-        assert_eq!(numbers(numbering, Lsn::CELL + 9, 1), [5, 6, 7]);
-        assert_eq!(numbers(numbering, 2 * Lsn::CELL, 1), [1, 2, 3]);
+        let (numbering, gap) = (&mut Numbering::default(), COMMIT_GAP);
+        assert_eq!(numbers(numbering, Lsn::CELL + 9, 2), [1, gap + 3, gap + 4]);
+        assert_eq!(numbers(numbering, Lsn::CELL + 9, 1), [gap + 5, 2 * gap + 6, 2 * gap + 7]);
+        assert_eq!(numbers(numbering, 2 * Lsn::CELL, 1), [1, COMMIT_GAP + 2, COMMIT_GAP + 3]);
     }
 
     #[test]
@@ -57,6 +61,6 @@ mod tests {
         let (numbering, max) = (&mut Numbering::default(), CHANGE_NUMBER_MAX);
         assert_eq!(numbers(numbering, Lsn::CELL, 5 * Lsn::CELL), [1, max + 1, max + 2]);
         assert_eq!(numbers(numbering, Lsn::CELL, 7), [max + 2, max + 3, max + 4]);
-        assert_eq!(numbers(numbering, 2 * Lsn::CELL, 1), [1, 2, 3]);
+        assert_eq!(numbers(numbering, 2 * Lsn::CELL, 1), [1, COMMIT_GAP + 2, COMMIT_GAP + 3]);
     }
 }
