@@ -14,6 +14,7 @@ mod continuous;
 mod control;
 mod ending;
 mod error;
+mod in_transaction;
 mod keys;
 mod owned;
 mod partner;
@@ -120,7 +121,10 @@ impl Jobs {
     }
 
     /// Runs `body` in a transaction, again after conflicts. `context` lends it the caller's values.
-    async fn transact<C: Sync, T>(
+    ///
+    /// # Errors
+    /// That of `body` or of the commit.
+    pub async fn transact<C: Sync, T>(
         &self,
         context: &C,
         body: impl for<'t> Fn(&'t mut Transaction, &'t C) -> BoxFuture<'t, txn::Result<T>>,
