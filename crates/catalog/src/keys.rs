@@ -8,6 +8,7 @@
 //!   02 a m                         the last node id that was assigned
 //!   02 a p n …                     notes of transactions for change streams (`streams::notes`)
 //!   02 a p s <name>                a replication slot
+//!   02 a p u …                     subscriptions and their progress (`subscriber::records`)
 //!   02 a r                         the next free range id
 //!   02 a q <id>                    the state of a sequence
 //!   02 a s <id>, 02 a t <id>       statistics of a table that were taken in the background, and their time
@@ -141,6 +142,11 @@ pub fn replication_slot(name: &str) -> Key {
 /// An external connection.
 pub fn external_connection(name: &str) -> Key {
     Key::from([&apart(b'x'), name.as_bytes()].concat())
+}
+
+/// The prefix of the keys of subscriptions.
+pub fn subscriptions() -> Key {
+    Key::from([&apart(b'p'), b"u".as_slice()].concat())
 }
 
 /// The last node id that was assigned.

@@ -98,6 +98,7 @@ pub mod state;
 pub mod statement_stats;
 mod status;
 mod stored_catalog;
+pub mod subscriptions;
 mod table_key;
 mod table_locks;
 mod table_usage;
@@ -118,11 +119,12 @@ pub use catalog::keys::{
     next_range as next_range_key,
 };
 pub use destinations::Destinations;
+pub use dml::replica::{ReplicaChanges, RowAddress, RowKey, has_replica_triggers};
 pub use gateways::{Gateways, Gathered, may_be_at, process_id};
 pub use login::{Credentials, LoginCatalog};
 pub use node::{Node, NodeConfig, NodeParts};
 pub use observer::{KeyNames, Observer, Roles};
-pub use session::{OwnerSession, Session};
+pub use session::{OwnerSession, ReplicaSession, ReplicaTable, Session};
 pub use status::QUERY_BYTES_MAX;
 pub use system_views::IndexBuild;
 pub use time::{from_postgres, to_postgres};

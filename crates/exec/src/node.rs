@@ -32,6 +32,7 @@ use crate::sequence::Sequences;
 use crate::state::SessionShared;
 use crate::statement_stats::StatementStats;
 use crate::stored_catalog::StoredCatalog;
+use crate::subscriptions::Subscriptions;
 use crate::table_locks::StoredBarriers;
 use crate::telemetry::{StatementMetrics, TraceExport};
 use crate::time::to_postgres;
@@ -138,6 +139,7 @@ pub struct Node {
     pub(crate) changefeeds: OnceLock<Weak<dyn Changefeeds>>,
     /// It takes part in the jobs of schema changes, so its sessions may start them.
     pub(crate) runs_builds: AtomicBool,
+    pub(crate) subscriptions: OnceLock<Weak<dyn Subscriptions>>,
     pub(crate) barriers: Arc<StoredBarriers>,
     pub(crate) catalog: Arc<StoredCatalog>,
     pub(crate) layouts: LayoutCache,
@@ -249,6 +251,7 @@ impl Node {
             publisher: OnceLock::new(),
             runs_builds: AtomicBool::new(false),
             changefeeds: OnceLock::new(),
+            subscriptions: OnceLock::new(),
             is_draining: tokio::sync::watch::Sender::new(false),
             table_locks,
             barriers,

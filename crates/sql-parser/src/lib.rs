@@ -339,6 +339,7 @@ fn kind_of(statement: &ast::Statement) -> StatementKind {
             (_, false) => "GRANT",
             (_, true) => "REVOKE",
         }),
+        S::Subscription(change) => StatementKind::Ddl(change.tag()),
         S::Trigger(trigger) => StatementKind::Ddl(trigger.action.tag()),
         S::CreateCollation { .. } => StatementKind::Ddl("CREATE COLLATION"),
         S::AlterCollation { .. } => StatementKind::Ddl("ALTER COLLATION"),

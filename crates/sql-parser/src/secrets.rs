@@ -31,6 +31,7 @@ const STORE_STATEMENTS: [&str; 12] = [
     "create or replace external ",
     "alter external ",
 ];
+const SUBSCRIPTION_STATEMENTS: [&str; 2] = ["create subscription ", "alter subscription "];
 const ROLE_STATEMENTS: [&str; 6] =
     ["create role ", "create user ", "create group ", "alter role ", "alter user ", "alter group "];
 /// Each statement with a secret has one of these words. Other texts need not be cut into tokens.
@@ -125,8 +126,9 @@ impl Starts {
         let urls = SCHEMES.iter().filter_map(|scheme| lower.match_indices(*scheme).find(has_more));
         let marker =
             MARKERS.iter().filter_map(|marker| lower.find(marker)).chain(urls.map(|(at, _)| at)).min();
+        let marker = marker.into_iter().chain(connection_string(&lower)).min();
         let mut starts = Starts { marker, ..Starts::default() };
-        if STATEMENT_WORDS.iter().any(|word| lower.contains(word)) {
+        if STATEMENT_WORDS.iter().chain(&["subscription"]).any(|word| lower.contains(word)) {
             starts.find_in_statements(&lower);
         }
         starts
@@ -147,7 +149,8 @@ impl Starts {
             }
             let begins = |heads: &[&str]| heads.iter().any(|known| head.starts_with(known));
             let end = previous.map_or(0, |previous| previous.end as usize);
-            if !matches!(tok, Some(Tok::Word | Tok::Param | Tok::Punct(_))) && begins(&STORE_STATEMENTS) {
+            let names_place = begins(&STORE_STATEMENTS) || begins(&SUBSCRIPTION_STATEMENTS);
+            if !matches!(tok, Some(Tok::Word | Tok::Param | Tok::Punct(_))) && names_place {
                 self.store.get_or_insert(end);
             }
             if previous.is_some_and(|previous| previous.kw == K::PASSWORD)
@@ -166,6 +169,14 @@ impl Starts {
     }
 }
 
+/// Where the connection string of a subscription may begin, also in the body of a routine.
+fn connection_string(lower: &str) -> Option<usize> {
+    let follows_verb =
+        |at: &usize| ["create", "alter"].iter().any(|verb| lower[..*at].trim_end().ends_with(verb));
+    let at = lower.match_indices("subscription").map(|(at, _)| at).find(follows_verb)?;
+    Some(at + lower[at..].find("connection")? + "connection".len())
+}
+
 /// The text without its secrets; `None` if it has none.
 fn hidden(text: &str, starts: Starts) -> Option<String> {
     let first = [starts.marker, starts.store, starts.password].into_iter().flatten().min()?;
@@ -180,6 +191,10 @@ fn hidden(text: &str, starts: Starts) -> Option<String> {
             let replacements: Vec<_> = job.operands.iter().filter_map(replace).collect();
             has_secret |= !replacements.is_empty();
             parsed.text_with(&replacements)
+        }
+        Statement::Subscription(change) => {
+            has_secret |= change.has_secret();
+            without_constants(parsed.text())
         }
         _ => without_constants(parsed.text()),
     });
@@ -248,6 +263,10 @@ mod tests {
             ),
             ("BACKUP 'x://b?k=hush'", "BACKUP <redacted>"),
             ("RESTORE LATEST IN 'x://b?k=hush'", "RESTORE LATEST IN <redacted>"),
+            (
+                "CREATE /* */ SUBSCRIPTION s CONNECTION 'postgres://u:hush@h' PUBLICATION p",
+                "CREATE SUBSCRIPTION s CONNECTION '<redacted>' PUBLICATION p",
+            ),
             ("ALTER USER a PASSWORD 'hush'", "ALTER USER a PASSWORD '<redacted>'"),
             ("CREATE ROLE a PASSWORD 'hush", "CREATE ROLE a PASSWORD <redacted>"),
             ("BACKUP INTO $1 WITH passphrase = hush", "BACKUP INTO $1 WITH passphrase <redacted>"),
@@ -258,6 +277,8 @@ mod tests {
             "BACKUP  INTO 'nodelocal://1/a' AS OF SYSTEM TIME '-1s'; -- now",
             "RESTORE FROM LATEST IN $1::text",
             "SELECT backup FROM restore WHERE password = 'a' AND url = 's3://b/p'",
+            "ALTER SUBSCRIPTION s SKIP (lsn = '0/1')",
+            "SELECT * FROM subscription WHERE kind = 'connection'",
             "ALTER ROLE a PASSWORD NULL",
             "backup := 1",
         ] {

@@ -16,6 +16,15 @@ fn none(_: &VirtualContext<'_>) -> Result<Batch> {
 pub static STORED: &[VirtualTable] =
     &[virtual_table(&PG_LARGEOBJECT, none), virtual_table(&PG_LARGEOBJECT_METADATA, none)];
 
+/// The same for the tables whose rows the crate `subscriber` makes.
+pub static OF_SUBSCRIPTIONS: &[VirtualTable] = &[
+    virtual_table(&HOLDFAST_SUBSCRIPTIONS, none),
+    virtual_table(&PG_STAT_SUBSCRIPTION, none),
+    virtual_table(&PG_STAT_SUBSCRIPTION_STATS, none),
+    virtual_table(&PG_SUBSCRIPTION, none),
+    virtual_table(&PG_SUBSCRIPTION_REL, none),
+];
+
 /// The tables of this file.
 #[rustfmt::skip]
 pub static TABLES: &[VirtualTable] = &[
@@ -67,13 +76,9 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_PROGRESS_VACUUM, none),
     virtual_table(&PG_STAT_RECOVERY_PREFETCH, none),
     virtual_table(&PG_STAT_SLRU, none),
-    virtual_table(&PG_STAT_SUBSCRIPTION, none),
-    virtual_table(&PG_STAT_SUBSCRIPTION_STATS, none),
     virtual_table(&PG_STAT_USER_FUNCTIONS, none),
     virtual_table(&PG_STAT_WAL_RECEIVER, none),
     virtual_table(&PG_STAT_XACT_USER_FUNCTIONS, none),
-    virtual_table(&PG_SUBSCRIPTION, none),
-    virtual_table(&PG_SUBSCRIPTION_REL, none),
     virtual_table(&PG_TRANSFORM, none),
     virtual_table(&PG_USER_MAPPING, none),
     virtual_table(&PG_USER_MAPPINGS, none),

@@ -63,6 +63,7 @@ pub use cluster::TABLESPACES;
 pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
 pub use definitions::expression_text;
+pub use empty::OF_SUBSCRIPTIONS as SUBSCRIPTION_TABLES;
 pub use empty::TABLES as EMPTY_TABLES;
 pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name, type_name_with};
 pub use index_builds::IndexBuild;
@@ -146,6 +147,7 @@ pub static TABLES: &[&[VirtualTable]] = &[
     cursors::TABLES,
     default_acls::TABLES,
     depend::TABLES,
+    empty::OF_SUBSCRIPTIONS,
     empty::STORED,
     empty::TABLES,
     enums::TABLES,

@@ -85,6 +85,7 @@ const MODULES: &Table = &[
             "statement_stats",
             "status",
             "stored_catalog",
+            "subscriptions",
             "table_key",
             "table_locks",
             "table_usage",

@@ -22,6 +22,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "streams/test_changefeeds.py::test_envelopes",
     "streams/test_postgres_subscribes.py::test_copy_changes_and_refresh",
     "streams/test_slots.py::test_get_peek_and_their_limits",
+    "streams/test_subscriptions.py::test_the_tables_may_differ",
     "schema/test_transactions.py",
     "schema/test_kinds.py::test_common",
 ];

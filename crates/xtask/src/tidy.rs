@@ -58,6 +58,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("gateway", 9),
     ("backup", 9),
     ("row-ttl", 9),
+    ("subscriber", 9),
     ("change-streams", 9),
     ("publisher", 10),
     ("changefeeds", 10),
@@ -106,6 +107,7 @@ const SQL_LAYER: &[&str] = &[
     "publisher",
     "changefeeds",
     "row-ttl",
+    "subscriber",
     "change-streams",
 ];
 const KV_LAYER: &[&str] = &["replica", "range", "storage", "storage-rocks"];

@@ -278,12 +278,13 @@ system_tables! { PG_CATALOG:
         most_common_elems Text, most_common_elem_freqs Array(&Float4), elem_count_histogram Array(&Float4),
     }
     PG_SUBSCRIPTION = pg_subscription(6100) {
-        oid Oid, subdbid Oid, subskiplsn Text, subname Name, subowner Oid, subenabled Bool, subbinary Bool,
+        oid Oid, subdbid Oid, subskiplsn Lsn::TYPE,
+        subname Name, subowner Oid, subenabled Bool, subbinary Bool,
         substream Bool, subtwophasestate Char, subdisableonerr Bool, subconninfo Text, subslotname Name,
         subsynccommit Text, subpublications Array(&Text),
     }
     PG_SUBSCRIPTION_REL = pg_subscription_rel(6102) {
-        srsubid Oid, srrelid Oid, srsubstate Char, srsublsn Text,
+        srsubid Oid, srrelid Oid, srsubstate Char, srsublsn Lsn::TYPE,
     }
     PG_TABLES = pg_tables(12002) {
         schemaname Name, tablename Name, tableowner Name, tablespace Name, hasindexes Bool, hasrules Bool,

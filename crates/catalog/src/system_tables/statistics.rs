@@ -18,6 +18,12 @@ system_tables! { PG_CATALOG:
         jobsrunning Int8, owner Text, created TimestampTz, command Text, restorable_until TimestampTz,
         moment Numeric,
     }
+    HOLDFAST_SUBSCRIPTIONS = holdfast_subscriptions(12910) {
+        subid Oid, subname Name, datname Name, state Text, job_id Int8, node_id Int8,
+        applied_lsn Lsn::TYPE, lag_seconds Float8, tables Int8, tables_copied Int8,
+        rows_copied Int8, last_error Text, last_error_time TimestampTz,
+        last_error_lsn Lsn::TYPE,
+    }
     PG_STAT_ACTIVITY = pg_stat_activity(12006) {
         datid Oid, datname Name, pid Int4, leader_pid Int4, usesysid Oid, usename Name, application_name Text,
         client_addr Text, client_hostname Text, client_port Int4, backend_start TimestampTz,
@@ -127,8 +133,9 @@ system_tables! { PG_CATALOG:
     }
     PG_STAT_STATEMENTS_INFO = pg_stat_statements_info(12902) { dealloc Int8, stats_reset TimestampTz }
     PG_STAT_SUBSCRIPTION = pg_stat_subscription(12126) {
-        subid Oid, subname Name, pid Int4, relid Oid, received_lsn Text, last_msg_send_time TimestampTz,
-        last_msg_receipt_time TimestampTz, latest_end_lsn Text, latest_end_time TimestampTz,
+        subid Oid, subname Name, pid Int4, relid Oid, received_lsn Lsn::TYPE,
+        last_msg_send_time TimestampTz, last_msg_receipt_time TimestampTz,
+        latest_end_lsn Lsn::TYPE, latest_end_time TimestampTz,
     }
     PG_STAT_SUBSCRIPTION_STATS = pg_stat_subscription_stats(12127) {
         subid Oid, subname Name, apply_error_count Int8, sync_error_count Int8, stats_reset TimestampTz,

@@ -115,6 +115,7 @@ fn targets(statement: &Statement) -> (Vec<DescriptorId>, Vec<String>) {
             let tables = change.tables.iter().map(|(table, _)| table.id);
             (tables.collect(), change.names.iter().map(|name| quote(name)).collect())
         }
+        S::Subscription(change) => plain(&change.name),
         S::Trigger(trigger) => one(trigger.table),
         S::SplitAt { of, .. } | S::Unsplit { of, .. } => one(of.table.id),
         S::ConfigureZone { of: ZoneOf::Object(id), .. } => one(*id),

@@ -741,6 +741,7 @@ impl Ddl<'_> {
         if let Some(publisher) = self.node.publisher() {
             publisher.check_unused(database.clone()).await?;
         }
+        self.refuse_subscribed(&database).await?;
         let remaining = self.remaining_sessions(database.id, force).await?;
         if remaining > 0 {
             let sessions = match remaining {

@@ -42,6 +42,7 @@ mod routine_dependencies;
 mod routines;
 mod schema;
 mod sequence;
+mod subscriptions;
 mod templates;
 mod temporary;
 mod triggers;

@@ -102,6 +102,7 @@ impl Ddl<'_> {
         for role in &roles {
             self.reassign_large_objects(*role, owner.id).await?;
         }
+        self.reassign_subscriptions(&roles, &owner.name).await?;
         let mut owned: Vec<_> = roles.into_iter().flat_map(|role| self.owned_here(role)).collect();
         // The new owner needs CREATE on a schema before it can own what is in it.
         owned.sort_by_key(|id| self.catalog().object(*id).is_some_and(|object| object.schema.is_some()));

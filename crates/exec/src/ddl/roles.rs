@@ -291,6 +291,8 @@ impl Ddl<'_> {
         self.give_up_templates(role.id)?;
         let mut dependents = self.role_dependents(role.id);
         dependents.extend(self.large_object_dependents(role.id).await?);
+        let subscriptions = self.subscriptions_of(role.id).await?;
+        dependents.extend(subscriptions.iter().map(|name| format!("owner of subscription {name}")));
         if !dependents.is_empty() {
             let message = format!("role \"{name}\" cannot be dropped because some objects depend on it");
             return Err(needed(message).detail(dependents.join("\n")));

@@ -22,6 +22,7 @@ pub(crate) mod inverted;
 pub(crate) mod merge;
 mod newest_rows;
 mod referencing;
+pub(crate) mod replica;
 pub(crate) mod routing;
 mod statement_end;
 pub(crate) mod target;

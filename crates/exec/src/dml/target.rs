@@ -223,7 +223,7 @@ impl<'p> Target<'p> {
     }
 
     /// Computes the generated columns and the hidden key of a new row, and checks it.
-    async fn complete(&self, row: &mut [Datum], policy: RowStep, cx: &mut Cx<'_>) -> Result<()> {
+    pub(super) async fn complete(&self, row: &mut [Datum], policy: RowStep, cx: &mut Cx<'_>) -> Result<()> {
         let Some(writer) = &self.writer else { return Ok(()) };
         for (at, value) in &self.generated {
             let value = eval_rows(cx, |eval| value.eval(row, eval)).await?;

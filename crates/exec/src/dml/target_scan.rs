@@ -101,7 +101,7 @@ impl Operator for TargetScan<'_> {
     }
 }
 
-fn has_room(cx: &Cx<'_>) -> bool {
+pub(super) fn has_room(cx: &Cx<'_>) -> bool {
     cx.txn.scan_locks < TRANSACTION_LOCKS_MAX
 }
 

@@ -11,6 +11,7 @@ use system_views::{ClusterReport, VirtualContext};
 use super::{Cx, Next, Operator, batch_bytes};
 use crate::error::out_of_memory;
 use crate::state::CatalogQuery;
+use crate::subscriptions::Caller;
 use crate::view_state;
 
 /// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
@@ -78,6 +79,12 @@ impl Operator for VirtualScan<'_> {
             let table = system_views::by_id(self.table.id).ok_or_else(|| {
                 datum::Error::internal(format!("virtual table \"{}\" does not exist", self.table.name))
             })?;
+            if system_views::SUBSCRIPTION_TABLES.iter().any(|it| it.table.oid == table.table.oid) {
+                let Some(subscriptions) = cx.node.subscriptions() else { return Ok(None) };
+                let caller = Caller::new(cx.txn.inner(), &cx.state.session);
+                let batch = subscriptions.rows(caller, table.table.name, self.used).await?;
+                return Ok((!batch.is_empty()).then_some(batch));
+            }
             let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
             let topics = table.topics(self.used);
             let session = cx.state.session.clone();

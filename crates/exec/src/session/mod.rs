@@ -48,12 +48,14 @@ mod procedures;
 mod ranges;
 mod refresh;
 mod replay;
+mod replica;
 mod replica_identity;
 mod replication;
 mod restart;
 mod routine_settings;
 mod run;
 mod single_row;
+mod subscriptions;
 mod table_locks;
 mod utility;
 
@@ -89,6 +91,7 @@ pub(crate) use output::Output;
 pub use owner::OwnerSession;
 use portal::{Bound, BoundVersions, Portal, Prepared, Progress};
 use replay::Log;
+pub use replica::{ReplicaSession, ReplicaTable};
 use run::Run;
 pub(crate) use run::guard;
 

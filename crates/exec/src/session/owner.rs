@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ::jobs::Saver;
 use bytes::Bytes;
-use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use catalog::{DescriptorId, RoleDescriptor, Snapshot, TableDescriptor};
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result, Type};
 use proto::BoxFuture;
@@ -22,7 +22,7 @@ use crate::settings::Identity;
 /// The node does not list it, so it neither counts against a limit of connections nor prevents DROP DATABASE. Nor does
 /// the search for deadlocks see it: set `lock_timeout`. Its own statements are exempt from FORCE ROW LEVEL SECURITY, but
 /// those of triggers are not.
-pub struct OwnerSession(Session);
+pub struct OwnerSession(pub(super) Session);
 
 impl OwnerSession {
     /// Opens a session with the stored settings of the owner and of the database, and then with these.
@@ -39,16 +39,27 @@ impl OwnerSession {
             Error::new(sqlstate::UNDEFINED_OBJECT, format!("role \"{}\" does not exist", table.owner))
                 .hint("Give the table another owner.")
         })?;
-        let database = catalog.database_by_id(table.database);
-        let database = database.ok_or_else(|| corrupt("the database of a table does not exist"))?;
+        let mut session = OwnerSession::of_role(node, catalog, table.database, owner, settings)?;
+        session.0.is_unforced = true;
+        Ok(session)
+    }
+
+    /// The same for any role, and without the exemption.
+    pub(super) fn of_role(
+        node: &Arc<Node>,
+        catalog: &Snapshot,
+        database: DescriptorId,
+        owner: &RoleDescriptor,
+        settings: &[(&str, &str)],
+    ) -> Result<OwnerSession> {
+        let database = catalog.database_by_id(database);
+        let database = database.ok_or_else(|| corrupt("the database of a job does not exist"))?;
         let given: Vec<_> =
             settings.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
         let mut settings = node.first_settings(catalog, database, owner.id, &given)?;
-        settings.set_identity(Identity { session: (&**owner).into(), role: None });
+        settings.set_identity(Identity { session: owner.into(), role: None });
         let key = (node.background_pid(), 0);
-        let mut session = Session::logged_in(node.clone(), &Startup::default(), key, database, settings);
-        session.is_unforced = true;
-        Ok(OwnerSession(session))
+        Ok(OwnerSession(Session::logged_in(node.clone(), &Startup::default(), key, database, settings)))
     }
 
     /// Runs one statement of a transaction block, and returns its rows.

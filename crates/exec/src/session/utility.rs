@@ -238,6 +238,11 @@ impl Session {
                     Some(row) => give(portal, bound, row, tag),
                     None => done(tag),
                 },
+                Statement::Subscription(change) => {
+                    let prepared = portal.prepared.clone();
+                    crate::dml::erased(self.change_subscription(change, &prepared)).await?;
+                    done(tag)
+                }
                 Statement::Do(block) => self.run_block(block).await.and_then(|()| done(tag)),
                 Statement::Nothing(tag) => done(*tag),
                 Statement::LockTable { .. } => {

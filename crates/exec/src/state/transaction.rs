@@ -72,6 +72,8 @@ pub(crate) struct Tx {
     pub messages: u64,
     pub open_objects: OpenObjects,
     pub has_used_large_objects: bool,
+    /// It may have changed the record of a job, so its commit makes all nodes look.
+    pub wakes_jobs: bool,
 }
 
 /// A named savepoint, and the state that it restores.
@@ -188,6 +190,7 @@ impl Tx {
             messages: 0,
             open_objects: OpenObjects::default(),
             has_used_large_objects: false,
+            wakes_jobs: false,
         }
     }
 
@@ -405,9 +408,9 @@ impl Tx {
             has_schedules =
                 written.map_err(|error| (from_txn(&error), error.is_retryable().then_some(error)))?;
         }
-        let Tx { txn, notifications, dropped_databases, .. } = self;
+        let Tx { txn, notifications, dropped_databases, wakes_jobs, .. } = self;
         let committed = txn.commit().await;
-        if has_schedules {
+        if has_schedules || wakes_jobs {
             // Also after an unknown outcome.
             node.durable_jobs.announce().await;
         }

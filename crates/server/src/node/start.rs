@@ -637,6 +637,11 @@ impl Start {
         let measured = Arc::downgrade(&feeds);
         self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
         self.spawn_until_stop("late changefeeds", feeds.expire());
+        let subscriptions = subscriber::Service::new(node.clone());
+        subscriptions.add_kinds(&mut kinds);
+        let measured = Arc::downgrade(&subscriptions);
+        self.health.add_gauges(move || measured.upgrade().iter().for_each(|it| it.update_gauges()));
+        self.spawn_until_stop("subscriptions", subscriptions.measure());
         let expiry = row_ttl::Service::new(node.clone());
         expiry.add_kinds(&mut kinds);
         let measured = Arc::downgrade(&expiry);

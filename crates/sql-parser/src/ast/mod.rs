@@ -255,6 +255,7 @@ pub enum Statement {
     Grant(Box<Grant>),
     Policy(Box<Policy>),
     Publication(Box<Publication>),
+    Subscription(Box<crate::clause::SubscriptionChange>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<Trigger>),
     Extension(crate::clause::ExtensionChange),

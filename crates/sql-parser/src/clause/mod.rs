@@ -7,6 +7,7 @@ mod locking;
 mod publication;
 mod role;
 mod session;
+mod subscription;
 mod trigger;
 
 pub use alter::{AlterDatabase, NameChange, ZoneChange};
@@ -18,4 +19,5 @@ pub use role::{GrantChange, PolicyAction, RoleOptions};
 pub use session::{
     Discard, FetchDirection, IsolationLevel, REQUESTED_ISOLATION, TableLockMode, TransactionModes,
 };
+pub use subscription::{ConnectionText, SubscriptionAction, SubscriptionChange};
 pub use trigger::{TriggerAction, Triggers};

@@ -26,6 +26,10 @@ impl Parser<'_> {
             K::TYPE => ObjectKind::Type,
             K::DOMAIN => ObjectKind::Domain,
             K::COLLATION => ObjectKind::Collation,
+            K::SUBSCRIPTION => {
+                self.next();
+                return self.drop_subscription();
+            }
             K::TRIGGER => {
                 self.next();
                 return self.drop_trigger();
@@ -46,7 +50,6 @@ impl Parser<'_> {
             K::RULE
             | K::CAST
             | K::OPERATOR
-            | K::SUBSCRIPTION
             | K::STATISTICS
             | K::TABLESPACE
             | K::FOREIGN

@@ -23,6 +23,7 @@ mod role;
 mod routine;
 mod schema;
 mod sequence;
+mod subscription;
 mod trigger;
 mod truncate;
 mod types;
@@ -89,6 +90,10 @@ impl Parser<'_> {
                 self.next();
                 self.create_type()
             }
+            K::SUBSCRIPTION => {
+                self.next();
+                self.create_subscription()
+            }
             K::DOMAIN => self.create_domain(),
             K::EXTENSION => {
                 self.next();
@@ -105,7 +110,6 @@ impl Parser<'_> {
                 self.next();
                 self.create_policy()
             }
-            K::SUBSCRIPTION => self.refuse("CREATE SUBSCRIPTION"),
             K::STATISTICS => self.refuse("CREATE STATISTICS"),
             K::TABLESPACE => self.refuse("CREATE TABLESPACE"),
             K::FOREIGN => self.refuse("CREATE FOREIGN TABLE"),
@@ -221,6 +225,7 @@ impl Parser<'_> {
             K::TRIGGER => self.alter_trigger(),
             K::EXTENSION => self.alter_extension(),
             K::LARGE => self.alter_large_object(),
+            K::SUBSCRIPTION => self.alter_subscription(),
             K::SYSTEM => self.refuse("ALTER SYSTEM"),
             K::TYPE => self.alter_enum(),
             K::DOMAIN => self.alter_domain(),
@@ -232,7 +237,6 @@ impl Parser<'_> {
             | K::RULE
             | K::SERVER
             | K::STATISTICS
-            | K::SUBSCRIPTION
             | K::TABLESPACE
             | K::TEXT
             | K::EVENT

@@ -194,6 +194,7 @@ impl Binder<'_> {
                 self.create_collation(name, *if_not_exists, options)
             }
             Ast::AlterCollation { name, change } => self.alter_collation(name, change.as_ref()),
+            Ast::Subscription(change) => Ok(Statement::Subscription(change.clone())),
             Ast::Extension(change) => Ok(Statement::Extension(change.clone())),
             Ast::Policy(policy) => self.policy(policy),
             Ast::Publication(publication) => self.publication(publication),

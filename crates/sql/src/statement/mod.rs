@@ -28,8 +28,8 @@ pub use routine::*;
 pub use sql_parser::StatementKind;
 pub use sql_parser::clause::{
     AlterDatabase, Discard, ExtensionChange, FetchDirection, GrantChange, IsolationLevel, NameChange,
-    PolicyAction, REQUESTED_ISOLATION, RoleOptions, TableLockMode, TransactionModes, TriggerAction, Triggers,
-    ZoneChange,
+    PolicyAction, REQUESTED_ISOLATION, RoleOptions, SubscriptionAction, SubscriptionChange, TableLockMode,
+    TransactionModes, TriggerAction, Triggers, ZoneChange,
 };
 pub use table::*;
 pub use trigger::*;
@@ -311,6 +311,8 @@ pub enum Statement {
     Publication(Box<PublicationChange>),
     /// CREATE, ALTER, DROP or COMMENT ON TRIGGER.
     Trigger(Box<TriggerChange>),
+    /// CREATE, ALTER or DROP SUBSCRIPTION.
+    Subscription(Box<SubscriptionChange>),
     /// CREATE, ALTER, DROP or COMMENT ON EXTENSION.
     Extension(ExtensionChange),
     /// CREATE COLLATION.

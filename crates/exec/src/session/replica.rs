@@ -1,0 +1,193 @@
+//! [`ReplicaSession`]: the session in which a subscription writes what it has received.
+
+use std::sync::Arc;
+
+use catalog::access::Privileges;
+use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use datum::{Datum, Error, Result, Type};
+use proto::BoxFuture;
+use sql::Statement;
+use sql::statement::CopyWhat;
+use txn::Transaction;
+
+use super::portal::{Bound, Prepared};
+use super::{Block, NullSink, OwnerSession, privileges};
+use crate::dml::replica::{self, ReplicaChanges, RowKey};
+use crate::error::corrupt;
+use crate::node::Node;
+use crate::operators::Cx;
+
+/// These replace the stored settings of the owner and of the database.
+const SETTINGS: &[(&str, &str)] = &[
+    ("session_replication_role", "replica"),
+    ("search_path", ""),
+    // The search for deadlocks does not see this session.
+    ("lock_timeout", "1s"),
+    ("statement_timeout", "0"),
+    ("transaction_timeout", "0"),
+    ("default_transaction_isolation", "serializable"),
+    ("default_transaction_read_only", "off"),
+    ("default_transaction_use_follower_reads", "off"),
+];
+
+/// An [`OwnerSession`] with `session_replication_role = replica`. Its transactions are never replayed. After any error
+/// the caller rolls back.
+pub struct ReplicaSession(OwnerSession);
+
+/// A table and the columns that a publisher sends. It keeps its plan.
+pub struct ReplicaTable(Prepared);
+
+impl ReplicaTable {
+    /// `copy` is a COPY FROM STDIN with these columns.
+    ///
+    /// # Errors
+    /// If it cannot be parsed.
+    pub fn new(copy: &str) -> Result<ReplicaTable> {
+        Ok(ReplicaTable(Prepared::new(sql::parse(copy)?.pop(), Vec::new(), copy.to_owned())))
+    }
+}
+
+impl ReplicaSession {
+    /// Opens a session of a role.
+    ///
+    /// # Errors
+    /// If the role or the database does not exist.
+    pub fn open(
+        node: &Arc<Node>,
+        catalog: &Snapshot,
+        database: DescriptorId,
+        role: DescriptorId,
+    ) -> Result<ReplicaSession> {
+        let role =
+            catalog.role_by_id(role).ok_or_else(|| corrupt("the owner of a subscription does not exist"))?;
+        OwnerSession::of_role(node, catalog, database, role, SETTINGS).map(ReplicaSession)
+    }
+
+    /// Begins a transaction, in place of any that is open. Constraints that can be deferred are.
+    pub fn begin(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let session = &mut self.0.0;
+            session.rollback();
+            session.enter_block();
+            session.block = Block::Explicit;
+            session.log.bar("the changes of a subscription");
+            session.ensure_tx().await?;
+            session.parts()?.0.deferred.lock().set(None, true);
+            Ok(())
+        })
+    }
+
+    /// The catalog as the transaction sees it.
+    ///
+    /// # Errors
+    /// If there is no transaction.
+    pub fn catalog(&mut self) -> Result<Arc<Snapshot>> {
+        Ok(self.0.0.parts()?.0.catalog.clone())
+    }
+
+    /// The transaction itself.
+    ///
+    /// # Errors
+    /// If there is none.
+    pub fn txn(&mut self) -> Result<&mut Transaction> {
+        Ok(self.0.0.parts()?.0.txn.inner())
+    }
+
+    /// See [`OwnerSession::run`].
+    pub fn run<'a>(
+        &'a mut self,
+        text: &'a str,
+        params: Vec<(Type, Datum)>,
+    ) -> BoxFuture<'a, Result<Vec<Vec<Datum>>>> {
+        self.0.run(text, params)
+    }
+
+    /// Locks a table as a writer does. The transaction commits only if no other one changes this descriptor.
+    pub fn lock<'a>(&'a mut self, table: &'a ReplicaTable) -> BoxFuture<'a, Result<Arc<TableDescriptor>>> {
+        Box::pin(async move { Ok(self.bind(table).await?.1) })
+    }
+
+    /// Makes changes, if the role may. Returns the rows that it has inserted.
+    pub fn write<'a>(
+        &'a mut self,
+        table: &'a ReplicaTable,
+        changes: ReplicaChanges,
+    ) -> BoxFuture<'a, Result<Vec<RowKey>>> {
+        Box::pin(async move {
+            let (bound, table) = self.bind(table).await?;
+            let session = &mut self.0.0;
+            let mut state = session.statement_state(Arc::from([]))?;
+            let rights = state.session.rights.clone();
+            let needed = match changes {
+                ReplicaChanges::Insert(_) => None,
+                ReplicaChanges::Update(_) => Some(Privileges::UPDATE),
+                ReplicaChanges::Delete(_) => Some(Privileges::DELETE),
+            };
+            match needed {
+                None => bound.check_privileges()?,
+                Some(needed) => {
+                    rights.require(table.id, needed)?;
+                    rights.require(table.id, Privileges::SELECT)?;
+                }
+            }
+            let (tx, node) = session.parts()?;
+            tx.add_table_reads(&privileges::role_reads(&rights));
+            tx.statements += 1;
+            let inserted = {
+                let mut cx = Cx::new(&mut *tx, &mut state, node);
+                replica::write(copy_of(&bound)?, changes, &mut cx).await?
+            };
+            tx.notifications.append(&mut state.session.notifications.lock());
+            session.flush_notices(&mut NullSink);
+            Ok(inserted)
+        })
+    }
+
+    /// Commits the transaction.
+    pub fn commit(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let session = &mut self.0.0;
+            let has_written = session.parts()?.0.statements > 0;
+            let committed = session.commit_log().await;
+            session.flush_notices(&mut NullSink);
+            if has_written {
+                // The node collects only from the sessions that it lists.
+                session.node.keep_counts(&session.shared);
+            }
+            committed
+        })
+    }
+
+    /// Ends the transaction, if there is one.
+    pub fn rollback(&mut self) {
+        self.0.rollback();
+    }
+
+    /// Begins a statement that writes to a table.
+    async fn bind(&mut self, table: &ReplicaTable) -> Result<(Arc<Bound>, Arc<TableDescriptor>)> {
+        let session = &mut self.0.0;
+        session.recorded = Arc::default();
+        let (tx, _) = session.parts()?;
+        tx.txn.begin_statement()?;
+        if tx.has_moved() {
+            tx.follow_catalog().await?;
+        }
+        let bound = session.bind_prepared(&table.0).await?;
+        session.lock_weakly_to_run(&bound).await?;
+        let CopyWhat::From { table, .. } = copy_of(&bound)? else { return Err(no_copy()) };
+        let table = table.clone();
+        session.parts()?.0.add_written_table_reads(&[(table.id, table.version)]);
+        Ok((bound, table))
+    }
+}
+
+fn copy_of(bound: &Bound) -> Result<&CopyWhat> {
+    match &bound.statement {
+        Some(Statement::Copy(copy)) => Ok(&copy.what),
+        _ => Err(no_copy()),
+    }
+}
+
+fn no_copy() -> Error {
+    Error::internal("the table of a replica is not described by COPY FROM")
+}
