@@ -328,6 +328,27 @@ def test_p5_other_publications_do_not_move_a_position(session):
     assert sqlstate(session, "SELECT pg_logical_slot_get_changes('p', NULL, NULL, 'proto_version', '1', 'publication_names', 'few')") == "0A000"
 
 
+def test_a_publication_may_be_missing_in_the_history_but_not_at_present(session, database):
+    def next_key(client):
+        return int(client.until(lambda kind, _, data: kind == "w" and data[:1] == b"I")[-1][2][13:])
+
+    options = "(proto_version '1', publication_names 'late')"
+    session.execute("SELECT pg_create_logical_replication_slot('p', 'pgoutput')")
+    insert(session, 1)
+    session.execute("CREATE PUBLICATION late FOR TABLE t")
+    with Replication(database) as client:
+        client.start("p", options=options)
+        insert(session, 2)
+        session.execute("DROP PUBLICATION late")
+        assert (next_key(client), client.failure()) == (2, "42704")
+        assert client.sqlstate(f"START_REPLICATION SLOT p LOGICAL 0/0 {options}") == "42704"
+        insert(session, 3)
+        session.execute("CREATE PUBLICATION late FOR TABLE t")
+        insert(session, 4)
+        client.start("p", options=options)
+        assert (next_key(client), next_key(client)) == (2, 4)
+
+
 def test_bad_commands_leave_the_connection_usable(session, database):
     with pytest.raises(psycopg.OperationalError, match="physical replication is not supported"):
         connect(database, replication="true")

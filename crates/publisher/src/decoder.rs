@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::DescriptorId;
-use change_streams::{Event, Lsn, Reader, ReaderOptions};
+use base::Timestamp;
+use change_streams::{AllTables, Event, Lsn, Reader, ReaderOptions, Selection};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use exec::publisher::Caller;
 
 use crate::hold::{Ending, Hold};
 use crate::plugins::{self, Client, Output, Plugin};
+use crate::published::{PublishedTables, require_publications};
 use crate::record::{Loss, Publications, Sender, Slot, Totals, lost};
 use crate::store::Moment;
 use crate::{Service, slots};
@@ -46,6 +47,9 @@ pub(crate) struct Decoder {
     reader: Reader,
     /// What follows, while `reader` ends a cell with earlier publications (P5).
     rest: Option<ReaderOptions>,
+    published: Option<Arc<PublishedTables>>,
+    /// All commits below this are encoded.
+    reached: Lsn,
 }
 
 /// What the transaction that takes the slot has decided.
@@ -54,6 +58,7 @@ struct Start {
     from: Lsn,
     skips: bool,
     earlier: Option<Publications>,
+    opened_at: Timestamp,
 }
 
 impl Decoder {
@@ -65,31 +70,38 @@ impl Decoder {
     ) -> Result<(Arc<Hold>, Decoder)> {
         let taking =
             service.acquire(caller, request.slot, false, |slot, at| prepare(caller, request, slot, at));
-        let (hold, Start { plugin, from, skips, earlier }) = taking.await?;
-        let options = |publications: Option<&[String]>, from: Lsn, until: Option<Lsn>| ReaderOptions {
-            database: caller.session.database,
-            selection: plugins::selection(publications),
+        let (hold, Start { plugin, from, skips, earlier, opened_at }) = taking.await?;
+        let database = caller.session.database;
+        let tables_of = |names: &[String]| PublishedTables::new(database, names, opened_at);
+        let published = plugin.publications().map(tables_of);
+        let options = |tables: Option<Arc<PublishedTables>>, from: Lsn, until: Option<Lsn>| ReaderOptions {
+            database,
+            selection: selection(tables),
             from,
             until,
             delay: request.delay,
             orders_unique_keys: true,
         };
         let (first, rest) = match earlier {
-            None => (options(plugin.publications(), from, request.until), None),
+            None => (options(published.clone(), from, request.until), None),
             Some(earlier) => {
                 base::sometimes!("a stream ended a cell with the publications of an earlier one");
                 let next = from.next_cell();
                 let end = request.until.map_or(next, |until| until.min(next));
-                let rest = options(plugin.publications(), next, request.until);
-                (options(earlier.as_deref(), from, Some(end)), Some(rest))
+                let rest = options(published.clone(), next, request.until);
+                (options(earlier.as_deref().map(tables_of), from, Some(end)), Some(rest))
             }
         };
         let (node, reader) = (service.node.clone(), Reader::start(&service.node, first));
-        Ok((hold, Decoder { from, skips, totals: Totals::default(), node, plugin, reader, rest }))
+        let totals = Totals::default();
+        Ok((hold, Decoder { from, skips, totals, node, plugin, reader, rest, published, reached: from }))
     }
 
     /// As [`Reader::next`].
     pub async fn next(&mut self) -> Result<Option<Vec<Event>>> {
+        if let Some(published) = &self.published {
+            published.check_at(self.reached)?;
+        }
         loop {
             if let Some(events) = self.reader.next().await? {
                 return Ok(Some(events));
@@ -103,6 +115,7 @@ impl Decoder {
     pub fn encode(&mut self, event: &Event) -> Result<Vec<Output>> {
         let mut outputs = Vec::new();
         self.plugin.encode(event, &mut outputs)?;
+        self.reached = position_after(event).unwrap_or(self.reached);
         self.totals.transactions += u64::from(matches!(event, Event::Commit(_)));
         self.totals.bytes += outputs.iter().map(|output| output.data.len() as u64).sum::<u64>();
         Ok(outputs)
@@ -126,13 +139,7 @@ fn prepare(caller: &Caller, request: &Request<'_>, slot: &mut Slot, at: &Moment)
     }
     let mut publications = plugin.publications().map(<[String]>::to_vec);
     if let Some(names) = &mut publications {
-        let database = DescriptorId(slot.database);
-        if let Some(name) = names.iter().find(|name| at.catalog.publication(database, name).is_none()) {
-            return Err(Error::new(
-                sqlstate::UNDEFINED_OBJECT,
-                format!("publication \"{name}\" does not exist"),
-            ));
-        }
+        require_publications(&at.catalog, caller.session.database, names)?;
         names.sort();
         names.dedup();
     }
@@ -148,7 +155,12 @@ fn prepare(caller: &Caller, request: &Request<'_>, slot: &mut Slot, at: &Moment)
     if let Some(owner) = &mut slot.owner {
         owner.sender = request.sender.cloned();
     }
-    Ok(Start { plugin, from, skips: from > slot.needed, earlier })
+    Ok(Start { plugin, from, skips: from > slot.needed, earlier, opened_at: at.now })
+}
+
+fn selection(published: Option<Arc<PublishedTables>>) -> Arc<dyn Selection> {
+    let Some(published) = published else { return Arc::new(AllTables) };
+    published
 }
 
 fn client(caller: &Caller) -> Client {

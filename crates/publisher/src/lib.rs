@@ -19,6 +19,7 @@ mod keeper;
 pub mod planted;
 mod plugins;
 mod position;
+mod published;
 mod record;
 mod slots;
 mod status;

@@ -14,7 +14,7 @@ mod wal2json;
 
 use std::sync::Arc;
 
-use change_streams::{AllTables, Event, Lsn, Selection};
+use change_streams::{Event, Lsn};
 use datum::charset::Encoding;
 use datum::{Error, FormatSettings, Result};
 
@@ -68,14 +68,6 @@ pub(crate) fn open(
     client: Client,
 ) -> Result<Box<dyn Plugin>> {
     opener(name)?(options, client)
-}
-
-/// The tables to read for [`Plugin::publications`].
-pub(crate) fn selection(publications: Option<&[String]>) -> Arc<dyn Selection> {
-    match publications {
-        Some(names) => Arc::new(pgoutput::Publications(names.to_vec())),
-        None => Arc::new(AllTables),
-    }
 }
 
 fn opener(name: &str) -> Result<Opener> {

@@ -14,8 +14,8 @@ mod route;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use catalog::{DescriptorId, Snapshot, TableDescriptor};
-use change_streams::{AllTables, Commit, Event, Lsn, Message, Selection, Table};
+use catalog::{DescriptorId, Snapshot};
+use change_streams::{Commit, Event, Lsn, Message, Table};
 use datum::Result;
 
 use self::options::Options;
@@ -27,19 +27,6 @@ use super::{Client, Output, Plugin};
 pub(super) fn open(options: &[(String, Option<String>)], client: Client) -> Result<Box<dyn Plugin>> {
     let options = Options::parse(options)?;
     Ok(Box::new(PgOutput { options, client, routes: TableCache::new(), stream: Stream::default() }))
-}
-
-/// The tables of the publications with these names.
-pub(super) struct Publications(pub Vec<String>);
-
-impl Selection for Publications {
-    fn tables(&self, catalog: &Snapshot, database: DescriptorId) -> Vec<Arc<TableDescriptor>> {
-        // Nobody knows what a missing publication would have. So any change fails, and none is skipped in silence.
-        if self.0.iter().any(|name| catalog.publication(database, name).is_none()) {
-            return AllTables.tables(catalog, database);
-        }
-        catalog.published_tables(database, &self.0)
-    }
 }
 
 struct PgOutput {

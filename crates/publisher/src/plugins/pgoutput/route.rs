@@ -52,11 +52,6 @@ impl Route {
     /// `None` if the table is not published.
     pub fn new(table: &Table, options: &Options, client: &Client) -> Result<Option<Route>> {
         let (own, catalog) = (&table.descriptor, &table.catalog);
-        let is_missing = |name: &&String| catalog.publication(own.database, name).is_none();
-        if let Some(name) = options.publications.iter().find(is_missing) {
-            let message = format!("publication \"{name}\" does not exist");
-            return Err(Error::new(sqlstate::UNDEFINED_OBJECT, message));
-        }
         let Some(published) = catalog.published_as(own, &options.publications)? else { return Ok(None) };
         let (target, formatter) = (&published.target, Formatter::new(table, client));
         let mut described = vec![target];
