@@ -152,6 +152,14 @@ def test_get_peek_and_their_limits(session):
     assert value(session, "SELECT total_txns = 0 AND stats_reset IS NOT NULL FROM pg_stat_replication_slots WHERE slot_name = 's'")
 
 
+def test_each_delete_of_a_large_one_has_its_own_old_row(session):
+    session.execute("CREATE TABLE wide AS SELECT i, repeat('x', 6000) FROM generate_series(1, 1000) i; ALTER TABLE wide REPLICA IDENTITY FULL")
+    session.execute("SELECT pg_replication_slot_advance('s', pg_current_wal_lsn())")
+    session.execute("DELETE FROM wide")
+    deleted = r"SELECT substring(data FROM 'DELETE: i\[integer\]:(\d+)')::int FROM pg_logical_slot_get_changes('s', NULL, NULL) ORDER BY 1"
+    assert [key for (key,) in rows(session, deleted) if key] == list(range(1, 1001))
+
+
 def test_advance_copy_and_drop(session):
     insert(session, 1)
     middle = value(session, "SELECT pg_current_wal_lsn()")

@@ -27,6 +27,9 @@ use crate::spans;
 const DDL_COMMITS_MAX: usize = 4096;
 const MEMBERS_MAX: usize = 200_000;
 const EXPORTS_AT_ONCE: usize = 8;
+/// The first read of old rows has so many keys, and the next ones about so many bytes.
+const OLD_ROWS_FIRST: usize = 256;
+const OLD_ROWS_BYTES: usize = 2 << 20;
 
 /// What a transaction has done to a key.
 #[derive(Clone, Serialize, Deserialize)]
@@ -193,18 +196,31 @@ impl Window {
                     }
                 }
                 oldest.extend(last.take_if(|_| is_done));
-                if !oldest.is_empty() {
-                    let keys: Vec<Key> = oldest.iter().map(|version| version.key.clone()).collect();
-                    for (version, old) in oldest.into_iter().zip(history.values(&keys, after).await?) {
-                        self.push(version, old)?;
-                    }
-                }
+                self.push_with_old_rows(oldest, after, history).await?;
                 if is_done {
                     return Ok(());
                 }
                 admission::yield_point().await;
             }
         })
+    }
+
+    /// A page of tombstones is small, but its old rows may be large. So each read learns their size from the last one.
+    async fn push_with_old_rows(
+        &self,
+        versions: Vec<ExportedVersion>,
+        read_ts: Timestamp,
+        history: &History,
+    ) -> Result<()> {
+        let (mut versions, mut count) = (versions.into_iter(), OLD_ROWS_FIRST);
+        while !versions.as_slice().is_empty() {
+            let keys: Vec<Key> = versions.as_slice().iter().take(count).map(|it| it.key.clone()).collect();
+            let rows = history.values(&keys, read_ts).await?;
+            let bytes: usize = rows.iter().flatten().map(Bytes::len).sum();
+            count = (OLD_ROWS_BYTES * keys.len() / bytes.max(1)).clamp(1, 4 * keys.len());
+            rows.into_iter().zip(&mut versions).try_for_each(|(old, version)| self.push(version, old))?;
+        }
+        Ok(())
     }
 
     fn push(&self, version: ExportedVersion, old: Option<Bytes>) -> Result<()> {
