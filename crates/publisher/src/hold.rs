@@ -61,6 +61,16 @@ pub(crate) enum Ending {
     Drop,
 }
 
+impl Ending {
+    fn is_reached(self, slot: Option<&Slot>) -> bool {
+        match self {
+            Ending::Keep | Ending::LoseHistory => true,
+            Ending::Confirm(position) => slot.is_some_and(|slot| slot.confirmed >= position),
+            Ending::Drop => slot.is_none(),
+        }
+    }
+}
+
 /// The outcome of a change that needs a slot, or its name, for itself.
 pub(crate) enum Attempt<T> {
     Done(T),
@@ -184,7 +194,8 @@ impl Hold {
         let releasing = shared.service.update(&shared.name, |found, at| {
             let Some(slot) = found.as_mut().filter(|slot| shared.may_write(slot)) else {
                 // The commit of an earlier attempt may have succeeded.
-                return if was_tried.load(Ordering::Relaxed) { Ok(()) } else { Err(shared.taken_away()) };
+                let is_done = was_tried.load(Ordering::Relaxed) && ending.is_reached(found.as_ref());
+                return if is_done { Ok(()) } else { Err(shared.taken_away()) };
             };
             was_tried.store(true, Ordering::Relaxed);
             shared.store_progress(slot, at.now);
