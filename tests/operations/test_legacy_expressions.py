@@ -165,6 +165,7 @@ def test_a_new_function_is_not_stored_below_version_6(start):
         "CREATE POLICY p ON t USING (to_regrole(a) IS NULL)",
         "CREATE FUNCTION f() RETURNS oid LANGUAGE sql AS $$ SELECT to_regrole('root')::oid $$",
         "ALTER ROLE root SET default_statistics_target = 200",
+        "ALTER ROLE root SET wal_sender_timeout = 0",
         "ALTER DATABASE holdfast SET timezone = 'CET-1CEST,M3.5.0,M10.5.0/3'",
         "CREATE FUNCTION g() RETURNS int LANGUAGE sql SET default_statistics_target = 200 AS 'SELECT 1'",
         "CREATE VIEW notation AS SELECT t.is_set FROM t",

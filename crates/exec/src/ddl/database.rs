@@ -126,8 +126,18 @@ impl Ddl<'_> {
 
     /// A node of version 0.2.0 refuses a login or a call that has a setting or a value which it does not know.
     pub(super) fn check_stored_setting(&self, name: &str, value: &str) -> Result<()> {
+        const NEW: [&str; 8] = [
+            "change_stream_delay",
+            "default_statistics_target",
+            "idle_replication_slot_timeout",
+            "logical_decoding_work_mem",
+            "schema_change_batch_rows",
+            "schema_change_max_pause",
+            "schema_change_online_rows",
+            "wal_sender_timeout",
+        ];
         let has_zone_rules = name.eq_ignore_ascii_case("timezone") && value.contains(',');
-        if has_zone_rules || name.eq_ignore_ascii_case("default_statistics_target") {
+        if has_zone_rules || NEW.iter().any(|new| name.eq_ignore_ascii_case(new)) {
             self.node.require_version(Version::RELEASE_0_3, "a default for this setting")?;
         }
         Ok(())
