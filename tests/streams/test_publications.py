@@ -125,6 +125,12 @@ def test_a_template_with_a_publication_is_not_empty(node, database):
         run(node, f"CREATE DATABASE without_its_publication TEMPLATE {template}")
 
 
+def test_any_word_is_still_accepted_as_a_replica_identity(database):
+    psql(database, "-c", "CREATE TABLE t (id int); ALTER TABLE t REPLICA IDENTITY FULL")
+    assert "WARNING:  unrecognized replica identity" in psql(database, "-c", "ALTER TABLE t REPLICA IDENTITY other", check=False)
+    assert psql(database, "-c", "SELECT relreplident FROM pg_class WHERE relname = 't'").strip() == "f"
+
+
 def test_open_changes_of_one_publication_are_both_kept(urls):
     psql(urls[0], "-c", "CREATE TABLE a (id int); CREATE TABLE b (id int); CREATE TABLE c (id int); CREATE PUBLICATION p FOR TABLE c")
     with psycopg.connect(urls[1]) as first:

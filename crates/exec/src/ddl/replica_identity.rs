@@ -36,6 +36,12 @@ impl Ddl<'_> {
                 require_identifying(table, index)?;
                 ReplicaIdentity::Index(index.oid)
             }
+            IdentityChoice::Unknown(word) => {
+                let message = format!("unrecognized replica identity \"{word}\" has no effect");
+                let hint = "Use DEFAULT, FULL, NOTHING or USING INDEX.";
+                self.shared.notice(Severity::Warning, Error::new(sqlstate::WARNING, message).hint(hint));
+                return Ok(());
+            }
         };
         if identity == table.replica_identity {
             return Ok(());

@@ -61,4 +61,6 @@ pub enum IdentityChoice {
     Plain(ReplicaIdentity),
     /// USING INDEX. The same statement may create it.
     Index(String),
+    /// Any other word. Released versions accept it, so it is no error.
+    Unknown(String),
 }

@@ -117,15 +117,17 @@ impl Parser<'_> {
             }
             K::REPLICA => {
                 self.expect(K::IDENTITY)?;
-                let word = self.next();
-                Ok(AlterAction::ReplicaIdentity(match word.kw {
+                let names_index = self.eat(K::USING);
+                if names_index {
+                    self.expect(K::INDEX)?;
+                }
+                let (keyword, word) = (self.kw(), self.col_label()?.text.to_string());
+                Ok(AlterAction::ReplicaIdentity(match keyword {
+                    _ if names_index => IdentityChoice::Index(word),
                     K::DEFAULT => IdentityChoice::Plain(ReplicaIdentity::Default),
                     K::FULL => IdentityChoice::Plain(ReplicaIdentity::Full),
                     K::NOTHING => IdentityChoice::Plain(ReplicaIdentity::Nothing),
-                    K::USING if self.eat(K::INDEX) => {
-                        IdentityChoice::Index(self.col_label()?.text.to_string())
-                    }
-                    _ => return Err(self.error_at(word)),
+                    _ => IdentityChoice::Unknown(word),
                 }))
             }
             K::ENABLE | K::DISABLE => self.enable_triggers(t.kw == K::ENABLE),
