@@ -93,6 +93,14 @@ def test_the_queries_of_subscribers(urls, theirs):
     assert transcript(urls[1], script) == expected and not any("ERROR" in line for line in expected)
 
 
+def test_no_subscriber_is_told_of_the_column_of_row_ttl(database):
+    psql(database, "-c", "CREATE TABLE t (id int PRIMARY KEY, a int) WITH (ttl_expire_after = '1 day'); CREATE PUBLICATION p FOR TABLE t")
+    with psycopg.connect(database, replication="database", autocommit=True) as session:
+        assert session.execute("SELECT attrs::text, attnames FROM pg_get_publication_tables('p'), pg_publication_tables").fetchall() == [
+            ("1 2", ["id", "a"])]
+        assert session.execute("SELECT attname FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0").fetchall() == [("id",), ("a",)]
+
+
 def test_pg_dump(urls, theirs, database):
     def dumped(url):
         return subprocess.run(["pg_dump", url], capture_output=True, text=True, check=True, timeout=120).stdout

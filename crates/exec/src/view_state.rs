@@ -54,6 +54,10 @@ impl SessionState for StatementSession {
         });
         connections.collect()
     }
+
+    fn is_replication(&self) -> bool {
+        self.shared.is_replication
+    }
 }
 
 /// Adds what all nodes know about a topic to a report. `only`: the one relation that the query asks for.

@@ -171,7 +171,8 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
     for relation in ctx.relations().filter(|relation| wanted(relation.id())) {
         match relation {
             Relation::Table(t) => {
-                for c in shown_columns(t) {
+                // A subscriber before PostgreSQL 15 copies all that it finds here, but no stream has a hidden column.
+                for c in shown_columns(t).filter(|c| !c.hidden || !ctx.session.is_replication()) {
                     let (identity, generated) = match &c.generated {
                         Generated::No => ("", ""),
                         Generated::Identity { always: true, .. } => ("a", ""),

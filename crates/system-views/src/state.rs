@@ -23,6 +23,8 @@ pub trait SessionState: datum::expr::Session {
     fn node_started(&self) -> i64;
     /// The connections of the node's sessions, by process id.
     fn connections(&self) -> Vec<Connection>;
+    /// Whether it is a replication connection.
+    fn is_replication(&self) -> bool;
 }
 
 /// A setting of a session, for pg_settings.

@@ -63,6 +63,8 @@ pub struct SessionShared {
     pub peer: String,
     /// How the connection is encrypted.
     pub tls: Option<security::Encrypted>,
+    /// It is a replication connection.
+    pub(crate) is_replication: bool,
     /// When the session began.
     pub started: i64,
     /// Cancels its statements, or ends it.
@@ -137,6 +139,7 @@ impl SessionShared {
             database_name,
             peer: startup.peer.clone(),
             tls: startup.tls.clone(),
+            is_replication: startup.is_replication,
             started,
             cancel: CancelHandle::new(),
             activity: Mutex::new(Activity { state: "idle", state_change: started, ..Activity::default() }),
