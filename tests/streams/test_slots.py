@@ -309,6 +309,7 @@ def test_p3_a_stream_confirms_no_more_than_it_has_sent(session, database):
         eventually(lambda: number(of_slot(session, "confirmed_flush_lsn")) >= end)
         assert rows(session, "SELECT pid, state FROM pg_stat_replication WHERE application_name = 'reader'") in (
             [(client.link.backend_pid, state)] for state in ("catchup", "streaming"))
+        assert value(session, "SELECT backend_type FROM pg_stat_activity WHERE pid = %s", client.link.backend_pid) == "walsender"
         assert sqlstate(session, "SELECT pg_logical_slot_get_changes('s', NULL, NULL)") == "55006"
         assert client.end() == [b"COPY 0", b"START_REPLICATION"]
         assert not of_slot(session, "active")

@@ -19,6 +19,7 @@ impl Node {
             let wait = match self.waits.wait_event(session.pid, session.txn().filter(|_| is_active)) {
                 Some(event) => Some(("Lock", event)),
                 None if activity.awaits_job => Some(("IPC", "JobCompletion")),
+                None if session.is_replication => Some(system_views::WALSENDER_WAIT),
                 None => (!is_active).then_some(("Client", "ClientRead")),
             };
             SessionStatus {

@@ -14,6 +14,9 @@ pub static TABLES: &[VirtualTable] = &[
     virtual_table(&PG_STAT_SSL, ssl),
 ];
 
+/// The wait event of a replication connection. The status of a session, a released message, has no other field for that.
+pub const WALSENDER_WAIT: (&str, &str) = ("Activity", "WalSenderMain");
+
 fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_STAT_ACTIVITY);
     let viewer = ctx.viewer()?;
@@ -33,6 +36,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
         if viewer.sees_sessions_of(&session.user) {
             let (address, port) = split_peer(&session.peer);
             let wait = session.wait.as_ref();
+            let is_walsender = wait.is_some_and(|(_, event)| event == WALSENDER_WAIT.1);
             let query_start = (!session.query.is_empty()).then_some(session.query_start);
             row.extend([
                 ("client_addr", optional(address)),
@@ -45,7 +49,7 @@ fn activity(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("wait_event", optional(wait.map(|(_, event)| event.as_str()))),
                 ("state", text(&session.state)),
                 ("query", text(&session.query)),
-                ("backend_type", text("client backend")),
+                ("backend_type", text(if is_walsender { "walsender" } else { "client backend" })),
             ]);
         } else {
             row.extend([("client_port", Datum::Null), ("query", text("<insufficient privilege>"))]);

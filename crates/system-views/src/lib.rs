@@ -59,6 +59,7 @@ use catalog::{DescriptorId, SessionCatalog};
 use datum::{Batch, Result};
 
 pub use acl::shown as shown_acl;
+pub use activity::WALSENDER_WAIT;
 pub use cluster::TABLESPACES;
 pub use counters::{Counter, CounterReport, Counts};
 pub use cursors::PG_CURSORS_ID;
