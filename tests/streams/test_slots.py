@@ -1,6 +1,7 @@
 """Replication slots through SQL, and through libpq alone: functions, privileges, expiry and bad input."""
 
 import contextlib
+import json
 import select
 import struct
 from concurrent.futures import ThreadPoolExecutor
@@ -270,6 +271,19 @@ def test_privileges(secure_node):
             shown = "SELECT usename, state IS NOT NULL FROM pg_stat_replication"
             assert (rows(root, shown), rows(ann, shown)) == ([("feed", True)], [("feed", False)])
         root.execute("DROP ROLE feed")
+
+
+def test_commands_are_audited(start_cluster, tmp_path):
+    def records():
+        lines = (tmp_path / "audit").read_text().split("\n")[:-1]
+        return [(record["class"], record["command"], record["sqlstate"]) for record in map(json.loads, lines)]
+
+    with Replication(start_cluster(1, "--audit-file", str(tmp_path / "audit")).url, options="-c audit_log=ddl,read") as client:
+        client.run("CREATE_REPLICATION_SLOT s LOGICAL test_decoding")
+        client.sqlstate("DROP_REPLICATION_SLOT missing")
+        client.start()
+        eventually(lambda: len(records()) >= 3)
+    assert records() == [("ddl", "CREATE_REPLICATION_SLOT", None), ("ddl", "DROP_REPLICATION_SLOT", "42704"), ("read", "START_REPLICATION", None)]
 
 
 def test_p2_snapshot_and_stream_have_each_row_once(session, database):

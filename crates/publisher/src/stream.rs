@@ -98,6 +98,7 @@ pub(crate) async fn start(
     };
     let began = Lsn::below(service.now().await?);
     let (hold, decoder) = Decoder::open(service, caller, &request).await?;
+    tracing::info!(slot, user = sender.user, peer = sender.peer, from = %decoder.from, "a replication stream begins");
     let stream = Stream {
         node: service.node.clone(),
         hold,

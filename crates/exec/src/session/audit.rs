@@ -153,6 +153,23 @@ impl Session {
         }
     }
 
+    /// A command of the replication protocol has its answer. That of a stream is its beginning.
+    pub fn audit_command(&self, text: &str, error: Option<&Error>) {
+        const AUDITED: [(&str, Class); 3] = [
+            ("CREATE_REPLICATION_SLOT", Class::Ddl),
+            ("DROP_REPLICATION_SLOT", Class::Ddl),
+            ("START_REPLICATION", Class::Read),
+        ];
+        let Start { classes, identity } = self.audit_settings();
+        for (command, class) in AUDITED {
+            if classes.has(class) && text.trim_start().starts_with(command) {
+                let failure = error.map(Error::code);
+                let event = Event { class, command, statement: Some(text), objects: Vec::new(), failure };
+                self.write_record(&identity, event);
+            }
+        }
+    }
+
     /// The data of a COPY FROM has ended.
     pub(super) fn audit_copy(&mut self, error: Option<&Error>) {
         self.observe_copy(error);

@@ -35,6 +35,7 @@ where
             Ok(caller) => watched!(self, replication.run(&mut self.session, caller, text)),
             Err(error) => Err(error),
         };
+        self.session.audit_command(text, answer.as_ref().err());
         let done = match answer {
             Ok(Answer::Done { tag, row }) => self.row(row).map(|()| tag),
             Ok(Answer::Stream(stream)) => self.copy_both(stream).await?.map(|()| "START_REPLICATION"),
