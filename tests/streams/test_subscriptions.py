@@ -203,11 +203,23 @@ def test_a_failed_copy_removes_only_its_own_rows_and_stops_no_other_table(one_no
     assert sorted(one_node.rows("t")) == sorted([(7,), (8,), *postgres.rows("t")])
 
 
+def test_a_table_that_the_publisher_rewrites_before_its_turn_keeps_its_rows(one_node, postgres):
+    both(postgres, one_node, "CREATE TABLE early (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)")
+    postgres.run("INSERT INTO early VALUES (1); INSERT INTO late VALUES (2)")
+    with one_node.connect() as session, session.transaction():
+        session.execute("LOCK TABLE early")
+        subscribe(postgres, one_node)
+        eventually(lambda: postgres.value("SELECT count(*) FROM pg_locks WHERE relation = 'early'::regclass"))
+        postgres.run("ALTER TABLE late ALTER id TYPE bigint")
+    await_copied(one_node, 2)
+    assert one_node.rows("late") == [(2,)]
+
+
 def test_a_large_transaction_and_a_local_lock_outlast_the_timeout_of_the_publisher(one_node, start_postgres):
     postgres = start_postgres(wal_sender_timeout="2s")
     both(postgres, one_node, "CREATE TABLE t (id int PRIMARY KEY, filler text); INSERT INTO t VALUES (0)")
     subscribe(postgres, one_node, options="copy_data = false")
-    sender = "SELECT max(pid) FROM pg_stat_replication"
+    sender = "SELECT max(pid) FROM pg_stat_replication WHERE state = 'streaming'"
     eventually(lambda: postgres.value(sender))
     first = postgres.value(sender)
     with one_node.connect() as session, session.transaction():

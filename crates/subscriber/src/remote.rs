@@ -253,6 +253,22 @@ impl Remote {
         if end == *b"cCZ" { Ok(None) } else { Err(violation("an unexpected end of COPY")) }
     }
 
+    /// Whether a table that was just copied, or one of its partitions, has got another file since the snapshot.
+    /// PostgreSQL then may show it as empty, and no change tells of its rows.
+    pub async fn was_rewritten(&mut self, table: &TableName) -> Result<bool> {
+        // The catalog is read at the snapshot, but `regclass` and the function see the present.
+        let query = format!(
+            "WITH RECURSIVE tree (id) AS (SELECT {}::pg_catalog.regclass::pg_catalog.oid UNION \
+             SELECT i.inhrelid FROM tree JOIN pg_catalog.pg_class p ON p.oid = tree.id AND p.relkind = 'p' \
+             JOIN pg_catalog.pg_inherits i ON i.inhparent = p.oid) \
+             SELECT 1 FROM tree LEFT JOIN pg_catalog.pg_class c ON c.oid = tree.id \
+             WHERE c.oid IS NULL OR c.relkind = 'r' AND c.relfilenode IS DISTINCT FROM pg_catalog.pg_relation_filenode(c.oid) \
+             LIMIT 1",
+            quote_string(&table.quoted())
+        );
+        Ok(!self.query(&query, 1).await?.is_empty())
+    }
+
     pub async fn sequences(&mut self) -> Result<Vec<TableName>> {
         let query = "SELECT n.nspname, c.relname FROM pg_catalog.pg_class c \
              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'S' ORDER BY 1, 2";

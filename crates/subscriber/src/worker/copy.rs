@@ -110,6 +110,12 @@ impl Worker<'_> {
             self.service.metrics.copied_rows.add(lines.len() as u64);
             number += 1;
         }
+        if remote.was_rewritten(name).await.map_err(Failure::Publisher)? {
+            // The next attempt has a new snapshot.
+            let message =
+                format!("the publisher has rewritten table \"{name}\" since the snapshot of its copy");
+            return Err(Failure::Cluster(Error::new(sqlstate::SERIALIZATION_FAILURE, message)));
+        }
         self.copy_step(id, &relation, CopyStep::Finish(snapshot)).await
     }
 
