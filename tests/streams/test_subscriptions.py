@@ -203,6 +203,20 @@ def test_a_failed_copy_removes_only_its_own_rows_and_stops_no_other_table(one_no
     assert sorted(one_node.rows("t")) == sorted([(7,), (8,), *postgres.rows("t")])
 
 
+def test_a_failed_copy_does_not_look_for_its_rows_by_another_key(one_node, postgres):
+    postgres.run("CREATE TABLE t AS SELECT generate_series(1, 3000) AS n")
+    one_node.run("CREATE TABLE t (n int CONSTRAINT own_key PRIMARY KEY); INSERT INTO t VALUES (2500)")
+    subscribe(postgres, one_node, options="disable_on_error")
+    await_error(one_node, "own_key")
+    one_node.run("ALTER TABLE t DROP CONSTRAINT own_key")
+    one_node.run("ALTER SUBSCRIPTION s ENABLE")
+    await_error(one_node, "has changed during its copy")
+    one_node.run("TRUNCATE t")
+    one_node.run("ALTER SUBSCRIPTION s ENABLE")
+    await_copied(one_node, 1)
+    await_equal(postgres, one_node, "t")
+
+
 def test_a_table_that_the_publisher_rewrites_before_its_turn_keeps_its_rows(one_node, postgres):
     both(postgres, one_node, "CREATE TABLE early (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)")
     postgres.run("INSERT INTO early VALUES (1); INSERT INTO late VALUES (2)")

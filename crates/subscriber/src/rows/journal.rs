@@ -1,26 +1,39 @@
 //! The keys of the rows that one commit of a copy has written, so that exactly these can be removed again (U5).
 //!
-//! An entry has for each table or partition its keys in order, each as the length that it shares with the one before,
-//! and its rest. The keys lack the prefix of their storage, so they stay valid when the table is rewritten.
+//! An entry has for each table or partition the form of its key, and its keys in order, each as the length that it shares
+//! with the one before, and its rest. The keys lack the prefix of their storage, so they stay valid when the table is
+//! rewritten, unless that changes the form.
 
-use base::Key;
+use base::{Key, Span};
 use bytes::Bytes;
-use catalog::{DescriptorId, Snapshot, layout};
-use datum::Result;
+use catalog::{DescriptorId, Snapshot, TableDescriptor, layout};
+use datum::Error;
+use datum::error::sqlstate;
 use exec::RowKey;
+use txn::{ScanOptions, Transaction};
 
-type Entry = Vec<(u32, Vec<(usize, Vec<u8>)>)>;
+/// For each column of a primary key: its id, the OID of its type, and whether it descends.
+type KeyForm = Vec<(u32, u32, bool)>;
+type Entry = Vec<(u32, KeyForm, Vec<(usize, Vec<u8>)>)>;
 
-fn prefix(catalog: &Snapshot, table: DescriptorId) -> Option<Bytes> {
-    let table = catalog.table_by_id(table)?;
-    Some(layout::index_prefix(table.storage_id, table.indexes.first()?.id))
+fn prefix(table: &TableDescriptor) -> Bytes {
+    layout::index_prefix(table.storage_id, table.indexes[0].id)
+}
+
+fn key_form(table: &TableDescriptor) -> KeyForm {
+    let columns = layout::primary_key_ordinals(table).into_iter().map(|at| &table.columns[at]);
+    columns
+        .zip(&table.indexes[0].keys)
+        .map(|(column, key)| (column.id, column.ty.ty.oid(), key.desc))
+        .collect()
 }
 
 pub(crate) fn encode(catalog: &Snapshot, mut rows: Vec<RowKey>) -> Bytes {
     rows.sort_unstable();
     let mut entry = Entry::new();
     for rows in rows.chunk_by(|a, b| a.table == b.table) {
-        let start = prefix(catalog, rows[0].table).map_or(0, |prefix| prefix.len());
+        let Some(table) = catalog.table_by_id(rows[0].table) else { continue };
+        let start = prefix(table).len();
         let (mut keys, mut previous): (Vec<(usize, Vec<u8>)>, &[u8]) = (Vec::new(), &[]);
         for row in rows {
             let key = row.key.as_bytes().get(start..).unwrap_or_default();
@@ -28,26 +41,45 @@ pub(crate) fn encode(catalog: &Snapshot, mut rows: Vec<RowKey>) -> Bytes {
             keys.push((shared, key[shared..].to_vec()));
             previous = key;
         }
-        entry.push((rows[0].table.0, keys));
+        entry.push((table.id.0, key_form(table), keys));
     }
     jobs::encode(&entry)
 }
 
-/// The rows of an entry that would still belong to the table `root`.
-pub(crate) fn decode(catalog: &Snapshot, root: DescriptorId, bytes: &[u8]) -> Result<Vec<RowKey>> {
-    let (entry, members) = (jobs::decode::<Entry>(bytes)?, catalog.with_descendants(root));
+/// The rows of an entry that would still belong to the table `root`. 55000 if they cannot be told from others.
+pub(crate) async fn decode(
+    txn: &mut Transaction,
+    catalog: &Snapshot,
+    root: DescriptorId,
+    bytes: &[u8],
+) -> txn::Result<Vec<RowKey>> {
+    let entry = jobs::decode::<Entry>(bytes).map_err(txn::Error::User)?;
     let mut rows = Vec::new();
-    for (table, keys) in entry {
-        let table = DescriptorId(table);
-        let Some(prefix) = prefix(catalog, table).filter(|_| members.iter().any(|it| it.id == table)) else {
+    for (id, form, keys) in entry {
+        let is_member = catalog.with_descendants(root).iter().any(|member| member.id.0 == id);
+        let Some(table) = catalog.table_by_id(DescriptorId(id)).filter(|_| is_member) else { continue };
+        if form != key_form(table) {
+            require_empty(txn, table).await?;
             continue;
-        };
-        let mut key = prefix.to_vec();
+        }
+        let mut key = prefix(table).to_vec();
+        let start = key.len();
         for (shared, rest) in keys {
-            key.truncate(prefix.len().saturating_add(shared));
+            key.truncate(start.saturating_add(shared));
             key.extend(rest);
-            rows.push(RowKey { table, key: Key::from(key.clone()) });
+            rows.push(RowKey { table: table.id, key: Key::from(key.clone()) });
         }
     }
     Ok(rows)
+}
+
+/// Keys of another form would miss the rows of the copy, and might name others.
+async fn require_empty(txn: &mut Transaction, table: &TableDescriptor) -> txn::Result<()> {
+    let first = ScanOptions { row_limit: 1, ..ScanOptions::default() };
+    if txn.scan_all(Span::prefix(Key::from(prefix(table))), first).await?.is_empty() {
+        return Ok(());
+    }
+    let message = format!("the primary key of table \"{}\" has changed during its copy", table.name);
+    let hint = "Empty the table, because it has rows of the unfinished copy.";
+    Err(txn::Error::User(Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).hint(hint)))
 }

@@ -148,8 +148,8 @@ impl Worker<'_> {
         let state = match *step {
             CopyStep::Undo(number) => {
                 let entry = records::journal_entry(self.session.txn()?, subscription, id.0, number).await?;
-                let rows: Vec<RowAddress> =
-                    journal::decode(&catalog, id, &entry)?.into_iter().map(RowAddress::Stored).collect();
+                let rows = journal::decode(self.session.txn()?, &catalog, id, &entry).await?;
+                let rows: Vec<RowAddress> = rows.into_iter().map(RowAddress::Stored).collect();
                 rows_copied = rows_copied.saturating_sub(rows.len() as u64);
                 target.write(&mut self.session, ReplicaChanges::Delete(rows)).await?;
                 records::put_journal(self.session.txn()?, subscription, id.0, number, None)?;
