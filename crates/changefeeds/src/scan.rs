@@ -43,7 +43,7 @@ pub(crate) struct Backfill {
 pub(crate) fn stopped(table: &str, what: &str, commit_ts: Timestamp) -> Error {
     let message = format!("table \"{table}\" was {what} at {}", decimal(commit_ts));
     Error::new(sqlstate::OBJECT_NOT_IN_PREREQUISITE_STATE, message).detail(
-        "All earlier changes were sent. A new changefeed can go on with this timestamp as its cursor.",
+        "All earlier changes were sent. A new changefeed with this cursor needs initial_scan to send the rows of that transaction.",
     )
 }
 
