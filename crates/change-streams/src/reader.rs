@@ -147,6 +147,7 @@ impl Task {
             let took = began.elapsed();
             if planted::on(Bug::ResolveAhead) {
                 self.resolve(frontier.lsn).await;
+                self.flush().await;
             }
             if self.hand_out(window).await? {
                 changed = Instant::now();

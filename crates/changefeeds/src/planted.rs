@@ -3,7 +3,7 @@
 base::planted_bugs! {
     /// Against F1: a checkpoint is saved before the sink has acknowledged its messages.
     CheckpointBeforeAck,
-    /// Against F1: a scan that is resumed skips the rest of its table.
+    /// Against F1: a feed that goes on inside of its scans skips the rest of them.
     ResumeSkipsScan,
     /// Against F2: a feed that goes on inside of a cell skips the rest of it.
     CursorAtNextCell,

@@ -238,7 +238,10 @@ impl Task {
             let mut span = scan.span();
             if let Some(key) = resume.take() {
                 base::sometimes!("a changefeed went on inside of a scan");
-                span.start = if planted::on(Bug::ResumeSkipsScan) { span.end.clone() } else { key };
+                if planted::on(Bug::ResumeSkipsScan) {
+                    break;
+                }
+                span.start = key;
             }
             while !span.is_empty() {
                 let changes = scan.next_page(&mut span, commit_ts, &self.history).await?;
