@@ -7,11 +7,12 @@ use std::time::Duration;
 use base::env::Rng;
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::NODES;
+use crate::cluster::{Cluster, NODES};
 use crate::journal::Journal;
 use crate::net::{Host, Network};
 use crate::session::{Failure, Rows, Session};
 use crate::time;
+use crate::webhook::Webhook;
 use crate::workload::Workload;
 
 /// When all faults have ended, each node must serve within this time.
@@ -54,8 +55,13 @@ pub struct Shared {
     pub wrong: RefCell<Option<String>>,
     /// The number of steps that succeeded, and of those that failed.
     pub steps: Cell<(u32, u32)>,
-    network: Network,
-    journal: Rc<Journal>,
+    pub network: Network,
+    pub journal: Rc<Journal>,
+    pub webhook: Webhook,
+    /// See [`Cluster::had_full_disk`].
+    pub had_full_disk: Rc<Cell<bool>>,
+    /// The `--max-offset` of the nodes.
+    pub max_offset: Duration,
     /// The number of clients whose last transaction has not ended.
     working: Cell<usize>,
     splits: Splits,
@@ -67,7 +73,7 @@ impl Shared {
         workloads: Vec<(&'static str, Box<dyn Workload>)>,
         nodes: usize,
         splits: Splits,
-        network: Network,
+        cluster: &Cluster,
         journal: Rc<Journal>,
     ) -> Shared {
         Shared {
@@ -76,8 +82,11 @@ impl Shared {
             phase: Cell::new(Phase::Setup),
             wrong: RefCell::default(),
             steps: Cell::default(),
-            network,
+            network: cluster.network.clone(),
             journal,
+            webhook: cluster.webhook.clone(),
+            had_full_disk: cluster.had_full_disk.clone(),
+            max_offset: cluster.settings.max_offset,
             working: Cell::new(0),
             splits,
             splits_done: Cell::new(0),
@@ -146,6 +155,16 @@ pub async fn work(client: &'static str, shared: Rc<Shared>, rng: Rng) {
         sleep(Duration::from_millis(rng.below(60))).await;
     }
     shared.working.set(shared.working.get() - 1);
+}
+
+/// Runs [`Workload::follow`] of the workload at this position.
+pub async fn follow(shared: Rc<Shared>, position: usize, rng: Rng) {
+    let (name, workload) = &shared.workloads[position];
+    match workload.follow(&shared, rng).await {
+        Ok(()) => {}
+        Err(Failure::Wrong(what)) => shared.report(format!("{name}: {what}")),
+        Err(failure) => shared.report(format!("{name} has given up after {failure:?}")),
+    }
 }
 
 /// Splits a range. Mostly its parts may be merged again.

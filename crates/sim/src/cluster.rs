@@ -20,6 +20,7 @@ use crate::invariants::Leftovers;
 use crate::journal::Journal;
 use crate::net::{Host, Network, SimNet};
 use crate::process::Process;
+use crate::webhook::Webhook;
 use crate::{time, workload};
 
 /// The names of the nodes. The first three create the cluster. Each node has the same index as its host in the network.
@@ -44,11 +45,14 @@ pub struct Cluster {
     pub target: Option<Host>,
     /// What jobs have left behind.
     pub leftovers: Leftovers,
+    /// The sink of all changefeeds.
+    pub webhook: Webhook,
+    /// Those of all nodes.
+    pub settings: Settings,
     machines: Vec<Machine>,
     bucket: Bucket,
     journal: Rc<Journal>,
     temp_dir: PathBuf,
-    settings: Settings,
 }
 
 /// Configuration of the nodes that differs between runs.
@@ -144,6 +148,7 @@ impl Cluster {
             had_full_disk: Rc::default(),
             target: None,
             leftovers: Leftovers::new(),
+            webhook: Webhook::default(),
             machines,
             bucket,
             journal,
@@ -191,8 +196,10 @@ impl Cluster {
             .with_net(Arc::new(SimNet { network: self.network.clone(), host: node }))
             .with_lag(machine.disk.pace.clone());
         let (engines, drain, ended) = (machine.disk.engines(), machine.drain.clone(), machine.ended.clone());
-        let (mut config, journal) =
-            (config(&self.temp_dir.join(NODES[node]), self.settings, &self.bucket), self.journal.clone());
+        let (mut config, journal) = (
+            config(&self.temp_dir.join(NODES[node]), self.settings, &self.bucket, &self.webhook),
+            self.journal.clone(),
+        );
         if self.settings.upgrades && node == 0 && !machine.is_member.get() {
             config.hold_version = Some(Version::OLDEST);
         }
@@ -422,7 +429,7 @@ impl Cluster {
     }
 }
 
-fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
+fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket, webhook: &Webhook) -> Config {
     // Garbage is kept for longer than the longest deadline of a commit (T5a, T9), and dropped data for three of them.
     let (gc_ttl, gc_interval, commit_deadline_max) =
         if settings.collects { (2, 1, 4) } else { (3600, 60, 600) };
@@ -435,7 +442,7 @@ fn config(temp_dir: &Path, settings: Settings, bucket: &Bucket) -> Config {
         external_io_dir: None,
         allowed_destinations: None,
         object_stores: Some(Arc::new(bucket.clone())),
-        sinks: None,
+        sinks: Some(Arc::new(webhook.clone())),
         telemetry: Default::default(),
         advertise_addr: None,
         join: NODES[..3].iter().map(|node| format!("{node}:7433")).collect(),

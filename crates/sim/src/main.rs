@@ -24,6 +24,7 @@ mod planted;
 mod process;
 mod session;
 mod time;
+mod webhook;
 mod workload;
 mod world;
 

@@ -45,6 +45,67 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("ttl-without-recheck", "--faults hand-over --workloads ttl", || {
         std::mem::forget(row_ttl::planted::plant(row_ttl::planted::Bug::TtlWithoutRecheck));
     }),
+    // A new slot waits for twice `--max-offset`, so a large one would leave little of a run.
+    ("resume-at-next-cell", "--faults hand-over --workloads stream --max-offset 250", || {
+        change_streams(change_streams::planted::Bug::ResumeAtNextCell)
+    }),
+    ("number-by-window", "--faults hand-over --workloads stream --max-offset 250", || {
+        change_streams(change_streams::planted::Bug::NumberByWindow)
+    }),
+    ("resolve-ahead", "--faults hand-over --workloads stream --max-offset 250", || {
+        change_streams(change_streams::planted::Bug::ResolveAhead)
+    }),
+    ("catalog-of-window", "--faults hand-over --workloads stream --max-offset 250", || {
+        change_streams(change_streams::planted::Bug::CatalogOfWindow)
+    }),
+    ("updates-in-key-order", "--faults hand-over --workloads stream --max-offset 250", || {
+        change_streams(change_streams::planted::Bug::UpdatesInKeyOrder)
+    }),
+    ("no-fencing", "--faults isolation --workloads stream --max-offset 250", || {
+        publisher(publisher::planted::Bug::NoFencing)
+    }),
+    ("snapshot-off-boundary", "--faults hand-over --workloads stream --max-offset 250", || {
+        publisher(publisher::planted::Bug::SnapshotOffBoundary)
+    }),
+    ("keepalive-ahead", "--faults hand-over --workloads stream --max-offset 250", || {
+        publisher(publisher::planted::Bug::KeepaliveAhead)
+    }),
+    ("slot-without-protection", "--faults hand-over --workloads stream --max-offset 250", || {
+        publisher(publisher::planted::Bug::SlotWithoutProtection)
+    }),
+    ("publications-inside-cell", "--faults hand-over --workloads stream --max-offset 250", || {
+        publisher(publisher::planted::Bug::PublicationsInsideCell)
+    }),
+    ("position-after-rows", "--faults hand-over --workloads subscription --max-offset 250", || {
+        subscriber(subscriber::planted::Bug::PositionAfterRows)
+    }),
+    ("apply-without-claim", "--faults hand-over --workloads subscription --max-offset 250", || {
+        subscriber(subscriber::planted::Bug::ApplyWithoutClaim)
+    }),
+    ("ack-before-commit", "--faults hand-over --workloads subscription --max-offset 250", || {
+        subscriber(subscriber::planted::Bug::AckBeforeCommit)
+    }),
+    ("apply-below-snapshot", "--faults hand-over --workloads subscription --max-offset 250", || {
+        subscriber(subscriber::planted::Bug::ApplyBelowSnapshot)
+    }),
+    ("copy-keeps-rows", "--faults hand-over --workloads subscription --max-offset 250", || {
+        subscriber(subscriber::planted::Bug::CopyKeepsRows)
+    }),
+    ("checkpoint-before-ack", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::CheckpointBeforeAck)
+    }),
+    ("resume-skips-scan", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::ResumeSkipsScan)
+    }),
+    ("cursor-at-next-cell", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::CursorAtNextCell)
+    }),
+    ("resolved-before-rows", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::ResolvedBeforeRows)
+    }),
+    ("schema-change-without-scan", "--faults hand-over --workloads changefeed", || {
+        changefeeds(changefeeds::planted::Bug::SchemaChangeWithoutScan)
+    }),
     ("condemn-after-one-look", "--faults lossy,held --workloads deadlocks", || {
         std::mem::forget(lock_waits::planted::plant(lock_waits::planted::Bug::CondemnAfterOneLook));
     }),
@@ -147,6 +208,30 @@ fn range(bug: range::planted::Bug) {
 #[cfg(debug_assertions)]
 fn catalog(bug: catalog::planted::Bug) {
     std::mem::forget(catalog::planted::plant(bug));
+}
+
+/// Activates a bug of `change_streams` until the program ends.
+#[cfg(debug_assertions)]
+fn change_streams(bug: change_streams::planted::Bug) {
+    std::mem::forget(change_streams::planted::plant(bug));
+}
+
+/// Activates a bug of `publisher` until the program ends.
+#[cfg(debug_assertions)]
+fn publisher(bug: publisher::planted::Bug) {
+    std::mem::forget(publisher::planted::plant(bug));
+}
+
+/// Activates a bug of `subscriber` until the program ends.
+#[cfg(debug_assertions)]
+fn subscriber(bug: subscriber::planted::Bug) {
+    std::mem::forget(subscriber::planted::plant(bug));
+}
+
+/// Activates a bug of `changefeeds` until the program ends.
+#[cfg(debug_assertions)]
+fn changefeeds(bug: changefeeds::planted::Bug) {
+    std::mem::forget(changefeeds::planted::plant(bug));
 }
 
 /// Activates a bug of `exec` until the program ends.

@@ -95,7 +95,8 @@ impl Session {
         .await
     }
 
-    async fn connect(
+    /// Connects to a database of a node.
+    pub async fn connect(
         client: &'static str,
         network: &Network,
         node: Host,

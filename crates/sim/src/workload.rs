@@ -20,15 +20,21 @@ mod queue;
 mod register;
 mod sequence;
 mod set;
+mod streams;
 mod table_lock;
 mod ttl;
 
+use std::time::Duration;
+
+use base::Timestamp;
 use base::env::Rng;
 use futures::future::LocalBoxFuture;
 
 pub use self::backup::Backup;
 pub use self::export::follow_exports;
+use self::streams::{Kind, Streams};
 use crate::Options;
+use crate::client::Shared;
 use crate::net::Host;
 use crate::session::{Failure, Rows, Session};
 
@@ -39,6 +45,11 @@ pub trait Workload {
 
     /// Runs one or a few transactions. If it fails inside of a transaction, the caller rolls that back.
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>>;
+
+    /// Runs beside the clients, from the start of the run until [`Workload::finish`] has no more use for it.
+    fn follow<'a>(&'a self, _: &'a Shared, _: Rng) -> LocalBoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// A statement that splits a range of the tables at a random key.
     fn split(&self, rng: &Rng) -> String;
@@ -72,6 +83,7 @@ const KINDS: &[(&str, Make)] = &[
     ("backfill", || Box::new(backfill::Backfill::default())),
     ("bank", || Box::new(bank::Bank::default())),
     ("bulk", || Box::new(bulk::Bulk::default())),
+    ("changefeed", || Box::new(Streams::new(Kind::Changefeed))),
     ("claims", || Box::new(claims::Claims::default())),
     ("counter", || Box::new(counter::Counter::default())),
     ("ddl", || Box::new(ddl::Ddl::default())),
@@ -85,6 +97,8 @@ const KINDS: &[(&str, Make)] = &[
     ("register", || Box::new(register::Register::default())),
     ("sequence", || Box::new(sequence::Sequence::default())),
     ("set", || Box::new(set::Set::default())),
+    ("stream", || Box::new(Streams::new(Kind::Stream))),
+    ("subscription", || Box::new(Streams::new(Kind::Subscription))),
     ("table-lock", || Box::new(table_lock::TableLock::default())),
     ("ttl", || Box::new(ttl::Ttl::default())),
 ];
@@ -127,6 +141,39 @@ fn number<T: std::str::FromStr>(rows: &Rows) -> Result<T, Failure> {
     let text = rows.first().and_then(|row| row.first());
     text.and_then(|text| text.parse().ok())
         .ok_or_else(|| Failure::Wrong(format!("expected a number, not {rows:?}")))
+}
+
+/// A timestamp as `cluster_logical_timestamp()` shows it.
+fn decimal(moment: Timestamp) -> String {
+    format!("{}.{:010}", moment.wall, moment.logical)
+}
+
+/// The inverse of [`decimal`].
+fn moment_of(text: &str) -> Result<Timestamp, Failure> {
+    let parts = text.split_once('.').and_then(|(wall, logical)| wall.parse().ok().zip(logical.parse().ok()));
+    let moment = parts.map(|(wall, logical)| Timestamp::new(wall, logical)).filter(|it| decimal(*it) == text);
+    moment.ok_or_else(|| Failure::Wrong(format!("expected a moment, not {text}")))
+}
+
+/// An error that blames the statement, the rows or the program is wrong, unless it is `explained`.
+fn judged<T>(answer: Result<T, Failure>, what: &str, explained: &[&str]) -> Result<T, Failure> {
+    let is_wrong = |code: &str| {
+        ["0A", "22", "23", "42", "XX"].iter().any(|class| code.starts_with(class))
+            && !explained.contains(&code)
+    };
+    match answer {
+        Err(Failure::Code(code)) if is_wrong(&code) => Err(Failure::Wrong(format!("{code} for {what}"))),
+        answer => answer,
+    }
+}
+
+async fn ask(session: &Session, sql: &str, explained: &[&str]) -> Result<Rows, Failure> {
+    judged(session.ask(sql).await, sql, explained)
+}
+
+/// Waits for a random time below this many milliseconds.
+async fn linger(rng: &Rng, millis_max: u64) {
+    tokio::time::sleep(Duration::from_millis(rng.below(millis_max))).await;
 }
 
 #[cfg(test)]

@@ -79,13 +79,18 @@ pub fn run(options: &Options, journal: &Rc<Journal>) -> Result<String, String> {
     // Frequent splits test whether new ranges respect earlier reads.
     let splits =
         if options.seed % 8 == 5 { Splits { one_of: 10, max: 50 } } else { Splits { one_of: 200, max: 6 } };
-    let shared = Rc::new(Shared::new(workloads, nodes, splits, network.clone(), journal.clone()));
+    let shared = Rc::new(Shared::new(workloads, nodes, splits, &cluster, journal.clone()));
     let mut clients = Process::new();
     clients.spawn(client::create_tables(shared.clone(), rng.child()));
     for name in CLIENTS {
         clients.spawn(client::work(name, shared.clone(), rng.child()));
     }
     clients.spawn(client::check_end(shared.clone(), rng.child()));
+    // A generator of their own too, so that the seeds of `regressions.txt` keep their faults.
+    let follower_rng = Rng::new(options.seed ^ (1 << 63));
+    for position in 0..shared.workloads.len() {
+        clients.spawn(client::follow(shared.clone(), position, follower_rng.child()));
+    }
 
     let mut step = |cluster: &mut Cluster| {
         time::advance();

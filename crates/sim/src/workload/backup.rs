@@ -22,9 +22,9 @@ use futures::future::LocalBoxFuture;
 
 use self::collection::Collection;
 use self::operator::Operator;
-use self::record::{Record, decimal, moment_of};
+use self::record::Record;
 use self::restores::Restores;
-use super::{Workload, number};
+use super::{Workload, decimal, moment_of, number};
 use crate::bucket::Bucket;
 use crate::session::{Failure, Rows, Session};
 use crate::time;

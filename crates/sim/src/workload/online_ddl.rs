@@ -25,7 +25,7 @@ use futures::future::{LocalBoxFuture, join};
 
 use self::change::Change;
 use self::table::Table;
-use super::Workload;
+use super::{Workload, ask, judged, linger};
 use crate::net::Host;
 use crate::session::{Failure, Rows, Session};
 use crate::time;
@@ -118,27 +118,6 @@ impl OnlineDdl {
         self.has_recovered.set(true);
         Ok(Some("the end of the last job".to_owned()))
     }
-}
-
-/// An error that blames the statement, the rows or the program is wrong, unless it is `explained`.
-fn judged<T>(answer: Result<T, Failure>, what: &str, explained: &[&str]) -> Result<T, Failure> {
-    let is_wrong = |code: &str| {
-        ["0A", "22", "23", "42", "XX"].iter().any(|class| code.starts_with(class))
-            && !explained.contains(&code)
-    };
-    match answer {
-        Err(Failure::Code(code)) if is_wrong(&code) => Err(Failure::Wrong(format!("{code} for {what}"))),
-        answer => answer,
-    }
-}
-
-async fn ask(session: &Session, sql: &str, explained: &[&str]) -> Result<Rows, Failure> {
-    judged(session.ask(sql).await, sql, explained)
-}
-
-/// Waits for a random time below this many milliseconds.
-async fn linger(rng: &Rng, millis_max: u64) {
-    tokio::time::sleep(Duration::from_millis(rng.below(millis_max))).await;
 }
 
 impl Workload for OnlineDdl {

@@ -6,6 +6,7 @@ use base::Timestamp;
 
 use super::{ask, tables};
 use crate::session::{Failure, Rows, Session};
+use crate::workload::decimal;
 
 /// Tables of other workloads. A copy of one with foreign keys would restrict its workload.
 const FOREIGN: [&str; 4] = ["accounts", "changing", "elements", "tickets"];
@@ -51,16 +52,4 @@ pub async fn rows(session: &Session, table: &str) -> Result<Rows, Failure> {
     let mut rows = ask(session, &format!("SELECT * FROM {table}"), &[]).await?;
     rows.sort();
     Ok(rows)
-}
-
-/// A timestamp as `cluster_logical_timestamp()` shows it.
-pub fn decimal(moment: Timestamp) -> String {
-    format!("{}.{:010}", moment.wall, moment.logical)
-}
-
-/// The inverse of [`decimal`].
-pub fn moment_of(text: &str) -> Result<Timestamp, Failure> {
-    let parts = text.split_once('.').and_then(|(wall, logical)| wall.parse().ok().zip(logical.parse().ok()));
-    let moment = parts.map(|(wall, logical)| Timestamp::new(wall, logical)).filter(|it| decimal(*it) == text);
-    moment.ok_or_else(|| Failure::Wrong(format!("expected a moment, not {text}")))
 }

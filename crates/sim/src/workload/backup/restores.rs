@@ -6,9 +6,10 @@ use std::rc::Rc;
 
 use super::collection::Collection;
 use super::operator::Job;
-use super::record::{self, Record, decimal};
+use super::record::{self, Record};
 use super::{ask, tables};
 use crate::session::{Failure, Session};
+use crate::workload::decimal;
 
 /// The restores whose copies are not compared yet.
 #[derive(Default)]
