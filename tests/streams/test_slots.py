@@ -161,6 +161,21 @@ def test_each_delete_of_a_large_one_has_its_own_old_row(session):
     assert [key for (key,) in rows(session, deleted) if key] == list(range(1, 1001))
 
 
+def test_a_backlog_that_is_too_large_to_sort_comes_in_parts(single):
+    node = single("--memory-bytes", str(16 << 20))
+    with connect(node.url()) as session:
+        session.execute("CREATE TABLE wide (i int PRIMARY KEY, v text)")
+        session.execute("SELECT pg_create_logical_replication_slot('s', 'wal2json')")
+        for first in range(0, 300, 10):
+            session.execute("INSERT INTO wide SELECT i, repeat('x', 40000) FROM generate_series(%s::int, %s::int) i", (first, first + 9))
+        # The filter of the plugin keeps the result small.
+        options = "'format-version', '2', 'actions', 'delete'"
+        session.execute("DELETE FROM wide WHERE i IN (0, 299)")
+        actions = [json.loads(data)["action"] for (data,) in rows(session, f"SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL, {options})")]
+    assert "".join(actions) == "BC" * 30 + "BDDC"
+    assert node.metrics()["holdfast_stream_windows_shortened_total"] > 0
+
+
 def test_advance_copy_and_drop(session):
     insert(session, 1)
     middle = value(session, "SELECT pg_current_wal_lsn()")

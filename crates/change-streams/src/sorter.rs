@@ -20,17 +20,24 @@ pub(crate) struct Sorter {
     chunk: VecDeque<(Key, Bytes)>,
     /// Where the next chunk begins, if there is one.
     resume: Option<Key>,
+    bytes: u64,
 }
 
 impl Sorter {
     pub fn new(history: &History) -> Sorter {
         let buffer = history.node.coordinator.sort_buffer(&history.memory, MEMORY_BYTES);
-        Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN) }
+        Sorter { buffer, chunk: VecDeque::new(), resume: Some(Key::MIN), bytes: 0 }
     }
 
     /// The key must lie below [`Key::MAX`].
     pub fn push(&mut self, key: Vec<u8>, record: Bytes) -> Result<()> {
+        self.bytes += (key.len() + record.len()) as u64;
         self.buffer.put(Key::from(key), Some(record)).map_err(to_sql)
+    }
+
+    /// The size of all that was pushed.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     /// The next record. Nothing is pushed after the first call.

@@ -26,6 +26,9 @@ use crate::spans;
 /// A window ends early after so many commits of DDL, or when its epochs have so many tables together.
 const DDL_COMMITS_MAX: usize = 4096;
 const MEMBERS_MAX: usize = 200_000;
+/// A window with more bytes is given up for one that is so many times shorter. So a backlog does not fill the disk.
+const BYTES_MAX: u64 = 1 << 30;
+const SHORTEN_BY: u64 = 4;
 const EXPORTS_AT_ONCE: usize = 8;
 /// The first read of old rows has so many keys, and the next ones about so many bytes.
 const OLD_ROWS_FIRST: usize = 256;
@@ -48,6 +51,8 @@ pub(crate) struct Frontier {
     epoch: Arc<Epoch>,
     /// Those of the epoch.
     spans: Vec<Span>,
+    /// The longest window that is worth a try.
+    cells_max: u64,
 }
 
 /// The versions between two boundaries.
@@ -55,6 +60,7 @@ pub(crate) struct Window {
     /// The first one began before the window.
     epochs: Vec<Arc<Epoch>>,
     sorter: Mutex<Sorter>,
+    bytes_max: u64,
 }
 
 impl Frontier {
@@ -68,7 +74,7 @@ impl Frontier {
         let tables = selection.tables(&catalog, database);
         let epoch = Arc::new(Epoch::new(Timestamp::ZERO, catalog, tables));
         let spans = spans_of(std::slice::from_ref(&epoch), database);
-        Ok(Frontier { lsn, database, selection, epoch, spans })
+        Ok(Frontier { lsn, database, selection, epoch, spans, cells_max: u64::MAX })
     }
 
     /// Makes the ranges list their changed keys from now on. So one window has to scan them, and not two.
@@ -85,18 +91,41 @@ impl Frontier {
 
     /// Reads the next window, and moves to its end. That is `end`, or an earlier boundary.
     pub async fn advance(&mut self, end: Lsn, history: &History) -> Result<Window> {
-        let (epochs, end) = self.epochs_until(end, history).await?;
-        let of_all = (epochs.len() > 1).then(|| spans_of(&epochs, self.database));
-        let window = Window { epochs, sorter: Mutex::new(Sorter::new(history)) };
-        let (after, upto) = (self.lsn.snapshot(), end.snapshot());
-        let spans = of_all.as_ref().unwrap_or(&self.spans).iter();
-        together(spans.map(|span| window.collect(span.clone(), after, upto, history)).collect()).await?;
+        let (window, end) = loop {
+            let longest = Lsn(self.lsn.0.saturating_add(self.cells_max.saturating_mul(Lsn::CELL))).cell();
+            let (window, end) = self.read(end.min(longest), history).await?;
+            if !window.is_overfull() {
+                break (window, end);
+            }
+            self.cells_max = ((end.0 - self.lsn.0) / Lsn::CELL).div_ceil(SHORTEN_BY);
+            let help = "Windows of change streams that were too large to sort, and were read again in parts.";
+            history.node.metrics.counter("stream_windows_shortened_total", &[], help).inc();
+        };
+        if window.sorter.lock().bytes() < bytes_max(history) / SHORTEN_BY {
+            self.cells_max = self.cells_max.saturating_mul(2);
+        }
+        for epoch in window.epochs.iter().skip(1) {
+            self.selection.note_catalog(epoch.since, &epoch.catalog);
+        }
         if let [_, .., last] = &window.epochs[..] {
             self.spans = spans_of(std::slice::from_ref(last), self.database);
             self.epoch = last.clone();
         }
         self.lsn = end;
         Ok(window)
+    }
+
+    /// It stops early if the window is overfull.
+    async fn read(&self, end: Lsn, history: &History) -> Result<(Window, Lsn)> {
+        let (epochs, end) = self.epochs_until(end, history).await?;
+        let of_all = (epochs.len() > 1).then(|| spans_of(&epochs, self.database));
+        // A single cell cannot be divided.
+        let bytes_max = if end > self.lsn.next_cell() { bytes_max(history) } else { u64::MAX };
+        let window = Window { epochs, sorter: Mutex::new(Sorter::new(history)), bytes_max };
+        let (after, upto) = (self.lsn.snapshot(), end.snapshot());
+        let spans = of_all.as_ref().unwrap_or(&self.spans).iter();
+        together(spans.map(|span| window.collect(span.clone(), after, upto, history)).collect()).await?;
+        Ok((window, end))
     }
 
     async fn epochs_until(&self, mut end: Lsn, history: &History) -> Result<(Vec<Arc<Epoch>>, Lsn)> {
@@ -119,7 +148,6 @@ impl Frontier {
             }
             let catalog = history.catalog(commit_ts).await?;
             if !differs_in_temporary_objects_only(&previous, &catalog) {
-                self.selection.note_catalog(commit_ts, &catalog);
                 let tables = self.selection.tables(&catalog, self.database);
                 let epoch = Epoch::new(commit_ts, catalog.clone(), tables);
                 members += epoch.len();
@@ -132,6 +160,11 @@ impl Frontier {
         }
         Ok((epochs, end))
     }
+}
+
+/// The indexes of temporary files stay in memory, so a small node sorts less.
+fn bytes_max(history: &History) -> u64 {
+    BYTES_MAX.min(history.node.memory.bytes_max() / 2)
 }
 
 fn differs_in_temporary_objects_only(old: &Snapshot, new: &Snapshot) -> bool {
@@ -152,6 +185,10 @@ async fn together(all: Vec<BoxFuture<'_, Result<()>>>) -> Result<()> {
 }
 
 impl Window {
+    fn is_overfull(&self) -> bool {
+        self.sorter.lock().bytes() > self.bytes_max
+    }
+
     /// The epoch of a commit timestamp.
     pub fn epoch_at(&self, commit_ts: Timestamp) -> &Arc<Epoch> {
         let after = self.epochs.partition_point(|epoch| epoch.since <= commit_ts);
@@ -197,7 +234,7 @@ impl Window {
                 }
                 oldest.extend(last.take_if(|_| is_done));
                 self.push_with_old_rows(oldest, after, history).await?;
-                if is_done {
+                if is_done || self.is_overfull() {
                     return Ok(());
                 }
                 admission::yield_point().await;
@@ -213,7 +250,7 @@ impl Window {
         history: &History,
     ) -> Result<()> {
         let (mut versions, mut count) = (versions.into_iter(), OLD_ROWS_FIRST);
-        while !versions.as_slice().is_empty() {
+        while !versions.as_slice().is_empty() && !self.is_overfull() {
             let keys: Vec<Key> = versions.as_slice().iter().take(count).map(|it| it.key.clone()).collect();
             let rows = history.values(&keys, read_ts).await?;
             let bytes: usize = rows.iter().flatten().map(Bytes::len).sum();
