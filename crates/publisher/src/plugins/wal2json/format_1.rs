@@ -142,7 +142,8 @@ fn write_change(
     if let Some(new) = new {
         write_new_row(table, new, includes, json);
     }
-    if includes.pk && table.primary_key().next().is_some() {
+    // Unlike format 2, this one names the primary key only if that is the identity by default.
+    if includes.pk && table.has_default_identity && table.primary_key().next().is_some() {
         json.key("pk").open_object();
         json.key("pknames").array(table.primary_key(), |json, column| json.raw(&column.name));
         let typed = table.primary_key().filter(|_| includes.types);

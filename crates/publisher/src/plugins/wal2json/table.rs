@@ -15,6 +15,7 @@ use crate::plugins::values::{Formatter, Literal, visible_columns};
 pub(super) struct TableJson {
     pub columns: Vec<Column>,
     pub identity: Identity,
+    pub has_default_identity: bool,
     /// `None` if schemas are not shown.
     schema: Option<String>,
     name: String,
@@ -52,6 +53,7 @@ impl TableJson {
         Some(TableJson {
             columns,
             identity: Identity::of(descriptor),
+            has_default_identity: descriptor.replica_identity == catalog::ReplicaIdentity::Default,
             schema: options.includes.schemas.then(|| quoted(table.schema())),
             name: quoted(&descriptor.name),
             quotes_numbers: options.quotes_numbers,
