@@ -144,7 +144,9 @@ impl Binder<'_> {
         let bound = bound.map_err(|error| {
             let message = &error.fields().message;
             let is_system = message.split('"').nth(1).is_some_and(system_column);
-            if error.code() == sqlstate::UNDEFINED_COLUMN && is_system {
+            if is_system
+                && matches!(error.code(), sqlstate::UNDEFINED_COLUMN | sqlstate::FEATURE_NOT_SUPPORTED)
+            {
                 invalid(NO_SYSTEM_COLUMNS)
             } else if message.starts_with("cannot use subquery") {
                 invalid(NO_SUBQUERIES)
