@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use proto::ScanRows;
 use txn::{ExportOptions, ExportStream, ExportedVersion, ScanOptions, Transaction, TxnOptions};
 
+use crate::metrics::Metrics;
+
 /// The wait before a read is tried again.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The message of a stream whose next versions were collected.
@@ -22,6 +24,7 @@ const LOST: &str = "the history that the change stream needs is no longer stored
 pub struct History {
     pub node: Arc<exec::Node>,
     pub memory: Account,
+    pub(crate) metrics: Metrics,
     /// Why the last read has to be tried again.
     pub obstacle: Mutex<Option<String>>,
 }
@@ -39,7 +42,7 @@ pub(crate) fn to_sql(error: txn::Error) -> Error {
 impl History {
     pub fn new(node: Arc<exec::Node>) -> History {
         let memory = node.memory.child("change stream", node.config.session_bytes_max);
-        History { node, memory, obstacle: Mutex::default() }
+        History { metrics: Metrics::new(&node.metrics), node, memory, obstacle: Mutex::default() }
     }
 
     /// All versions of a span in `(after, upto]`.

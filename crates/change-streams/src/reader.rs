@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Timestamp;
-use base::metrics::Counter;
 use catalog::DescriptorId;
 use catalog::streams::Lsn;
 use datum::{Error, Result};
@@ -60,9 +59,7 @@ impl Reader {
     pub fn start(node: &Arc<exec::Node>, options: ReaderOptions) -> Reader {
         let (sender, batches) = mpsc::channel(1);
         let history = Arc::new(History::new(node.clone()));
-        let help = "Changes that the streams of this node have read.";
         let mut task = Task {
-            changes: node.metrics.counter("stream_changes_total", &[], help),
             history: history.clone(),
             resolved: options.from,
             options,
@@ -113,7 +110,6 @@ struct Task {
     sender: mpsc::Sender<Result<Option<Vec<Event>>>>,
     batch: Vec<Event>,
     batch_bytes: usize,
-    changes: Counter,
 }
 
 impl Task {
@@ -207,7 +203,7 @@ impl Task {
             return Ok(());
         }
         self.resolve(Lsn::below(draft.commit_ts)).await;
-        self.changes.add(changes);
+        self.history.metrics.changes.add(changes);
         if draft.is_loose_message {
             if let Some((message, bytes)) = draft.pop(commit.end_lsn)? {
                 self.push(message, bytes).await;

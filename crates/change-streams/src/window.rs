@@ -98,8 +98,7 @@ impl Frontier {
                 break (window, end);
             }
             self.cells_max = ((end.0 - self.lsn.0) / Lsn::CELL).div_ceil(SHORTEN_BY);
-            let help = "Windows of change streams that were too large to sort, and were read again in parts.";
-            history.node.metrics.counter("stream_windows_shortened_total", &[], help).inc();
+            history.metrics.windows_shortened.inc();
         };
         if window.sorter.lock().bytes() < bytes_max(history) / SHORTEN_BY {
             self.cells_max = self.cells_max.saturating_mul(2);
