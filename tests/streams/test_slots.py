@@ -301,6 +301,19 @@ def test_commands_are_audited(start_cluster, tmp_path):
     assert records() == [("ddl", "CREATE_REPLICATION_SLOT", None), ("ddl", "DROP_REPLICATION_SLOT", "42704"), ("read", "START_REPLICATION", None)]
 
 
+def test_p4_the_snapshot_of_a_slot_has_the_rows_of_a_table_that_was_emptied_long_ago(single):
+    url = single("--gc-ttl", "1s").url()
+    with connect(url) as session, Replication(url) as exporter:
+        session.execute("CREATE TABLE t AS SELECT 1 AS id")
+        snapshot = exporter.run("CREATE_REPLICATION_SLOT exported LOGICAL test_decoding")[2]
+        session.execute("TRUNCATE t")
+        emptied = value(session, "SELECT clock_timestamp()")
+        eventually(lambda: value(session, "SELECT clock_timestamp() - %s > '1.5 s'", emptied))
+        with session.transaction():
+            session.execute(f"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{snapshot}'")
+            assert rows(session, "SELECT id FROM t") == [(1,)]
+
+
 def test_p2_snapshot_and_stream_have_each_row_once(session, database):
     def write():
         with connect(database) as writer:

@@ -84,7 +84,7 @@ pub(crate) async fn waiting(node: &Node) -> datum::Result<Option<Backlog>> {
 }
 
 /// The oldest timestamp that a job needs.
-async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
+pub(crate) async fn protected(node: &Node) -> datum::Result<Option<Timestamp>> {
     let now = node.coordinator.clock().wait_now().await.map_err(|error| from_txn(&error.into()))?;
     let oldest = node.durable_jobs.protected(now).await.map_err(|error| from_txn(&error))?;
     Ok(oldest.filter(|_| !planted::on(Bug::ClearIgnoresProtection)))

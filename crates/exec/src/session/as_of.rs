@@ -239,6 +239,7 @@ impl Session {
         }
         // Tables that existed at `since` still have their rows.
         let then = Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(since)).await?;
+        let read_ts = tx.txn.read_ts();
         for (id, _) in &query.depends_on {
             let Some(table) = tx.catalog.table_by_id(*id) else { continue };
             let kept = then.catalog.table_by_id(*id).is_some_and(|later| {
@@ -246,6 +247,10 @@ impl Session {
                     && table.indexes.iter().all(|index| later.indexes.iter().any(|l| l.id == index.id))
             });
             if !kept {
+                // A protection keeps them too (J4), as for the snapshot of a slot. If it came too late, T8 refuses the read.
+                if crate::dropped_data::protected(&self.node).await?.is_some_and(|oldest| oldest <= read_ts) {
+                    return Ok(());
+                }
                 return Err(Error::new(sqlstate::SNAPSHOT_TOO_OLD, "snapshot too old").detail(format!(
                     "Rows of \"{}\" from before it was dropped, truncated or changed have been removed.",
                     table.name
