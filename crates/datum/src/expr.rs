@@ -178,6 +178,10 @@ pub trait Session: Send + Sync {
     fn format_settings(&self) -> &FormatSettings {
         default_settings()
     }
+    /// What steers the optimiser.
+    fn planner_settings(&self) -> crate::PlannerSettings {
+        crate::PlannerSettings::default()
+    }
     /// The meaning of the statements that it runs. It is the legacy one in a routine that a legacy expression calls.
     fn semantics(&self) -> Semantics {
         Semantics::Current

@@ -19,6 +19,9 @@ const NODES: u64 = 1 << (31 - COUNTER_BITS);
 
 /// Access to the sessions of other nodes.
 pub trait Gateways: Send + Sync {
+    /// Whether the cluster has other nodes.
+    fn has_others(&self) -> bool;
+
     /// Sends a signal to the nodes that may have this session. Returns whether one of them has it and has taken the
     /// signal.
     fn signal(&self, pid: i32, signal: SessionSignal) -> BoxFuture<'_, bool>;

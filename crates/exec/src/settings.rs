@@ -13,7 +13,7 @@ use base::trace::TraceParent;
 use datum::charset::Encoding;
 use datum::error::sqlstate;
 use datum::settings::{ByteaOutput, DateOrder, DateStyle, IntervalStyle};
-use datum::{Error, FormatSettings, Result};
+use datum::{Error, FormatSettings, PlannerSettings, Result};
 use parking_lot::Mutex;
 use sql::statement::IsolationLevel;
 
@@ -119,30 +119,30 @@ pub static DEFINITIONS: &[Definition] = &[
     s("effective_cache_size", "4GB", Kind::Text, "Accepted and ignored."),
     s("effective_io_concurrency", "1", Kind::Int(0, 1000), "Accepted and ignored."),
     s("enable_async_append", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_bitmapscan", "on", Kind::Bool, "Accepted and ignored."),
+    s("enable_bitmapscan", "on", Kind::Bool, "Lets the optimiser search inverted indexes and combine indexes."),
     s("enable_gathermerge", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_hashagg", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_hashjoin", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_incremental_sort", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_indexonlyscan", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_indexscan", "on", Kind::Bool, "Accepted and ignored."),
+    s("enable_hashagg", "on", Kind::Bool, "Lets the optimiser group rows with a hash table."),
+    s("enable_hashjoin", "on", Kind::Bool, "Lets the optimiser use hash joins."),
+    s("enable_incremental_sort", "on", Kind::Bool, "Lets the optimiser sort rows that are sorted by their first keys already."),
+    s("enable_indexonlyscan", "on", Kind::Bool, "Lets the optimiser answer from an index without fetching the rows."),
+    s("enable_indexscan", "on", Kind::Bool, "Lets the optimiser use index scans."),
     s("enable_material", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_memoize", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_mergejoin", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_nestloop", "on", Kind::Bool, "Accepted and ignored."),
+    s("enable_nestloop", "on", Kind::Bool, "Lets the optimiser use nested loops and lookup joins."),
     s("enable_parallel_append", "on", Kind::Bool, "Accepted and ignored."),
     s("enable_parallel_hash", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_partition_pruning", "on", Kind::Bool, "Accepted and ignored."),
+    s("enable_partition_pruning", "on", Kind::Bool, "Lets the optimiser leave out partitions that cannot have matching rows."),
     s("enable_partitionwise_aggregate", "off", Kind::Bool, "Accepted and ignored."),
     s("enable_partitionwise_join", "off", Kind::Bool, "Accepted and ignored."),
-    s("enable_seqscan", "on", Kind::Bool, "Accepted and ignored."),
-    s("enable_sort", "on", Kind::Bool, "Accepted and ignored."),
+    s("enable_seqscan", "on", Kind::Bool, "Lets the optimiser scan whole tables."),
+    s("enable_sort", "on", Kind::Bool, "Lets the optimiser sort rows that an index could give in order."),
     s("enable_tidscan", "on", Kind::Bool, "Accepted and ignored."),
     s("enforce_privileges", "off", Kind::Bool, "Checks privileges on an insecure node. A secure node always checks them."),
     s("escape_string_warning", "on", Kind::Bool, "Accepted and ignored."),
     s("extra_float_digits", "1", Kind::Int(-15, 3), "Sets the number of digits displayed for floating-point values."),
     s("force_parallel_mode", "off", Kind::Enum(&["off", "on", "regress"]), "Accepted and ignored."),
-    s("from_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "Accepted and ignored."),
+    s("from_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "With 1, the tables of a view or a subquery are joined among themselves first. Other values set no limit."),
     s("fsync", "on", Kind::Fixed, "Commits are durable."),
     s("full_page_writes", "on", Kind::Fixed, "Commits are durable."),
     s("geqo", "on", Kind::Bool, "Accepted and ignored."),
@@ -161,7 +161,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("jit_above_cost", "100000", Kind::Real, "Accepted and ignored."),
     s("jit_inline_above_cost", "500000", Kind::Real, "Accepted and ignored."),
     s("jit_optimize_above_cost", "500000", Kind::Real, "Accepted and ignored."),
-    s("join_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "Accepted and ignored."),
+    s("join_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "With 1, explicit joins run in the order of the text. Other values set no limit."),
     s("lc_collate", "C", Kind::Fixed, "Shows the collation order locale."),
     s("lc_ctype", "C", Kind::Fixed, "Shows the character classification and case conversion locale."),
     s("lc_messages", "C", Kind::Text, "Accepted and ignored."),
@@ -327,6 +327,8 @@ pub struct Fast {
     pub search_path: String,
     /// client_encoding, unless it is UTF8.
     pub client_encoding: Option<&'static Encoding>,
+    /// enable_seqscan and the other settings that steer the optimiser.
+    pub planner: PlannerSettings,
 }
 
 /// The settings of a session. Cheap to clone: a transaction keeps a copy of the initial state.
@@ -442,7 +444,30 @@ impl Settings {
                 .get("client_encoding")
                 .and_then(|name| Encoding::named(&name))
                 .and_then(Encoding::converting),
+            planner: self.planner(),
         });
+    }
+
+    /// This runs for each SET, so it does not look up definitions. All these switches are on by default.
+    fn planner(&self) -> PlannerSettings {
+        let is_not = |name: &str, value: &str| {
+            self.values.get(name).or_else(|| self.defaults.get(name)).is_none_or(|own| own != value)
+        };
+        PlannerSettings {
+            seqscan: is_not("enable_seqscan", "off"),
+            indexscan: is_not("enable_indexscan", "off"),
+            indexonlyscan: is_not("enable_indexonlyscan", "off"),
+            bitmapscan: is_not("enable_bitmapscan", "off"),
+            nestloop: is_not("enable_nestloop", "off"),
+            hashjoin: is_not("enable_hashjoin", "off"),
+            sort: is_not("enable_sort", "off"),
+            incremental_sort: is_not("enable_incremental_sort", "off"),
+            hashagg: is_not("enable_hashagg", "off"),
+            partition_pruning: is_not("enable_partition_pruning", "off"),
+            reorders_joins: is_not("join_collapse_limit", "1"),
+            merges_subqueries: is_not("from_collapse_limit", "1"),
+            is_distributed: false,
+        }
     }
 
     /// The settings for text formats.

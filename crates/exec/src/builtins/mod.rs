@@ -167,6 +167,12 @@ impl datum::expr::Session for StatementSession {
         &self.format
     }
 
+    fn planner_settings(&self) -> datum::PlannerSettings {
+        let is_distributed = self.node.gateways.get().is_some_and(|gateways| gateways.has_others());
+        let chosen = self.shared.change_settings(|settings| settings.fast().planner);
+        datum::PlannerSettings { is_distributed, ..chosen }
+    }
+
     fn semantics(&self) -> Semantics {
         self.semantics
     }

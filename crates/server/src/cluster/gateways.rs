@@ -61,6 +61,10 @@ impl OtherGateways {
 }
 
 impl exec::Gateways for OtherGateways {
+    fn has_others(&self) -> bool {
+        self.0.peers.members().len() > 1
+    }
+
     fn signal(&self, pid: i32, signal: SessionSignal) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             let peers = &self.0.peers;

@@ -12,6 +12,7 @@
 
 mod access;
 mod alternatives;
+mod cost;
 mod custom;
 mod distribution;
 mod equalities;
@@ -41,7 +42,7 @@ mod tree_scan;
 use base::map::{HashMap, HashSet};
 use catalog::CatalogView;
 use datum::expr::Session;
-use datum::{EvalContext, Expr, Result, Type};
+use datum::{EvalContext, Expr, PlannerSettings, Result, Type};
 use sql_parser::stack::with_stack;
 
 pub use self::implication::implies;
@@ -54,6 +55,8 @@ pub(crate) struct Planner<'a> {
     pub(crate) catalog: &'a dyn CatalogView,
     /// For the present time and the time zone in estimates.
     session: &'a dyn Session,
+    settings: PlannerSettings,
+    costs: cost::Costs,
     bind_stored: BindStored,
     pub(crate) cols: Vec<ColMeta>,
     pub(crate) special_indexes: Vec<SpecialIndex>,
@@ -141,9 +144,12 @@ fn plan_once(query: BoundQuery, catalog: &dyn CatalogView, session: &dyn Session
         writes,
         bind_stored,
     } = query;
+    let settings = session.planner_settings();
     let mut planner = Planner {
         catalog,
         session,
+        settings,
+        costs: cost::Costs::of(&settings),
         bind_stored,
         cols,
         special_indexes,
