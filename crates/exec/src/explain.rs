@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use base::map::HashMap;
 use datum::Result;
+use sql::explain::ReadCounts;
 use sql::plan::{Plan, Query};
 use sql::statement::{Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
@@ -37,11 +38,11 @@ pub(crate) fn for_log(query: &Query, is_secret: bool) -> String {
     })
 }
 
-/// The lines of an EXPLAIN. `measured`: the measurements of ANALYZE by plan node, and the total time.
+/// The lines of an EXPLAIN. `measured`: the measurements of ANALYZE by plan node, the total time, and all reads.
 pub(crate) fn render(
     explain: &Explain,
     query: &Query,
-    measured: Option<(&HashMap<usize, Profile>, Duration)>,
+    measured: Option<(&HashMap<usize, Profile>, Duration, ReadCounts)>,
 ) -> Result<Vec<String>> {
     let lookup = |plan: &Plan| {
         let profile = measured.as_ref()?.0.get(&crate::operators::node_id(plan))?;
@@ -50,7 +51,8 @@ pub(crate) fn render(
             loops: profile.loops,
             startup: profile.first,
             total: profile.total,
+            reads: profile.reads,
         })
     };
-    sql::explain::render(query, explain, &lookup, measured.map(|(_, took)| took))
+    sql::explain::render(query, explain, &lookup, measured.map(|(_, took, reads)| (took, reads)))
 }

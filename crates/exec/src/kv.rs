@@ -289,6 +289,11 @@ impl Txn {
         self.note(got)
     }
 
+    /// See [`Transaction::rows_read`].
+    pub fn rows_read(&self) -> u64 {
+        self.inner.rows_read()
+    }
+
     /// Whether a statement has requested locks.
     pub fn has_locks(&self) -> bool {
         self.locks

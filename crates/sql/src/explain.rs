@@ -28,10 +28,40 @@ pub struct Actual {
     pub startup: Duration,
     /// Time spent in it, inputs included.
     pub total: Duration,
+    /// Its own reads, without those of its inputs.
+    pub reads: ReadCounts,
+}
+
+/// What the reads of a node or of a statement have cost, in total over all loops.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ReadCounts {
+    /// Rows and index entries, also those that a filter has dropped.
+    pub rows: u64,
+    /// Waits for other nodes.
+    pub round_trips: u64,
+}
+
+impl ReadCounts {
+    /// The sum of both.
+    pub fn plus(self, other: ReadCounts) -> ReadCounts {
+        ReadCounts { rows: self.rows + other.rows, round_trips: self.round_trips + other.round_trips }
+    }
+
+    /// What was counted after `earlier`.
+    pub fn since(self, earlier: ReadCounts) -> ReadCounts {
+        ReadCounts {
+            rows: self.rows.saturating_sub(earlier.rows),
+            round_trips: self.round_trips.saturating_sub(earlier.round_trips),
+        }
+    }
+
+    fn named(self) -> [(&'static str, u64); 2] {
+        [("Rows Read", self.rows), ("Round Trips", self.round_trips)]
+    }
 }
 
 /// The lines of an EXPLAIN (one, with line breaks, for JSON). `actual` gives what ANALYZE measured of a node of the
-/// plan, `took` how long it ran in all; both say nothing without ANALYZE.
+/// plan, `whole` how long it ran and what it read; both say nothing without ANALYZE.
 ///
 /// # Errors
 /// None at present.
@@ -39,15 +69,16 @@ pub fn render(
     query: &Query,
     explain: &Explain,
     actual: &dyn Fn(&Plan) -> Option<Actual>,
-    took: Option<Duration>,
+    whole: Option<(Duration, ReadCounts)>,
 ) -> Result<Vec<String>> {
     let root = shape::query(query, explain.verbose);
-    let out = Output { explain, actual, analyzed: took.is_some() };
+    let out = Output { explain, actual, analyzed: whole.is_some() };
     match explain.format {
         ExplainFormat::Text => {
             let mut lines = Vec::new();
             out.text(&root, 0, true, &mut lines);
-            if let Some(took) = took.filter(|_| explain.summary) {
+            if let Some((took, reads)) = whole.filter(|_| explain.summary) {
+                lines.extend(reads.named().map(|(name, count)| format!("Total {name}: {count}")));
                 lines.push(format!("Execution Time: {:.3} ms", millis(took)));
             }
             Ok(lines)
@@ -55,7 +86,10 @@ pub fn render(
         ExplainFormat::Json => {
             let mut json = String::from("[\n  {\n    \"Plan\": ");
             out.json(&root, 2, None, &mut json);
-            if let Some(took) = took.filter(|_| explain.summary) {
+            if let Some((took, reads)) = whole.filter(|_| explain.summary) {
+                for (name, count) in reads.named() {
+                    let _ = write!(json, ",\n    \"Total {name}\": {count}");
+                }
                 let _ = write!(
                     json,
                     ",\n    \"Triggers\": [\n    ],\n    \"Execution Time\": {:.3}",
@@ -129,6 +163,13 @@ impl Output<'_> {
             {
                 out.push(("Rows Removed by Filter".to_owned(), Value::Number(removed.round())));
             }
+        }
+        // Without the summary a plan looks as in PostgreSQL, and is the same through each node.
+        if self.explain.summary || self.explain.buffers {
+            let actual = node.plans.iter().filter_map(|plan| (self.actual)(plan));
+            let reads = actual.fold(ReadCounts::default(), |sum, actual| sum.plus(actual.reads));
+            let shown = reads.named().into_iter().filter(|(_, count)| *count > 0);
+            out.extend(shown.map(|(name, count)| (name.to_owned(), Value::Number(count as f64))));
         }
         out
     }

@@ -77,10 +77,8 @@ impl Transaction {
                 ask.push(i);
             }
         }
-        if ask.is_empty() {
-            return Ok(values);
-        }
         match options.lock {
+            _ if ask.is_empty() => {}
             None => {
                 for (i, value) in self.ask(keys, &ask, None).await? {
                     values[i] = value;
@@ -103,6 +101,7 @@ impl Transaction {
                 }
             }
         }
+        self.rows_read += values.iter().flatten().count() as u64;
         Ok(values)
     }
 
@@ -212,6 +211,7 @@ impl Transaction {
         match got {
             Ok(Response::Get(mut found)) if found.len() == 1 => {
                 self.add_read(Span::point(key.clone()));
+                self.rows_read += found.iter().flatten().count() as u64;
                 Ok(found.pop().flatten())
             }
             Ok(_) => Err(unexpected("get")),

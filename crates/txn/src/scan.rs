@@ -202,6 +202,7 @@ impl ScanStream {
         };
         // An older leaseholder does not count.
         self.last_examined = self.last_examined.max(got);
+        txn.rows_read += self.last_examined;
         if let Some(left) = &mut self.rows_left {
             *left = left.saturating_sub(got);
             if *left == 0 {

@@ -85,6 +85,7 @@ pub struct Transaction {
     pub(crate) locks: Locks,
     /// See [`Transaction::note_pause`].
     pub(crate) paused_at: Option<Timestamp>,
+    pub(crate) rows_read: u64,
 }
 
 /// The snapshot that a transaction reads.
@@ -125,6 +126,7 @@ impl Transaction {
             is_counted: false,
             locks: Locks::default(),
             paused_at: None,
+            rows_read: 0,
             coordinator,
         }
     }
@@ -318,6 +320,11 @@ impl Transaction {
     /// The spans that were read so far.
     pub fn read_set(&self) -> &ReadSet {
         &self.reads
+    }
+
+    /// How many rows and index entries its gets have found and its scans have examined.
+    pub fn rows_read(&self) -> u64 {
+        self.rows_read
     }
 
     /// Whether COMMIT would write something. After a rollback to a savepoint it may return true although nothing is

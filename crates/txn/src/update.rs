@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use base::trace::{self, Kind};
-use base::{Key, Span, Timestamp, TxnId};
+use base::{Key, Span, Timestamp, TxnId, round_trips};
 use datum::RowUpdate;
 use proto::{KvError, Request, Response, UpdateRequest, UpdateResponse, ValidateRequest, Validation};
 
@@ -75,7 +75,7 @@ impl Coordinator {
             }
             result
         };
-        let task = self.env.spawn("update-row", trace::within(Kind::Commit, updating));
+        let task = self.env.spawn("update-row", round_trips::inherit(trace::within(Kind::Commit, updating)));
         match task.await {
             Ok(result) => result,
             Err(error) => Err(Error::Unknown {

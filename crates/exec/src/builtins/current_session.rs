@@ -19,6 +19,9 @@ pub(super) static FUNCTIONS: &[SessionFunction] = &[
     function("current_user", |call| Ok(Datum::text(&call.session.user))),
     function("follower_read_timestamp", |call| Ok(call.session.follower_read_timestamp())),
     function("getpgusername", |call| Ok(Datum::text(&call.session.user))),
+    function("holdfast_round_trips", |call| {
+        Ok(Datum::Int8(call.session.shared.round_trips.count().cast_signed()))
+    }),
     function("inet_client_addr", inet_client_addr),
     function("inet_client_port", inet_client_port),
     function("pg_backend_pid", |call| Ok(Datum::Int4(call.session.pid))),

@@ -6,7 +6,8 @@ use std::time::Duration;
 use base::map::HashMap;
 use base::memory::Account;
 use datum::{Batch, Datum, EvalContext, Result};
-use sql::plan::Plan;
+use sql::explain::ReadCounts;
+use sql::plan::{ApplyKind, Plan, PlanKind};
 
 use super::{BoxOperator, Calls, Next, Operator, TxHandle};
 use crate::node::Node;
@@ -38,6 +39,8 @@ pub(crate) struct StatementState {
     pub triggers: crate::dml::Triggers,
     /// The measurements of EXPLAIN ANALYZE by plan node; `None` for other statements.
     pub profile: Option<HashMap<usize, Profile>>,
+    /// The sum of [`Profile::reads`].
+    pub profiled_reads: ReadCounts,
     /// Memory that sorts and hashes may use before they write to disk, in bytes.
     pub work_mem: u64,
     /// How many rows the caller needs. Operators that lock rows lock no more than that. A hint for one call.
@@ -69,6 +72,7 @@ impl StatementState {
             affected: 0,
             triggers: Default::default(),
             profile: None,
+            profiled_reads: ReadCounts::default(),
             work_mem,
             rows_wanted: u64::MAX,
             may_restart: false,
@@ -88,6 +92,8 @@ pub(crate) struct Profile {
     pub first: Duration,
     /// Total time, including its inputs.
     pub total: Duration,
+    /// Its reads, without those of its inputs.
+    pub reads: ReadCounts,
 }
 
 /// The context of operators: the statement, its transaction, its node.
@@ -127,6 +133,12 @@ impl<'e> Cx<'e> {
     /// The session's counters of tables and indexes.
     pub fn counters(&self) -> &crate::counters::SessionCounters {
         &self.state.session.shared.counters
+    }
+
+    /// The reads so far that EXPLAIN ANALYZE has not counted for a node.
+    fn unprofiled_reads(&self) -> ReadCounts {
+        let round_trips = self.state.session.shared.round_trips.count();
+        ReadCounts { rows: self.txn.rows_read(), round_trips }.since(self.state.profiled_reads)
     }
 
     /// Returns an error if the statement was cancelled, and yields to other tasks from time to time.
@@ -239,6 +251,20 @@ pub(crate) fn node_id(plan: &Plan) -> usize {
     std::ptr::from_ref(plan) as usize
 }
 
+/// The node at which EXPLAIN shows the reads of this one. It shows neither projections nor the operator of a subquery.
+fn shown_node(plan: &Plan) -> &Plan {
+    let mut plan = if let PlanKind::Apply { inner, .. } = &plan.kind { &**inner } else { plan };
+    loop {
+        plan = match &plan.kind {
+            PlanKind::Apply { kind: ApplyKind::Lateral { .. }, .. } => return plan,
+            PlanKind::Project { input, .. }
+            | PlanKind::Apply { input, .. }
+            | PlanKind::With { input, .. } => &**input,
+            _ => return plan,
+        };
+    }
+}
+
 impl Operator for Monitor<'_> {
     fn next<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Next<'a> {
         if cx.state.profile.is_none() {
@@ -250,10 +276,14 @@ impl Operator for Monitor<'_> {
         Box::pin(async move {
             cx.yield_point().await?;
             let clock = cx.node.env.clock().clone();
-            let before = clock.monotonic();
+            let (before, reads) = (clock.monotonic(), cx.unprofiled_reads());
             let out = self.inner.next(cx).await;
+            let reads = cx.unprofiled_reads().since(reads);
+            cx.state.profiled_reads = cx.state.profiled_reads.plus(reads);
             let took = clock.monotonic().saturating_sub(before);
             if let Some(profiles) = &mut cx.state.profile {
+                let shown = profiles.entry(node_id(shown_node(self.plan))).or_default();
+                shown.reads = shown.reads.plus(reads);
                 let profile = profiles.entry(node_id(self.plan)).or_default();
                 profile.total += took;
                 if !self.begun {

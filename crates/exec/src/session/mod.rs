@@ -647,7 +647,8 @@ impl Session {
     pub fn sync<'a>(&'a mut self, sink: &'a mut dyn Sink) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             (self.copy, self.copying) = (None, None);
-            let ended = self.end_implicit().await;
+            let round_trips = self.shared.round_trips.clone();
+            let ended = round_trips.scope(std::pin::pin!(self.end_implicit())).await;
             self.wait_for_unlock().await;
             self.flush_notices(sink);
             self.note_idle();

@@ -97,7 +97,10 @@ impl Session {
         let counting = self.count_begin(portal, before);
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let context = self.observer.context();
-        let result = trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))).await;
+        let round_trips = self.shared.round_trips.clone();
+        let result = round_trips
+            .scope(trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))))
+            .await;
         let result = match result {
             Err(error) if self.shared.builds.is_used() => Err(erased(self.stop_builds(error)).await),
             result => result,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result};
 use proto::BoxFuture;
+use sql::explain::ReadCounts;
 use sql::plan::Query;
 use sql::statement::{CopyWhat, Discard, Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
@@ -494,6 +495,7 @@ impl Session {
         if !explain.analyze {
             return crate::explain::render(explain, &query, None);
         }
+        let reads = self.read_counts();
         if matches!(explain.statement, Statement::CreateTableAs(_)) {
             let clock = self.node.env.clock().clone();
             let mut ddl = self.ddl_context(&explain.statement, params).await?;
@@ -504,7 +506,9 @@ impl Session {
             run.await?;
             let (profile, took) =
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
-            return crate::explain::render(explain, &query, Some((&profile, took)));
+            drop(ddl);
+            let reads = self.read_counts().since(reads);
+            return crate::explain::render(explain, &query, Some((&profile, took, reads)));
         }
         state.profile = Some(Default::default());
         if let Some(tx) = &mut self.tx {
@@ -518,6 +522,12 @@ impl Session {
         while running.next(&mut cx).await?.is_some() {}
         let took = clock.monotonic().saturating_sub(before);
         let profile = state.profile.take().unwrap_or_default();
-        crate::explain::render(explain, &query, Some((&profile, took)))
+        crate::explain::render(explain, &query, Some((&profile, took, self.read_counts().since(reads))))
+    }
+
+    /// The rows that the transaction has read so far, and the round trips of the session.
+    fn read_counts(&self) -> ReadCounts {
+        let rows = self.tx.as_ref().map_or(0, |tx| tx.txn.rows_read());
+        ReadCounts { rows, round_trips: self.shared.round_trips.count() }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use base::TxnId;
 use base::map::HashMap;
+use base::round_trips::RoundTrips;
 use catalog::DescriptorId;
 use datum::Error;
 use parking_lot::Mutex;
@@ -92,6 +93,8 @@ pub struct SessionShared {
     pub(crate) table_locks: table_locks::SessionLocks,
     pub(crate) builds: super::builds::OwnedJobs,
     pub(crate) counters: SessionCounters,
+    /// How often its statements and commits have waited for other nodes.
+    pub(crate) round_trips: RoundTrips,
     pub(crate) compiled: super::routine_cache::RoutineCache,
     pub(crate) call_stack: super::call_stack::CallStack,
     /// The current transaction, or the last one.
@@ -160,6 +163,7 @@ impl SessionShared {
             table_locks,
             builds: Default::default(),
             counters: SessionCounters::new(started),
+            round_trips: RoundTrips::default(),
             call_stack: Default::default(),
             compiled: Default::default(),
             txn: Mutex::default(),

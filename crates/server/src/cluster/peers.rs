@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::round_trips::RoundTrip;
 use base::version::Version;
 use base::{NodeId, ProcessId};
 use exec::Gathered;
@@ -69,6 +70,7 @@ impl Peers {
         since: Version,
         call: &Call,
     ) -> Result<T, CallError> {
+        let _trip = RoundTrip::begin();
         decode_reply(to, &self.0.call(to, since, &encode(call)).await?)
     }
 

@@ -66,7 +66,10 @@ fn only_in_clause(_: &[Datum], _: &EvalContext<'_>) -> Result<Datum> {
     ))
 }
 
-static FUNCTIONS: [Function; 4] = [
+static FUNCTIONS: &[Function] = &[
+    function("holdfast_round_trips", &[], Type::Int8, Volatility::Volatile, |args, context| {
+        context.session.call("holdfast_round_trips", args)
+    }),
     function("cluster_logical_timestamp", &[], Type::Numeric, Volatility::Volatile, |args, context| {
         context.session.call("cluster_logical_timestamp", args)
     }),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base::trace::{self, Kind};
 use base::version::Version;
-use base::{Key, Span, Timestamp};
+use base::{Key, Span, Timestamp, round_trips};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
@@ -63,7 +63,7 @@ pub(crate) async fn commit(txn: Transaction) -> Result<Committed, Error> {
         run(txn, answer).await;
         drop(busy);
     };
-    coordinator.env.spawn("commit", trace::scope(span.context(), committing));
+    coordinator.env.spawn("commit", round_trips::inherit(trace::scope(span.context(), committing)));
     let result = received.await.unwrap_or_else(|_| {
         Err(Error::Unknown { txn: id, why: "the task of the commit ended without an answer".into() })
     });
@@ -133,6 +133,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
 
 fn tell(answer: &mut Option<Answer>, result: Result<Committed, Error>) {
     if let Some(answer) = answer.take() {
+        round_trips::leave();
         // The client may be gone. The outcome is the same.
         let _gone = answer.send(result);
     }

@@ -1,0 +1,93 @@
+//! [`RoundTrips`]: how often a future has waited for other nodes.
+//!
+//! A call that is sent when the count is n raises it to n + 1 when it ends. So calls that go out together count once,
+//! and the count is the length of the longest chain of calls in which each one has waited for the one before.
+//!
+//! The counter belongs to the future that is being polled, so no function needs a parameter for it.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tokio::task::futures::TaskLocalFuture;
+
+tokio::task_local! {
+    static CURRENT: RefCell<Option<RoundTrips>>;
+}
+
+/// A counter of round trips. Its clones share the count.
+#[derive(Clone, Debug, Default)]
+pub struct RoundTrips(Arc<AtomicU64>);
+
+/// A future whose calls are counted.
+pub type Counted<F> = TaskLocalFuture<RefCell<Option<RoundTrips>>, F>;
+
+impl RoundTrips {
+    /// The count so far.
+    pub fn count(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Counts the calls of a future.
+    pub fn scope<F: Future>(self, future: F) -> Counted<F> {
+        CURRENT.scope(RefCell::new(Some(self)), future)
+    }
+}
+
+fn current() -> Option<RoundTrips> {
+    CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
+}
+
+/// Keeps the current counter for a future that another task polls, and that the caller waits for.
+pub fn inherit<F: Future>(future: F) -> Counted<F> {
+    CURRENT.scope(RefCell::new(current()), future)
+}
+
+/// Nobody waits for the current future any more, so its further calls do not count.
+pub fn leave() {
+    let _left = CURRENT.try_with(RefCell::take);
+}
+
+/// A call to another node. It counts when it is dropped.
+pub struct RoundTrip(Option<(RoundTrips, u64)>);
+
+impl RoundTrip {
+    /// Call this before the message is sent.
+    pub fn begin() -> RoundTrip {
+        RoundTrip(current().map(|counter| {
+            let before = counter.count();
+            (counter, before)
+        }))
+    }
+}
+
+impl Drop for RoundTrip {
+    fn drop(&mut self) {
+        if let Some((counter, before)) = &self.0 {
+            counter.0.fetch_max(*before + 1, Ordering::Relaxed);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn calls_that_go_out_together_count_once() {
+        let counter = RoundTrips::default();
+        let calls = async {
+            drop([RoundTrip::begin(), RoundTrip::begin(), RoundTrip::begin()]);
+            let task = tokio::spawn(inherit(async {
+                drop(RoundTrip::begin());
+                leave();
+                drop(RoundTrip::begin());
+            }));
+            task.await.unwrap();
+            drop(RoundTrip::begin());
+        };
+        counter.clone().scope(calls).await;
+        drop(RoundTrip::begin());
+        assert_eq!(counter.count(), 3);
+    }
+}
