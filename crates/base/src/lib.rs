@@ -12,6 +12,7 @@ pub mod map;
 pub mod memory;
 pub mod metrics;
 pub mod planted;
+pub mod read_sources;
 pub mod round_trips;
 pub mod trace;
 pub mod version;

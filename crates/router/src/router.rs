@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use base::env::Env;
 use base::map::HashMap;
+use base::read_sources::ReadSources;
 use base::trace::{self, Kind};
-use base::{Key, NodeId, Span, Timestamp};
+use base::{Key, NodeId, RangeId, Span, Timestamp};
 use bytes::Bytes;
 use datum::Batch;
 use datum::program::Output;
@@ -406,7 +407,7 @@ impl Router {
     fn count_cut(&self, cuts: u32) -> Result<u32, KvError> {
         if cuts >= self.0.settings.cuts_max {
             return Err(KvError::Unavailable {
-                range: base::RangeId(0),
+                range: RangeId(0),
                 why: "the ranges of the request keep changing".into(),
             });
         }
@@ -505,6 +506,9 @@ impl Router {
                 answer => {
                     if !any_replica && !matches!(answer, Err(KvError::Unknown(_))) {
                         self.0.cache.set_leaseholder(range.id, Some(node));
+                    }
+                    if answer.is_ok() {
+                        note_source(request, range.id, node);
                     }
                     return answer;
                 }
@@ -625,6 +629,18 @@ impl Partition for Router {
 
     fn piece_end<'a>(&'a self, key: &'a Key) -> BoxFuture<'a, Result<Key, KvError>> {
         Box::pin(async move { Ok(self.find(&Seek::At(key.clone()), false).await?.span.end) })
+    }
+}
+
+/// A replica has answered a request. If that has read rows, the statement's session learns of it.
+fn note_source(request: &Request, range: RangeId, node: NodeId) {
+    let read = match request {
+        Request::Get(GetRequest { read, .. }) | Request::Scan(ScanRequest { read, .. }) => read,
+        Request::LockFree(free) => &free.get.read,
+        _ => return,
+    };
+    if let Some(key) = request.route_key() {
+        ReadSources::note(key, read.read_ts, range, node);
     }
 }
 

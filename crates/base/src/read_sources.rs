@@ -1,0 +1,126 @@
+//! [`ReadSources`]: which replicas have answered the reads of one statement.
+//!
+//! The router notes each answer for the future that is being polled, as [`crate::trace`] does with spans. So neither
+//! requests nor the layers between session and router carry anything for it. A note takes no lock, and allocates only
+//! for more replicas than an earlier statement had.
+
+use std::cell::RefCell;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use crate::{Key, NodeId, RangeId, Timestamp};
+
+thread_local! {
+    static CURRENT: RefCell<ReadSources> = const { RefCell::new(ReadSources::new()) };
+}
+
+/// The replicas that have answered some reads.
+#[derive(Debug, Default)]
+pub struct ReadSources {
+    /// Only keys that begin with this byte count. `None`: nobody collects.
+    prefix: Option<u8>,
+    read_ts: Timestamp,
+    replicas: Vec<(RangeId, NodeId)>,
+}
+
+impl ReadSources {
+    const fn new() -> ReadSources {
+        ReadSources { prefix: None, read_ts: Timestamp::ZERO, replicas: Vec::new() }
+    }
+
+    /// Forgets earlier answers, and notes those that a future gets for keys with this first byte. Reads of the tasks
+    /// that it starts do not count.
+    pub fn collect<F: Future + Unpin>(&mut self, prefix: u8, future: F) -> Collecting<'_, F> {
+        (self.prefix, self.read_ts) = (Some(prefix), Timestamp::ZERO);
+        self.replicas.clear();
+        Collecting { sources: self, future }
+    }
+
+    /// A replica has answered a read that begins at this key.
+    #[inline]
+    pub fn note(key: &Key, read_ts: Timestamp, range: RangeId, node: NodeId) {
+        CURRENT.with_borrow_mut(|sources| {
+            if sources.prefix.is_none() || sources.prefix.as_ref() != key.as_bytes().first() {
+                return;
+            }
+            sources.read_ts = sources.read_ts.max(read_ts);
+            if let Err(at) = sources.replicas.binary_search(&(range, node)) {
+                sources.replicas.insert(at, (range, node));
+            }
+        });
+    }
+
+    /// The latest timestamp of the reads.
+    pub fn read_ts(&self) -> Timestamp {
+        self.read_ts
+    }
+
+    /// Each range with the node that has answered for it, in ascending order.
+    pub fn replicas(&self) -> &[(RangeId, NodeId)] {
+        &self.replicas
+    }
+}
+
+/// See [`ReadSources::collect`].
+#[must_use = "a future does nothing unless it is polled"]
+pub struct Collecting<'a, F> {
+    sources: &'a mut ReadSources,
+    future: F,
+}
+
+impl<F: Future + Unpin> Future for Collecting<'_, F> {
+    type Output = F::Output;
+
+    #[inline]
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
+        let Collecting { sources, future } = self.get_mut();
+        let _entered = SourcesGuard::new(sources);
+        Pin::new(future).poll(cx)
+    }
+}
+
+/// Exchanges sources with the current ones until it is dropped.
+struct SourcesGuard<'a>(&'a mut ReadSources);
+
+impl SourcesGuard<'_> {
+    fn new(sources: &mut ReadSources) -> SourcesGuard<'_> {
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, sources));
+        SourcesGuard(sources)
+    }
+}
+
+impl Drop for SourcesGuard<'_> {
+    fn drop(&mut self) {
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, self.0));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::Waker;
+
+    use super::*;
+
+    fn note(key: &'static [u8], wall: u64, range: u64) {
+        ReadSources::note(&Key::from(key), Timestamp::new(wall, 0), RangeId(range), NodeId(1));
+    }
+
+    #[test]
+    fn only_reads_of_the_future_with_the_prefix_count() {
+        let mut sources = ReadSources::default();
+        note(b"a", 9, 9);
+        let reading = pin!(async {
+            note(b"ax", 2, 7);
+            note(b"b", 8, 8);
+            note(b"ay", 3, 5);
+            note(b"az", 1, 7);
+        });
+        let polled =
+            Pin::new(&mut sources.collect(b'a', reading)).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(polled.is_ready());
+        note(b"a", 9, 9);
+        assert_eq!(sources.replicas(), [(RangeId(5), NodeId(1)), (RangeId(7), NodeId(1))]);
+        assert_eq!(sources.read_ts(), Timestamp::new(3, 0));
+    }
+}
