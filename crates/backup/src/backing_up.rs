@@ -254,7 +254,7 @@ impl Service {
     }
 
     async fn selection(&self, job: jobs::JobId, details: &Details) -> Result<Shared<Selection>> {
-        self.wait_until(details.layer.end).await?;
+        self.node().coordinator.wait_until(details.layer.end).await?;
         self.selections.get(job, Box::pin(Selection::read(self, details))).await
     }
 

@@ -23,7 +23,6 @@ mod statements;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
 
 pub use backup_files::Limits;
 use backup_files::{Collection, Keyring, Totals};
@@ -113,17 +112,6 @@ impl Service {
 
     async fn now(&self) -> jobs::Result<Timestamp> {
         Ok(self.node().coordinator.clock().wait_now().await.map_err(txn::Error::from)?)
-    }
-
-    /// Waits until this node's clock has passed a timestamp of a job. A read must not move any clock.
-    async fn wait_until(&self, at: Timestamp) -> jobs::Result<()> {
-        loop {
-            let now = self.now().await?;
-            if now >= at {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_nanos(at.wall - now.wall + 1_000)).await;
-        }
     }
 
     /// A transaction that reads at a timestamp which this node's clock has passed.

@@ -19,7 +19,6 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::envelope::{Encoder, Origin};
-use crate::now;
 use crate::options::Options;
 use crate::planted::{self, Bug};
 use crate::progress::Position;
@@ -27,6 +26,7 @@ use crate::scan::{Backfill, Scan, stopped};
 use crate::sink::Message;
 use crate::spec::Spec;
 use crate::tables::{FeedTables, check_privileges};
+use crate::{now, to_sql};
 
 const CHUNK_BYTES: usize = 1 << 20;
 /// A feed that lags learns of a REVOKE within this time. Any other learns of it with its commit.
@@ -115,7 +115,8 @@ impl Task {
     async fn run(&mut self) -> Result<()> {
         let start = self.spec.start;
         let first = self.position.high_water.max(start);
-        self.wait_until(first).await?;
+        // The timestamp may come from a clock that is ahead.
+        self.history.node.coordinator.wait_until(first).await.map_err(to_sql)?;
         self.catalog = self.history.catalog(first).await?;
         self.check_privileges().await?;
         self.chunk.push(Item::Progress(self.position.clone()));
@@ -130,17 +131,6 @@ impl Task {
 
     fn end(&self) -> Timestamp {
         self.spec.end.unwrap_or(Timestamp::MAX)
-    }
-
-    /// The timestamp may come from a clock that is ahead, and a read must not move any clock.
-    async fn wait_until(&self, at: Timestamp) -> Result<()> {
-        loop {
-            let now = now(&self.history.node).await?;
-            if now >= at {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_nanos(at.wall - now.wall + 1_000)).await;
-        }
     }
 
     async fn follow(&mut self) -> Result<()> {

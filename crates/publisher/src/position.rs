@@ -1,29 +1,19 @@
 //! The present as a position.
 
-use std::time::Duration;
-
 use base::Timestamp;
 use change_streams::Lsn;
 use datum::Result;
 
-use crate::Service;
+use crate::{Service, to_sql};
 
 impl Service {
     /// A boundary above all that was committed before this call, and below all that begins after it, at any node (P2).
-    /// With several nodes it takes twice the greatest offset of their clocks.
+    /// It takes two round trips and the rest of a cell. If a node does not answer, it takes twice `--max-offset`.
     pub(crate) async fn present_boundary(&self) -> Result<Lsn> {
-        if !self.node.is_sole_gateway() {
-            let boundary = self.horizon().await?;
-            self.node.coordinator.wait_out(Timestamp::new(boundary.0, 0)).await;
-            return Ok(boundary);
-        }
-        let boundary = Lsn::above(self.now().await?);
-        loop {
-            match boundary.0.saturating_sub(self.now().await?.wall) {
-                0 => return Ok(boundary),
-                left => tokio::time::sleep(Duration::from_nanos(left)).await,
-            }
-        }
+        let coordinator = &self.node.coordinator;
+        let boundary = Lsn::above(coordinator.above_all_commits().await.map_err(to_sql)?);
+        coordinator.wait_out(Timestamp::new(boundary.0, 0)).await;
+        Ok(boundary)
     }
 
     /// A boundary that no clock has reached.

@@ -291,8 +291,12 @@ impl Link {
         latest: &AtomicU64,
     ) -> io::Result<()> {
         let mut from = BufReader::new(from);
+        let mut is_first = true;
         loop {
             let (clock, frames) = shared.receive(&mut from, latest).await?;
+            if std::mem::take(&mut is_first) {
+                shared.connections.fetch_add(1, Ordering::SeqCst);
+            }
             *last_received.lock() = Instant::now();
             for frame in frames {
                 match frame.kind {

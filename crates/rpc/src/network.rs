@@ -174,6 +174,8 @@ pub(crate) struct Shared {
     pub links: watch::Sender<()>,
     /// Nodes that have been unreachable for so long that they may never come back.
     pub silent: Mutex<BTreeSet<NodeId>>,
+    /// See [`Network::connections`].
+    pub connections: AtomicU64,
 }
 
 impl Shared {
@@ -371,6 +373,7 @@ impl Network {
             last_clocks: LastClocks::new(parts.last_clocks),
             links: watch::Sender::new(()),
             silent: Mutex::default(),
+            connections: AtomicU64::new(0),
         });
         let inner = Inner { shared: shared.clone(), links: Mutex::default(), tasks: Mutex::default() };
         let network = Network(Arc::new(inner));
@@ -491,6 +494,19 @@ impl Network {
     /// All known nodes, including this one.
     pub fn nodes(&self) -> Vec<NodeEntry> {
         self.0.shared.directory.all()
+    }
+
+    /// The last known run of each node, including this one. `None` if that is not all nodes that may use an answer of
+    /// this one: a node that is not listed has a connection to it, or had one within this time.
+    pub fn known_runs(&self, within: Duration) -> Option<BTreeMap<NodeId, ProcessId>> {
+        let runs: BTreeMap<_, _> = self.nodes().iter().map(|entry| (entry.node, entry.process)).collect();
+        let callers = self.0.shared.routes.recent_callers(within);
+        callers.iter().all(|caller| runs.contains_key(caller)).then_some(runs)
+    }
+
+    /// How many of this node's connections have brought it the clock of another node so far.
+    pub fn connections(&self) -> u64 {
+        self.0.shared.connections.load(Ordering::SeqCst)
     }
 
     /// Notifies when [`Network::nodes`] has changed.

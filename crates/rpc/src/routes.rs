@@ -6,11 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use base::{NodeId, ProcessId};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::node_directory::NodeEntry;
 
@@ -32,6 +34,8 @@ pub(crate) struct Routes {
     known: watch::Sender<BTreeMap<NodeId, Route>>,
     /// The number of open connections from each node. A broken one may be open beside its successor.
     incoming: Mutex<BTreeMap<NodeId, usize>>,
+    /// When the last one from each node has ended.
+    ended: Mutex<BTreeMap<NodeId, Instant>>,
     callers: watch::Sender<Callers>,
 }
 
@@ -81,6 +85,13 @@ impl Routes {
     pub fn callers(&self) -> watch::Receiver<Callers> {
         self.callers.subscribe()
     }
+
+    /// The nodes that have a connection to this one, or had one within this time.
+    pub fn recent_callers(&self, within: Duration) -> Vec<NodeId> {
+        let (incoming, ended) = (self.incoming.lock(), self.ended.lock());
+        let recent = ended.iter().filter(|(_, at)| at.elapsed() <= within).map(|(node, _)| node);
+        incoming.keys().chain(recent).copied().collect()
+    }
 }
 
 impl Drop for Incoming<'_> {
@@ -90,6 +101,7 @@ impl Drop for Incoming<'_> {
         if open > 0 {
             incoming.insert(self.node, open);
         } else {
+            self.routes.ended.lock().insert(self.node, Instant::now());
             self.routes.callers.send_if_modified(|callers| callers.remove(&self.node).is_some());
         }
     }
@@ -126,5 +138,15 @@ mod tests {
         assert!(routes.callers().borrow().contains_key(&NodeId(2)));
         drop(successor);
         assert!(routes.callers().borrow().is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_caller_stays_recent_for_a_while() {
+        let (routes, within) = (Routes::default(), Duration::from_secs(1));
+        let _open = routes.accept(NodeId(2));
+        drop(routes.accept(NodeId(3)));
+        assert_eq!(routes.recent_callers(within), [NodeId(2), NodeId(3)]);
+        tokio::time::advance(within * 2).await;
+        assert_eq!(routes.recent_callers(within), [NodeId(2)]);
     }
 }

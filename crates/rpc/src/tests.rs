@@ -229,6 +229,22 @@ async fn nodes_find_each_other_and_update_their_clocks() {
     third.stop().await;
 }
 
+/// G1.
+#[tokio::test]
+async fn a_caller_that_is_not_listed_makes_the_known_runs_incomplete() {
+    let wall = at(1000);
+    let first = Node::start(1, 7, &wall, Vec::new()).await;
+    let second = Node::start(2, 7, &wall, vec![first.network.me().clone()]).await;
+    assert_eq!(second.call(1, b"x").await, "n2: x");
+    assert!(second.network.connections() > 0);
+    let both = [1, 2].map(|node| (NodeId(node), ProcessId(1)));
+    assert_eq!(first.network.known_runs(WITHIN), Some(both.into()));
+    second.stop().await;
+    first.network.remove(NodeId(2));
+    assert_eq!(first.network.known_runs(WITHIN), None);
+    first.stop().await;
+}
+
 #[tokio::test]
 async fn nodes_are_found_where_their_connections_come_from_while_dns_is_stale() {
     let first = Node::with_stale_name(1, Vec::new()).await;

@@ -13,6 +13,7 @@ use proto::{KvError, KvSender, Partition, Request, Response, TxnRef};
 
 use crate::buffer::WriteBuffer;
 use crate::buffer::run::SpillDir;
+use crate::clock_wait::Rounds;
 use crate::commit::promises::Promises;
 use crate::error::Error;
 use crate::intent_resolver::IntentResolver;
@@ -61,6 +62,7 @@ pub struct Coordinator {
     pub(crate) memory: Account,
     pub(crate) live: Registry,
     pub(crate) promises: Promises,
+    pub(crate) rounds: Rounds,
     /// Transactions that have ended without writing, and are still releasing their locks.
     pub(crate) unlocking: Registry,
     pub(crate) peers: Option<Arc<dyn Peers>>,
@@ -93,6 +95,7 @@ impl Coordinator {
             memory: parts.memory,
             live: Registry::default(),
             promises: Promises::default(),
+            rounds: Rounds::default(),
             unlocking: Registry::default(),
             peers: parts.peers,
             spill_dir,
@@ -193,19 +196,6 @@ impl Coordinator {
                 }
                 result => return result,
             }
-        }
-    }
-
-    /// Commit wait: returns once the clocks of all nodes have passed `at`. A transaction that begins after that, at
-    /// any node, gets a later timestamp.
-    pub async fn wait_out(&self, at: Timestamp) {
-        let until = at.add(self.clock.max_offset()).wall;
-        loop {
-            let left = until.saturating_sub(self.clock.physical());
-            if left == 0 {
-                return;
-            }
-            tokio::time::sleep(Duration::from_nanos(left)).await;
         }
     }
 

@@ -17,6 +17,7 @@
 mod as_of;
 pub mod buffer;
 mod claim;
+mod clock_wait;
 pub mod commit;
 mod coordinator;
 mod error;
@@ -43,6 +44,7 @@ mod update;
 
 pub use buffer::{OwnWrites, Savepoint, WriteBuffer};
 pub use claim::RowOf;
+pub use clock_wait::KnownRuns;
 pub use coordinator::{Coordinator, Parts};
 pub use error::Error;
 pub use export::{ExportOptions, ExportStream};

@@ -20,6 +20,8 @@ pub(crate) struct Metrics {
     pub recovered_aborted: Counter,
     pub spills: Counter,
     pub cleanups_dropped: Counter,
+    pub waits_by_round: Counter,
+    pub waits_by_timer: Counter,
     pub commit_seconds: Histogram,
 }
 
@@ -32,6 +34,10 @@ impl Metrics {
                 &[("outcome", outcome)],
                 "Transactions decided by recovery instead of their coordinator.",
             )
+        };
+        let waits = |end| {
+            let help = "Waits until the clocks of all nodes have passed a timestamp.";
+            registry.counter("txn_commit_wait_total", &[("ended_by", end)], help)
         };
         Metrics {
             read_only: path("read_only"),
@@ -73,6 +79,8 @@ impl Metrics {
                 &[],
                 "Clean-ups dropped because the queue of the intent resolver was full.",
             ),
+            waits_by_round: waits("round"),
+            waits_by_timer: waits("timer"),
             commit_seconds: registry.histogram("txn_commit_seconds", &[], "Time from COMMIT to its answer."),
         }
     }

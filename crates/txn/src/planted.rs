@@ -29,4 +29,8 @@ base::planted_bugs! {
     CommitBelowPromise,
     /// Against A1: a prepare may have any number of keys.
     UnslicedPrepare,
+    /// Against G1: a round leaves out one node.
+    WaitSkipsNode,
+    /// Against G3: the clock is moved to a client's timestamp.
+    TokenMovesClock,
 }

@@ -19,7 +19,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use base::trace::{self, Kind};
-use base::{Key, Span, Timestamp, TxnId};
+use base::{Key, NodeId, Span, Timestamp, TxnId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use proto::{
@@ -27,6 +27,7 @@ use proto::{
     Request, ResolveRequest, Response, Staged, TxnRecord, TxnRef,
 };
 
+use crate::clock_wait::KnownRuns;
 use crate::coordinator::Coordinator;
 use crate::error::Error;
 use crate::planted::{self, Bug};
@@ -54,6 +55,22 @@ pub trait Peers: Send + Sync + 'static {
     /// coordinator has not answered, or cannot be asked that.
     fn ended(&self, _txn: TxnRef, _bound: Duration) -> BoxFuture<'_, Option<bool>> {
         Box::pin(async { None })
+    }
+
+    /// The nodes that this one knows. `None`: another one may run transactions too.
+    fn known_runs(&self) -> Option<KnownRuns> {
+        None
+    }
+
+    /// Sends this node's clock to another node, and learns that node's clock from the answer. Returns its
+    /// [`Peers::known_runs`] after the message had arrived. `None` also if it does not answer, or cannot be asked that.
+    fn exchange_clocks(&self, _node: NodeId) -> BoxFuture<'_, Option<KnownRuns>> {
+        Box::pin(async { None })
+    }
+
+    /// See [`Coordinator::connections`].
+    fn connections(&self) -> u64 {
+        0
     }
 }
 

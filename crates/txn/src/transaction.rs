@@ -162,6 +162,14 @@ impl Transaction {
         }
     }
 
+    /// Moves a fixed snapshot forward, to a timestamp that the clock has passed. Such a transaction has no read set,
+    /// so the caller must know that no earlier read matters.
+    pub fn move_fixed_snapshot(&mut self, read_ts: Timestamp) {
+        if self.fixed && self.read_ts() < Some(read_ts) {
+            self.snapshot = Some(Snapshot { read_ts, limit: read_ts });
+        }
+    }
+
     /// The coordinator that it belongs to.
     pub fn coordinator(&self) -> &Arc<Coordinator> {
         &self.coordinator

@@ -207,6 +207,7 @@ impl Handlers {
                 }
                 encode(&true)
             }
+            Call::ExchangeClocks => encode(&txn::Peers::known_runs(&*self.txns)),
             Call::Loads => encode(&store.loads()),
             Call::RangeLog => encode(&self.mover.overview.log().events()),
             Call::Signal(pid, signal) => {

@@ -131,6 +131,8 @@ pub enum Call {
     Folder(String, FolderCall),
     /// `bool`: the records of jobs or schedules have changed. Always true.
     WakeJobs,
+    /// `Option<txn::KnownRuns>`: the nodes that it knows. The packets of call and answer carry the clocks (G1).
+    ExchangeClocks,
 }
 
 impl Call {
@@ -180,6 +182,7 @@ impl Call {
             | Call::IsStopping
             | Call::Folder(..)
             | Call::WakeJobs
+            | Call::ExchangeClocks
             | Call::Measure(_)
             | Call::TableLocks(_)
             | Call::Guarded { .. } => Version::RELEASE_0_3,

@@ -1,4 +1,4 @@
-//! [`TxnStatus`]: asks the coordinators of transactions for their state, and gateways for their read leases.
+//! [`TxnStatus`]: asks the coordinators of transactions for their state, and gateways for their read leases and clocks.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use base::{Key, NodeId, ProcessId, Timestamp};
 use proto::{BoxFuture, TxnRef};
 use range::Owner;
-use txn::Liveness;
+use txn::{KnownRuns, Liveness};
 
 use super::calls::{Call, TxnState};
 use super::peers::Peers;
@@ -43,6 +43,8 @@ pub struct TxnStatus {
     pub peers: Peers,
     /// The transactions and read leases of this node.
     pub sql: LocalSql,
+    /// How long after its last call another node may still begin transactions under a read lease.
+    pub lease_outlives: Duration,
 }
 
 impl TxnStatus {
@@ -123,6 +125,18 @@ impl range::Coordinators for TxnStatus {
 }
 
 impl txn::Peers for TxnStatus {
+    fn known_runs(&self) -> Option<KnownRuns> {
+        self.peers.network().known_runs(self.lease_outlives)
+    }
+
+    fn exchange_clocks(&self, node: NodeId) -> BoxFuture<'_, Option<KnownRuns>> {
+        Box::pin(async move { self.peers.call::<Option<KnownRuns>>(node, &Call::ExchangeClocks).await.ok()? })
+    }
+
+    fn connections(&self) -> u64 {
+        self.peers.network().connections()
+    }
+
     fn ended(&self, txn: TxnRef, bound: Duration) -> BoxFuture<'_, Option<bool>> {
         Box::pin(async move { self.peers.look_up(txn.coordinator, &Call::AwaitEnd(txn, bound)).await })
     }

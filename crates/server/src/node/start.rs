@@ -361,7 +361,8 @@ impl Start {
     /// Opens the replicas of this node, and waits until their ranges are served.
     async fn open_ranges(&mut self, member: &Member) -> Result<LocalRanges, StartError> {
         let Member { identity, processes: (earlier, _), history, clock, peers } = member;
-        let txns = Arc::new(TxnStatus { peers: peers.clone(), sql: LocalSql::default() });
+        let lease_outlives = READ_LEASE + self.config.max_offset * 2;
+        let txns = Arc::new(TxnStatus { peers: peers.clone(), sql: LocalSql::default(), lease_outlives });
         let admission = self.admission.clone();
         self.spawn_until_stop("admission", async move { admission.watch_timers().await });
         let settings = range::Settings {

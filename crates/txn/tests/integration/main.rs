@@ -6,6 +6,7 @@ mod support;
 mod as_of;
 mod claims;
 mod clock_step;
+mod clock_waits;
 mod export;
 mod leases;
 mod listed_keys;
