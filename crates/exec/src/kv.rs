@@ -270,6 +270,18 @@ impl Txn {
         }
     }
 
+    /// Moves the snapshot forward to a timestamp that the clock has passed. Returns 40001 if an earlier read has changed.
+    pub async fn refresh(&mut self, read_ts: Timestamp) -> Result<()> {
+        let moved = self.inner.refresh(read_ts).await;
+        self.note(moved)
+    }
+
+    /// See [`Transaction::move_fixed_snapshot`].
+    pub fn move_fixed_snapshot(&mut self, read_ts: Timestamp) {
+        self.inner.move_fixed_snapshot(read_ts);
+        *self.snapshot.read_ts.lock() = self.read_ts();
+    }
+
     pub fn age(&self) -> Timestamp {
         self.inner.age()
     }

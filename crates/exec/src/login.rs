@@ -126,6 +126,7 @@ impl Node {
         for (name, value) in &startup.settings {
             check_setting(&rights, self.config.secure, name, Some(value))?;
             crate::state::isolation::check_version(self, name, Some(value))?;
+            crate::state::tokens::check_token(self, name, Some(value))?;
         }
         let is_role = |setting: &&(String, String)| setting.0.eq_ignore_ascii_case("role");
         let to_set = |setting: &(String, String)| role_to_set(&catalog, &rights, role.id, &setting.1);

@@ -29,4 +29,8 @@ base::planted_bugs! {
     SkipLastRound,
     /// Against S6: an index has the keys of one whose build has failed.
     ReuseIndexId,
+    /// Against G2: a transaction begins before the clock has passed its token.
+    TokenNotAwaited,
+    /// Against G2: the follower reads of a session stay at their usual time, although that is before its token.
+    FollowerIgnoresToken,
 }

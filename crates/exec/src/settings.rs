@@ -8,6 +8,7 @@ pub(crate) mod units;
 
 use std::sync::Arc;
 
+use base::Timestamp;
 use base::map::{HashMap, HashSet};
 use base::trace::TraceParent;
 use datum::charset::Encoding;
@@ -18,6 +19,7 @@ use parking_lot::Mutex;
 use sql::statement::IsolationLevel;
 
 use crate::audit::Classes;
+use crate::time::{from_decimal, to_decimal};
 pub use identity::{Identity, Role};
 
 /// The valid values of a setting.
@@ -70,6 +72,8 @@ const fn r(name: &'static str, default: &'static str, kind: Kind, description: &
 pub const SERVER_VERSION: &str = "15.8";
 /// The setting that says whether transactions run at the level that they ask for.
 pub(crate) const ISOLATION_LEVELS: &str = "isolation_levels";
+/// The setting that has a causality token.
+pub(crate) const READ_AFTER: &str = "read_after";
 const DEFAULT_ISOLATION: &str = "default_transaction_isolation";
 const LEVELS: &[&str] = &["serializable", "repeatable read", "read committed", "read uncommitted"];
 const MESSAGE_LEVELS: &[&str] = &[
@@ -162,6 +166,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("jit_inline_above_cost", "500000", Kind::Real, "Accepted and ignored."),
     s("jit_optimize_above_cost", "500000", Kind::Real, "Accepted and ignored."),
     s("join_collapse_limit", "8", Kind::Int(1, i32::MAX as i64), "With 1, explicit joins run in the order of the text. Other values set no limit."),
+    s("last_commit_timestamp", "", Kind::Fixed, "Shows the timestamp of the session's last commit that has written something, as a token for read_after."),
     s("lc_collate", "C", Kind::Fixed, "Shows the collation order locale."),
     s("lc_ctype", "C", Kind::Fixed, "Shows the character classification and case conversion locale."),
     s("lc_messages", "C", Kind::Text, "Accepted and ignored."),
@@ -203,6 +208,7 @@ pub static DEFINITIONS: &[Definition] = &[
     s("port", "5433", Kind::Fixed, "Sets the TCP port the server listens on."),
     s("quote_all_identifiers", "off", Kind::Bool, "Accepted and ignored."),
     s("random_page_cost", "4", Kind::Real, "Accepted and ignored."),
+    s("read_after", "", Kind::Special, "Sets a token, such as a last_commit_timestamp, at or after which transactions and follower reads take their snapshots."),
     s("role", "none", Kind::Special, "Sets the current role."),
     s("row_security", "on", Kind::Bool, "Applies row security. If off, a statement that a policy would affect fails."),
     s("schema_change_batch_rows", "2048", Kind::Int(1, 100_000), "Sets the number of rows that an online schema change writes in one transaction."),
@@ -313,6 +319,8 @@ pub struct Fast {
     pub replay: bool,
     /// commit_wait
     pub commit_wait: bool,
+    /// read_after
+    pub read_after: Option<Timestamp>,
     /// enforce_privileges
     pub enforce_privileges: bool,
     /// session_replication_role is `replica`
@@ -429,6 +437,7 @@ impl Settings {
                 .and_then(|level| isolation_level(&level)),
             replay: self.is_on("transaction_replay"),
             commit_wait: self.is_on("commit_wait"),
+            read_after: self.get(READ_AFTER).and_then(|token| from_decimal(&token)),
             enforce_privileges: self.is_on("enforce_privileges"),
             is_replica: self.get("session_replication_role").is_some_and(|role| role == "replica"),
             audit: self.get("audit_log").and_then(|list| Classes::parse(&list)).unwrap_or_default(),
@@ -749,6 +758,10 @@ fn special(d: &'static Definition, value: &str) -> Result<String> {
             Ok(if value == "UNICODE" { value } else { encoding.name }.to_owned())
         }
         "DateStyle" => date_style(d, d.default, value),
+        READ_AFTER if value.trim().is_empty() => Ok(String::new()),
+        READ_AFTER => from_decimal(value.trim()).map(to_decimal).ok_or_else(|| {
+            invalid(d, value).hint("Give a value of last_commit_timestamp or cluster_logical_timestamp().")
+        }),
         "TimeZone" => {
             let trimmed = value.trim();
             match trimmed.to_ascii_lowercase().as_str() {

@@ -25,3 +25,19 @@ pub(crate) fn to_numeric(at: Timestamp) -> Datum {
         10,
     ))
 }
+
+/// The same as text.
+pub(crate) fn to_decimal(at: Timestamp) -> String {
+    format!("{}.{:010}", at.wall, at.logical)
+}
+
+/// Parses nanoseconds since 1970, and after the decimal point ten digits for the logical counter: the format of
+/// `cluster_logical_timestamp()`. Shorter numbers are dates.
+pub(crate) fn from_decimal(text: &str) -> Option<Timestamp> {
+    let (wall, logical) = text.split_once('.').unwrap_or((text, ""));
+    let digits = |text: &str| text.bytes().all(|b| b.is_ascii_digit());
+    if wall.len() < 15 || !digits(wall) || !digits(logical) || logical.len() > 10 {
+        return None;
+    }
+    Some(Timestamp::new(wall.parse().ok()?, format!("{logical:0<10}").parse().ok()?))
+}

@@ -75,6 +75,7 @@ pub use crate::statement::{Statement, StatementKind};
 pub const SESSION_FUNCTIONS: &[&str] = &[
     "cluster_logical_timestamp",
     "follower_read_timestamp",
+    "holdfast_last_read",
     "holdfast_round_trips",
     "pg_get_publication_tables",
     catalog::streams::notes::EMIT_MESSAGE,

@@ -17,6 +17,7 @@ const QUICK_FOLDERS: &[&str] = &[
     "drivers",
     "locks",
     "psql/test_psql.py",
+    "features/test_consistency.py",
     "backup/test_restore.py",
     "backup/test_released.py",
     "streams/test_changefeeds.py::test_envelopes",

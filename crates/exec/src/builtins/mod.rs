@@ -143,8 +143,9 @@ impl datum::expr::Session for StatementSession {
     }
 
     fn setting(&self, name: &str) -> Option<String> {
-        let modes = [crate::state::read_only::SETTING, crate::state::isolation::SETTING];
-        if modes.iter().any(|mode| name.eq_ignore_ascii_case(mode)) {
+        use crate::state::{isolation, read_only, tokens};
+        let kept_apart = [read_only::SETTING, isolation::SETTING, tokens::LAST_COMMIT];
+        if kept_apart.iter().any(|setting| name.eq_ignore_ascii_case(setting)) {
             return self.shared.shown_settings().get(name);
         }
         self.shared.change_settings(|settings| settings.get(name))

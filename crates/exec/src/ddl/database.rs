@@ -116,6 +116,7 @@ impl Ddl<'_> {
                 if let Some(value) = text {
                     // Checks the value as SET does.
                     crate::settings::Settings::default().set_default(setting, &value)?;
+                    crate::state::tokens::check_token(self.node, setting, Some(&value))?;
                     self.check_stored_setting(setting, &value)?;
                     next.values.push((setting.to_owned(), value));
                 }
@@ -126,11 +127,12 @@ impl Ddl<'_> {
 
     /// A node of version 0.2.0 refuses a login or a call that has a setting or a value which it does not know.
     pub(super) fn check_stored_setting(&self, name: &str, value: &str) -> Result<()> {
-        const NEW: [&str; 8] = [
+        const NEW: [&str; 9] = [
             "change_stream_delay",
             "default_statistics_target",
             "idle_replication_slot_timeout",
             "logical_decoding_work_mem",
+            "read_after",
             "schema_change_batch_rows",
             "schema_change_max_pause",
             "schema_change_online_rows",

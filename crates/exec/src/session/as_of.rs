@@ -18,8 +18,9 @@ use sql::{SystemTime, TimeBound};
 use super::portal::{Portal, Prepared, Progress};
 use super::{Block, Session};
 use crate::error::from_txn;
+use crate::state::tokens::{before_token, is_in_future, wait_for_token};
 use crate::state::{ReadsAt, Tx};
-use crate::time::{from_postgres, to_postgres};
+use crate::time::{from_decimal, from_postgres, to_postgres};
 
 /// The time that a statement wants to read at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,22 +62,20 @@ impl Session {
 
     /// Returns 22023 for a timestamp in the future.
     pub(super) fn refuse_future(&self, at: Timestamp) -> Result<()> {
-        if self.has_passed(at).map_err(|error| from_txn(&error))? {
+        if !is_in_future(&self.node, at) {
             return Ok(());
         }
         let at = shown(at, self.shared.settings().format());
         Err(invalid(format!("cannot specify timestamp in the future ({at})")))
     }
 
-    /// Whether a timestamp is not in the future.
-    pub(super) fn has_passed(&self, at: Timestamp) -> txn::Result<bool> {
-        let clock = self.node.coordinator.clock();
-        let mut now = clock.now()?;
-        if at > now && at <= now.add(clock.max_offset()) {
-            // The timestamp may come from a node whose clock is ahead of this one.
-            now = clock.observe(at).unwrap_or(now);
+    /// Before a read at a timestamp from the client, which may come from a clock that is ahead of this node's. The read
+    /// would move clocks to it (G3).
+    pub(super) async fn wait_until_past(&mut self, read_ts: Timestamp) -> Result<()> {
+        if to_postgres(read_ts.wall) < self.node.now() {
+            return Ok(());
         }
-        Ok(at <= now)
+        self.node.coordinator.wait_for_token(read_ts).await.map_err(|error| from_txn(&error))
     }
 
     /// The expression of AS OF SYSTEM TIME, not evaluated yet.
@@ -183,6 +182,7 @@ impl Session {
 
     /// Replaces the session's transaction by one at this timestamp.
     pub(super) async fn begin_as_of(&mut self, moment: Moment, prepared: &Prepared) -> Result<()> {
+        let moment = self.reach_moment(moment).await?;
         self.follow_privileges().await;
         let first = match moment {
             Moment::At(at) => at,
@@ -207,6 +207,20 @@ impl Session {
             self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, None, ReadsAt::AsOf(newest)).await?);
         }
         Ok(())
+    }
+
+    /// Waits until the moment has passed, and applies `read_after` to it (G2).
+    async fn reach_moment(&mut self, moment: Moment) -> Result<Moment> {
+        let (Moment::At(at) | Moment::Since(at)) = moment;
+        self.wait_until_past(at).await?;
+        match (moment, self.shared.read_after().filter(|token| *token > at)) {
+            (_, None) => Ok(moment),
+            (Moment::At(_), Some(token)) => Err(before_token(at, token)),
+            (Moment::Since(_), Some(token)) => {
+                wait_for_token(&self.node, token).await?;
+                Ok(Moment::Since(token))
+            }
+        }
     }
 
     fn suspend_tx(&mut self, past: Tx) {
@@ -335,15 +349,4 @@ fn before_now(interval: Datum, text: &str, bound: TimeBound, eval: &EvalContext<
     } else {
         format!("interval '{text}' must be negative, because AS OF SYSTEM TIME reads the past")
     }))
-}
-
-/// Parses nanoseconds since 1970, and after the decimal point ten digits for the logical counter: the format of
-/// `cluster_logical_timestamp()`. Shorter numbers are dates.
-fn from_decimal(text: &str) -> Option<Timestamp> {
-    let (wall, logical) = text.split_once('.').unwrap_or((text, ""));
-    let digits = |text: &str| text.bytes().all(|b| b.is_ascii_digit());
-    if wall.len() < 15 || !digits(wall) || !digits(logical) || logical.len() > 10 {
-        return None;
-    }
-    Some(Timestamp::new(wall.parse().ok()?, format!("{logical:0<10}").parse().ok()?))
 }

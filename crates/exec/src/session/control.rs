@@ -19,6 +19,7 @@ use crate::dml::foreign_keys;
 use crate::error::is_retryable;
 use crate::hot_rows::ReadKeys;
 use crate::operators::Cx;
+use crate::state::tokens::wait_for_token;
 use crate::state::{Tx, read_only};
 
 const DEFERRABLE: &str = "transaction_deferrable";
@@ -323,11 +324,22 @@ impl Session {
                 let first_attempt = tx.txn.first_attempt();
                 self.last = Some(tx.txn.id());
                 let (seen, wrote) = (std::mem::take(&mut tx.txn.seen), tx.txn.has_writes());
+                if let Some(token) = self.shared.read_after().filter(|token| tx.txn.read_ts() < *token) {
+                    // No statement has followed the one that set it (G2).
+                    Box::pin(wait_for_token(&self.node, token)).await.map_err(|error| (error, None))?;
+                    tx.txn.forget_pause();
+                }
+                let past = tx.is_as_of.then(|| tx.txn.read_ts());
                 match tx.commit(&self.node).await {
-                    Ok(at) => {
+                    Ok(commit_ts) => {
                         self.learn_from_commit(&seen, wrote);
-                        if self.waits_out_commits() {
-                            self.node.coordinator.wait_out(at).await;
+                        match commit_ts {
+                            Some(commit_ts) => self.acknowledge_commit(commit_ts).await,
+                            None => {
+                                // The clock has passed all that it has read, and a one-row change at the leaseholder.
+                                let seen_ts = past.unwrap_or_else(|| self.node.coordinator.clock().last());
+                                self.wait_out(seen_ts).await;
+                            }
                         }
                         Ok(())
                     }
@@ -340,10 +352,6 @@ impl Session {
             }
             None => Ok(()),
         }
-    }
-
-    pub(super) fn waits_out_commits(&self) -> bool {
-        self.shared.change_settings(|settings| settings.fast().commit_wait)
     }
 
     /// Checks constraints that were deferred.

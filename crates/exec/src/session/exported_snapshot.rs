@@ -8,8 +8,8 @@ use datum::error::sqlstate;
 use datum::{Error, Result};
 
 use super::Session;
-use crate::error::from_txn;
 use crate::state::snapshot::parse_identifier;
+use crate::state::tokens::is_in_future;
 
 impl Session {
     /// SET TRANSACTION SNAPSHOT. The transaction becomes read-only.
@@ -17,10 +17,7 @@ impl Session {
         let invalid = || {
             Error::new(sqlstate::INVALID_PARAMETER_VALUE, format!("invalid snapshot identifier: \"{name}\""))
         };
-        let at = parse_identifier(name).ok_or_else(invalid)?;
-        if !self.has_passed(at).map_err(|error| from_txn(&error))? {
-            return Err(invalid());
-        }
+        let at = parse_identifier(name).filter(|at| !is_in_future(&self.node, *at)).ok_or_else(invalid)?;
         self.leave_present("SET TRANSACTION SNAPSHOT must be called before any query")?;
         self.read_at = Some(at);
         *self.shared.imported.lock() = Some((at, self.shared.began()));

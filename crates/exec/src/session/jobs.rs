@@ -80,13 +80,14 @@ impl Session {
             (command, request.as_of)
         {
             self.refuse_future(at)?;
+            self.wait_until_past(at).await?;
         }
-        self.outstanding =
-            (!command.only_shows() && !is_feed_to_client(command)).then_some(Outstanding::Request);
+        let has_effect = !command.only_shows() && !is_feed_to_client(command);
+        self.outstanding = has_effect.then_some(Outstanding::Request);
         let reply = request.run(command).await;
         self.outstanding = None;
         drop(request);
-        Ok(JobRows::Ready(match reply? {
+        let rows = match reply? {
             Reply::Rows(rows) => rows,
             Reply::Feed(feed) => return Ok(JobRows::Feed(feed)),
             Reply::StatusWhenComplete(id) => vec![job_rows::job(&self.wait_for_job(id).await?)],
@@ -94,7 +95,13 @@ impl Session {
                 let job = self.wait_for_job(id).await?;
                 vec![self.result_of(job)?]
             }
-        }))
+        };
+        if has_effect {
+            // This node has made or seen its commits, also those of a job at another node.
+            let seen_ts = self.node.coordinator.clock().last();
+            self.acknowledge_commit(seen_ts).await;
+        }
+        Ok(JobRows::Ready(rows))
     }
 
     /// The error of one of these statements, with what goes on although the statement has ended.

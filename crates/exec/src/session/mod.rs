@@ -16,6 +16,7 @@ mod as_of;
 mod audit;
 mod backup_names;
 mod catalog_changes;
+mod causality;
 mod control;
 mod counted;
 mod cursor;
@@ -65,6 +66,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use base::memory::Account;
+use base::read_sources::ReadSources;
 use base::{Timestamp, TxnId, trace};
 use bytes::Bytes;
 use catalog::access::Rights;
@@ -106,6 +108,10 @@ pub struct Session {
     began: i64,
     /// The timestamp of AS OF SYSTEM TIME, if the transaction has one.
     read_at: Option<Timestamp>,
+    /// The one that default_transaction_use_follower_reads has chosen. While `read_at` is that, a token may move it.
+    follower_ts: Option<Timestamp>,
+    /// Collects the replicas that answer a statement.
+    read_sources: ReadSources,
     /// The isolation level that the transaction has asked for. [`SessionShared::isolation`] is the one in effect.
     isolation: Option<sql::statement::IsolationLevel>,
     /// The session's own transaction, while a statement AS OF SYSTEM TIME uses another.
@@ -227,6 +233,8 @@ impl Session {
             tx: None,
             began: 0,
             read_at: None,
+            follower_ts: None,
+            read_sources: ReadSources::default(),
             isolation: None,
             suspended: None,
             past_source: None,

@@ -12,6 +12,7 @@ use std::task::Poll;
 use base::{Timestamp, trace};
 use catalog::SessionCatalog;
 use catalog::access::Rights;
+use catalog::layout::TABLE_PREFIX;
 use datum::error::sqlstate;
 use datum::{Datum, Error, Result};
 use proto::FOLLOWER_READ_LAG;
@@ -98,9 +99,15 @@ impl Session {
         let mut recorder = Recorder::new(sink, self.node.digest_key);
         let context = self.observer.context();
         let round_trips = self.shared.round_trips.clone();
-        let result = round_trips
-            .scope(trace::scope(context, pin!(self.execute_with_retries(portal, run, &mut recorder))))
-            .await;
+        let mut sources = std::mem::take(&mut self.read_sources);
+        let result = {
+            let executing = pin!(self.execute_with_retries(portal, run, &mut recorder));
+            round_trips.scope(trace::scope(context, sources.collect(TABLE_PREFIX, executing))).await
+        };
+        if !sources.replicas().is_empty() {
+            self.shared.note_read(&mut sources, self.node.coordinator.clock().physical());
+        }
+        self.read_sources = sources;
         let result = match result {
             Err(error) if self.shared.builds.is_used() => Err(erased(self.stop_builds(error)).await),
             result => result,
@@ -490,6 +497,7 @@ impl Session {
                 self.shared.change_settings(|s| (s.fast().read_only, s.fast().follower_reads));
             let a_little_ago = || Timestamp::new(self.node.env.clock().wall(), 0).sub(FOLLOWER_READ_LAG);
             self.read_at = follower.then(a_little_ago);
+            self.follower_ts = self.read_at;
             self.shared.set_read_only(read_only || follower);
             self.choose_isolation();
             self.begin_log();
@@ -499,6 +507,9 @@ impl Session {
 
     /// Begins the transaction of the current block unless it has begun.
     pub(super) async fn ensure_tx(&mut self) -> Result<()> {
+        if let Some(token) = self.unreached_token() {
+            erased(self.reach_token(token)).await?;
+        }
         if self.tx.is_none() {
             let first = self.first_attempt.take();
             if first.is_some() {
@@ -525,7 +536,8 @@ impl Session {
     }
 
     async fn begin_tx(&mut self, first: Option<txn::FirstAttempt>, moment: ReadsAt) -> Result<()> {
-        if self.read_at.is_some() {
+        if let Some(read_ts) = self.read_at {
+            self.wait_until_past(read_ts).await?;
             self.follow_privileges().await;
         }
         self.tx = Some(Tx::begin(&self.node.catalog, &self.memory, first, moment).await?);

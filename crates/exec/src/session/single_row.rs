@@ -72,7 +72,6 @@ impl Session {
             && self.tx.as_ref().is_none_or(Tx::is_untouched)
             && !self.shared.is_read_only()
             && self.read_at.is_none()
-            && !self.waits_out_commits()
     }
 
     /// Converts the statement to a change of one row, if it can be pushed down.
@@ -186,6 +185,7 @@ impl Session {
         // The transaction itself has written nothing; it only provided the snapshot.
         if let (Some(tx), Some(_)) = (&mut self.tx, answer.commit_ts) {
             tx.txn.set_counted();
+            *self.shared.last_commit.lock() = answer.commit_ts;
         }
         self.commit().await?;
         let affected = answer.row.as_ref().map_or(0, Batch::len);

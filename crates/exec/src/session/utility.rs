@@ -72,6 +72,7 @@ impl Session {
                     match name {
                         Some(name) => {
                             let value = self.show(name)?;
+                            self.warn_of_early_token(name);
                             rows.push([Datum::text(value)]);
                         }
                         None => {
@@ -435,6 +436,8 @@ impl Session {
                 self.statement_session().reset_all();
                 self.shared.currval.lock().clear();
                 *self.shared.lastval.lock() = None;
+                *self.shared.last_commit.lock() = None;
+                *self.shared.last_read.lock() = Default::default();
                 self.discard_temporary().await?;
                 done("DISCARD ALL")
             }

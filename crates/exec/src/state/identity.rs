@@ -83,6 +83,7 @@ impl StatementSession {
             _ => {
                 check_setting(&self.rights, self.node.config.secure, name, value)?;
                 super::isolation::check_version(&self.node, name, value)?;
+                super::tokens::check_token(&self.node, name, value)?;
                 return self.shared.set(name, value, local).map(|_| ());
             }
         };

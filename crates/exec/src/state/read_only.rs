@@ -46,13 +46,14 @@ impl SessionShared {
         self.read_only.store(read_only, Ordering::Relaxed);
     }
 
-    /// The settings as the client sees them: with the modes of the transaction.
+    /// The settings as the client sees them: with the modes of the transaction, and the last commit.
     pub(crate) fn shown_settings(&self) -> Settings {
         let mut settings = self.settings();
         if self.is_read_only() {
             settings.force(SETTING, "on");
         }
         settings.overrule(super::isolation::SETTING, self.isolation().name());
+        settings.overrule(super::tokens::LAST_COMMIT, &self.shown_last_commit());
         settings
     }
 }

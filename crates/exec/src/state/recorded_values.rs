@@ -100,6 +100,8 @@ impl<T> Rewind for Series<T> {
 struct Recording {
     /// statement_timestamp
     begun: Option<i64>,
+    /// holdfast_last_read
+    last_read: Option<Datum>,
     /// A value was given since the last row was done.
     moved: bool,
     /// clock_timestamp
@@ -219,6 +221,10 @@ impl RecordedValues {
 
     pub fn begun(&self, now: impl FnOnce() -> i64) -> i64 {
         *self.recording.lock().begun.get_or_insert_with(now)
+    }
+
+    pub fn last_read(&self, rows: impl FnOnce() -> Datum) -> Datum {
+        self.recording.lock().last_read.get_or_insert_with(rows).clone()
     }
 
     pub fn clock(&self, now: impl FnOnce() -> i64) -> i64 {

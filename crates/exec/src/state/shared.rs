@@ -109,6 +109,9 @@ pub struct SessionShared {
     pub(super) transaction_ids: Mutex<super::transaction_ids::TransactionIds>,
     /// The last imported snapshot, and when its transaction began.
     pub(crate) imported: Mutex<Option<(base::Timestamp, i64)>>,
+    /// The timestamp of its last commit that has written something.
+    pub(crate) last_commit: Mutex<Option<base::Timestamp>>,
+    pub(crate) last_read: Mutex<super::last_read::LastRead>,
     /// Counts the calls of functions on replication slots.
     pub(crate) slot_calls: std::sync::atomic::AtomicU64,
     /// COMMIT may have to empty or drop temporary tables.
@@ -173,6 +176,8 @@ impl SessionShared {
             isolation: Mutex::new(sql::statement::IsolationLevel::Serializable),
             transaction_ids: Mutex::default(),
             imported: Mutex::default(),
+            last_commit: Mutex::default(),
+            last_read: Mutex::default(),
             slot_calls: Default::default(),
             on_commit: AtomicBool::new(false),
             trigger_depth: Default::default(),

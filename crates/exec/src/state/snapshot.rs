@@ -28,10 +28,13 @@ impl StatementSession {
         Ok(crate::time::to_numeric(at))
     }
 
-    /// A timestamp in the recent past that most followers can already serve.
+    /// A timestamp in the recent past that most followers can already serve. It is never before `read_after` (G2).
     pub fn follower_read_timestamp(&self) -> Datum {
         let lag = i64::try_from(proto::FOLLOWER_READ_LAG.as_micros()).unwrap_or(i64::MAX);
-        Datum::TimestampTz(self.statement_ts.saturating_sub(lag))
+        let usual = self.statement_ts.saturating_sub(lag);
+        // The next microsecond, because a token is more exact than that.
+        let after_token = self.shared.read_after().map(|token| crate::time::to_postgres(token.wall) + 1);
+        Datum::TimestampTz(after_token.map_or(usual, |after| after.max(usual)))
     }
 }
 

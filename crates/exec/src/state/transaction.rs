@@ -106,13 +106,18 @@ const BEGIN_MAX: u32 = 10;
 
 /// Begins a transaction, and loads the catalog as of its snapshot.
 pub(crate) async fn begin(stored: &StoredCatalog, options: TxnOptions) -> Result<(Txn, Arc<Snapshot>)> {
-    let mut tries = 1;
+    let (mut tries, is_present) = (1, options.read_at.or(options.stay_at).is_none());
     loop {
+        let connections = stored.coordinator().connections();
         let txn = stored.coordinator().wait_begin(options.clone()).await;
         let mut txn = Txn::new(txn.map_err(|error| from_txn(&error))?);
         txn.begin_statement()?;
         match stored.at(&mut txn).await {
             Err(error) if is_retryable(&error) && tries < BEGIN_MAX => tries += 1,
+            // The other nodes may have given this one up, and then its snapshot may lie below a commit that has waited (G1).
+            Ok(_) if is_present && stored.coordinator().connections() != connections && tries < BEGIN_MAX => {
+                tries += 1;
+            }
             found => return Ok((txn, found?)),
         }
     }
@@ -383,13 +388,13 @@ impl Tx {
             && self.notifications.is_empty()
     }
 
-    /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or the read timestamp if
+    /// COMMIT, after deferred constraints have been checked. Returns the commit timestamp, or `None` if
     /// nothing was written. An error comes with the conflict that a retry should wait for.
     pub async fn commit(
         mut self,
         node: &Arc<Node>,
-    ) -> std::result::Result<Timestamp, (Error, Option<txn::Error>)> {
-        let (mut published, read_ts) = (None, self.txn.read_ts());
+    ) -> std::result::Result<Option<Timestamp>, (Error, Option<txn::Error>)> {
+        let mut published = None;
         for span in &self.discarded {
             let (key, value) = crate::dropped_data::note(node, span);
             self.txn.put(key, value).map_err(|error| (error, None))?;
@@ -426,6 +431,6 @@ impl Tx {
         if !notifications.is_empty() {
             node.notify(notifications);
         }
-        Ok(commit_ts.unwrap_or(read_ts))
+        Ok(commit_ts)
     }
 }

@@ -9,8 +9,23 @@ use super::replication::REPLICATION_SET_FUNCTIONS;
 const OID: ReturnType = ReturnType::Exact(Type::Oid);
 const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 
-/// The functions, with PostgreSQL's OIDs. A name has no overloads.
+/// The functions, with PostgreSQL's OIDs where it has them. A name has no overloads.
 pub static SET_FUNCTIONS: &[SetFunction] = &[
+    SetFunction {
+        name: "holdfast_last_read",
+        oid: 12950,
+        args: &[],
+        variadic: false,
+        columns: &[
+            ("timestamp", ReturnType::Exact(Type::Numeric)),
+            ("staleness", ReturnType::Exact(Type::Interval)),
+            ("ranges", ReturnType::Exact(Type::Array(&Type::Int8))),
+            ("nodes", ReturnType::Exact(Type::Array(&Type::Int8))),
+        ],
+        strict: true,
+        volatility: Volatility::Volatile,
+        eval: |args, context| session_rows("holdfast_last_read", args, context),
+    },
     SetFunction {
         name: "pg_get_publication_tables",
         oid: 6119,
@@ -23,7 +38,7 @@ pub static SET_FUNCTIONS: &[SetFunction] = &[
         ],
         strict: true,
         volatility: Volatility::Stable,
-        eval: pg_get_publication_tables,
+        eval: |args, context| session_rows("pg_get_publication_tables", args, context),
     },
     SetFunction {
         name: "pg_ls_waldir",
@@ -76,8 +91,8 @@ pub(super) fn set_functions(name: &str) -> &'static [SetFunction] {
 }
 
 /// The session returns the rows as an array of records.
-fn pg_get_publication_tables(args: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
-    let records = context.session.call("pg_get_publication_tables", args)?;
+fn session_rows(name: &str, args: &[Datum], context: &EvalContext<'_>) -> Result<Vec<Vec<Datum>>> {
+    let records = context.session.call(name, args)?;
     let row = |item: &Datum| match item {
         Datum::Record(record) => Some(record.fields.clone()),
         _ => None,
