@@ -60,6 +60,8 @@ pub struct Shared {
     pub webhook: Webhook,
     /// See [`Cluster::had_full_disk`].
     pub had_full_disk: Rc<Cell<bool>>,
+    /// See [`Cluster::clocks_right_since`].
+    pub clocks_right_since: Rc<Cell<Duration>>,
     /// The `--max-offset` of the nodes.
     pub max_offset: Duration,
     /// The number of clients whose last transaction has not ended.
@@ -86,6 +88,7 @@ impl Shared {
             journal,
             webhook: cluster.webhook.clone(),
             had_full_disk: cluster.had_full_disk.clone(),
+            clocks_right_since: cluster.clocks_right_since.clone(),
             max_offset: cluster.settings.max_offset,
             working: Cell::new(0),
             splits,

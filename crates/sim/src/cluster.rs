@@ -41,6 +41,8 @@ pub struct Cluster {
     pub follows_exports: Rc<Cell<bool>>,
     /// Whether a disk has been full. Its node has then ignored the protections of jobs (J5).
     pub had_full_disk: Rc<Cell<bool>>,
+    /// Since when all clocks are within `--max-offset`. [`Duration::MAX`] while one is not.
+    pub clocks_right_since: Rc<Cell<Duration>>,
     /// See [`workload::Workload::target`].
     pub target: Option<Host>,
     /// What jobs have left behind.
@@ -146,6 +148,7 @@ impl Cluster {
             network,
             follows_exports: Rc::default(),
             had_full_disk: Rc::default(),
+            clocks_right_since: Rc::default(),
             target: None,
             leftovers: Leftovers::new(),
             webhook: Webhook::default(),

@@ -174,6 +174,19 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("writer-ignores-barrier", "--faults ambush --workloads online-ddl", || {
         exec(exec::planted::Bug::WriterIgnoresBarrier)
     }),
+    // With this offset, clocks differ by far more than the time between two statements.
+    ("wait-skips-node", "--faults clock-jump --workloads causality --max-offset 2500", || {
+        txn(txn::planted::Bug::WaitSkipsNode)
+    }),
+    ("token-not-awaited", "--faults clock-jump --workloads causality", || {
+        exec(exec::planted::Bug::TokenNotAwaited)
+    }),
+    ("follower-ignores-token", "--faults clock-jump --workloads causality", || {
+        exec(exec::planted::Bug::FollowerIgnoresToken)
+    }),
+    ("token-moves-clock", "--faults clock-jump --workloads causality", || {
+        txn(txn::planted::Bug::TokenMovesClock)
+    }),
     ("claim-not-read", "--faults kill --workloads claims", || txn(txn::planted::Bug::ClaimNotRead)),
     ("doomed-commits", "--workloads claims", || exec(exec::planted::Bug::DoomedCommits)),
     ("late-unlock-frees", "--faults slow-disk --workloads claims", || {

@@ -5,6 +5,7 @@ mod backfill;
 mod backup;
 mod bank;
 mod bulk;
+mod causality;
 mod claims;
 mod count;
 mod counter;
@@ -79,7 +80,7 @@ pub trait Workload {
 type Make = fn() -> Box<dyn Workload>;
 
 const KINDS: &[(&str, Make)] = &[
-    ("append", || Box::new(append::Append::default())),
+    ("append", || Box::new(append::Append::new("lists", false))),
     ("backfill", || Box::new(backfill::Backfill::default())),
     ("bank", || Box::new(bank::Bank::default())),
     ("bulk", || Box::new(bulk::Bulk::default())),
@@ -106,11 +107,16 @@ const KINDS: &[(&str, Make)] = &[
 /// The name of [`Backup`]. It is not drawn like the others, but runs beside them.
 const BACKUP: &str = "backup";
 
+/// Workloads that are not drawn either, so that each seed keeps those that it draws. Each runs beside them if its function
+/// accepts the seed.
+const BESIDE: &[(&str, fn(u64) -> bool, Make)] =
+    &[("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default()))];
+
 /// The workloads of release 0.2.0, in their order then.
 const ORIGINAL: &[&str] = &["append", "bank", "counter", "ddl", "on-call", "register", "sequence", "set"];
 
-/// The workloads that the options name. If there are none, one or two random ones, and for some seeds `backup` too. With
-/// `--original`, they are drawn from [`ORIGINAL`].
+/// The workloads that the options name. If there are none, one or two random ones, and for some seeds `backup` or those of
+/// [`BESIDE`] too. With `--original`, they are drawn from [`ORIGINAL`].
 ///
 /// # Errors
 /// If a name is unknown.
@@ -120,7 +126,8 @@ pub fn choose(
     backup: Backup,
 ) -> Result<Vec<(&'static str, Box<dyn Workload>)>, String> {
     let (only, original) = (&options.workloads[..], options.original);
-    let known: Vec<&str> = KINDS.iter().map(|(name, _)| *name).chain([BACKUP]).collect();
+    let kinds = || KINDS.iter().copied().chain(BESIDE.iter().map(|(name, _, make)| (*name, *make)));
+    let known: Vec<&str> = kinds().map(|(name, _)| name).chain([BACKUP]).collect();
     if let Some(unknown) = only.iter().find(|name| !known.contains(&name.as_str())) {
         return Err(format!("unknown workload `{unknown}`; the workloads are {}", known.join(", ")));
     }
@@ -129,10 +136,11 @@ pub fn choose(
     let wanted = |name: &str| match only {
         // Five of 17 seeds, spread out so that the first few have some.
         [] if name == BACKUP => options.seed % 17 * 7 % 17 < 5 && !original,
+        [] if BESIDE.iter().any(|(beside, runs, _)| *beside == name && runs(options.seed)) => !original,
         [] => drawn.contains(&name),
         _ => only.iter().any(|wanted| wanted == name),
     };
-    let chosen = KINDS.iter().filter(|(name, _)| wanted(name)).map(|(name, make)| (*name, make()));
+    let chosen = kinds().filter(|(name, _)| wanted(name)).map(|(name, make)| (name, make()));
     Ok(chosen.chain(wanted(BACKUP).then(|| (BACKUP, Box::new(backup) as Box<dyn Workload>))).collect())
 }
 
@@ -180,12 +188,13 @@ async fn linger(rng: &Rng, millis_max: u64) {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::KINDS;
+    use super::{BESIDE, KINDS};
 
     #[test]
     fn no_two_workloads_have_a_table_of_the_same_name() {
         let mut names = BTreeSet::new();
-        for sql in KINDS.iter().flat_map(|(_, make)| make().tables()) {
+        let makes = KINDS.iter().map(|(_, make)| make).chain(BESIDE.iter().map(|(_, _, make)| make));
+        for sql in makes.flat_map(|make| make().tables()) {
             if let Some(rest) = sql.strip_prefix("CREATE TABLE IF NOT EXISTS ") {
                 assert!(names.insert(rest.split(' ').next().map(str::to_owned)), "{sql}");
             }

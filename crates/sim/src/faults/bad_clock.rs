@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{Dice, Fault, Part};
 use crate::cluster::Cluster;
 use crate::net::Host;
+use crate::time;
 
 struct BadClock {
     node: Host,
@@ -33,10 +34,12 @@ impl Fault for BadClock {
     fn begin(&mut self, cluster: &mut Cluster) {
         cluster.excuse(self.node);
         cluster.set_clock(self.node, self.ahead);
+        cluster.clocks_right_since.set(Duration::MAX);
     }
 
     fn end(&mut self, cluster: &mut Cluster) {
         cluster.set_clock(self.node, 0);
+        cluster.clocks_right_since.set(time::now());
         cluster.end_excuse(self.node);
     }
 }

@@ -13,8 +13,10 @@ use crate::time;
 const LISTS: usize = 9;
 
 /// The workload that appends numbers to lists, and checks the history of its transactions.
-#[derive(Default)]
 pub struct Append {
+    table: &'static str,
+    /// The caller has set `commit_wait`.
+    waits: bool,
     history: RefCell<Vec<Txn>>,
     numbers: Cell<u32>,
 }
@@ -25,29 +27,33 @@ fn numbers(list: &str) -> Vec<u32> {
 }
 
 impl Append {
+    pub fn new(table: &'static str, waits: bool) -> Append {
+        Append { table, waits, history: RefCell::default(), numbers: Cell::default() }
+    }
+
     fn number(&self) -> u32 {
         self.numbers.set(self.numbers.get() + 1);
         self.numbers.get()
     }
 
     async fn statement(&self, session: &Session, txn: &RefCell<Txn>) -> Result<(), Failure> {
-        let list = session.rng.below(LISTS as u64) as usize;
+        let (table, list) = (self.table, session.rng.below(LISTS as u64) as usize);
         match session.rng.below(10) {
             kind @ 0..5 => {
                 let number = self.number();
                 txn.borrow_mut().appends.push((list, number));
                 let returning = if kind == 0 { " RETURNING l" } else { "" };
-                let sql = format!("UPDATE lists SET l = l || ',{number}' WHERE k = {list}{returning}");
+                let sql = format!("UPDATE {table} SET l = l || ',{number}' WHERE k = {list}{returning}");
                 let seen = session.ask(&sql).await?;
                 txn.borrow_mut().reads.extend(seen.iter().map(|row| (list, numbers(&row[0]))));
             }
             5 => {
-                let seen = session.ask("SELECT l FROM lists ORDER BY k").await?;
+                let seen = session.ask(&format!("SELECT l FROM {table} ORDER BY k")).await?;
                 txn.borrow_mut().reads.extend(seen.iter().map(|row| numbers(&row[0])).enumerate());
             }
             kind => {
                 let lock = if kind == 6 { " FOR UPDATE" } else { "" };
-                let seen = session.ask(&format!("SELECT l FROM lists WHERE k = {list}{lock}")).await?;
+                let seen = session.ask(&format!("SELECT l FROM {table} WHERE k = {list}{lock}")).await?;
                 txn.borrow_mut().reads.extend(seen.iter().map(|row| (list, numbers(&row[0]))));
             }
         }
@@ -58,16 +64,17 @@ impl Append {
 impl Workload for Append {
     fn tables(&self) -> Vec<String> {
         let rows: Vec<String> = (0..LISTS).map(|k| format!("({k}, '')")).collect();
+        let table = self.table;
         vec![
-            "CREATE TABLE IF NOT EXISTS lists (k int PRIMARY KEY, l text NOT NULL)".to_owned(),
-            format!("INSERT INTO lists VALUES {} ON CONFLICT DO NOTHING", rows.join(", ")),
-            "ALTER TABLE lists SPLIT AT VALUES (3), (6)".to_owned(),
+            format!("CREATE TABLE IF NOT EXISTS {table} (k int PRIMARY KEY, l text NOT NULL)"),
+            format!("INSERT INTO {table} VALUES {} ON CONFLICT DO NOTHING", rows.join(", ")),
+            format!("ALTER TABLE {table} SPLIT AT VALUES (3), (6)"),
         ]
     }
 
     fn step<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
-            let txn = RefCell::new(Txn::new(session.client, time::now()));
+            let txn = RefCell::new(Txn::new(session.client, session.node(), self.waits, time::now()));
             let count = session.rng.below(4);
             let (outcome, done) = if count == 0 {
                 let done = self.statement(session, &txn).await;
@@ -88,11 +95,12 @@ impl Workload for Append {
     }
 
     fn split(&self, rng: &Rng) -> String {
-        format!("ALTER TABLE lists SPLIT AT VALUES ({})", rng.below(LISTS as u64))
+        format!("ALTER TABLE {} SPLIT AT VALUES ({})", self.table, rng.below(LISTS as u64))
     }
 
     fn final_statements(&self) -> Vec<String> {
-        vec!["UPDATE lists SET l = l".to_owned(), "SELECT l FROM lists ORDER BY k".to_owned()]
+        let table = self.table;
+        vec![format!("UPDATE {table} SET l = l"), format!("SELECT l FROM {table} ORDER BY k")]
     }
 
     fn check(&self, answers: &[Rows]) -> Result<(), String> {

@@ -1,20 +1,27 @@
-//! Checks a history for strict serializability: there must be one order of all transactions that explains all results
-//! and agrees with real time.
+//! Checks a history for what docs/sql/consistency.md promises:
+//! - One order of all transactions explains all results.
+//! - No stale reads: a transaction sees what was committed when it began, as far as any client has been told.
+//! - In that order, a transaction comes after those that were acknowledged before it began, at its own node or with
+//!   `commit_wait`. If all have `commit_wait`, that is strict serializability.
 //!
 //! Clients append unique numbers to lists. A read of a list shows which transactions wrote before, and in which order.
 //! So the dependencies between transactions follow from the history, and a cycle among them is a violation. After
 //! Kingsbury and Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations" (2020).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use crate::net::Host;
 use crate::session::Outcome;
 
 /// A transaction, as its client recorded it.
 #[derive(Clone, Debug)]
 pub struct Txn {
     pub client: &'static str,
+    pub node: Host,
+    /// It has `commit_wait`.
+    pub waits: bool,
     pub begun: Duration,
     pub ended: Duration,
     pub outcome: Outcome,
@@ -26,9 +33,9 @@ pub struct Txn {
 
 impl Txn {
     /// A transaction that begins now.
-    pub fn new(client: &'static str, now: Duration) -> Txn {
+    pub fn new(client: &'static str, node: Host, waits: bool, now: Duration) -> Txn {
         let (appends, reads) = Default::default();
-        Txn { client, begun: now, ended: now, outcome: Outcome::Refused, appends, reads }
+        Txn { client, node, waits, begun: now, ended: now, outcome: Outcome::Refused, appends, reads }
     }
 }
 
@@ -51,6 +58,8 @@ impl fmt::Display for Txn {
 struct Order<'a> {
     history: &'a [Txn],
     after: Vec<Vec<usize>>,
+    /// For each transaction, those whose appends it has seen.
+    sources: Vec<Vec<usize>>,
 }
 
 /// Looks for a violation. `lists` are the final contents of the lists.
@@ -86,10 +95,11 @@ pub fn check(history: &[Txn], lists: &[Vec<u32>]) -> Result<(), String> {
         }
     }
     let committed = |i: usize| history[i].outcome == Outcome::Done || found[i] > 0;
-    let mut order = Order { history, after: vec![Vec::new(); history.len()] };
+    let no_edges = vec![Vec::new(); history.len()];
+    let mut order = Order { history, after: no_edges.clone(), sources: no_edges };
     for numbers in lists {
         for two in numbers.windows(2) {
-            order.edge(writers[&two[0]].0, writers[&two[1]].0);
+            order.seen_by(writers[&two[0]].0, writers[&two[1]].0);
         }
     }
     for (i, txn) in history.iter().enumerate() {
@@ -104,14 +114,20 @@ pub fn check(history: &[Txn], lists: &[Vec<u32>]) -> Result<(), String> {
                 continue;
             }
             if let Some(last) = foreign.checked_sub(1) {
-                order.edge(writers[&lists[*list][last]].0, i);
+                order.seen_by(writers[&lists[*list][last]].0, i);
             }
             if let Some(next) = lists[*list].get(foreign) {
                 order.edge(i, writers[next].0);
             }
         }
     }
-    order.add_time(committed);
+    if let Some(stale) = order.stale_read() {
+        return Err(stale);
+    }
+    order.add_time(|txn| txn.waits, committed);
+    for node in history.iter().map(|txn| txn.node).collect::<BTreeSet<Host>>() {
+        order.add_time(|txn| txn.node == node, |i| history[i].node == node && committed(i));
+    }
     order.cycle().map_or(Ok(()), Err)
 }
 
@@ -122,17 +138,53 @@ impl Order<'_> {
         }
     }
 
-    /// A transaction that begins after another one was acknowledged comes after it.
-    fn add_time(&mut self, committed: impl Fn(usize) -> bool) {
-        let acknowledged = |i: &usize| self.history[*i].outcome == Outcome::Done;
-        let mut ends: Vec<usize> = (0..self.history.len()).filter(acknowledged).collect();
+    fn seen_by(&mut self, writer: usize, reader: usize) {
+        self.edge(writer, reader);
+        self.sources[reader].push(writer);
+    }
+
+    /// The acknowledged transactions, in the order of their ends.
+    fn acknowledged(&self) -> Vec<usize> {
+        let mut ends: Vec<usize> =
+            (0..self.history.len()).filter(|i| self.history[*i].outcome == Outcome::Done).collect();
         ends.sort_by_key(|i| self.history[*i].ended);
+        ends
+    }
+
+    /// Describes a transaction that must come before one that had committed when it began. Call it before
+    /// [`Order::add_time`].
+    fn stale_read(&self) -> Option<String> {
+        // For each transaction, the first acknowledged one that is itself, or has seen it directly or through others.
+        let mut witnesses: Vec<Option<usize>> = vec![None; self.history.len()];
+        for witness in self.acknowledged() {
+            let mut seen = vec![witness];
+            while let Some(next) = seen.pop() {
+                if witnesses[next].is_none() {
+                    witnesses[next] = Some(witness);
+                    seen.extend(&self.sources[next]);
+                }
+            }
+        }
+        self.history.iter().zip(&self.after).find_map(|(txn, after)| {
+            let mut known = after.iter().filter_map(|i| Some((&self.history[*i], &self.history[witnesses[*i]?])));
+            let (committed, witness) = known.find(|(_, witness)| witness.ended < txn.begun)?;
+            Some(format!(
+                "no order agrees with real time: the first must come before the second, which had committed when the \
+                 third ended:\n  {txn}\n  {committed}\n  {witness}"
+            ))
+        })
+    }
+
+    /// A `later` transaction that begins after an `earlier` one was acknowledged comes after it.
+    fn add_time(&mut self, earlier: impl Fn(&Txn) -> bool, later: impl Fn(usize) -> bool) {
+        let mut ends = self.acknowledged();
+        ends.retain(|i| earlier(&self.history[*i]));
         let marks = self.after.len();
         for (n, txn) in ends.iter().enumerate() {
             self.after.push(if n + 1 < ends.len() { vec![marks + n + 1] } else { Vec::new() });
             self.after[*txn].push(marks + n);
         }
-        for i in (0..self.history.len()).filter(|i| committed(*i)) {
+        for i in (0..self.history.len()).filter(|i| later(*i)) {
             // Strictly earlier, because the order of events within one millisecond is unknown.
             let before = ends.partition_point(|end| self.history[*end].ended < self.history[i].begun);
             if let Some(last) = before.checked_sub(1) {
@@ -178,6 +230,9 @@ mod tests {
     fn txn(begun: u64, ended: u64, appends: &[(usize, u32)], reads: &[(usize, &[u32])]) -> Txn {
         Txn {
             client: "c",
+            // Each at a node of its own, unless they begin together.
+            node: begun as Host,
+            waits: false,
             begun: Duration::from_secs(begun),
             ended: Duration::from_secs(ended),
             outcome: Outcome::Done,
@@ -230,5 +285,22 @@ mod tests {
         let stale = [txn(0, 1, &[(0, 1)], &[]), txn(2, 3, &[], &[(0, &[])])];
         let error = found(&stale, &[&[1]]);
         assert!(error.contains("no order") && error.contains("1 to list 0"), "{error}");
+    }
+
+    #[test]
+    fn a_read_that_misses_what_an_earlier_one_has_seen_is_found() {
+        let writer = txn(0, 9, &[(0, 1), (1, 2)], &[]);
+        let history = [writer, txn(1, 2, &[], &[(0, &[1])]), txn(3, 4, &[], &[(1, &[])])];
+        assert!(found(&history, &[&[1], &[2]]).contains("real time"));
+    }
+
+    #[test]
+    fn the_later_of_two_commits_may_be_seen_alone_only_across_nodes_and_without_commit_wait() {
+        let reader = txn(0, 9, &[], &[(0, &[]), (1, &[2])]);
+        let (first, second) = (txn(1, 2, &[(0, 1)], &[]), txn(3, 4, &[(1, 2)], &[]));
+        let checked = |first: Txn| check(&[reader.clone(), first, second.clone()], &[vec![1], vec![2]]);
+        checked(first.clone()).expect("the clocks may differ");
+        checked(Txn { waits: true, ..first.clone() }).expect_err("G1");
+        checked(Txn { node: second.node, ..first }).expect_err("one clock");
     }
 }
