@@ -24,6 +24,7 @@ def main() -> int:
     parser.add_argument("--patience", type=float, default=1, help="times the gaps that are wanted: for a busy machine")
     parser.add_argument("--secure", action="store_true", help="TLS between the nodes and to the clients")
     parser.add_argument("--elle", action="store_true", help="further clients append to lists and read them; writes history.edn for Elle")
+    parser.add_argument("--commit-wait", action="store_true", help="as --elle, and all of those clients have commit_wait, not half")
     parser.add_argument("--out", type=pathlib.Path, help="where the folder of the run is made")
     options = parser.parse_args()
     known = [name for name, fault in FAULTS.items() if fault.alone or options.nodes > 1]
@@ -37,7 +38,7 @@ def main() -> int:
     folder = tempfile.mkdtemp(prefix=f"{options.seed}-", dir=options.out)
     return {"pass": 0, "fail": 1, "unknown": 2}[run(
         folder, binary, options.seed, options.minutes * 60, names, options.patience, options.every, options.nodes, options.clients,
-        secure=options.secure, with_lists=options.elle)]
+        secure=options.secure, with_lists=options.elle or options.commit_wait, all_wait=options.commit_wait)]
 
 
 sys.exit(main())

@@ -2,6 +2,7 @@
 
 import dataclasses
 import graphlib
+import itertools
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -19,6 +20,9 @@ class Transaction:
     end: int
     outcome: str
     steps: Steps
+    node: int
+    # It has commit_wait.
+    waits: bool
 
 
 @dataclasses.dataclass
@@ -40,8 +44,9 @@ def transactions(history: list[Event]) -> list[Transaction]:
         if event.type == "invoke":
             running[event.process] = index
         else:
-            found.append(Transaction(running.pop(event.process), index, event.type, event.steps))
-    return found + [Transaction(begin, len(history), "info", history[begin].steps) for begin in running.values()]
+            found.append(Transaction(running.pop(event.process), index, event.type, event.steps, event.node, event.waits))
+    return found + [Transaction(begin, len(history), "info", history[begin].steps, history[begin].node, history[begin].waits)
+                    for begin in running.values()]
 
 
 def by_key(all_: list[Transaction]) -> dict[int, List]:
@@ -93,15 +98,22 @@ def of_list(one: List) -> Iterator[tuple[str, int]]:
             yield "transactions have their appends in another order", writer.begin
 
 
-def dependencies(lists: list[List]) -> Graph:
-    """Each read must be a prefix of the longest one. That one is then the order of the appends."""
+def dependencies(lists: list[List]) -> tuple[Graph, Graph]:
+    """All of them, and those of a transaction on the appends that it has seen.
+
+    Each read must be a prefix of the longest one. That one is then the order of the appends."""
     graph: Graph = defaultdict(set)
+    sources: Graph = defaultdict(set)
     # An unknown transaction has committed if one of its elements was read.
     seen = {one.writers[element].begin for one in lists for element in one.longest()}
 
     def edge(earlier: Transaction, later: Transaction) -> None:
         if earlier is not later:
             graph[later.begin].add(earlier.begin)
+
+    def seen_by(writer: Transaction, reader: Transaction) -> None:
+        edge(writer, reader)
+        sources[reader.begin].add(writer.begin)
 
     for one in lists:
         longest = one.longest()
@@ -110,24 +122,40 @@ def dependencies(lists: list[List]) -> Graph:
                   if element not in longest and (writer.outcome == "ok" or writer.begin in seen)]
         for length in range(1, len(order) + 1):
             for following in order[length:length + 1] or unread:
-                edge(order[length - 1], following)
+                seen_by(order[length - 1], following)
         for reader, elements in one.reads:
             length = len(elements)
             if length:
-                edge(order[length - 1], reader)
+                seen_by(order[length - 1], reader)
             for following in order[length:length + 1] or unread:
                 edge(reader, following)
-    return graph
+    return graph, sources
 
 
-def add_real_time(graph: Graph, all_: list[Transaction], events: int) -> None:
-    """Event `i` is the node `-1 - i`. A chain of them needs far fewer edges than all pairs of transactions."""
-    for index in range(1, events):
-        graph[-1 - index].add(-index)
-    for one in all_:
-        graph[one.begin].add(-1 - one.begin)
-        if one.outcome == "ok":
-            graph[-1 - one.end].add(one.begin)
+def stale(graph: Graph, sources: Graph, acknowledged: list[Transaction]) -> list[tuple[int, int]]:
+    """Each transaction that must come before one that had committed when it began, with that one."""
+    # The first end of a transaction that is this one, or has seen it directly or through others.
+    known: dict[int, int] = {}
+    for witness in sorted(acknowledged, key=lambda one: one.end):
+        seen = [witness.begin]
+        while seen:
+            if (one := seen.pop()) not in known:
+                known[one] = witness.end
+                seen += sources[one]
+    return [(before, committed) for committed, end in known.items() for before in graph[committed] if end < before]
+
+
+def add_real_time(graph: Graph, earlier: list[Transaction], later: list[Transaction], marks: Iterator[int]) -> None:
+    """Each of `earlier` comes before each of `later` that begins after its end.
+
+    Each end gets a node from `marks`. A chain of them needs far fewer edges than all pairs of transactions."""
+    last: set[int] = set()
+    for index, begin in sorted([(one.end, one.begin) for one in earlier] + [(one.begin, one.begin) for one in later]):
+        if index == begin:
+            graph[begin] |= last
+        else:
+            mark = next(marks)
+            graph[mark], last = {begin, *last}, {mark}
 
 
 def cycle(graph: Graph) -> str:
@@ -139,7 +167,8 @@ def cycle(graph: Graph) -> str:
 
 
 def find(history: list[Event]) -> list[str]:
-    """No findings mean that the transactions have a serial order that agrees with real time."""
+    """No findings mean that no read is stale, and that the transactions have a serial order. In it, each comes after those
+    that were acknowledged before it began, at its own node or with commit_wait. If all have that, it is strict serializability."""
     all_ = transactions(history)
     lists = by_key(all_)
     kinds = defaultdict(set)
@@ -151,10 +180,16 @@ def find(history: list[Event]) -> list[str]:
                   [one.begin for one in all_ if one.outcome == "ok" and not agrees_with_itself(one)])
     if found:
         return found
-    graph = dependencies(list(lists.values()))
+    graph, sources = dependencies(list(lists.values()))
     if members := cycle(graph):
         return [f"transactions on lists have no serial order (index): {members}"]
-    add_real_time(graph, all_, len(history))
+    acknowledged, marks = [one for one in all_ if one.outcome == "ok"], itertools.count(-1, -1)
+    if found := some("transactions come before one that had committed earlier in real time (index, index)",
+                     stale(graph, sources, acknowledged)):
+        return found
+    add_real_time(graph, [one for one in acknowledged if one.waits], all_, marks)
+    for node in {one.node for one in all_}:
+        add_real_time(graph, [one for one in acknowledged if one.node == node], [one for one in all_ if one.node == node], marks)
     if members := cycle(graph):
         return [f"no serial order of transactions on lists agrees with real time (index): {members}"]
     return []

@@ -38,6 +38,8 @@ class Event:
     time: int = 0
     node: int = 0
     error: str = ""
+    # Its session has commit_wait.
+    waits: bool = False
 
 
 def step_text(step: Append | Get) -> str:
@@ -49,8 +51,9 @@ def step_text(step: Append | Get) -> str:
 
 def line(index: int, event: Event) -> str:
     error = f", :error {json.dumps(event.error)}" if event.error else ""
+    waits = ", :commit-wait true" if event.waits else ""
     return (f"{{:index {index}, :time {event.time}, :type :{event.type}, :process {event.process}, :f :txn, "
-            f":value [{' '.join(map(step_text, event.steps))}], :node {event.node}{error}}}")
+            f":value [{' '.join(map(step_text, event.steps))}], :node {event.node}{waits}{error}}}")
 
 
 def write(path: pathlib.Path, history: Iterable[Event]) -> None:

@@ -25,9 +25,9 @@ GET = "SELECT elements FROM lists WHERE id = %s"
 
 
 class Lists:
-    """The clients, which join those of `load`, and their history."""
+    """The clients, which join those of `load`, and their history. Every second one has commit_wait, unless `all_wait`."""
 
-    def __init__(self, load: Load, seed: int, began: float) -> None:
+    def __init__(self, load: Load, seed: int, began: float, all_wait: bool) -> None:
         self.load, self.began = load, began
         self.lock = threading.Lock()
         self.history: list[Event] = []
@@ -35,7 +35,8 @@ class Lists:
         self.appends_of_slot = [0] * SLOTS
         self.written: set[int] = set()
         nodes = load.cluster.nodes
-        self.clients = [Appender(self, number, nodes[number % len(nodes)], random.Random(f"{seed}/lists/{number}"))
+        self.clients = [Appender(self, number, nodes[number % len(nodes)], random.Random(f"{seed}/lists/{number}"),
+                                 all_wait or number % 2 == 1)
                         for number in range(CLIENTS_OF_NODE * max(len(nodes), 2))]
         load.clients += self.clients
 
@@ -60,7 +61,7 @@ class Lists:
     def record(self, type_: str, client: "Appender", steps: Steps, error: str = "") -> None:
         with self.lock:
             since = round((time.monotonic() - self.began) * 1e9)
-            self.history.append(Event(type_, client.process, steps, since, client.node.number, error))
+            self.history.append(Event(type_, client.process, steps, since, client.node.number, error, client.waits))
             if type_ == "info":
                 client.process = next(self.processes)
 
@@ -87,9 +88,10 @@ class Lists:
 class Appender(Session):
     """Stays at its node, so that a node that is cut off or has just started is asked too."""
 
-    def __init__(self, lists: Lists, number: int, node: Node, chance: random.Random) -> None:
+    def __init__(self, lists: Lists, number: int, node: Node, chance: random.Random, waits: bool) -> None:
         super().__init__(lists.load, f"appender {number}", node)
-        self.lists, self.chance, self.process = lists, chance, next(lists.processes)
+        self.lists, self.chance, self.process, self.waits = lists, chance, next(lists.processes), waits
+        self.options = "-c commit_wait=on" if waits else ""
 
     def work(self) -> None:
         while not self.load.stop.is_set():

@@ -130,6 +130,8 @@ class Session(threading.Thread):
         self.load, self.node = load, node
         # A psycopg.Connection, or None between two.
         self.connection: Any = None
+        # The start-up options of its connections.
+        self.options = ""
         # Since when it has been waiting, and for what.
         self.busy: tuple[float | None, str | None] = (None, None)
 
@@ -146,7 +148,7 @@ class Session(threading.Thread):
         begun = time.monotonic()
         self.busy = (begun, "connecting")
         try:
-            self.connection = self.node.connect(autocommit=not isinstance(self, Client))
+            self.connection = self.node.connect(autocommit=not isinstance(self, Client), options=self.options)
             return True
         except (psycopg.Error, TypeError) as e:
             with self.load.lock:

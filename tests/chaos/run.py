@@ -39,6 +39,7 @@ class Usage(threading.Thread):
 def run(
     folder: str | pathlib.Path, binary: str, seed: int, seconds: float, names: list[str], patience: float = 1.0, every: float = 10,
     nodes: int = 3, clients: int = 16, say: Callable[[str], object] = print, secure: bool = False, with_lists: bool = False,
+    all_wait: bool = False,
 ) -> str:
     """Runs so long, and leaves everything in `folder`. `patience` multiplies the gaps that are wanted, `every` is
     the time from one fault to the next. The verdict."""
@@ -54,7 +55,7 @@ def run(
     tell(f"seed {seed}, faults {','.join(names)}, in {folder}")
     cluster = Cluster(folder, binary, nodes, secure)
     load, usage = Load(cluster, seed, clients), Usage(cluster)
-    lists = Lists(load, seed, began) if with_lists else None
+    lists = Lists(load, seed, began, all_wait) if with_lists else None
     try:
         if lists:
             lists.create()

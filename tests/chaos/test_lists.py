@@ -1,5 +1,6 @@
 """The history for Elle: its form, and that each kind of anomaly in it is found."""
 
+import dataclasses
 import os
 import re
 
@@ -13,18 +14,29 @@ X, Y = 1, 2
 
 
 def begin(process, *steps):
-    return Event("invoke", process, tuple(Get(step.key) if isinstance(step, Get) else step for step in steps))
+    return Event("invoke", process, tuple(Get(step.key) if isinstance(step, Get) else step for step in steps), node=process)
 
 
 def serial(*transactions):
-    """One after the other. Each is its outcome, followed by its steps."""
+    """One after the other, each at a node of its own. Each is its outcome, followed by its steps."""
     return [event for process, (outcome, *steps) in enumerate(transactions)
-            for event in (begin(process, *steps), Event(outcome, process, tuple(steps)))]
+            for event in (begin(process, *steps), Event(outcome, process, tuple(steps), node=process))]
 
 
 def concurrent(*transactions):
     events = serial(*transactions)
     return events[::2] + events[1::2]
+
+
+def around(history, *reads):
+    """A reader that begins before a history, and ends after it."""
+    return [begin(9, *reads), *history, Event("ok", 9, reads, node=9)]
+
+
+def later_alone(**changes):
+    """A reader sees only the later of two commits. `changes` apply to the events of both."""
+    commits = serial(("ok", Append(X, 1)), ("ok", Append(Y, 2)))
+    return around([dataclasses.replace(event, **changes) for event in commits], Get(X), Get(Y, (2,)))
 
 
 def test_each_event_is_a_line_of_edn(tmp_path):
@@ -45,6 +57,7 @@ RIGHT = {
     "unknown, never committed": serial(("info", Append(X, 1)), ("ok", Get(X))),
     "unknown, committed late": serial(("info", Append(X, 1), Get(Y)), ("ok", Append(Y, 2), Get(X)), ("ok", Get(X, (1,)))),
     "not ended": [begin(9, Append(X, 1)), *serial(("ok", Get(X, (1,))))],
+    "the later without the earlier": later_alone(),
     "any order of concurrent ones": concurrent(("ok", Append(X, 1)), ("ok", Append(X, 2)), ("ok", Get(X, (2, 1))), ("ok", Get(X))),
 }
 
@@ -72,8 +85,9 @@ WRONG = {
     "write skew": (NO_ORDER, concurrent(("ok", Get(X), Append(Y, 1)), ("ok", Get(Y), Append(X, 2)))),
     "half of an unknown one": (NO_ORDER, serial(("info", Append(X, 1), Append(Y, 2)), ("ok", Get(X, (1,)), Get(Y)))),
     "read of the future": ("real time", serial(("ok", Get(X, (1,))), ("ok", Append(X, 1)))),
-    "the later without the earlier": ("real time", [begin(9, Get(X), Get(Y)), *serial(("ok", Append(X, 1)), ("ok", Append(Y, 2))),
-                                                    Event("ok", 9, (Get(X), Get(Y, (2,))))]),
+    "the later without the earlier, at one node": ("real time", later_alone(node=1)),
+    "the later without the earlier, with commit_wait": ("real time", later_alone(waits=True)),
+    "less than an earlier read": ("real time", [begin(9, Append(X, 1), Append(Y, 2)), *serial(("ok", Get(X, (1,))), ("ok", Get(Y)))]),
 }
 
 
