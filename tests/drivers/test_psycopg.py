@@ -233,3 +233,11 @@ def test_temporary_tables(database):
             one.execute("SELECT * FROM staged")
         one.execute("DROP TABLE t")
         assert one.execute("SELECT count(*) FROM t").fetchone() == (6,)
+
+
+def test_a_deferred_violation_after_copy_leaves_no_rows(database):
+    with psycopg.connect(database, autocommit=True) as c:
+        c.execute("CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent INITIALLY DEFERRED)")
+        with pytest.raises(psycopg.errors.ForeignKeyViolation), c.cursor().copy("COPY child FROM STDIN") as copy:
+            copy.write_row([5])
+        assert c.execute("SELECT * FROM child").fetchall() == []

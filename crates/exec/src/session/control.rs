@@ -251,7 +251,8 @@ impl Session {
             if let Err(error) = again {
                 self.restore_portals();
                 self.audit_transaction(Some(&error), true);
-                self.leave_block(false);
+                // After a failed deferred check the transaction is still there, and no caller at Sync or COPY ends it.
+                self.rollback();
                 return Err(error);
             }
         }
