@@ -172,6 +172,22 @@ def test_commit_wait_ends_with_a_round(trio, writer):
         assert 0 < trio[1].metrics()[ROUNDS] - before <= 5, statement
 
 
+def test_commit_wait_adds_one_round_trip_to_an_update_of_one_row(writer):
+    def trips(*statements):
+        before = value(writer, "SELECT holdfast_round_trips()")
+        for statement in statements:
+            writer.execute(statement)
+        return value(writer, "SELECT holdfast_round_trips()") - before
+
+    def cost(commit_wait):
+        writer.execute(f"SET commit_wait = {commit_wait}")
+        updates = [trips("UPDATE t SET n = n + 1 WHERE id = 1") for _ in range(5)]
+        return min(updates) - min(trips() for _ in range(5))
+
+    # The lease may move in between.
+    eventually(lambda: cost("on") == cost("off") + 1)
+
+
 def test_the_evidence_of_a_read(writer, reader):
     evidence = 'SELECT "timestamp", staleness, ranges, nodes FROM holdfast_last_read()'
     assert reader.execute(evidence).fetchall() == []

@@ -310,12 +310,6 @@ impl Clock {
         .await
     }
 
-    /// [`Clock::update`], then [`Clock::now`].
-    pub fn observe(&self, remote: Timestamp) -> Result<Timestamp, Error> {
-        self.update(remote)?;
-        self.now()
-    }
-
     /// For promises about the future, such as leases. Returns up to which timestamp, at most `ts`, a later run of this node
     /// will wait before it serves, even if this run crashes now.
     pub fn cover(&self, ts: Timestamp) -> Timestamp {

@@ -1,4 +1,4 @@
-//! Waits for clocks: until all nodes have passed a timestamp (G1), and until this one has passed a client's (G3).
+//! Waits for clocks: until all nodes have passed a timestamp (G1), and until this one has passed a client's (G2a).
 //! docs/internals/consistency.md has the invariants, and why they hold while nodes join, restart or are given up.
 //!
 //! Each message carries the clock of its sender. So a *round*, one call to each other node, moves their clocks past this
@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::round_trips::RoundTrip;
 use base::{NodeId, ProcessId, Timestamp};
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -108,7 +109,7 @@ impl Coordinator {
         }
     }
 
-    /// [`Coordinator::wait_until`] for a timestamp from a client (G3). If a node has given it out, the answer of that
+    /// [`Coordinator::wait_until`] for a timestamp from a client (G2a). If a node has given it out, the answer of that
     /// node ends the wait.
     ///
     /// # Errors
@@ -138,6 +139,7 @@ impl Coordinator {
     /// Waits for a round that began after the clock had reached `at`, which it must have. Returns whether such a round
     /// has reached all nodes.
     async fn round_since(self: &Arc<Self>, at: Timestamp) -> bool {
+        let _trip = (self.connections() > 0).then(RoundTrip::begin);
         self.demand_round(at);
         let mut progress = self.rounds.progress.subscribe();
         let ended = progress.wait_for(|progress| progress.ended >= at).await;

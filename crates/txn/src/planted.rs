@@ -31,6 +31,6 @@ base::planted_bugs! {
     UnslicedPrepare,
     /// Against G1: a round leaves out one node.
     WaitSkipsNode,
-    /// Against G3: the clock is moved to a client's timestamp.
+    /// Against G2a: the clock is moved to a client's timestamp.
     TokenMovesClock,
 }

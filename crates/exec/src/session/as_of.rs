@@ -70,7 +70,7 @@ impl Session {
     }
 
     /// Before a read at a timestamp from the client, which may come from a clock that is ahead of this node's. The read
-    /// would move clocks to it (G3).
+    /// would move clocks to it (G2a).
     pub(super) async fn wait_until_past(&mut self, read_ts: Timestamp) -> Result<()> {
         if to_postgres(read_ts.wall) < self.node.now() {
             return Ok(());

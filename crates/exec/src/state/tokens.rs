@@ -55,7 +55,7 @@ fn refuse_future(node: &Node, token: Timestamp) -> Result<()> {
         .hint("Use a value of last_commit_timestamp from this cluster."))
 }
 
-/// Waits until the node's clock has passed a token (G2, G3).
+/// Waits until the node's clock has passed a token (G2, G2a).
 pub(crate) async fn wait_for_token(node: &Node, token: Timestamp) -> Result<()> {
     // The clock may have been set back since the token was accepted.
     refuse_future(node, token)?;

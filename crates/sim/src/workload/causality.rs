@@ -1,4 +1,4 @@
-//! `commit_wait` and causality tokens (G1 to G3).
+//! `commit_wait` and causality tokens (G1 to G2a).
 //!
 //! The clients run [`Append`] with `commit_wait`, so its history must be strictly serializable. But a history seldom
 //! shows a wrong timestamp: each packet between two nodes moves the slower clock, and each write is replicated.
@@ -160,7 +160,7 @@ async fn own_write(writer: &Session, reader: &Session) -> Result<(), Failure> {
     Ok(())
 }
 
-/// G3: a timestamp that no clock has shown does not get into one.
+/// G2a: a timestamp that no clock has shown does not get into one.
 async fn invented_token(session: &Session, max_offset: Duration) -> Result<(), Failure> {
     // Simulated clocks advance by whole milliseconds, so none shows this nanosecond by itself.
     let token = moment(session, SNAPSHOT).await?.add(max_offset / 2 + Duration::from_nanos(1));

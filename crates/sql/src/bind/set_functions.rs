@@ -13,7 +13,7 @@ const INT8: ReturnType = ReturnType::Exact(Type::Int8);
 pub static SET_FUNCTIONS: &[SetFunction] = &[
     SetFunction {
         name: "holdfast_last_read",
-        oid: 12950,
+        oid: 12940,
         args: &[],
         variadic: false,
         columns: &[

@@ -1,4 +1,4 @@
-//! Two nodes whose clocks differ: what real time means without commit wait and with it (G1), and tokens (G3).
+//! Two nodes whose clocks differ: what real time means without commit wait and with it (G1), and tokens (G2a).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -219,7 +219,7 @@ async fn a_round_finds_a_timestamp_above_the_commits_of_a_faster_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn g3_a_real_token_takes_a_round_and_an_invented_one_moves_no_clock() {
+async fn g2a_a_real_token_takes_a_round_and_an_invented_one_moves_no_clock() {
     let cluster = Cluster::new().await;
     let (begun, token) = (Instant::now(), write(&cluster.fast, "x").await);
     cluster.slow.wait_for_token(token).await.expect("a clock");
