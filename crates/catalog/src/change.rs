@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use imbl::ordmap::DiffItem;
+
+use crate::lookups::Listing;
 use crate::{Descriptor, DescriptorId, ObjectName, Snapshot, TableDescriptor, encoding};
 
 /// A descriptor that differs between two snapshots.
@@ -48,18 +51,16 @@ impl<'a> Change<'a> {
 }
 
 impl Snapshot {
-    /// The descriptors that differ in another snapshot. Statistics do not count.
+    /// The descriptors that differ in another snapshot. Statistics do not count. What the two share is skipped.
     pub fn changes_to<'a>(&'a self, next: &'a Snapshot) -> Vec<Change<'a>> {
-        let (mut before, mut after) = (self.descriptors().peekable(), next.descriptors().peekable());
-        let mut changes = Vec::new();
-        while let Some(id) = before.peek().into_iter().chain(after.peek()).map(|(id, _)| *id).min() {
-            let old = before.next_if(|(own, _)| *own == id).map(|(_, descriptor)| descriptor);
-            let new = after.next_if(|(own, _)| *own == id).map(|(_, descriptor)| descriptor);
-            if !old.zip(new).is_some_and(|(old, new)| is_same(old, new)) {
-                changes.push(Change { id, old, new });
-            }
-        }
-        changes
+        self.note_listing(Listing::Everything);
+        next.note_listing(Listing::Everything);
+        let changes = self.descriptors.diff(&next.descriptors).map(|item| match item {
+            DiffItem::Add(id, new) => Change { id: *id, old: None, new: Some(new) },
+            DiffItem::Update { old, new } => Change { id: *old.0, old: Some(old.1), new: Some(new.1) },
+            DiffItem::Remove(id, old) => Change { id: *id, old: Some(old), new: None },
+        });
+        changes.collect()
     }
 
     /// A copy that notes no lookups, with these descriptors written or (`None`) removed.
@@ -86,6 +87,12 @@ impl Snapshot {
     }
 }
 
+impl PartialEq for Descriptor {
+    fn eq(&self, other: &Descriptor) -> bool {
+        is_same(self, other)
+    }
+}
+
 /// Snapshots share most descriptors. One that was loaded twice is recognised by its bytes.
 fn is_same(a: &Descriptor, b: &Descriptor) -> bool {
     use Descriptor as D;
@@ -102,4 +109,26 @@ fn is_same(a: &Descriptor, b: &Descriptor) -> bool {
         _ => false,
     };
     is_shared || matches!((encoding::encode(a), encoding::encode(b)), (Ok(a), Ok(b)) if a == b)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_change_is_found_between_the_parts_that_snapshots_share() {
+        let comment = |id: u32, text: &str| Descriptor::Comment(DescriptorId(id), text.to_owned());
+        let mut old = Snapshot::default();
+        (0..1000).for_each(|id| old.put(DescriptorId(2 * id), comment(2 * id, "old")));
+        for id in (0..1900).step_by(2) {
+            let mut new = old.clone();
+            new.put(DescriptorId(id), comment(id, "new"));
+            new.put(DescriptorId(id + 33), comment(id + 33, "new"));
+            new.remove(DescriptorId(id + 66));
+            let changes = old.changes_to(&new);
+            let found: Vec<_> =
+                changes.iter().map(|it| (it.id.0, it.old.is_some(), it.new.is_some())).collect();
+            assert_eq!(found, [(id, true, true), (id + 33, false, true), (id + 66, true, false)]);
+        }
+    }
 }

@@ -11,6 +11,7 @@
 
 pub mod access;
 pub mod backup;
+mod catalog_index;
 mod catalog_view;
 mod change;
 mod descriptor;
@@ -25,6 +26,7 @@ pub mod planted;
 mod session_catalog;
 mod snapshot;
 pub mod streams;
+mod subset;
 pub mod system;
 mod system_ids;
 pub mod system_tables;
@@ -38,6 +40,7 @@ pub mod zone;
 use datum::Error;
 use datum::error::sqlstate;
 
+pub use catalog_index::IndexedName;
 pub use catalog_view::CatalogView;
 pub use change::Change;
 pub use descriptor::*;
@@ -47,6 +50,7 @@ pub use object_name::ObjectName;
 pub use session_catalog::SessionCatalog;
 pub use snapshot::{Relation, Snapshot};
 pub use streams::{KeyedChange, Published, RowFilter};
+pub use subset::Subset;
 pub use table_layout::{IndexExprs, IndexLayout, TableLayout};
 
 /// The error for stored bytes that cannot be decoded.

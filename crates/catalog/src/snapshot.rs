@@ -8,6 +8,7 @@ use datum::ColumnType;
 use imbl::{OrdMap, OrdSet};
 
 use crate::access::{Access, DefaultPrivileges};
+use crate::catalog_index::{CatalogIndex, Entry};
 use crate::descriptor::*;
 use crate::lookups::{Listing, Lookup, Lookups};
 use crate::zone::ZoneConfig;
@@ -35,7 +36,9 @@ pub struct Snapshot {
     pub analyzed: u64,
     /// Where the DDL statements of a transaction note what they read. A committed catalog has none.
     pub lookups: Option<Arc<Lookups>>,
-    descriptors: OrdMap<DescriptorId, Descriptor>,
+    /// Reading it notes no lookup.
+    pub(crate) descriptors: OrdMap<DescriptorId, Descriptor>,
+    pub(crate) index: CatalogIndex,
     databases: OrdMap<String, DescriptorId>,
     schemas: OrdMap<(DescriptorId, String), DescriptorId>,
     relations: OrdMap<(DescriptorId, String), Relation>,
@@ -137,6 +140,7 @@ impl Snapshot {
             }
             Descriptor::Access(..) => {}
         }
+        self.index.insert(id, &descriptor);
         self.descriptors.insert(id, descriptor);
     }
 
@@ -159,6 +163,7 @@ impl Snapshot {
     /// Removes a descriptor.
     pub fn remove(&mut self, id: DescriptorId) -> Option<Descriptor> {
         let descriptor = self.descriptors.remove(&id)?;
+        self.index.remove(id, &descriptor);
         match &descriptor {
             Descriptor::Database(d) => {
                 if self.databases.get(&d.name) == Some(&id) {
@@ -262,11 +267,23 @@ impl Snapshot {
     /// Every schema of a database; system schemas come first.
     pub fn schemas(&self, database: DescriptorId) -> impl Iterator<Item = &Arc<SchemaDescriptor>> {
         self.note_listing(Listing::Inside(database));
-        let own = self.descriptors.values().filter_map(move |d| match d {
-            Descriptor::Schema(s) if s.database == database => Some(s),
-            _ => None,
-        });
+        let own =
+            self.index.find(Entry::SchemaOf(database)).filter_map(|id| match self.descriptors.get(&id) {
+                Some(Descriptor::Schema(schema)) => Some(schema),
+                _ => None,
+            });
         system::schemas().iter().chain(own)
+    }
+
+    /// The names and ids of the stored schemas of a database, in the order of the names, from `start` on.
+    pub fn schemas_from(
+        &self,
+        database: DescriptorId,
+        start: String,
+    ) -> impl Iterator<Item = (&str, DescriptorId)> {
+        self.note_listing(Listing::Inside(database));
+        let own = self.schemas.range((database, start)..).take_while(move |(key, _)| key.0 == database);
+        own.map(|(key, id)| (key.1.as_str(), *id))
     }
 
     /// Every stored table and view of a database, by id.
@@ -297,7 +314,8 @@ impl Snapshot {
             identities.contains(&sequence.id)
                 || sequence.owned_by.is_some_and(|(owner, column)| owner == table.id && is_meant(column))
         };
-        self.sequences(table.database).filter(is_owned).map(|sequence| sequence.id).collect()
+        let ids = self.index.find(Entry::Uses(table.id)).chain(identities.iter().copied()).collect();
+        self.subset(table.database, ids).sequences().filter(is_owned).map(|sequence| sequence.id).collect()
     }
 
     /// Every type of a database that CREATE TYPE has made.
@@ -324,18 +342,25 @@ impl Snapshot {
         database: DescriptorId,
         role: DescriptorId,
     ) -> Vec<&Arc<SettingsDescriptor>> {
-        self.note_listing(Listing::Everything);
         let mut found: Vec<_> = self
-            .settings
-            .iter()
-            .filter_map(|id| match self.get(*id)? {
-                Descriptor::Settings(s) => Some(s),
-                _ => None,
-            })
+            .all_settings()
             .filter(|s| s.database.is_none_or(|d| d == database) && s.role.is_none_or(|r| r == role))
             .collect();
         found.sort_by_key(|s| (s.role.is_some(), s.database.is_some()));
         found
+    }
+
+    /// The defaults of settings for all databases and roles, by id.
+    pub fn all_settings(&self) -> impl Iterator<Item = &Arc<SettingsDescriptor>> {
+        self.note_listing(Listing::Everything);
+        self.stored_settings()
+    }
+
+    fn stored_settings(&self) -> impl Iterator<Item = &Arc<SettingsDescriptor>> {
+        self.settings.iter().filter_map(|id| match self.descriptors.get(id) {
+            Some(Descriptor::Settings(settings)) => Some(settings),
+            _ => None,
+        })
     }
 
     /// Whether a table or view has the option `audit_log`.
@@ -350,10 +375,7 @@ impl Snapshot {
         role: Option<DescriptorId>,
     ) -> Option<&Arc<SettingsDescriptor>> {
         self.note_name(|| ObjectName::Settings(database, role));
-        let found = self.descriptors.values().find_map(|d| match d {
-            Descriptor::Settings(s) if s.database == database && s.role == role => Some(s),
-            _ => None,
-        });
+        let found = self.stored_settings().find(|s| s.database == database && s.role == role);
         found.inspect(|settings| self.note(|| Lookup::Id(settings.id)))
     }
 

@@ -11,6 +11,7 @@ use datum::deparse::quote_name;
 use datum::{ColumnType, Datum, Type, codec};
 
 use crate::Snapshot;
+use crate::catalog_index::Entry;
 use crate::descriptor::*;
 use crate::lookups::Lookup;
 
@@ -102,22 +103,21 @@ impl Snapshot {
         let is_it =
             |ty: &&Arc<TypeDescriptor>| ty.composite().is_some_and(|found| found.relation == relation);
         let search = self.search_for(Lookup::Name(crate::ObjectName::Part(relation)));
-        let id = self.types(database).find(is_it).map(|ty| ty.id);
+        let id = self.owners(database, &[relation]).types().find(is_it).map(|ty| ty.id);
         drop(search);
         self.type_by_id(id?).map(|ty| &**ty)
     }
 
     /// A type, table or view, and all that contain values of its type, directly or through others.
     pub fn containers_of(&self, database: DescriptorId, id: DescriptorId) -> BTreeSet<DescriptorId> {
-        let _search = self.search_for(Lookup::Containers(id));
-        let types = self.types(database).flat_map(|ty| ty.kind.parts().into_iter().map(|part| (ty.id, part)));
-        let tables = self.tables(database).flat_map(|table| table.columns.iter().map(|c| (table.id, c.ty)));
-        let edges: Vec<(DescriptorId, DescriptorId)> =
-            types.chain(tables).filter_map(|(outer, part)| Some((outer, user_type_id(part)?))).collect();
         let (mut found, mut pending) = (BTreeSet::from([id]), vec![id]);
         while let Some(inner) = pending.pop() {
             let _search = self.search_for(Lookup::Containers(inner));
-            let outer = edges.iter().filter(|edge| edge.1 == inner).map(|edge| edge.0);
+            let users = self.subset(database, self.index.find(Entry::Uses(inner)).collect());
+            let is_it = |part: ColumnType| user_type_id(part) == Some(inner);
+            let types = users.types().filter(|ty| ty.kind.parts().into_iter().any(is_it));
+            let tables = users.tables().filter(|table| table.columns.iter().any(|column| is_it(column.ty)));
+            let outer = types.map(|ty| ty.id).chain(tables.map(|table| table.id));
             pending.extend(outer.filter(|outer| found.insert(*outer)));
         }
         found

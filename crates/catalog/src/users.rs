@@ -10,7 +10,7 @@ use crate::descriptor::*;
 use crate::{Snapshot, system};
 
 /// A longer name may have been cut, so the text can continue after it.
-const UNCUT_NAME_MAX: usize = 59;
+pub(crate) const UNCUT_NAME_MAX: usize = 59;
 
 impl Snapshot {
     /// Whether a descriptor may use an object of this catalog, or lies inside of it.
@@ -168,13 +168,13 @@ impl DefaultPrivileges {
 }
 
 /// The parts of the keys of a table's indexes, and of its partition key.
-fn key_parts(table: &TableDescriptor) -> impl Iterator<Item = &IndexKeyKind> {
+pub(crate) fn key_parts(table: &TableDescriptor) -> impl Iterator<Item = &IndexKeyKind> {
     let of_indexes = table.indexes.iter().flat_map(|index| &index.keys).map(|key| &key.what);
     of_indexes.chain(table.inheritance.key.iter().flat_map(|key| &key.parts))
 }
 
 /// The stored expressions of a table.
-fn expressions(table: &TableDescriptor) -> impl Iterator<Item = &String> {
+pub(crate) fn expressions(table: &TableDescriptor) -> impl Iterator<Item = &String> {
     let generated = table.columns.iter().filter_map(|column| match &column.generated {
         Generated::Stored { expr } => Some(expr),
         _ => None,
@@ -197,11 +197,15 @@ fn has_word(text: &str, name: &str) -> bool {
     // Quotes in a name are doubled in the text, so only its start is sure.
     let start = name.split(['"', '\'']).next().unwrap_or_default();
     let is_whole = start.len() == name.len() && name.len() <= UNCUT_NAME_MAX;
-    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(start).any(|(at, _)| {
         let continues = is_whole && text[at + start.len()..].starts_with(is_letter);
         !(text[..at].trim_end_matches('_').ends_with(is_letter) || continues)
     })
+}
+
+/// Whether a character belongs to a word.
+pub(crate) fn is_letter(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
 }
 
 #[cfg(test)]

@@ -357,6 +357,11 @@ impl TableDescriptor {
         self.columns.iter().position(|c| c.id == id)
     }
 
+    /// The OID of a column's default or generation expression in pg_attrdef.
+    pub fn default_oid(&self, column: ColumnId) -> DescriptorId {
+        DescriptorId(0x8000_0000 | (self.id.0 << 11) | column)
+    }
+
     /// The value of an option.
     pub fn option(&self, name: &str) -> Option<&str> {
         self.options.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())

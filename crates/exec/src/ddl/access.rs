@@ -69,7 +69,8 @@ impl Ddl<'_> {
         let Some(table) = self.catalog().table_by_id(id).cloned() else { return Ok(()) };
         let linked = |s: &&Arc<SequenceDescriptor>| s.owned_by.is_some_and(|(table, _)| table == id);
         let search = self.catalog().search(id);
-        let sequences: Vec<_> = self.catalog().sequences(table.database).filter(linked).cloned().collect();
+        let sequences: Vec<_> =
+            self.catalog().users_of(table.database, id).sequences().filter(linked).cloned().collect();
         drop(search);
         sequences.into_iter().try_for_each(|sequence| {
             let sequence = SequenceDescriptor { owner: table.owner.clone(), ..(*sequence).clone() };

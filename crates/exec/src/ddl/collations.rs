@@ -11,7 +11,7 @@ use datum::{ColumnType, Error, Expr, Result, Type};
 use sql::statement::{CreateCollation, CreateView, NameChange};
 
 use super::Ddl;
-use super::routine_dependencies::{Caller, parts_with};
+use super::routine_dependencies::{Caller, domain_parts_with, parts_with};
 use crate::api::Severity;
 use crate::error::denied;
 
@@ -161,7 +161,8 @@ impl Ddl<'_> {
         };
         let mut whole: BTreeSet<DescriptorId> =
             self.views_over(id).into_iter().chain(self.routines_over(id)).collect();
-        let (mut parts, mut found) = (self.domain_parts_with(&text), Vec::new());
+        let (mut parts, mut found) =
+            (domain_parts_with(&catalog.everything(self.database()), &text), Vec::new());
         for table in catalog.tables(self.database()).filter(|table| !named.contains(&table.id)) {
             let columns: Vec<&ColumnDescriptor> =
                 table.columns.iter().filter(|column| has_it(column.ty)).collect();

@@ -108,7 +108,9 @@ impl Ddl<'_> {
         for id in self.views_mentioning(&changed) {
             queries.push((self.describe(id), self.with_view_text(&*self.table(id)?, |text| text.meanings())));
         }
-        for (owner, policies) in self.tables_with_policies() {
+        let own = self.catalog().subset(self.database(), BTreeSet::from([table]));
+        let named = self.catalog().mentioning(self.database(), &changed.name);
+        for (owner, policies) in self.tables_with_policies(&own.union(named)) {
             for policy in policies {
                 let texts = policy.using.iter().chain(&policy.check);
                 for text in texts.filter(|text| owner.id == table || mentions(text, &changed)) {
@@ -127,7 +129,11 @@ impl Ddl<'_> {
     /// The views whose text contains the name of a table. It binds none of them.
     fn views_mentioning(&self, table: &TableDescriptor) -> Vec<DescriptorId> {
         let _search = self.catalog().search(table.id);
-        let views = self.catalog().tables(self.database()).filter(|view| view.id != table.id);
+        let views = self
+            .catalog()
+            .mentioning(self.database(), &table.name)
+            .tables()
+            .filter(|view| view.id != table.id);
         views
             .filter(|view| {
                 view.query().is_some_and(|(query, path)| self.catalog().may_name(query, path, table.id))

@@ -11,7 +11,7 @@ use proto::SessionSignal;
 use sql::statement::{Drop, DropObject};
 
 use super::Ddl;
-use super::routine_dependencies::Caller;
+use super::routine_dependencies::{Caller, domain_parts_with};
 
 /// As in PostgreSQL, other sessions have five seconds to leave a database that is being dropped.
 const LOOKS: u32 = 50;
@@ -227,10 +227,12 @@ impl Ddl<'_> {
             }
             Some(Descriptor::Sequence(sequence)) => {
                 let _search = self.catalog().search(id);
+                let users = self.catalog().users_of(sequence.database, id);
                 let needle = format!("'{}'::regclass", id.0);
-                let parts = self.domain_parts_with(&needle).into_iter().filter(|(ty, _)| !named.contains(ty));
+                let parts =
+                    domain_parts_with(&users, &needle).into_iter().filter(|(ty, _)| !named.contains(ty));
                 out.extend(parts.map(|(ty, part)| Dependent::Caller(ty, part)));
-                for table in self.catalog().tables(sequence.database) {
+                for table in users.tables() {
                     if named.contains(&table.id) {
                         continue;
                     }
@@ -642,23 +644,16 @@ impl Ddl<'_> {
             ));
         }
         let search = self.catalog().search(schema.id);
-        let tables = self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id);
+        let inside = self.catalog().inside(schema.database, schema.id);
+        let tables = inside.tables().map(|table| table.id);
         let has_owner_here = |sequence: &SequenceDescriptor| {
             let owner = sequence.owned_by.and_then(|(table, _)| self.catalog().table_by_id(table));
             owner.is_some_and(|table| table.schema == schema.id)
         };
-        let sequences = self
-            .catalog()
-            .sequences(schema.database)
-            .filter(|s| s.schema == schema.id && !has_owner_here(s))
-            .map(|s| s.id);
-        let types: Vec<Arc<TypeDescriptor>> =
-            self.catalog().types(schema.database).filter(|t| t.schema == schema.id).cloned().collect();
-        let routines = self.catalog().routines(schema.database).filter(|r| r.schema == schema.id);
-        let mut routines: Vec<DescriptorId> = routines.map(|routine| routine.id).collect();
-        routines.sort_unstable();
-        let collations = self.catalog().collations(schema.database).filter(|c| c.schema == schema.id);
-        let collations: Vec<DescriptorId> = collations.map(|collation| collation.id).collect();
+        let sequences = inside.sequences().filter(|s| !has_owner_here(s)).map(|s| s.id);
+        let types: Vec<Arc<TypeDescriptor>> = inside.types().cloned().collect();
+        let routines = inside.routines().map(|routine| routine.id);
+        let collations: Vec<DescriptorId> = inside.collations().map(|collation| collation.id).collect();
         let content = tables.chain(sequences).chain(routines).chain(types.iter().map(|t| t.id));
         let content: Vec<DescriptorId> = content.chain(collations.iter().copied()).collect();
         let extensions: Vec<Arc<ExtensionDescriptor>> =

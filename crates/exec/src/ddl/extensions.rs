@@ -285,7 +285,7 @@ impl Ddl<'_> {
         let in_condition = |table: &TableDescriptor, trigger: &TriggerDescriptor| {
             self.trigger_condition(table, trigger).is_some_and(|condition| condition.any(&is_member))
         };
-        for (table, name) in self.triggers_where(in_condition) {
+        for (table, name) in Self::triggers_where(&self.catalog().everything(self.database()), in_condition) {
             found.push((
                 format!("trigger {name} on {}", self.describe(table)),
                 table,

@@ -190,6 +190,11 @@ impl Ddl<'_> {
         self.shared.database
     }
 
+    /// An object and those that may use it, directly or through others. Call it during a search for them.
+    fn users_of(&self, id: DescriptorId) -> Subset<'_> {
+        self.catalog().users_of(self.database(), id)
+    }
+
     pub fn user(&self) -> String {
         self.state.session.user.clone()
     }

@@ -94,15 +94,16 @@ impl Ddl<'_> {
         self.put_access(table, access)
     }
 
-    /// The tables of the session's database that have policies.
-    pub(super) fn tables_with_policies(&self) -> impl Iterator<Item = (&TableDescriptor, &[Policy])> {
-        self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty()).filter_map(
-            |(id, access)| {
-                let table =
-                    self.catalog().table_by_id(id).filter(|table| table.database == self.database())?;
-                Some((&**table, access.policies.as_slice()))
-            },
-        )
+    /// Those of these tables that have policies. Call it during a search.
+    pub(super) fn tables_with_policies<'a>(
+        &'a self,
+        among: &Subset<'a>,
+    ) -> Vec<(&'a TableDescriptor, &'a [Policy])> {
+        let with_policies = among.tables().filter_map(|table| {
+            let access = self.catalog().access(table.id).filter(|access| !access.policies.is_empty())?;
+            Some((&**table, access.policies.as_slice()))
+        });
+        with_policies.collect()
     }
 
     /// Binds a condition in the catalog as it is now, without privileges.
@@ -125,7 +126,7 @@ impl Ddl<'_> {
     ) -> Vec<(DescriptorId, String)> {
         let _search = self.catalog().search(id);
         let mut found = Vec::new();
-        for (table, policies) in self.tables_with_policies() {
+        for (table, policies) in self.tables_with_policies(&self.users_of(id)) {
             let names = |text: &String| {
                 self.bind_condition(text, table).is_ok_and(|bound| match column {
                     Some(column) => bound.names.columns().contains(&(id, column)),
@@ -148,7 +149,9 @@ impl Ddl<'_> {
         let _search = self.search_for(change);
         self.check_standard_bodies(change)?;
         let mut out = Vec::new();
-        for (table, old) in self.tables_with_policies() {
+        let all = self.catalog().accesses().filter(|(_, access)| !access.policies.is_empty());
+        let all = self.catalog().subset(self.database(), all.map(|(id, _)| id).collect());
+        for (table, old) in self.tables_with_policies(&all) {
             let mut policies = old.to_vec();
             for (policy, old) in policies.iter_mut().zip(old) {
                 for text in policy.using.iter_mut().chain(&mut policy.check) {

@@ -1,6 +1,8 @@
 //! What depends on a routine, and which routines depend on other objects.
 
-use catalog::{ColumnId, DescriptorId, Generated, IndexId, IndexKeyKind, RoutineDescriptor, TableDescriptor};
+use catalog::{
+    ColumnId, DescriptorId, Generated, IndexId, IndexKeyKind, RoutineDescriptor, Subset, TableDescriptor,
+};
 use datum::{Error, Result};
 use sql::Renaming;
 
@@ -56,6 +58,19 @@ fn parts_calling(table: &TableDescriptor, name: &str, routine: Option<Descriptor
     found
 }
 
+/// The defaults and constraints of domains whose text has the stored name of a routine or a sequence.
+pub(super) fn domain_parts_with(among: &Subset<'_>, name: &str) -> Vec<(DescriptorId, Caller)> {
+    let mut found = Vec::new();
+    for ty in among.types() {
+        let Some(domain) = ty.domain() else { continue };
+        let default = domain.default.iter().filter(|text| text.contains(name)).map(|_| None);
+        let checks = domain.checks.iter().filter(|check| check.expr.contains(name));
+        let parts = default.chain(checks.map(|check| Some(check.name.clone())));
+        found.extend(parts.map(|part| (ty.id, Caller::Domain(part))));
+    }
+    found
+}
+
 impl Ddl<'_> {
     /// The parts of tables that call a routine.
     pub(super) fn callers_of(&self, routine: DescriptorId) -> Vec<(DescriptorId, Caller)> {
@@ -63,35 +78,17 @@ impl Ddl<'_> {
         let of_table = |table: &TableDescriptor| -> Vec<_> {
             callers_in(table, routine).into_iter().map(|caller| (table.id, caller)).collect()
         };
-        let mut found: Vec<_> =
-            self.catalog().tables(self.database()).flat_map(|table| of_table(table)).collect();
-        found.extend(self.domain_parts_with(&(sql::stored_routine_name(routine) + "(")));
-        found
-    }
-
-    /// The defaults and constraints of domains whose text has the stored name of a routine or a sequence.
-    pub(super) fn domain_parts_with(&self, name: &str) -> Vec<(DescriptorId, Caller)> {
-        let mut found = Vec::new();
-        for ty in self.catalog().types(self.database()) {
-            let Some(domain) = ty.domain() else { continue };
-            let default = domain.default.iter().filter(|text| text.contains(name)).map(|_| None);
-            let checks = domain.checks.iter().filter(|check| check.expr.contains(name));
-            let parts = default.chain(checks.map(|check| Some(check.name.clone())));
-            found.extend(parts.map(|part| (ty.id, Caller::Domain(part))));
-        }
+        let users = self.users_of(routine);
+        let mut found: Vec<_> = users.tables().flat_map(|table| of_table(table)).collect();
+        found.extend(domain_parts_with(&users, &(sql::stored_routine_name(routine) + "(")));
         found
     }
 
     /// The routines that need an object: a type in their signature, or anything in a default or a standard body.
     pub(super) fn routines_over(&self, id: DescriptorId) -> Vec<DescriptorId> {
         let _search = self.catalog().search(id);
-        let routines = self.catalog().routines(self.database());
-        let mut found: Vec<DescriptorId> = routines
-            .filter(|routine| routine.dependencies().contains(&id))
-            .map(|routine| routine.id)
-            .collect();
-        found.sort_unstable();
-        found
+        let routines = self.users_of(id).routines();
+        routines.filter(|routine| routine.dependencies().contains(&id)).map(|routine| routine.id).collect()
     }
 
     /// The routines whose standard body reads or writes a column.

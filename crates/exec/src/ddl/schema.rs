@@ -77,10 +77,9 @@ impl Ddl<'_> {
         self.put(next.id, Descriptor::Schema(Arc::new(next)))?;
         let search = self.catalog().search(schema.id);
         self.rename_in_search_paths(&schema.name, &new_name)?;
-        let types = self.catalog().types(schema.database).filter(|t| t.schema == schema.id);
-        let types: Vec<DescriptorId> = types.map(|ty| ty.id).collect();
-        let tables: Vec<DescriptorId> =
-            self.catalog().tables(schema.database).filter(|t| t.schema == schema.id).map(|t| t.id).collect();
+        let inside = self.catalog().inside(schema.database, schema.id);
+        let types: Vec<DescriptorId> = inside.types().map(|ty| ty.id).collect();
+        let tables: Vec<DescriptorId> = inside.tables().map(|table| table.id).collect();
         drop(search);
         for id in types.into_iter().chain(tables) {
             self.renew_users(&before, id)?;

@@ -65,8 +65,9 @@ impl Ddl<'_> {
         let search = self.catalog().search(schema);
         let tables: Vec<Arc<TableDescriptor>> = self
             .catalog()
-            .tables(self.database())
-            .filter(|table| table.schema == schema && table.on_commit != OnCommit::PreserveRows)
+            .inside(self.database(), schema)
+            .tables()
+            .filter(|table| table.on_commit != OnCommit::PreserveRows)
             .cloned()
             .collect();
         drop(search);

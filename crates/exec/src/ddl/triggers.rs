@@ -151,13 +151,13 @@ impl Ddl<'_> {
         Err(Error::new(sqlstate::OBJECT_IN_USE, message))
     }
 
-    /// The tables and names of the triggers of the database that satisfy a test. The oldest comes first.
+    /// The tables and names of the triggers of these tables that satisfy a test. The oldest comes first.
     pub(super) fn triggers_where(
-        &self,
+        among: &Subset<'_>,
         test: impl Fn(&TableDescriptor, &TriggerDescriptor) -> bool,
     ) -> Vec<(DescriptorId, String)> {
         let mut found = Vec::new();
-        for table in self.catalog().tables(self.database()) {
+        for table in among.tables() {
             let own = table.triggers.list.iter().filter(|trigger| test(table, trigger));
             found.extend(own.map(|trigger| (trigger.oid, table.id, trigger.name.clone())));
         }
@@ -185,7 +185,7 @@ impl Ddl<'_> {
         };
         let _search = self.catalog().search(of.id);
         let is_column = |read: &u32| [at, at + of.columns.len()].contains(&(*read as usize));
-        self.triggers_where(|table, trigger| {
+        Self::triggers_where(&self.users_of(of.id), |table, trigger| {
             let reads = || {
                 self.trigger_condition(of, trigger).is_some_and(|when| when.columns().iter().any(is_column))
             };
@@ -218,7 +218,7 @@ impl Ddl<'_> {
             other.id != table.id && trigger.constraint.is_some_and(|c| c.from == Some(table.id))
         };
         let search = self.catalog().search(table.id);
-        let found = self.triggers_where(names);
+        let found = Self::triggers_where(&self.users_of(table.id), names);
         drop(search);
         found.into_iter().try_for_each(|(other, name)| self.remove_trigger(other, &name))
     }

@@ -149,7 +149,8 @@ impl Ddl<'_> {
             let is_array = matches!(part.ty, Type::Array(_)) && part.domain().is_none();
             found.push((dependent, what, format!("{}{}", ty.shown, if is_array { "[]" } else { "" })));
         };
-        for other in catalog.types(self.database()).filter(|other| !named.contains(&other.id)) {
+        let users = self.users_of(ty.id);
+        for other in users.types().filter(|other| !named.contains(&other.id)) {
             if let Some(domain) = other.domain().filter(|domain| is_it(domain.base)) {
                 push(Dependent::Domain(other.clone()), self.describe(other.id), domain.base);
             }
@@ -160,7 +161,7 @@ impl Ddl<'_> {
                 push(Dependent::Attribute(other.id, field.id), what, field.ty);
             }
         }
-        for table in catalog.tables(self.database()).filter(|table| table.kind == RelationKind::Table) {
+        for table in users.tables().filter(|table| table.kind == RelationKind::Table) {
             for column in table.columns.iter().filter(|column| is_it(column.ty)) {
                 let what = format!("column {} of table {}", column.name, table.name);
                 push(Dependent::Column(table.id, column.id), what, column.ty);
@@ -202,7 +203,8 @@ impl Ddl<'_> {
             false => Err(still_needed(&ty.what, [(&what, &ty.shown)])),
         };
         let search = self.catalog().search(ty.id);
-        let tables = self.catalog().tables(self.database()).filter(|table| texts_name(table, ty.name));
+        let tables = self.catalog().mentioning(self.database(), ty.name).tables();
+        let tables = tables.filter(|table| texts_name(table, ty.name));
         // The text may mean a type of the same name in another schema.
         let uses_it = |table: &&Arc<TableDescriptor>| {
             let mut conditions = table.triggers.list.iter().filter_map(|trigger| trigger.when.as_ref());
@@ -253,7 +255,8 @@ impl Ddl<'_> {
         let _search = self.catalog().search(ty.id);
         let others = self
             .catalog()
-            .types(self.database())
+            .mentioning(self.database(), ty.name)
+            .types()
             .filter(|other| other.id != ty.id && !named.contains(&other.id));
         for old in others.cloned().collect::<Vec<Arc<TypeDescriptor>>>() {
             let mut new = (*old).clone();

@@ -121,7 +121,7 @@ impl Ddl<'_> {
         users.remove(&id);
         let search = self.catalog().search(id);
         // A view can read the fields of a function's result.
-        let is_in_signature = self.catalog().routines(self.database()).any(|routine| {
+        let is_in_signature = self.users_of(id).routines().any(|routine| {
             let types = routine.params.iter().map(|param| param.ty).chain([routine.returns]);
             types.filter_map(RoutineType::declared).any(|ty| user_type_id(ty) == Some(id))
         });
@@ -207,8 +207,10 @@ impl Ddl<'_> {
         let searches: Vec<Search> = changed.iter().map(|id| old.search(*id)).collect();
         let is_concerned =
             |table: &&Arc<TableDescriptor>| changed.contains(&table.id) || texts_name(table, name);
-        let tables: Vec<_> = old.tables(before.database).filter(is_concerned).collect();
-        let types: Vec<_> = old.types(before.database).collect();
+        let users = old.subset(before.database, changed.clone()).with_users();
+        let users = users.union(old.mentioning(before.database, name));
+        let tables: Vec<_> = users.tables().filter(is_concerned).collect();
+        let types: Vec<_> = users.types().collect();
         drop(searches);
         for table in tables.into_iter().filter(|table| table.id != id) {
             // Its text may mean a type of the same name in another schema.

@@ -58,7 +58,7 @@ impl Ddl<'_> {
                 },
             )
         };
-        self.catalog().tables(self.database()).filter(names).map(|view| view.id).collect()
+        self.users_of(sequence.id).tables().filter(names).map(|view| view.id).collect()
     }
 
     /// Views that read a column of a table or view.
@@ -68,8 +68,8 @@ impl Ddl<'_> {
 
     fn views_where(&self, id: DescriptorId, reads: impl Fn(&sql::plan::Query) -> bool) -> Vec<DescriptorId> {
         let _search = self.catalog().search(id);
-        let views = self.catalog().tables(self.database());
-        views
+        self.users_of(id)
+            .tables()
             .filter(|view| view.id != id && self.view_query(view).is_some_and(|query| reads(&query)))
             .map(|view| view.id)
             .collect()

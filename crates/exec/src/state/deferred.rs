@@ -208,7 +208,7 @@ pub(crate) fn constraints(
         };
         let before = oids.len();
         for schema in schemas {
-            for table in snapshot.tables(catalog.database).filter(|table| table.schema == schema.id) {
+            for table in snapshot.inside(catalog.database, schema.id).tables() {
                 for (oid, deferrable) in constraints_named(table, wanted) {
                     if deferred && !deferrable {
                         let message = format!("constraint \"{wanted}\" is not deferrable");
