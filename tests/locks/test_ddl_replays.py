@@ -15,6 +15,7 @@ PRICES = """
 REPORT = "INSERT INTO report SELECT max(n) FROM price"
 # It invalidates the read of REPORT, and leaves its result as it is.
 DISTURB = "UPDATE price SET n = n + 1 WHERE id = 2"
+JOINED = "SELECT attname FROM pg_attribute JOIN pg_class c ON c.oid = attrelid WHERE relname = '{}'"
 
 
 @pytest.fixture
@@ -140,6 +141,9 @@ def test_the_second_creator_of_a_name_waits(database, a, b, second, code):
 @pytest.mark.parametrize(("query", "concurrent", "conflicts"), [
     ("SELECT column_name FROM information_schema.columns WHERE table_name = 'price'", "CREATE TABLE x (n int)", False),
     ("SELECT count(*) FROM pg_class", "CREATE TEMP TABLE x (); ANALYZE price", False),
+    (JOINED.format("price"), "CREATE TABLE x (n int)", False),
+    (JOINED.format("x"), "CREATE TABLE x (n int)", True),
+    (JOINED.format("report"), "ALTER TABLE report ADD more int", True),
     ("SELECT to_regclass('y')", "CREATE TABLE x ()", False),
     ("SELECT to_regclass('x')", "CREATE TABLE x ()", True),
     ("SELECT count(*) FROM pg_class WHERE relname = 'x'", "CREATE TABLE x ()", True),

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use catalog::DescriptorId;
 use catalog::access::Privileges;
+use catalog::{DescriptorId, Subset};
 use datum::Result;
 use datum::expr::Session as _;
 use system_views::{
@@ -60,11 +60,11 @@ impl SessionState for StatementSession {
     }
 }
 
-/// Adds what all nodes know about a topic to a report. `only`: the one relation that the query asks for.
+/// Adds what all nodes know about a topic to a report. `objects`: those that the query asks for.
 pub(crate) async fn gather(
     session: &StatementSession,
     topic: Topic,
-    only: Option<DescriptorId>,
+    objects: &Subset<'_>,
     report: &mut ClusterReport,
 ) -> Result<()> {
     let (node, database) = (&session.node, session.catalog.database);
@@ -84,13 +84,13 @@ pub(crate) async fn gather(
             session.warn_of(&answers.missing, "its rows are missing");
         }
         Topic::Sizes => {
-            session
-                .measure(only.map_or(Measurement::DatabaseSize(database), Measurement::RelationSize))
-                .await?;
+            for measurement in sizes_of(objects, database) {
+                session.measure(measurement).await?;
+            }
             report.sizes = session.measurements(|known| known.sizes.clone());
         }
         Topic::Sequences => {
-            let sequences: Vec<_> = session.catalog.snapshot.sequences(database).cloned().collect();
+            let sequences: Vec<_> = objects.sequences().cloned().collect();
             for sequence in sequences {
                 if session.rights.require(sequence.id, Privileges::USAGE | Privileges::SELECT).is_ok() {
                     let state = node.sequences.state(&sequence).await?;
@@ -127,6 +127,14 @@ pub(crate) async fn gather(
         }
     }
     Ok(())
+}
+
+fn sizes_of(objects: &Subset<'_>, database: DescriptorId) -> Vec<Measurement> {
+    if objects.is_everything() {
+        return vec![Measurement::DatabaseSize(database)];
+    }
+    let ids = objects.tables().map(|table| table.id).chain(objects.sequences().map(|sequence| sequence.id));
+    ids.map(Measurement::RelationSize).collect()
 }
 
 fn statement(row: StatementRow) -> StatementStatistics {

@@ -1,7 +1,7 @@
 //! Virtual tables for databases, roles, schemas and settings.
 
 use catalog::system_tables::pg_catalog::*;
-use catalog::{Descriptor, DescriptorId, RoleDescriptor, system};
+use catalog::{DescriptorId, RoleDescriptor, system};
 use datum::error::sqlstate;
 use datum::{Batch, Datum, Error, Result, Type};
 
@@ -109,9 +109,13 @@ fn role_columns(
 /// What is shown instead of a password.
 const HIDDEN: &str = "********";
 
+fn is_wanted(ctx: &VirtualContext<'_>, role: &RoleDescriptor) -> bool {
+    ctx.keys.admit_oid("oid", role.id.0) && ctx.keys.admit_name("rolname", &role.name)
+}
+
 fn roles(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_ROLES);
-    for role in ctx.catalog.snapshot.roles() {
+    for role in ctx.catalog.snapshot.roles().filter(|role| is_wanted(ctx, role)) {
         let mut row = role_columns(ctx, role, text(HIDDEN));
         row.push(("rolconfig", role_config(ctx, role.id)));
         rows.push(row);
@@ -134,7 +138,7 @@ fn guard_verifiers(ctx: &VirtualContext<'_>, table: &str) -> Result<()> {
 fn authid(ctx: &VirtualContext<'_>) -> Result<Batch> {
     guard_verifiers(ctx, PG_AUTHID.name)?;
     let mut rows = Rows::new(&PG_AUTHID);
-    for role in ctx.catalog.snapshot.roles() {
+    for role in ctx.catalog.snapshot.roles().filter(|role| is_wanted(ctx, role)) {
         rows.push(role_columns(ctx, role, optional(role.password.as_deref())));
     }
     Ok(rows.done())
@@ -271,16 +275,12 @@ fn category(name: &str) -> &'static str {
 
 fn db_role_setting(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_DB_ROLE_SETTING);
-    for (_, descriptor) in ctx.catalog.snapshot.descriptors() {
-        if let Descriptor::Settings(s) = descriptor
-            && !s.values.is_empty()
-        {
-            rows.push([
-                ("setdatabase", s.database.map_or(Datum::Oid(0), oid)),
-                ("setrole", s.role.map_or(Datum::Oid(0), oid)),
-                ("setconfig", config(Some(&s.values))),
-            ]);
-        }
+    for s in ctx.catalog.snapshot.all_settings().filter(|s| !s.values.is_empty()) {
+        rows.push([
+            ("setdatabase", s.database.map_or(Datum::Oid(0), oid)),
+            ("setrole", s.role.map_or(Datum::Oid(0), oid)),
+            ("setconfig", config(Some(&s.values))),
+        ]);
     }
     Ok(rows.done())
 }

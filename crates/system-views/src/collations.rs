@@ -24,9 +24,9 @@ pub const COLLATION_CLASS: u32 = 3456;
 
 const NAMES: [&str; 3] = ["collation_catalog", "collation_schema", "collation_name"];
 
-/// The predefined collations, and those of the session's database.
+/// The predefined collations, and the selected ones of the session's database.
 pub fn all<'a>(ctx: &'a VirtualContext<'_>) -> impl Iterator<Item = &'a Arc<CollationDescriptor>> {
-    CollationDescriptor::predefined().iter().chain(ctx.catalog.snapshot.collations(ctx.catalog.database))
+    CollationDescriptor::predefined().iter().chain(ctx.objects.collations())
 }
 
 /// The letter of a provider in pg_collation and pg_database.
@@ -53,7 +53,12 @@ pub fn of_type(
 
 fn pg_collation(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_COLLATION);
-    for own in all(ctx).filter(|own| ctx.first_column.is_none_or(|only| only == own.id)) {
+    let is_wanted = |own: &&Arc<CollationDescriptor>| {
+        ctx.keys.admit_oid("oid", own.id.0)
+            && ctx.keys.admit_name("collname", &own.name)
+            && ctx.keys.admit_oid("collnamespace", own.schema.0)
+    };
+    for own in all(ctx).filter(is_wanted) {
         let (definition, is_default) = (&own.definition, own.id.0 == DEFAULT_OID);
         let is_libc = definition.icu_locale.is_none() && !is_default;
         rows.push([

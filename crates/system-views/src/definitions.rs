@@ -134,12 +134,13 @@ impl<'a> Reader<'a> {
             return (index.constraint || index.primary).then(|| deparse::key_constraint(table, index));
         }
         let mark = |not_valid| if not_valid { " NOT VALID" } else { "" };
-        for domain in snapshot.types(self.catalog.database).filter_map(|ty| ty.domain()) {
+        let owners = snapshot.owners(self.catalog.database, &[id]);
+        for domain in owners.types().filter_map(|ty| ty.domain()) {
             if let Some(check) = domain.checks.iter().find(|check| check.oid == id) {
                 return Some(deparse::domain_constraint(check, self.style(pretty)) + mark(check.not_valid));
             }
         }
-        for table in snapshot.tables(self.catalog.database) {
+        for table in owners.tables() {
             if let Some(check) = table.checks.iter().find(|check| check.oid == id) {
                 let suffix = if table.inheritance.private_checks.contains(&id) { " NO INHERIT" } else { "" };
                 return Some(

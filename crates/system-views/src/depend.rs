@@ -323,6 +323,13 @@ impl Edges<'_> {
     fn publication(&mut self, publication: &PublicationDescriptor) {
         let whole = Object(PUBLICATION_CLASS, publication.id, 0);
         for (table, member) in &publication.tables {
+            // Publications are not selected by keys, and one may have all tables.
+            let keys = self.ctx.keys;
+            let is_referenced =
+                keys.admit_oid("refobjid", table.0) || keys.admit_oid("refobjid", publication.id.0);
+            if !(is_referenced && keys.admit_oid("objid", member.oid.0)) {
+                continue;
+            }
             let from = Object(MEMBER_CLASS, member.oid, 0);
             self.push(from, whole, AUTO);
             self.push(from, Object(CLASS, *table, 0), AUTO);
@@ -372,37 +379,37 @@ fn depend(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
-/// All dependencies in the session's database.
+/// The dependencies of the selected objects.
 pub(crate) fn edges(ctx: &VirtualContext<'_>) -> Vec<Edge> {
     let catalog = SessionCatalog { rights: None, ..ctx.catalog.clone() };
     let mut edges = Edges { ctx, catalog, found: Vec::new() };
-    let (snapshot, database) = (&ctx.catalog.snapshot, ctx.catalog.database);
-    for ty in snapshot.types(database) {
+    for ty in ctx.objects.types() {
         edges.push(Object(TYPE, ty.id, 0), Object(NAMESPACE, ty.schema, 0), NORMAL);
         edges.push(Object(TYPE, ty.array_id, 0), Object(TYPE, ty.id, 0), INTERNAL);
         edges.parts_of_type(ty);
     }
-    for own in snapshot.collations(database) {
+    for own in ctx.objects.collations() {
         edges.push(Object(COLLATION_CLASS, own.id, 0), Object(NAMESPACE, own.schema, 0), NORMAL);
     }
-    for routine in ctx.routines() {
+    for routine in ctx.objects.routines() {
         edges.routine(&routine);
     }
 
+    let is_wanted = |member: &(u32, u32)| ctx.keys.admit_oid("objid", member.1);
     for found in super::extensions::installed(ctx.catalog).filter(|found| found.id.0 >= FIRST_USER_ID) {
         let extension = Object(super::extensions::EXTENSION_CLASS, found.id, 0);
         edges.push(extension, Object(NAMESPACE, found.schema, 0), NORMAL);
-        for (class, member) in super::extensions::members(found.extension) {
+        for (class, member) in super::extensions::members(found.extension).filter(is_wanted) {
             edges.push(Object(class, DescriptorId(member), 0), extension, MEMBER);
         }
     }
-    for sequence in snapshot.sequences(database) {
+    for sequence in ctx.objects.sequences() {
         edges.sequence(sequence);
     }
-    for table in snapshot.tables(database) {
+    for table in ctx.objects.tables() {
         edges.table(table);
     }
-    for publication in snapshot.publications(database) {
+    for publication in super::publications::all(ctx.catalog) {
         edges.publication(publication);
     }
     for (table, policy) in super::policies::all(ctx) {

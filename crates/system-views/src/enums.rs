@@ -11,7 +11,7 @@ pub static TABLES: &[VirtualTable] = &[virtual_table(&PG_ENUM, pg_enum)];
 
 fn pg_enum(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_ENUM);
-    for ty in ctx.catalog.snapshot.types(ctx.catalog.database) {
+    for ty in ctx.objects.types() {
         for label in &ty.labels {
             rows.push([
                 ("oid", oid(label.oid)),

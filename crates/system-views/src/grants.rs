@@ -139,11 +139,11 @@ fn of_usage(grants: &Grants<'_>) -> Result<Batch> {
     };
     if grants.with_public || grants.viewer.rights.user.has_role(system::ROOT) {
         let grant = Grant { grantor: system::ROOT, grantee: PUBLIC, privilege: "USAGE", grantable: false };
-        for own in super::collations::all(ctx) {
+        for own in super::collations::all(ctx).filter(|own| ctx.admits_schema("object_schema", own.schema)) {
             push(grant, "COLLATION", own.schema, &own.name);
         }
     }
-    for sequence in ctx.catalog.snapshot.sequences(ctx.catalog.database) {
+    for sequence in ctx.objects.sequences() {
         let Some(object) = ctx.catalog.snapshot.object(sequence.id) else { continue };
         for grant in grants.on(&object, Privileges::USAGE) {
             push(grant, "SEQUENCE", sequence.schema, &sequence.name);
@@ -154,9 +154,11 @@ fn of_usage(grants: &Grants<'_>) -> Result<Batch> {
 
 fn on_routines(grants: &Grants<'_>) -> Result<Batch> {
     let (ctx, mut rows) = (grants.ctx, Rows::new(grants.view));
-    let built_in = PROCS.iter().map(|p| (p.oid, Object::function(p.oid, p.name)));
-    let own =
-        ctx.routines().into_iter().filter_map(|own| Some((own.id.0, ctx.catalog.snapshot.object(own.id)?)));
+    let schemas = ["specific_schema", "routine_schema"];
+    let has_built_in = schemas.iter().all(|column| ctx.admits_schema(column, system::PG_CATALOG));
+    let built_in = PROCS.iter().filter(|p| has_built_in && ctx.keys.admit_name("routine_name", p.name));
+    let built_in = built_in.map(|p| (p.oid, Object::function(p.oid, p.name)));
+    let own = ctx.objects.routines().filter_map(|own| Some((own.id.0, ctx.catalog.snapshot.object(own.id)?)));
     for (oid, p) in built_in.chain(own) {
         let specific = format!("{}_{oid}", p.name);
         for grant in grants.on(&p, Privileges::EXECUTE) {

@@ -505,7 +505,7 @@ fn check_constraints(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_SEQUENCES);
     let viewer = ctx.viewer()?;
-    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database).filter(|s| viewer.sees(s.id)) {
+    for s in ctx.objects.sequences().filter(|s| viewer.sees(s.id)) {
         // The sequences of identity columns are not listed.
         let identity = s.owned_by.is_some_and(|(table, column)| {
             ctx.catalog.snapshot.table_by_id(table).is_some_and(|t| {
@@ -543,9 +543,13 @@ fn routines(ctx: &VirtualContext<'_>) -> Result<Batch> {
         .filter(|(_, ty)| ty.ty == Type::Int4)
         .map(|(name, _)| (*name, Datum::Null));
     let nothing: Vec<(&str, Datum)> = nothing.collect();
-    for p in PROCS.iter().filter(|p| p.kind == 'f' && viewer.sees_function(&Object::function(p.oid, p.name)))
-    {
+    for p in PROCS.iter().filter(|p| p.kind == 'f' && ctx.keys.admit_name("routine_name", p.name)) {
         let Some(schema) = super::extensions::schema_of(ctx.catalog, p.oid) else { continue };
+        let is_wanted =
+            ctx.admits_schema("routine_schema", schema) && ctx.admits_schema("specific_schema", schema);
+        if !is_wanted || !viewer.sees_function(&Object::function(p.oid, p.name)) {
+            continue;
+        }
         let ty = Type::from_oid(p.result);
         let mut row = nothing.clone();
         row.extend([

@@ -5,7 +5,7 @@
 //!
 //! The crate is synchronous and does no I/O. Most rows come from a snapshot of the catalog. A table that shows the
 //! session or its node asks a [`SessionState`]. For a table that shows all nodes, the caller first gathers the
-//! [`ClusterReport`] that [`VirtualTable::topics`] names.
+//! [`ClusterReport`] that [`VirtualTable::topics`] names. With [`ScanKeys`], it computes only the rows of some objects.
 
 mod acl;
 mod activity;
@@ -25,6 +25,7 @@ mod grants;
 mod index_builds;
 mod information_schema;
 mod inheritance;
+mod key_values;
 mod legacy_objects;
 mod locks;
 mod policies;
@@ -37,6 +38,7 @@ mod relations;
 mod routine_text;
 mod routines;
 mod rows;
+mod scan_keys;
 mod shared_depend;
 mod slots;
 mod state;
@@ -55,7 +57,7 @@ use std::sync::LazyLock;
 
 use base::map::HashMap;
 use catalog::system_tables::SystemTable;
-use catalog::{DescriptorId, SessionCatalog};
+use catalog::{DescriptorId, SessionCatalog, Subset};
 use datum::{Batch, Result};
 
 pub use acl::shown as shown_acl;
@@ -68,9 +70,11 @@ pub use empty::OF_SUBSCRIPTIONS as SUBSCRIPTION_TABLES;
 pub use empty::TABLES as EMPTY_TABLES;
 pub use functions::{CatalogCall, CatalogFunction, FUNCTIONS, named_object, type_name, type_name_with};
 pub use index_builds::IndexBuild;
+pub use key_values::KeyValues;
 pub use legacy_objects::{LegacyObject, legacy_objects};
 pub use procs::{function_name, functions_named};
 pub use routine_text::{name as routine_name, signature as routine_signature};
+pub use scan_keys::{ScanKeys, best_key};
 pub use state::{
     ClusterReport, Connection, Cursor, JobStatus, Lock, LockTarget, PreparedStatement, SessionState, Setting,
     SlotView, StatementStatistics, StoredJob, Topic,
@@ -86,8 +90,10 @@ pub struct VirtualContext<'a> {
     pub user: &'a str,
     /// What all nodes have reported on the table's topics.
     pub report: &'a ClusterReport,
-    /// The value that the query requires in the first column. Rows with another value may be omitted.
-    pub first_column: Option<DescriptorId>,
+    /// What the query requires of the table's keys. Other rows may be omitted.
+    pub keys: &'a ScanKeys,
+    /// The objects that these select. A table with keys lists objects only through this.
+    pub objects: &'a Subset<'a>,
     /// The session and its node.
     pub session: &'a dyn SessionState,
 }

@@ -13,12 +13,12 @@ use super::{VirtualContext, VirtualTable, virtual_table};
 pub static TABLES: &[VirtualTable] =
     &[virtual_table(&PG_POLICY, policy), virtual_table(&PG_POLICIES, policies)];
 
-/// The policies of the session's database, with their tables.
+/// The policies of the selected tables, with these.
 pub fn all<'a>(
     ctx: &VirtualContext<'a>,
 ) -> impl Iterator<Item = (&'a TableDescriptor, &'a Policy)> + use<'a> {
     let snapshot = &ctx.catalog.snapshot;
-    snapshot.tables(ctx.catalog.database).flat_map(move |table| {
+    ctx.objects.tables().flat_map(move |table| {
         let policies = snapshot.access(table.id).into_iter().flat_map(|access| &access.policies);
         policies.map(move |policy| (&**table, policy))
     })

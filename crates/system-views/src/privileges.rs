@@ -232,7 +232,8 @@ impl Inquiry<'_> {
                 self.require_schema_of(object)?;
                 let id = id(sqlstate::UNDEFINED_OBJECT, "type", &|_| type_oid(catalog, object))?;
                 // An array type has the privileges of its element type.
-                match snapshot.types(catalog.database).find(|ty| ty.id == id || ty.array_id == id) {
+                let found = snapshot.type_by_id(id).or_else(|| snapshot.type_by_array_id(id));
+                match found.filter(|ty| ty.database == catalog.database) {
                     Some(ty) => stored(ObjectKind::Type, ty.id),
                     None => usable(type_name(catalog, id.0).is_some()),
                 }

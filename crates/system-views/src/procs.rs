@@ -284,8 +284,11 @@ pub(super) fn oid_vector(items: &[u32]) -> Datum {
 
 fn pg_proc(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_PROC);
-    for p in PROCS.iter() {
-        let Some(schema) = super::extensions::schema_of(ctx.catalog, p.oid) else { continue };
+    for p in
+        PROCS.iter().filter(|p| ctx.keys.admit_oid("oid", p.oid) && ctx.keys.admit_name("proname", p.name))
+    {
+        let schema = super::extensions::schema_of(ctx.catalog, p.oid);
+        let Some(schema) = schema.filter(|id| ctx.keys.admit_oid("pronamespace", id.0)) else { continue };
         let variadic = match (p.variadic, p.args.last()) {
             (true, Some(&ANY)) => ANY,
             (true, Some(last)) => Type::from_oid(*last).and_then(Type::element).map_or(ANY, Type::oid),

@@ -69,7 +69,8 @@ fn publication_namespace(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn publication_rel(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_PUBLICATION_REL);
     for publication in all(ctx.catalog) {
-        for (table, member) in &publication.tables {
+        for (table, member) in publication.tables.iter().filter(|(id, _)| ctx.keys.admit_oid("prrelid", id.0))
+        {
             rows.push([
                 ("oid", oid(member.oid)),
                 ("prpubid", oid(publication.id)),

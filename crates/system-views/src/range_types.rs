@@ -27,8 +27,7 @@ fn pg_range(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_RANGE);
     let snapshot = &ctx.catalog.snapshot;
     let is_range = |ty: &&Arc<TypeDescriptor>| ty.range().is_some_and(|range| !range.is_multirange);
-    let users =
-        snapshot.types(ctx.catalog.database).filter(is_range).filter_map(|ty| family(snapshot.type_of(ty)));
+    let users = ctx.objects.types().filter(is_range).filter_map(|ty| family(snapshot.type_of(ty)));
     for family in FAMILIES.iter().copied().chain(users) {
         rows.push([
             ("rngtypid", Datum::Oid(family.range.oid())),

@@ -32,7 +32,7 @@ const NAMESPACE_OID: u32 = 2615;
 
 /// The OIDs of pg_attrdef are computed from the table's OID and the column number.
 pub fn attrdef_oid(table: &TableDescriptor, column: u32) -> Datum {
-    Datum::Oid(0x8000_0000 | (table.id.0 << 11) | column)
+    oid(table.default_oid(column))
 }
 
 /// A number for the stored data of a relation, if it has any. It changes when they are written anew.
@@ -80,6 +80,13 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ),
             Relation::Sequence(s) => (s.id, &s.name, s.schema, &s.owner, "S", 0, 3, 1.0),
         };
+        let keys = ctx.keys;
+        if !(keys.admit_oid("oid", id.0)
+            && keys.admit_name("relname", name)
+            && keys.admit_name("relkind", kind))
+        {
+            continue;
+        }
         let table = match &relation {
             Relation::Table(t) => Some(*t),
             _ => None,
@@ -167,7 +174,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
             ]);
         };
-    let wanted = |id| ctx.first_column.is_none_or(|only| only == id);
+    let wanted = |id: catalog::DescriptorId| ctx.keys.admit_oid("attrelid", id.0);
     for relation in ctx.relations().filter(|relation| wanted(relation.id())) {
         match relation {
             Relation::Table(t) => {
@@ -217,7 +224,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
             }
         }
     }
-    let composites = ctx.catalog.snapshot.types(ctx.catalog.database).filter_map(|ty| ty.composite());
+    let composites = ctx.objects.types().filter_map(|ty| ty.composite());
     for composite in composites.filter(|composite| wanted(composite.relation)) {
         for field in &composite.fields {
             push(composite.relation, &field.name, field.ty, field.id, false, false, "", "");
@@ -485,7 +492,7 @@ fn mentions(expr: &str, column: &str) -> bool {
 
 fn sequence(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_SEQUENCE);
-    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database) {
+    for s in ctx.objects.sequences() {
         rows.push([
             ("seqrelid", oid(s.id)),
             ("seqtypid", Datum::Oid(s.ty.oid())),
@@ -510,7 +517,8 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ("description", text(comment)),
         ]);
     };
-    for ((class, id), comment) in super::descriptions::BUILT_IN.iter() {
+    let is_wanted = |id: u32| ctx.keys.admit_oid("objoid", id);
+    for ((class, id), comment) in super::descriptions::BUILT_IN.iter().filter(|((_, id), _)| is_wanted(*id)) {
         push(catalog::DescriptorId(*id), *class, 0, comment);
     }
     for table in ctx.tables() {
@@ -518,7 +526,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             push(table.id, CLASS_OID, *column, comment);
         }
     }
-    for config in &datum::search::config::CONFIGS {
+    for config in datum::search::config::CONFIGS.iter().filter(|config| is_wanted(config.oid)) {
         push(catalog::DescriptorId(config.oid), 3602, 0, &super::text_search::description(config));
     }
     for found in super::extensions::installed(ctx.catalog) {
@@ -526,7 +534,7 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
     }
 
     let snapshot = &ctx.catalog.snapshot;
-    for ty in snapshot.types(ctx.catalog.database) {
+    for ty in ctx.objects.types() {
         if let Some(composite) = ty.composite() {
             composite
                 .comments
@@ -539,24 +547,21 @@ fn description(ctx: &VirtualContext<'_>) -> Result<Batch> {
             }
         }
     }
-    let stored = || snapshot.tables(ctx.catalog.database);
     let schemas = ctx.schemas().map(|schema| (schema.id, schema.id, NAMESPACE_OID));
-    let types = snapshot.types(ctx.catalog.database).map(|ty| (ty.id, ty.id, TYPE_OID));
-    let constraints = stored().flat_map(|table| {
+    let types = ctx.objects.types().map(|ty| (ty.id, ty.id, TYPE_OID));
+    let constraints = ctx.objects.tables().flat_map(|table| {
         let checks = table.checks.iter().map(|check| (check.oid, check.oid));
         let keys = table.foreign_keys.iter().map(|key| (key.oid, key.oid));
         let indexes = shown_indexes(table).map(|index| (index.oid, constraint_of(index.oid)));
         checks.chain(keys).chain(indexes).map(|(id, on)| (id, on, CONSTRAINT_OID))
     });
     let triggers =
-        super::triggers::all(ctx.catalog).map(|(_, t)| (t.oid, t.oid, super::triggers::TRIGGER_CLASS));
+        super::triggers::all(ctx.objects).map(|(_, t)| (t.oid, t.oid, super::triggers::TRIGGER_CLASS));
     let routines = ctx
+        .objects
         .routines()
-        .into_iter()
         .map(|routine| (routine.id, routine.id, catalog::system_tables::pg_catalog::PG_PROC.oid));
-    let collations = snapshot
-        .collations(ctx.catalog.database)
-        .map(|own| (own.id, own.id, super::collations::COLLATION_CLASS));
+    let collations = ctx.objects.collations().map(|own| (own.id, own.id, super::collations::COLLATION_CLASS));
     let publications = super::publications::all(ctx.catalog)
         .map(|own| (own.id, own.id, super::publications::PUBLICATION_CLASS));
     for (id, on, class) in schemas

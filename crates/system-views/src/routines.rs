@@ -1,7 +1,5 @@
 //! The rows for users' routines in pg_proc, and in the views routines and parameters of information_schema.
 
-use std::sync::Arc;
-
 use catalog::system_tables::SystemTable;
 use catalog::system_tables::information_schema::{IS_PARAMETERS, IS_ROUTINES};
 use catalog::{Language, Mode, Polymorphic, RoutineDescriptor, RoutineKind, RoutineType};
@@ -18,15 +16,6 @@ const INTERNAL: u32 = 12;
 const SQL: u32 = 14;
 pub(super) const PLPGSQL: u32 = 13_577;
 
-impl VirtualContext<'_> {
-    /// The routines of the session's database, oldest first.
-    pub(super) fn routines(&self) -> Vec<Arc<RoutineDescriptor>> {
-        let mut all: Vec<_> = self.catalog.snapshot.routines(self.catalog.database).collect();
-        all.sort_by_key(|routine| routine.id);
-        all
-    }
-}
-
 fn letter(letter: u8) -> Datum {
     text(char::from(letter).to_string())
 }
@@ -38,7 +27,7 @@ fn array_if(is_needed: bool, element: Type, items: impl Iterator<Item = Datum>) 
 
 pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
     let type_oid = |ty| super::routine_text::type_oid(ctx.catalog, ty);
-    for routine in ctx.routines() {
+    for routine in ctx.objects.routines() {
         let params = &routine.params;
         let inputs: Vec<u32> = routine.inputs().map(|param| type_oid(param.ty)).collect();
         let defaults: Vec<&str> = params.iter().filter_map(|param| param.default.as_deref()).collect();
@@ -98,7 +87,7 @@ pub(super) fn pg_proc(ctx: &VirtualContext<'_>, rows: &mut Rows) {
 }
 
 pub(super) fn pg_aggregate(ctx: &VirtualContext<'_>, rows: &mut Rows) {
-    for routine in ctx.routines() {
+    for routine in ctx.objects.routines() {
         let Some(aggregate) = &routine.aggregate else { continue };
         rows.push([
             ("aggfnoid", oid(routine.id)),
@@ -139,10 +128,10 @@ fn type_names(ctx: &VirtualContext<'_>, ty: RoutineType) -> [Datum; 3] {
 
 pub(super) fn routines(ctx: &VirtualContext<'_>, rows: &mut Rows) -> Result<()> {
     let viewer = ctx.viewer()?;
-    for routine in ctx.routines().iter().filter(|routine| viewer.sees(routine.id)) {
+    for routine in ctx.objects.routines().filter(|routine| viewer.sees(routine.id)) {
         let is_function = routine.kind != RoutineKind::Procedure;
         let source = if routine.has_standard_body { "" } else { &routine.body };
-        let mut row = specific(ctx, &IS_ROUTINES, routine);
+        let mut row = specific(ctx, &IS_ROUTINES, &routine);
         row.extend([
             ("routine_catalog", ctx.database_name()),
             ("routine_schema", ctx.schema_name(routine.schema)),
@@ -182,7 +171,7 @@ pub(super) fn routines(ctx: &VirtualContext<'_>, rows: &mut Rows) -> Result<()> 
 
 pub(super) fn parameters(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let (mut rows, viewer) = (Rows::new(&IS_PARAMETERS), ctx.viewer()?);
-    for routine in ctx.routines().iter().filter(|routine| viewer.sees(routine.id)) {
+    for routine in ctx.objects.routines().filter(|routine| viewer.sees(routine.id)) {
         for (param, position) in routine.params.iter().zip(1..) {
             let mode = match param.mode {
                 Mode::In | Mode::Variadic => "IN",
@@ -191,7 +180,7 @@ pub(super) fn parameters(ctx: &VirtualContext<'_>) -> Result<Batch> {
             };
             let default =
                 super::routine_text::default(&ctx.reader(), param).filter(|_| viewer.owns(routine.id));
-            let mut row = specific(ctx, &IS_PARAMETERS, routine);
+            let mut row = specific(ctx, &IS_PARAMETERS, &routine);
             row.extend(["data_type", "udt_schema", "udt_name"].into_iter().zip(type_names(ctx, param.ty)));
             row.extend([
                 ("ordinal_position", Datum::Int4(position)),

@@ -107,25 +107,29 @@ impl VirtualContext<'_> {
         Reader { catalog: self.catalog, session: self.session, user: self.user }
     }
 
-    /// Stored tables and views of the session's database, then virtual tables.
+    /// The selected stored tables and views, then virtual tables.
     pub fn tables(&self) -> impl Iterator<Item = &TableDescriptor> {
-        let stored = self.catalog.snapshot.tables(self.catalog.database);
-        stored.chain(catalog::system::tables()).map(|t| &**t)
+        let system = catalog::system::tables().filter(|table| self.objects.contains(table.id));
+        self.objects.tables().chain(system).map(|t| &**t)
     }
 
-    /// All relations in pg_class.
+    /// The selected relations in pg_class.
     pub fn relations(&self) -> impl Iterator<Item = Relation<'_>> {
         let tables = self.tables().flat_map(|table| {
             let indexes = shown_indexes(table).map(move |index| Relation::Index(table, index));
             std::iter::once(Relation::Table(table)).chain(indexes)
         });
-        let sequences = self.catalog.snapshot.sequences(self.catalog.database);
-        tables.chain(sequences.map(|s| Relation::Sequence(s)))
+        tables.chain(self.objects.sequences().map(|s| Relation::Sequence(s)))
     }
 
-    /// Schemas of the session's database.
+    /// The selected schemas.
     pub fn schemas(&self) -> impl Iterator<Item = &SchemaDescriptor> {
-        self.catalog.snapshot.schemas(self.catalog.database).map(|s| &**s)
+        self.objects.schemas().map(|s| &**s)
+    }
+
+    /// Whether the query can use a row with the name of this schema in a column.
+    pub(crate) fn admits_schema(&self, column: &str, id: DescriptorId) -> bool {
+        self.catalog.snapshot.schema_by_id(id).is_none_or(|schema| self.keys.admit_name(column, &schema.name))
     }
 
     /// Whether a schema contains the temporary objects of a session.

@@ -160,7 +160,7 @@ fn indexes(
 
 fn sequences(ctx: &VirtualContext<'_>, columns: &SystemTable) -> Result<Batch> {
     let mut rows = Rows::new(columns);
-    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database) {
+    for s in ctx.objects.sequences() {
         rows.push([
             ("relid", oid(s.id)),
             ("schemaname", ctx.schema_name(s.schema)),

@@ -24,10 +24,16 @@ pub const TRIGGER_CLASS: u32 = 2620;
 const TRIGGER: [&str; 3] = ["trigger_catalog", "trigger_schema", "trigger_name"];
 const OBJECT: [&str; 3] = ["event_object_catalog", "event_object_schema", "event_object_table"];
 
-/// The triggers of the session's database, with their tables.
-pub fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (&TableDescriptor, &TriggerDescriptor)> {
-    let tables = catalog.snapshot.tables(catalog.database);
-    tables.flat_map(|table| table.triggers.list.iter().map(move |trigger| (&**table, trigger)))
+/// The triggers of some objects, with their tables.
+pub fn all<'a>(
+    objects: &Subset<'a>,
+) -> impl Iterator<Item = (&'a TableDescriptor, &'a TriggerDescriptor)> + use<'a> {
+    objects.tables().flat_map(|table| table.triggers.list.iter().map(move |trigger| (&**table, trigger)))
+}
+
+/// The trigger with this OID, and its table.
+pub fn by_oid(catalog: &SessionCatalog, id: DescriptorId) -> Option<(&TableDescriptor, &TriggerDescriptor)> {
+    all(&catalog.snapshot.owners(catalog.database, &[id])).find(|(_, trigger)| trigger.oid == id)
 }
 
 /// Whether a table has triggers. In PostgreSQL foreign keys are triggers too.
@@ -53,7 +59,7 @@ fn kind(trigger: &TriggerDescriptor) -> i16 {
 
 fn trigger(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TRIGGER);
-    let mut all: Vec<_> = all(ctx.catalog).collect();
+    let mut all: Vec<_> = all(ctx.objects).collect();
     all.sort_by_key(|(_, trigger)| trigger.oid);
     for (table, trigger) in all {
         let mode = match trigger.mode {
@@ -91,7 +97,7 @@ fn trigger(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn triggers(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TRIGGERS);
     let (viewer, reader) = (ctx.viewer()?, ctx.reader());
-    for (table, trigger) in all(ctx.catalog).filter(|(table, _)| viewer.sees_constraints(table.id)) {
+    for (table, trigger) in all(ctx.objects).filter(|(table, _)| viewer.sees_constraints(table.id)) {
         // The standard has no TRUNCATE triggers.
         for event in trigger.events.iter().filter(|event| **event != TriggerEvent::Truncate) {
             let is_earlier = |other: &&TriggerDescriptor| {
@@ -124,7 +130,7 @@ fn triggers(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn triggered_update_columns(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_TRIGGERED_UPDATE_COLUMNS);
     let viewer = ctx.viewer()?;
-    for (table, trigger) in all(ctx.catalog).filter(|(table, _)| viewer.sees_constraints(table.id)) {
+    for (table, trigger) in all(ctx.objects).filter(|(table, _)| viewer.sees_constraints(table.id)) {
         for column in column_names(table, trigger) {
             let mut row = names(ctx, TRIGGER, table.schema, &trigger.name).to_vec();
             row.extend(names(ctx, OBJECT, table.schema, &table.name));
@@ -170,7 +176,7 @@ fn action(catalog: &SessionCatalog, trigger: &TriggerDescriptor) -> String {
 /// The text of CREATE TRIGGER. With `pretty`, the schema is omitted if the search path finds the table.
 pub fn definition(reader: &Reader<'_>, id: DescriptorId, pretty: bool) -> Option<String> {
     let catalog = reader.catalog;
-    let (table, trigger) = all(catalog).find(|(_, trigger)| trigger.oid == id)?;
+    let (table, trigger) = by_oid(catalog, id)?;
     let event = |event: &TriggerEvent| match event {
         TriggerEvent::Update if !trigger.columns.is_empty() => {
             let columns: Vec<String> = column_names(table, trigger).map(quote_identifier).collect();

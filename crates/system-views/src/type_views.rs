@@ -24,7 +24,7 @@ const UDT: [&str; 3] = ["udt_catalog", "udt_schema", "udt_name"];
 fn all_domains<'a>(
     ctx: &'a VirtualContext<'_>,
 ) -> impl Iterator<Item = (&'a TypeDescriptor, &'a DomainDescriptor)> {
-    ctx.catalog.snapshot.types(ctx.catalog.database).filter_map(|ty| Some((&**ty, ty.domain()?)))
+    ctx.objects.types().filter_map(|ty| Some((&**ty, ty.domain()?)))
 }
 
 /// The catalog, schema and name of a type under these column names.
@@ -92,7 +92,7 @@ fn domain_udt_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn column_domain_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&IS_COLUMN_DOMAIN_USAGE);
     let (snapshot, viewer) = (&ctx.catalog.snapshot, ctx.viewer()?);
-    for table in snapshot.tables(ctx.catalog.database) {
+    for table in ctx.objects.tables() {
         for column in shown_columns(table).filter(|column| viewer.sees_column(table.id, column.id)) {
             let Some(ty) = column.ty.domain().and_then(|oid| snapshot.type_by_id(DescriptorId(oid))) else {
                 continue;
@@ -108,7 +108,7 @@ fn column_domain_usage(ctx: &VirtualContext<'_>) -> Result<Batch> {
 fn attributes(ctx: &VirtualContext<'_>) -> Result<Batch> {
     const ATTRIBUTE_UDT: [&str; 3] = ["attribute_udt_catalog", "attribute_udt_schema", "attribute_udt_name"];
     let mut rows = Rows::new(&IS_ATTRIBUTES);
-    for ty in ctx.catalog.snapshot.types(ctx.catalog.database) {
+    for ty in ctx.objects.types() {
         for field in ty.composite().iter().flat_map(|composite| &composite.fields) {
             let own = [
                 ("attribute_name", text(&field.name)),
@@ -137,7 +137,7 @@ fn user_defined_types(ctx: &VirtualContext<'_>) -> Result<Batch> {
     const NAMES: [&str; 3] =
         ["user_defined_type_catalog", "user_defined_type_schema", "user_defined_type_name"];
     let mut rows = Rows::new(&IS_USER_DEFINED_TYPES);
-    for ty in ctx.catalog.snapshot.types(ctx.catalog.database).filter(|ty| ty.composite().is_some()) {
+    for ty in ctx.objects.types().filter(|ty| ty.composite().is_some()) {
         let own = [("user_defined_type_category", text("STRUCTURED")), ("is_instantiable", yes(true))];
         rows.push(names(ctx, NAMES, ty.schema, &ty.name).into_iter().chain(own));
     }

@@ -44,8 +44,16 @@ pub const PSEUDO_TYPES: &[(u32, &str, i16, &str)] = &[
 
 fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_TYPE);
+    // The key for the name of an array type also has that of its elements.
+    let is_wanted = |oids: [u32; 2], name: &str, schema: catalog::DescriptorId| {
+        oids.iter().any(|oid| ctx.keys.admit_oid("oid", *oid))
+            && ctx.keys.admit_name("typname", name)
+            && ctx.keys.admit_oid("typnamespace", schema.0)
+    };
     for facts in all_types() {
-        let Some(schema) = super::extensions::schema_of(ctx.catalog, facts.oid) else { continue };
+        let schema = super::extensions::schema_of(ctx.catalog, facts.oid);
+        let schema = schema.filter(|schema| is_wanted([facts.oid, facts.array_oid], facts.name, *schema));
+        let Some(schema) = schema else { continue };
         let pseudo = matches!(facts.ty, Type::Record | Type::Void | Type::Unknown);
         rows.push([
             ("oid", Datum::Oid(facts.oid)),
@@ -102,7 +110,9 @@ fn pg_type(ctx: &VirtualContext<'_>) -> Result<Batch> {
             ]);
         }
     }
-    for (oid, name, len, align) in PSEUDO_TYPES {
+    for (oid, name, len, align) in
+        PSEUDO_TYPES.iter().filter(|ty| is_wanted([ty.0; 2], ty.1, system::PG_CATALOG))
+    {
         rows.push([
             ("oid", Datum::Oid(*oid)),
             ("typname", text(name)),

@@ -94,11 +94,13 @@ fn view(ctx: &VirtualContext<'_>, Object(class, rule, _): Object, columns: Colum
 
 fn check(ctx: &VirtualContext<'_>, Object(class, id, _): Object) -> Option<Values> {
     let has_id = |oid: DescriptorId| class == CONSTRAINT && oid == id;
+    let owners = ctx.catalog.snapshot.owners(ctx.catalog.database, &[id]);
     let of_table =
-        ctx.tables().find_map(|t| Some((t.schema, &t.checks.iter().find(|c| has_id(c.oid))?.name)));
+        owners.tables().find_map(|t| Some((t.schema, &t.checks.iter().find(|c| has_id(c.oid))?.name)));
     let (schema, name) = of_table.or_else(|| {
-        let mut types = ctx.catalog.snapshot.types(ctx.catalog.database);
-        types.find_map(|ty| Some((ty.schema, &ty.domain()?.checks.iter().find(|c| has_id(c.oid))?.name)))
+        owners
+            .types()
+            .find_map(|ty| Some((ty.schema, &ty.domain()?.checks.iter().find(|c| has_id(c.oid))?.name)))
     })?;
     Some(names(ctx, ["constraint_catalog", "constraint_schema", "constraint_name"], schema, name).to_vec())
 }
@@ -108,7 +110,7 @@ fn generated(ctx: &VirtualContext<'_>, Object(class, id, _): Object) -> Option<V
     if class != ATTRDEF {
         return None;
     }
-    let found =
-        ctx.tables().find_map(|t| t.columns.iter().find(|c| attrdef_oid(t, c.id) == Datum::Oid(id.0)))?;
+    let mut owners = ctx.catalog.snapshot.owners(ctx.catalog.database, &[id]).tables();
+    let found = owners.find_map(|t| t.columns.iter().find(|c| attrdef_oid(t, c.id) == Datum::Oid(id.0)))?;
     Some(vec![("dependent_column", text(&found.name))])
 }

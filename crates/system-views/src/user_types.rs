@@ -68,7 +68,7 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
     let composite = |relation| {
         (Type::Record, vec![("typtype", text("c")), ("typcategory", text("C")), ("typrelid", oid(relation))])
     };
-    let types = snapshot.types(ctx.catalog.database).map(|ty| {
+    let types = ctx.objects.types().map(|ty| {
         let (like, mut own) = match &ty.kind {
             TypeKind::Enum => (snapshot.type_of(ty), vec![("typtype", text("e"))]),
             TypeKind::Range(range) => {
@@ -98,9 +98,7 @@ pub fn type_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
         own.push(("typacl", super::acl::of_object(snapshot, ty.id)));
         (TypeIdentity::of_type(ty), (like, own))
     });
-    let tables = snapshot
-        .tables(ctx.catalog.database)
-        .map(|table| (TypeIdentity::of_table(table), composite(table.id)));
+    let tables = ctx.objects.tables().map(|table| (TypeIdentity::of_table(table), composite(table.id)));
     for (named, (like, own)) in types.chain(tables) {
         push_type(ctx, rows, &named, like, own);
     }
@@ -149,7 +147,7 @@ fn push_type(ctx: &VirtualContext<'_>, rows: &mut Rows, named: &TypeIdentity<'_>
 
 /// Adds the composite types to pg_class.
 pub fn class_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
-    for ty in ctx.catalog.snapshot.types(ctx.catalog.database) {
+    for ty in ctx.objects.types() {
         let Some(composite) = ty.composite() else { continue };
         rows.push([
             ("oid", oid(composite.relation)),
@@ -169,7 +167,7 @@ pub fn class_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
 
 /// Adds the constraints of domains to pg_constraint.
 pub fn constraint_rows(ctx: &VirtualContext<'_>, rows: &mut Rows) {
-    for ty in ctx.catalog.snapshot.types(ctx.catalog.database) {
+    for ty in ctx.objects.types() {
         let Some(domain) = ty.domain() else { continue };
         for check in &domain.checks {
             rows.push([

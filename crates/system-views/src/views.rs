@@ -72,7 +72,7 @@ fn indexes(ctx: &VirtualContext<'_>) -> Result<Batch> {
 
 fn sequences(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_SEQUENCES);
-    for s in ctx.catalog.snapshot.sequences(ctx.catalog.database) {
+    for s in ctx.objects.sequences() {
         rows.push([
             ("schemaname", ctx.schema_name(s.schema)),
             ("sequencename", text(&s.name)),

@@ -15,6 +15,7 @@ use crate::{lint, rocksdb, setup, sim, tidy};
 const QUICK_FOLDERS: &[&str] = &[
     "docs",
     "drivers",
+    "features/test_catalog_keys.py::test_more_tables_do_not_make_a_question_compute_more_rows",
     "locks",
     "psql/test_psql.py",
     "features/test_consistency.py",

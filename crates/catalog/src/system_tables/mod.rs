@@ -5,9 +5,11 @@
 #[macro_use]
 mod table;
 pub mod information_schema;
+mod keys;
 pub mod pg_catalog;
 pub mod statistics;
 
+pub use keys::{Key, KeyColumn, Reach, TableKeys};
 pub use table::SystemTable;
 
 /// All system tables.

@@ -54,7 +54,8 @@ fn rows_of(call: &Call<'_>, view: &SystemTable) -> Result<Datum> {
         catalog: &session.catalog,
         user: &session.user,
         report: &Default::default(),
-        first_column: None,
+        keys: &Default::default(),
+        objects: &session.catalog.snapshot.everything(session.catalog.database),
         session,
     })?;
     let record =

@@ -3,12 +3,13 @@
 use base::Key;
 use base::version::Version;
 use catalog::{DescriptorId, Snapshot, TableDescriptor};
+use datum::function::Comparison;
 use datum::{Batch, Datum, Expr, Result};
 use txn::{ScanOptions, ScanStream};
 
 use crate::error::out_of_memory;
 use crate::large_object_store::{Metadata, Part, next_entries, numbers};
-use crate::operators::{BoxOperator, Cx, Next, Operator, batch_bytes, first_column};
+use crate::operators::{BoxOperator, Cx, Next, Operator, batch_bytes};
 use crate::pushdown::fold;
 
 /// The id of pg_largeobject.
@@ -62,7 +63,7 @@ impl CatalogScan<'_> {
 
     /// A statement reads them once, because tools look into pg_description for each of their rows.
     async fn all_comments(&mut self, cx: &mut Cx<'_>) -> Result<Batch> {
-        if let Some((known, _)) = cx.state.catalog_rows.get(&(CLASS, false)) {
+        if let Some((known, _)) = &cx.state.catalog_scans.get_or_insert_default().object_comments {
             return Ok(known.clone());
         }
         self.start(None, cx);
@@ -71,7 +72,7 @@ impl CatalogScan<'_> {
             (0..batch.len()).for_each(|at| all.push(batch.row(at).iter().cloned()));
         }
         let memory = cx.state.memory.reserve(batch_bytes(&all)).map_err(out_of_memory)?;
-        cx.state.catalog_rows.insert((CLASS, false), (all.clone(), memory));
+        cx.state.catalog_scans.get_or_insert_default().object_comments = Some((all.clone(), memory));
         Ok(all)
     }
 }
@@ -91,11 +92,23 @@ impl Operator for CatalogScan<'_> {
                     return Ok(Some(self.all_comments(cx).await?).filter(|all| !all.is_empty()));
                 }
                 let condition = self.condition.map(|condition| fold(condition, &cx.eval())).transpose()?;
-                let oid = condition.and_then(|condition| first_column(&condition, &cx.state.registers));
-                self.start(oid.map(|oid| oid.0), cx);
+                self.start(condition.as_ref().and_then(required_oid), cx);
             }
             self.next_stored(cx).await
         })
+    }
+}
+
+/// The OID that a folded condition requires in the first column.
+fn required_oid(condition: &Expr) -> Option<u32> {
+    match condition {
+        Expr::And(parts) => parts.iter().find_map(required_oid),
+        Expr::Call { function, args, .. } if function.comparison == Some(Comparison::Eq) => match &args[..] {
+            [Expr::Column(0, _), Expr::Const(Datum::Oid(oid), _)]
+            | [Expr::Const(Datum::Oid(oid), _), Expr::Column(0, _)] => Some(*oid),
+            _ => None,
+        },
+        _ => None,
     }
 }
 

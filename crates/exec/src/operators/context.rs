@@ -29,8 +29,8 @@ pub(crate) struct StatementState {
     pub work: HashMap<u32, Arc<Batch>>,
     /// The query of INSERT or CREATE TABLE AS, if it reads the past. The plan reads it as the first transition table.
     pub past_source: Option<Arc<super::PastQuery>>,
-    /// Rows of the large catalog tables that subqueries have scanned, with their memory.
-    pub catalog_rows: HashMap<(catalog::DescriptorId, bool), (Batch, base::memory::Reservation)>,
+    /// What the scans of virtual tables share, once one needs it.
+    pub catalog_scans: Option<Box<super::CatalogScans>>,
     /// The state for calls of user functions.
     pub calls: Calls,
     /// The number of rows that the top node of the statement has written or deleted.
@@ -65,7 +65,7 @@ impl StatementState {
             session,
             memory,
             ctes: Default::default(),
-            catalog_rows: Default::default(),
+            catalog_scans: None,
             work: Default::default(),
             past_source: None,
             calls,

@@ -7,6 +7,8 @@ use base::map::HashMap;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::{JoinKind, Plan};
 
+use super::catalog_join::Join;
+use super::catalog_links::JoinSide;
 use super::partitions::{Budget, Partition, Partitions};
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, eval_into, eval_row, row_bytes};
 
@@ -278,6 +280,12 @@ impl Table {
             |other: &[Datum]| keys.iter().zip(other).any(|(a, b)| !a.is_null() && !b.is_null() && a != b);
         self.null_keys.iter().any(|(other, _)| !differ(other))
             || (keys.iter().any(Datum::is_null) && self.heads.keys().any(|other| !differ(other)))
+    }
+}
+
+impl<'p> Join<'p> for HashJoin<'p> {
+    fn input(&mut self, side: JoinSide) -> &mut BoxOperator<'p> {
+        if side == JoinSide::Left { &mut self.left.rows } else { &mut self.right.rows }
     }
 }
 

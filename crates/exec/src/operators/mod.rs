@@ -8,6 +8,9 @@ mod aggregate;
 mod append;
 mod apply;
 mod arguments;
+mod catalog_join;
+mod catalog_keys;
+mod catalog_links;
 mod chunks;
 mod context;
 mod cte;
@@ -50,6 +53,7 @@ use datum::{Batch, Datum, EvalContext, Expr, Result};
 use proto::BoxFuture;
 use sql::plan::{Plan, PlanKind};
 
+use catalog_join::with_catalog_keys;
 pub(crate) use context::{Cx, Profile, StatementState, eval_row, eval_rows, node_id};
 pub(crate) use mass_change::SHORT_DRAIN;
 pub(crate) use one_by_one::OneByOne;
@@ -57,8 +61,7 @@ pub(crate) use past_scan::{PastQuery, PastScan};
 pub(crate) use routines::{Calls, RoutineRunner, TxHandle};
 pub(crate) use running::Running;
 pub(crate) use stack::Deep;
-pub(crate) use virtual_scan::first_column;
-use virtual_scan::virtual_rows;
+use virtual_scan::{CatalogScans, virtual_rows};
 
 /// The number of rows that an operator tries to return at once.
 pub(crate) const BATCH_ROWS: usize = 1024;
@@ -83,14 +86,14 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
     let operator: BoxOperator<'p> = match &plan.kind {
         PlanKind::Values(rows) => Box::new(values::Values::new(plan.columns.len(), rows)),
         PlanKind::Scan(scan) => Box::new(scan::Scan::new(scan)),
-        PlanKind::VirtualScan(table, used) => virtual_rows(table, used, None),
+        PlanKind::VirtualScan(table, used) => virtual_rows(plan, table, used, None),
         PlanKind::FunctionScan { calls, ordinality } => {
             Box::new(function_scan::FunctionScan::new(calls, *ordinality))
         }
         PlanKind::Filter { input, condition } => {
             let rows: BoxOperator<'p> = match &input.kind {
                 PlanKind::VirtualScan(table, used) => {
-                    Box::new(context::Monitor::new(input, virtual_rows(table, used, Some(condition))))
+                    Box::new(context::Monitor::new(input, virtual_rows(input, table, used, Some(condition))))
                 }
                 _ if condition.may_write() => Box::new(OneByOne::new(build(input))),
                 _ => build(input),
@@ -114,10 +117,11 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             Box::new(window::Window::new(build(input), input, partition_by, order_by, calls))
         }
         PlanKind::NestedLoopJoin { left, right, kind, on } => {
-            Box::new(nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref()))
+            with_catalog_keys(plan, nested_loop_join::NestedLoopJoin::new(left, right, *kind, on.as_ref()))
         }
         PlanKind::HashJoin { left, right, kind, left_keys, right_keys, residual } => {
-            Box::new(hash_join::HashJoin::new(left, right, *kind, left_keys, right_keys, residual.as_ref()))
+            let join = hash_join::HashJoin::new(left, right, *kind, left_keys, right_keys, residual.as_ref());
+            with_catalog_keys(plan, join)
         }
         PlanKind::LookupJoin { left, right, kind, keys, residual } => {
             Box::new(lookup_join::LookupJoin::new(left, right, *kind, keys, residual.as_ref()))

@@ -4,6 +4,8 @@ use base::memory::Reservation;
 use datum::{Batch, Datum, EvalContext, Expr, Result};
 use sql::plan::{JoinKind, Plan};
 
+use super::catalog_join::{Ended, Join};
+use super::catalog_links::JoinSide;
 use super::{BATCH_ROWS, BoxOperator, Cx, Next, Operator, build, collect};
 
 /// How many pairs are tried before the join checks for cancellation.
@@ -11,8 +13,9 @@ const TRIED_MAX: usize = 1 << 14;
 
 pub(super) struct NestedLoopJoin<'p> {
     left: BoxOperator<'p>,
-    right: &'p Plan,
+    right: BoxOperator<'p>,
     left_width: usize,
+    right_width: usize,
     kind: JoinKind,
     on: Option<&'p Expr>,
     inner: Option<Inner>,
@@ -32,8 +35,9 @@ impl<'p> NestedLoopJoin<'p> {
     pub fn new(left: &'p Plan, right: &'p Plan, kind: JoinKind, on: Option<&'p Expr>) -> NestedLoopJoin<'p> {
         NestedLoopJoin {
             left: build(left),
-            right,
+            right: build(right),
             left_width: left.columns.len(),
+            right_width: right.columns.len(),
             kind,
             on,
             inner: None,
@@ -44,8 +48,8 @@ impl<'p> NestedLoopJoin<'p> {
 
     async fn open(&mut self, cx: &mut Cx<'_>) -> Result<()> {
         let mut memory = cx.state.memory.reservation();
-        let mut right = build(self.right);
-        let rows = collect(&mut *right, self.right.columns.len(), cx, &mut memory).await?;
+        let mut right = std::mem::replace(&mut self.right, Box::new(Ended));
+        let rows = collect(&mut *right, self.right_width, cx, &mut memory).await?;
         let matched = match self.kind {
             JoinKind::Right | JoinKind::Full => vec![false; rows.len()],
             _ => Vec::new(),
@@ -60,6 +64,12 @@ fn holds(on: Option<&Expr>, pair: &[Datum], eval: &EvalContext<'_>) -> Result<Op
     match on {
         None => Ok(Some(true)),
         Some(on) => Ok(on.eval(pair, eval)?.as_bool()),
+    }
+}
+
+impl<'p> Join<'p> for NestedLoopJoin<'p> {
+    fn input(&mut self, side: JoinSide) -> &mut BoxOperator<'p> {
+        if side == JoinSide::Left { &mut self.left } else { &mut self.right }
     }
 }
 

@@ -1,37 +1,48 @@
 //! Scans of virtual tables, whose rows the node computes: pg_catalog, information_schema.
 
-use std::sync::Arc;
-
+use base::map::HashMap;
 use base::memory::Reservation;
+use catalog::system_tables::TableKeys;
 use catalog::{DescriptorId, TableDescriptor};
-use datum::function::Comparison;
-use datum::{Datum, Expr};
-use system_views::{ClusterReport, VirtualContext};
+use datum::{Batch, Expr};
+use sql::plan::Plan;
+use system_views::{ClusterReport, ScanKeys, VirtualContext};
 
-use super::{Cx, Next, Operator, batch_bytes};
+use super::catalog_keys::{JoinKey, scan_keys};
+use super::{Cx, Next, Operator, batch_bytes, node_id};
 use crate::error::out_of_memory;
 use crate::state::CatalogQuery;
 use crate::subscriptions::Caller;
 use crate::view_state;
 
-/// Large tables whose rows depend only on the catalog, so that a statement needs to compute them only once.
-const KEPT: [&str; 3] = ["pg_attribute", "pg_class", "pg_type"];
+/// Fewer rows are computed again for each outer row.
+const KEPT_ROWS_MIN: usize = 64;
+
+/// What the scans of virtual tables in one statement share.
+#[derive(Default)]
+pub(crate) struct CatalogScans {
+    /// The keys that the running joins give to the scans below them.
+    pub(super) join_keys: Vec<JoinKey>,
+    /// The last rows of a scan in a correlated subquery and its keys, by plan node, table, and whether it has topics.
+    kept: HashMap<(usize, DescriptorId, bool), (ScanKeys, Batch, Reservation)>,
+    /// The comments on large objects.
+    pub object_comments: Option<(Batch, Reservation)>,
+}
 
 /// The scan of a virtual table. `condition`: the filter above it.
 pub(super) fn virtual_rows<'p>(
-    table: &'p Arc<TableDescriptor>,
+    plan: &'p Plan,
+    table: &'p TableDescriptor,
     used: &'p [usize],
     condition: Option<&'p Expr>,
 ) -> super::BoxOperator<'p> {
-    crate::large_objects::with_stored_rows(
-        table,
-        condition,
-        Box::new(VirtualScan::new(table, used, condition)),
-    )
+    let scan = VirtualScan { plan, table, used, condition, done: false, memory: None };
+    crate::large_objects::with_stored_rows(table, condition, Box::new(scan))
 }
 
 struct VirtualScan<'p> {
-    table: &'p Arc<TableDescriptor>,
+    plan: &'p Plan,
+    table: &'p TableDescriptor,
     /// The positions of the columns that the query uses.
     used: &'p [usize],
     /// The filter above the scan. It can reduce the rows that are computed.
@@ -39,35 +50,6 @@ struct VirtualScan<'p> {
     done: bool,
     /// For the rows, which are computed all at once.
     memory: Option<Reservation>,
-}
-
-impl<'p> VirtualScan<'p> {
-    pub fn new(
-        table: &'p Arc<TableDescriptor>,
-        used: &'p [usize],
-        condition: Option<&'p Expr>,
-    ) -> VirtualScan<'p> {
-        VirtualScan { table, used, condition, done: false, memory: None }
-    }
-}
-
-/// The value that a condition requires for the first column: `attrelid = $0`.
-pub(crate) fn first_column(condition: &Expr, registers: &[Datum]) -> Option<DescriptorId> {
-    match condition {
-        Expr::And(parts) => parts.iter().find_map(|part| first_column(part, registers)),
-        Expr::Call { function, args, .. } if function.comparison == Some(Comparison::Eq) => {
-            let ([Expr::Column(0, _), other] | [other, Expr::Column(0, _)]) = args.as_slice() else {
-                return None;
-            };
-            let value = match other {
-                Expr::Const(value, _) => value,
-                Expr::Register(register, _) => registers.get(*register as usize)?,
-                _ => return None,
-            };
-            if let Datum::Oid(id) = value { Some(DescriptorId(*id)) } else { None }
-        }
-        _ => None,
-    }
 }
 
 impl Operator for VirtualScan<'_> {
@@ -85,38 +67,40 @@ impl Operator for VirtualScan<'_> {
                 let batch = subscriptions.rows(caller, table.table.name, self.used).await?;
                 return Ok((!batch.is_empty()).then_some(batch));
             }
-            let first_column = self.condition.and_then(|c| first_column(c, &cx.state.registers));
-            let topics = table.topics(self.used);
+            let (keys, topics) = (scan_keys(self.plan, self.condition, cx), table.topics(self.used));
             let session = cx.state.session.clone();
             session.note_catalog_query(|| {
                 let filter = self.condition.map(|it| it.substitute(&cx.state.params, &cx.state.registers));
-                CatalogQuery::scan(table, first_column, filter, self.used)
+                CatalogQuery::scan(table, keys.clone(), filter, self.used)
             });
-            let mut report = ClusterReport::default();
-            for topic in topics {
-                Box::pin(view_state::gather(&session, *topic, first_column, &mut report)).await?;
-            }
-            // Rows with sizes are kept apart from those without.
-            let key = (self.table.id, topics.is_empty());
-            // A correlated subquery scans the table again for each outer row.
-            let is_kept =
-                first_column.is_none() && !cx.state.registers.is_empty() && KEPT.contains(&table.table.name);
-            if let Some((batch, _)) = cx.state.catalog_rows.get(&key).filter(|_| is_kept) {
+            let place = (node_id(self.plan), self.table.id, topics.is_empty());
+            let kept = cx.state.catalog_scans.as_ref().and_then(|scans| scans.kept.get(&place));
+            if let Some((_, batch, _)) = kept.filter(|kept| kept.0 == keys) {
                 self.memory = Some(cx.state.memory.reserve(batch_bytes(batch)).map_err(out_of_memory)?);
-                return Ok((!batch.is_empty()).then(|| batch.clone()));
+                return Ok(Some(batch.clone()));
             }
-            let context = VirtualContext {
+            let (objects, mut report) = (keys.select(&session.catalog), ClusterReport::default());
+            for topic in topics {
+                Box::pin(view_state::gather(&session, *topic, &objects, &mut report)).await?;
+            }
+            let batch = (table.rows)(&VirtualContext {
                 catalog: &session.catalog,
                 user: &session.user,
                 report: &report,
-                first_column,
+                keys: &keys,
+                objects: &objects,
                 session: &*session,
-            };
-            let batch = (table.rows)(&context)?;
-            self.memory = Some(cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?);
-            if is_kept {
-                let memory = cx.state.memory.reserve(batch_bytes(&batch)).map_err(out_of_memory)?;
-                cx.state.catalog_rows.insert(key, (batch.clone(), memory));
+            })?;
+            let bytes = batch_bytes(&batch);
+            self.memory = Some(cx.state.memory.reserve(bytes).map_err(out_of_memory)?);
+            // A correlated subquery scans the table again for each outer row. Tables with keys show no sessions.
+            if !cx.state.registers.is_empty()
+                && batch.len() >= KEPT_ROWS_MIN
+                && TableKeys::of(self.table.id).is_some()
+                && let Ok(memory) = cx.state.memory.reserve(bytes)
+            {
+                let scans = cx.state.catalog_scans.get_or_insert_default();
+                scans.kept.insert(place, (keys, batch.clone(), memory));
             }
             Ok((!batch.is_empty()).then_some(batch))
         })

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use catalog::{Descriptor, DescriptorId, SessionCatalog, Snapshot};
+use catalog::{Descriptor, SessionCatalog, Snapshot};
 use datum::{Datum, EvalContext, Expr};
-use system_views::{CatalogCall, CatalogFunction, ClusterReport, VirtualContext, VirtualTable};
+use system_views::{CatalogCall, CatalogFunction, ClusterReport, ScanKeys, VirtualContext, VirtualTable};
 
 use super::StatementSession;
 
@@ -15,13 +15,16 @@ use super::StatementSession;
 const WEIGHT_MAX: usize = 1 << 14;
 /// A scan counts as this many calls, and so does each further catalog that must be kept.
 const SCAN_WEIGHT: usize = 32;
+/// So many values of its keys count as one more call.
+const KEY_VALUES_PER_CALL: usize = 16;
 
 /// One read of the catalog.
 pub(crate) enum CatalogQuery {
     /// A scan of a system table.
     Scan {
         table: &'static VirtualTable,
-        first_column: Option<DescriptorId>,
+        /// Those from a join follow from its other input, whose scans are remembered too.
+        keys: ScanKeys,
         /// Each row that the client's query can use meets them.
         conditions: Vec<Expr>,
         /// The positions of the columns that it uses.
@@ -54,7 +57,7 @@ impl CatalogQuery {
     /// A scan below this filter, which has no parameters and registers any more.
     pub fn scan(
         table: &'static VirtualTable,
-        first_column: Option<DescriptorId>,
+        keys: ScanKeys,
         filter: Option<Expr>,
         used: &[usize],
     ) -> CatalogQuery {
@@ -63,7 +66,7 @@ impl CatalogQuery {
             other => other.into_iter().collect(),
         };
         conditions.retain(Expr::is_immutable);
-        CatalogQuery::Scan { table, first_column, conditions, used: used.to_vec() }
+        CatalogQuery::Scan { table, keys, conditions, used: used.to_vec() }
     }
 
     /// Its result in a catalog, as bytes. `None` if it fails.
@@ -75,10 +78,10 @@ impl CatalogQuery {
                 let call = CatalogCall { name: function.name, args, catalog, rights, user, session };
                 datum::codec::put_datum(&mut out, &(function.body)(&call).ok()?);
             }
-            CatalogQuery::Scan { table, first_column, conditions, used } => {
-                let (report, first_column) = (&ClusterReport::default(), *first_column);
+            CatalogQuery::Scan { table, keys, conditions, used } => {
+                let (report, objects) = (&ClusterReport::default(), &keys.select(catalog));
                 let rows =
-                    (table.rows)(&VirtualContext { catalog, user, report, first_column, session }).ok()?;
+                    (table.rows)(&VirtualContext { catalog, user, report, keys, objects, session }).ok()?;
                 for row in rows.rows() {
                     let rejects = |condition: &Expr| {
                         condition.eval(row, &EvalContext::none()).is_ok_and(|it| it.as_bool() != Some(true))
@@ -102,7 +105,10 @@ impl CatalogQueries {
             return;
         }
         let query = query();
-        self.weight += if matches!(query, CatalogQuery::Scan { .. }) { SCAN_WEIGHT } else { 1 };
+        self.weight += match &query {
+            CatalogQuery::Scan { keys, .. } => SCAN_WEIGHT + keys.count() / KEY_VALUES_PER_CALL,
+            CatalogQuery::Call(..) => 1,
+        };
         // A session makes a new path whenever its catalog, its role or its settings change.
         match self.groups.last_mut().filter(|(last, _)| Arc::ptr_eq(&last.path, &catalog.path)) {
             Some((_, queries)) => queries.push(query),

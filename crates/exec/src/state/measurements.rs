@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base::map::HashMap;
 use base::{NodeId, Span};
-use catalog::{DescriptorId, RelationKind, Snapshot, TableDescriptor, keys};
+use catalog::{DescriptorId, RelationKind, Subset, TableDescriptor, keys};
 use datum::error::sqlstate;
 use datum::{Error, Result};
 use lock_waits::Blocked;
@@ -18,7 +18,8 @@ use crate::api::Severity;
 use crate::error::from_kv;
 use crate::gateways::warnings;
 
-/// A statement that asks for more relations than this gets the sizes of their whole database at once.
+/// A statement that asks for more relations than this gets the sizes of the next one's whole schema at once, and after
+/// that those of the whole database.
 const SINGLE_SIZES_MAX: u32 = 2;
 
 /// Something that the nodes must be asked for.
@@ -73,9 +74,9 @@ fn spans_of(table: &TableDescriptor) -> impl Iterator<Item = (DescriptorId, Span
     })
 }
 
-fn spans_in(catalog: &Snapshot, database: DescriptorId) -> Vec<(DescriptorId, Span)> {
-    let sequences = catalog.sequences(database).map(|it| (it.id, Span::point(keys::sequence(it.counter))));
-    catalog.tables(database).flat_map(|table| spans_of(table)).chain(sequences).collect()
+fn spans_in(objects: &Subset<'_>) -> Vec<(DescriptorId, Span)> {
+    let sequences = objects.sequences().map(|it| (it.id, Span::point(keys::sequence(it.counter))));
+    objects.tables().flat_map(|table| spans_of(table)).chain(sequences).collect()
 }
 
 impl StatementSession {
@@ -135,19 +136,27 @@ impl StatementSession {
     async fn measure_relation(&self, id: DescriptorId) -> Result<()> {
         let catalog = &self.catalog.snapshot;
         let table = catalog.table_by_id(id).or_else(|| catalog.index_by_oid(id).map(|(table, _)| table));
-        let (database, spans) = match (table, catalog.sequence_by_id(id)) {
-            (Some(table), _) => (table.database, spans_of(table).collect::<Vec<_>>()),
-            (None, Some(it)) => (self.catalog.database, vec![(id, Span::point(keys::sequence(it.counter)))]),
-            (None, None) => (self.catalog.database, Vec::new()),
+        let found = match (table, catalog.sequence_by_id(id)) {
+            (Some(table), _) => Some((table.database, table.schema, spans_of(table).collect::<Vec<_>>())),
+            (None, Some(it)) => {
+                Some((it.database, it.schema, vec![(id, Span::point(keys::sequence(it.counter)))]))
+            }
+            (None, None) => None,
         };
-        if spans.iter().any(|(of, _)| *of == id) {
+        if let Some((database, schema, spans)) = found.filter(|found| found.2.iter().any(|(of, _)| *of == id))
+        {
             let asked = self.measurements(|known| {
                 known.single_sizes += 1;
                 known.single_sizes
             });
-            if asked > SINGLE_SIZES_MAX {
+            if asked > SINGLE_SIZES_MAX + 1 {
                 self.measure_database(database).await?;
             } else {
+                let spans = if asked > SINGLE_SIZES_MAX {
+                    spans_in(&catalog.inside(database, schema))
+                } else {
+                    spans
+                };
                 self.measure_spans(spans).await?;
             }
         }
@@ -157,7 +166,8 @@ impl StatementSession {
 
     async fn measure_database(&self, database: DescriptorId) -> Result<()> {
         if !self.measurements(|known| known.database_sizes.contains_key(&database)) {
-            let bytes = self.measure_spans(spans_in(&self.catalog.snapshot, database)).await?;
+            let spans = spans_in(&self.catalog.snapshot.everything(database));
+            let bytes = self.measure_spans(spans).await?;
             self.measurements(|known| known.database_sizes.insert(database, bytes));
         }
         Ok(())

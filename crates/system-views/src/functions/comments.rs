@@ -6,7 +6,7 @@ use sql::deparse::quote_identifier;
 
 use super::definitions::argument_list;
 use super::names::{object_name, type_name};
-use super::{CatalogCall, CatalogFunction, function, oid, optional, rule_oid};
+use super::{CatalogCall, CatalogFunction, function, oid, optional, table_of_rule};
 use crate::definitions::relation_name;
 use crate::descriptions::{BUILT_IN, OPERATOR_CLASS, PROC_CLASS};
 use crate::procs::proc_by_oid;
@@ -144,7 +144,7 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             Some(format!("constraint {name} on table {table}"))
         }
         crate::triggers::TRIGGER_CLASS => {
-            let (table, trigger) = crate::triggers::all(catalog).find(|(_, trigger)| trigger.oid == id)?;
+            let (table, trigger) = crate::triggers::by_oid(catalog, id)?;
             let kind = if matches!(table.kind, RelationKind::View { .. }) { "view" } else { "table" };
             Some(format!(
                 "trigger {} on {kind} {}",
@@ -153,7 +153,7 @@ fn describe_object(catalog: &SessionCatalog, class: u32, id: DescriptorId, colum
             ))
         }
         REWRITE_CLASS => {
-            let view = snapshot.tables(catalog.database).find(|view| rule_oid(view) == id.0)?;
+            let view = table_of_rule(catalog, id)?;
             Some(format!("rule _RETURN on view {}", relation_name(catalog, view.schema, &view.name)))
         }
         1247 => type_name(catalog, id.0).map(|name| format!("type {name}")),
@@ -167,7 +167,7 @@ fn attrdef_column(
     database: DescriptorId,
     id: DescriptorId,
 ) -> Option<(&TableDescriptor, &ColumnDescriptor)> {
-    snapshot.tables(database).find_map(|table| {
+    snapshot.owners(database, &[id]).tables().find_map(|table| {
         let mut columns = shown_columns(table);
         let found = columns.find(|c| crate::relations::attrdef_oid(table, c.id) == Datum::Oid(id.0))?;
         Some((&**table, found))
@@ -180,7 +180,7 @@ fn constraint_name(
     database: DescriptorId,
     id: DescriptorId,
 ) -> Option<(&TableDescriptor, &str)> {
-    snapshot.tables(database).find_map(|table| {
+    snapshot.owners(database, &[id]).tables().find_map(|table| {
         let checks = table.checks.iter().map(|check| (check.oid, &check.name));
         let keys = table.foreign_keys.iter().map(|key| (key.oid, &key.name));
         let indexes = shown_indexes(table).filter(|i| i.constraint || i.primary).map(|i| (i.oid, &i.name));

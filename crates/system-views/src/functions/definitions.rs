@@ -8,7 +8,7 @@ use datum::{Datum, Error, Result};
 use sql::deparse::{self, quote_identifier};
 
 use super::names::system_type_name;
-use super::{CatalogCall, CatalogFunction, function, missing_relation, oid, optional, rule_oid};
+use super::{CatalogCall, CatalogFunction, function, missing_relation, oid, optional, table_of_rule};
 use crate::definitions::relation_name;
 use crate::procs::{Proc, proc_by_oid};
 use crate::{inheritance, routine_text};
@@ -62,12 +62,10 @@ fn pg_get_partkeydef(call: &CatalogCall<'_>) -> Result<Datum> {
 }
 
 fn pg_get_ruledef(call: &CatalogCall<'_>) -> Result<Datum> {
-    Ok(optional(call.snapshot().tables(call.catalog.database).find_map(|table| {
-        (rule_oid(table) == call.id().0).then(|| {
-            let definition = call.reader().view(table, call.flag(1))?;
-            let name = relation_name(call.catalog, table.schema, &table.name);
-            Some(format!("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {name} DO INSTEAD {definition}"))
-        })?
+    Ok(optional(table_of_rule(call.catalog, call.id()).and_then(|table| {
+        let definition = call.reader().view(table, call.flag(1))?;
+        let name = relation_name(call.catalog, table.schema, &table.name);
+        Some(format!("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {name} DO INSTEAD {definition}"))
     })))
 }
 

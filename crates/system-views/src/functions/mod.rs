@@ -122,3 +122,9 @@ pub(crate) fn rule_oid(table: &TableDescriptor) -> u32 {
 pub(crate) fn view_of_rule(rule: DescriptorId) -> DescriptorId {
     DescriptorId(rule.0 & !0x4000_0000)
 }
+
+/// The relation of the session's database whose rule has this OID.
+fn table_of_rule(catalog: &SessionCatalog, rule: DescriptorId) -> Option<&TableDescriptor> {
+    let table: &TableDescriptor = catalog.snapshot.table_by_id(view_of_rule(rule))?;
+    (table.database == catalog.database && rule_oid(table) == rule.0).then_some(table)
+}
