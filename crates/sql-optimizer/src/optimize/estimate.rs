@@ -52,6 +52,9 @@ impl Planner<'_> {
     /// Number of distinct values of a base column, if it is known.
     fn distinct(&self, id: ColId) -> Option<f64> {
         let (table, column) = self.cols.get(id as usize)?.origin?;
+        if let Some(values) = super::catalog_estimates::schema_values(table, column) {
+            return Some(values);
+        }
         let statistics = self.catalog.statistics(table);
         if let Some(found) = statistics.as_ref().and_then(|s| s.columns.iter().find(|c| c.0 == column)) {
             return Some(found.1.max(1.0));

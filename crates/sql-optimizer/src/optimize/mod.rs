@@ -12,6 +12,7 @@
 
 mod access;
 mod alternatives;
+mod catalog_estimates;
 mod cost;
 mod custom;
 mod distribution;
