@@ -49,6 +49,9 @@ pub enum LockPurpose {
     ClaimOrLock,
     /// Only for Get: waits for transactions that change or have claimed the keys, and takes no lock.
     Await,
+    /// Only for Get: the transaction needs the key to stay, whatever its value is. So a newer value does not make the
+    /// read uncertain.
+    Reference,
 }
 
 impl LockPurpose {

@@ -170,6 +170,12 @@ impl Core {
         let mut reader = self.newest_reader(read, txn.id, keys, ahead).await?;
         let mut intents = Vec::new();
         for (key, kept) in keys.iter().zip(&mut kept).filter(|(_, kept)| **kept) {
+            // Commits on a counter's row follow each other without a gap, so no snapshot has its newest version.
+            if lock.purpose == LockPurpose::Reference
+                && reader.keeps_value(key.as_bytes()).map_err(|e| e.into_kv(self.id))?
+            {
+                continue;
+            }
             let head = reader.settled_head(key.as_bytes(), txn.id).map_err(|e| e.into_kv(self.id))?;
             if let Some(intent) = head.intent {
                 if lock.wait == LockWait::SkipLocked {

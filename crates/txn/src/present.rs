@@ -5,7 +5,7 @@
 
 use base::version::Version;
 use base::{Key, Span};
-use proto::{Guard, GuardKind, LockOptions};
+use proto::{Guard, GuardKind, LockOptions, LockPurpose};
 
 use crate::buffer::OwnWrites;
 use crate::error::Error;
@@ -61,7 +61,7 @@ impl Transaction {
         let mut present = self.existing(&keys, lock).await;
         self.end_check();
         if !self.is_relaxed() && lock.is_some() && matches!(present, Err(Error::Conflict { .. })) {
-            // A row has a newer version.
+            // A row was deleted above the snapshot.
             self.read_latest(false)?;
             let newest = Box::pin(self.existing(&keys, lock)).await;
             self.end_check();
@@ -81,6 +81,7 @@ impl Transaction {
 
     /// The keys that exist at read_ts. The guard finds a deletion in the uncertainty interval, so the read needs none.
     async fn existing(&mut self, keys: &[Key], lock: Option<LockOptions>) -> Result<Vec<Key>, Error> {
+        let lock = lock.map(|lock| lock.with_purpose(LockPurpose::Reference));
         let found = self.read_exactly(keys, lock).await?;
         Ok(keys.iter().zip(found).filter(|(_, value)| value.is_some()).map(|(key, _)| key.clone()).collect())
     }

@@ -138,7 +138,10 @@ impl<'a> GuardCheck<'a> {
         let range = self.core.id;
         let conflict = |at| Err(KvError::Conflict { key: key.clone(), at });
         let history = reader.history(key.as_bytes(), guard.since).map_err(|e| e.into_kv(range))?;
-        for version in history.versions.iter().filter(|it| it.ts <= self.upto && it.txn != self.txn) {
+        // A counter gets many versions while a transaction refers to its row.
+        let written =
+            if matches!(guard.kind, GuardKind::Present) { &history.deletions } else { &history.versions };
+        for version in written.iter().filter(|it| it.ts <= self.upto && it.txn != self.txn) {
             let at = ReadAt { own: Some(self.txn), ..ReadAt::up_to(version.ts, version.ts) };
             let value = reader.get_ref(key.as_bytes(), &at).map_err(|e| e.into_kv(range))?;
             if breaks(guard, key, value)? {

@@ -52,6 +52,8 @@ pub struct History {
     pub intent: Option<Intent>,
     /// The versions, newest first.
     pub versions: Vec<VersionMeta>,
+    /// The tombstones among them.
+    pub deletions: Vec<VersionMeta>,
 }
 
 /// What a validation has found.
@@ -224,6 +226,19 @@ impl Reader {
         Ok(Some(Version { meta, value }))
     }
 
+    /// Whether the newest version of a key has a value, and no intent would delete it.
+    pub fn keeps_value(&mut self, key: &[u8]) -> Result<bool> {
+        let walk = self.point()?;
+        let mut in_key = walk.seek_key(key)?;
+        if in_key && walk.suffix()? == Suffix::Intent {
+            if walk.intent()?.value.is_none() {
+                return Ok(false);
+            }
+            in_key = walk.next_in_key()?;
+        }
+        Ok(in_key && decode_version(walk.value())?.1.is_some())
+    }
+
     /// The intent on a key.
     pub fn intent(&self, key: &[u8]) -> Result<Option<Intent>> {
         let stored = self.snapshot.get(Space::Mvcc, &intent_key(key))?;
@@ -245,6 +260,9 @@ impl Reader {
                 break;
             }
             history.versions.push(meta);
+            if decode_version(walk.value())?.1.is_none() {
+                history.deletions.push(meta);
+            }
             in_key = walk.next_in_key()?;
         }
         Ok(history)
