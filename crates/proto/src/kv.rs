@@ -9,6 +9,7 @@ use datum::{Batch, Program, RowUpdate};
 use hybrid_clock::ClockId;
 use serde::{Deserialize, Serialize};
 
+use crate::deferred::DeferredCommitRequest;
 use crate::export::{ExportRequest, ExportResponse};
 use crate::guard::Guard;
 use crate::locks::{AnnounceRequest, LockOptions, UnlockNumbersRequest};
@@ -62,6 +63,8 @@ pub enum Request {
     LockFree(LockFreeRequest),
     /// A page of the versions that were committed between two timestamps. Since cluster version 6.
     Export(ExportRequest),
+    /// A commit that updates rows at their newest versions. Since cluster version 6.
+    DeferredCommit(Box<DeferredCommitRequest>),
 }
 
 /// Options of a read.
@@ -427,7 +430,7 @@ pub enum Response {
         /// Whether another transaction holds or waits for a lock on one of these keys.
         wanted: bool,
     },
-    /// For [`Request::Commit`].
+    /// For [`Request::Commit`] and [`Request::DeferredCommit`].
     Committed(Timestamp),
     /// For [`Request::Update`].
     Updated(UpdateResponse),
@@ -552,6 +555,7 @@ impl Request {
         match self {
             Request::Validate(request) => Some(&mut request.guards),
             Request::Commit(request) => Some(&mut request.reads.guards),
+            Request::DeferredCommit(request) => Some(&mut request.commit.reads.guards),
             Request::Prepare(request) => Some(&mut request.reads.guards),
             _ => None,
         }
@@ -576,6 +580,7 @@ impl Request {
             Request::Lock(r) => r.keys.first(),
             Request::Unlock(r) => r.keys.first(),
             Request::Commit(r) => r.writes.first().map(|w| &w.key),
+            Request::DeferredCommit(r) => r.commit.writes.first().map(|w| &w.key),
             Request::Update(r) => Some(&r.key),
             Request::Prepare(r) => r.writes.first().map(|w| &w.key),
             Request::Record(r) => Some(&r.anchor),

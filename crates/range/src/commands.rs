@@ -7,6 +7,7 @@
 pub(crate) mod claim;
 pub(crate) mod clear_span;
 pub(crate) mod commit;
+pub(crate) mod deferred_commit;
 pub(crate) mod evaluation;
 pub(crate) mod export;
 pub(crate) mod gc;
@@ -101,6 +102,9 @@ pub(crate) trait Write: Send + Sync {
         None
     }
 
+    /// Called once its effect has a place in the chain, so that later evaluations see it.
+    fn when_proposed(&self, _core: &Core) {}
+
     /// Reads, and puts its writes into the batch of `eval`.
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError>;
 }
@@ -144,6 +148,8 @@ pub(crate) enum WaitPolicy {
     Wait,
     /// Only younger transactions, and at most [`YOUNGER_WAIT_MAX`]: the transaction of the command holds intents.
     YoungerOnly,
+    /// All of them, and at most [`YOUNGER_WAIT_MAX`]: the transaction holds intents, and its row is wanted by many.
+    Bounded,
     /// All of them, for a short time only ([`BRIEF_WAIT_MAX`]). Then the sender takes the lock itself,
     /// which is a wait that can be cancelled.
     Briefly,
@@ -223,6 +229,9 @@ impl Core {
             .await;
             let step = self.evaluate(command, latches, passes, &promises)?;
             permit.take_if(|_| !planted::on(Bug::PermitHeldWhileWaiting));
+            if matches!(step, Step::Proposed { .. }) {
+                command.when_proposed(self);
+            }
             match step {
                 // Another transaction has locked a key while this command waited for its latches. No command waits
                 // for a lock with a latch held.
@@ -387,7 +396,9 @@ impl Core {
         }
         temporary.txn = wanted.txn.id;
         let at_most = match wanted.policy {
-            WaitPolicy::YoungerOnly => YOUNGER_WAIT_MAX.min(self.settings.lock_wait_max),
+            WaitPolicy::YoungerOnly | WaitPolicy::Bounded => {
+                YOUNGER_WAIT_MAX.min(self.settings.lock_wait_max)
+            }
             _ => self.settings.lock_wait_max,
         };
         let deadline = Instant::now() + at_most;
@@ -400,7 +411,7 @@ impl Core {
                         return Err(KvError::LockNotAvailable { key, holder: holder.id });
                     }
                 }
-                WaitPolicy::Wait | WaitPolicy::YoungerOnly => {
+                WaitPolicy::Wait | WaitPolicy::YoungerOnly | WaitPolicy::Bounded => {
                     let wait = LockWait::Wait(deadline.saturating_duration_since(Instant::now()));
                     self.locks.acquire(&key, wanted.txn, strength, wait).await?;
                     temporary.keys.push(key);

@@ -204,6 +204,9 @@ impl Leaseholder {
             }
             Request::Announce(request) => Box::pin(commands::claim::announce(core, request)),
             Request::Commit(request) => Box::pin(async move { core.write(&request).await }),
+            Request::DeferredCommit(request) => {
+                Box::pin(async move { commands::deferred_commit::execute(core, &request).await })
+            }
             Request::Update(request) => Box::pin(async move { core.write(&request).await }),
             Request::Prepare(request) => Box::pin(async move { core.write(&request).await }),
             Request::Record(request) => Box::pin(commands::record::execute(core, request)),

@@ -79,4 +79,6 @@ base::planted_bugs! {
     ExportChecksGcAtEnd,
     /// B4: after a merge, the changed keys of the left range count for both.
     ChangedKeysSurviveMerge,
+    /// G4: a deferred update is applied without its filter and its checks.
+    DeltaSkipsCheck,
 }

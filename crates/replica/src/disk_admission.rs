@@ -91,7 +91,11 @@ impl Need {
             Request::Record(_) => Need::Upkeep,
             Request::Resolve(r) => Need::of_resolution(r),
             Request::ResolveAll(all) => all.iter().map(Need::of_resolution).max().unwrap_or(Need::Nothing),
-            Request::Commit(_) | Request::Update(_) | Request::Prepare(_) | Request::Split(_) => Need::Much,
+            Request::Commit(_)
+            | Request::DeferredCommit(_)
+            | Request::Update(_)
+            | Request::Prepare(_)
+            | Request::Split(_) => Need::Much,
         }
     }
 }

@@ -96,7 +96,9 @@ impl LoadRecorder {
     pub fn record(&self, request: &Request, gateway: NodeId, metrics: &Metrics) {
         let is_write = match request {
             Request::Get(_) | Request::Scan(_) => false,
-            Request::Commit(_) | Request::Update(_) | Request::Prepare(_) => true,
+            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) | Request::Prepare(_) => {
+                true
+            }
             _ => return,
         };
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
@@ -166,6 +168,9 @@ fn extent(request: &Request) -> Option<(&Key, &Key)> {
         Request::Get(request) => Some((request.keys.iter().min()?, request.keys.iter().max()?)),
         Request::Scan(request) => Some((&request.span.start, &request.span.end)),
         Request::Commit(request) => Some((&request.writes.first()?.key, &request.writes.last()?.key)),
+        Request::DeferredCommit(request) => {
+            Some((&request.commit.writes.first()?.key, &request.commit.writes.last()?.key))
+        }
         Request::Prepare(request) => Some((&request.writes.first()?.key, &request.writes.last()?.key)),
         Request::Update(request) => Some((&request.key, &request.key)),
         _ => None,

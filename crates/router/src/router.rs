@@ -122,6 +122,7 @@ impl Router {
                 answer
             }
             whole @ (Request::Commit(_)
+            | Request::DeferredCommit(_)
             | Request::Update(_)
             | Request::Prepare(_)
             | Request::Record(_)
@@ -598,7 +599,9 @@ impl KvSender for Router {
     fn send(&self, request: Request) -> BoxFuture<'_, Answer> {
         match &request {
             Request::Get(GetRequest { keys, .. }) if keys.len() == 1 => Box::pin(self.get_one(request)),
-            Request::Commit(_) | Request::Update(_) | Request::Prepare(_) => Box::pin(self.whole(request)),
+            Request::Commit(_) | Request::DeferredCommit(_) | Request::Update(_) | Request::Prepare(_) => {
+                Box::pin(self.whole(request))
+            }
             _ => Box::pin(self.route(request)),
         }
     }
@@ -658,6 +661,7 @@ fn lies_within(request: &Request, range: &RangeDescriptor) -> bool {
     }
     let (writes, reads) = match request {
         Request::Commit(r) => (r.writes.as_slice(), r.reads.spans.as_slice()),
+        Request::DeferredCommit(r) => (r.commit.writes.as_slice(), r.commit.reads.spans.as_slice()),
         Request::Prepare(r) => (r.writes.as_slice(), r.reads.spans.as_slice()),
         Request::Update(r) => (&[][..], r.reads.spans.as_slice()),
         _ => (&[][..], &[][..]),

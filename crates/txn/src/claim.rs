@@ -60,6 +60,9 @@ impl Transaction {
         }
         self.check_lockable()?;
         let upto = self.buffer.read_sequence(OwnWrites::All);
+        if !self.deferred.is_empty() {
+            self.settle_keys(keys, upto).await?;
+        }
         let (known, known_at) = std::mem::take(&mut self.locks.claims.last);
         // The snapshot can move only while they are in the read set. In a check they have their guards.
         let known = if self.read_ts() == Some(known_at) || self.is_checking() { known } else { Vec::new() };

@@ -28,6 +28,8 @@ pub(crate) struct Guards {
     present: HashMap<Key, usize>,
     /// The guards beyond [`EXACT_MAX`]: these spans are unchanged since the oldest of them.
     coarse: Option<(Timestamp, ReadSet)>,
+    /// See [`Transaction::guard_for_good`].
+    lasting: Vec<Guard>,
     /// When the spans of [`Transaction::add_read_with`] were read, in their order.
     pub leased_since: Vec<Timestamp>,
     /// The spans of guards with a filter in which the search has passed many rows.
@@ -45,7 +47,7 @@ pub struct GuardMark(usize);
 impl Guards {
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.exact.is_empty() && self.coarse.is_none()
+        self.exact.is_empty() && self.coarse.is_none() && self.lasting.is_empty()
     }
 
     /// Adds a span to [`Guards::long`].
@@ -57,6 +59,7 @@ impl Guards {
 
     fn all(&self) -> Vec<Guard> {
         let mut all: Vec<Guard> = self.exact.iter().map(|(_, guard)| guard.clone()).collect();
+        all.extend_from_slice(&self.lasting);
         if let Some((since, spans)) = &self.coarse {
             all.extend(spans.spans().map(|span| unchanged(span, *since)));
         }
@@ -115,6 +118,18 @@ impl Transaction {
         guards.exact.push((self.buffer.read_sequence(OwnWrites::All), guard));
     }
 
+    /// Guards a row that is unchanged since then. Earlier writes depend on that, so no rollback drops the guard.
+    pub(crate) fn guard_for_good(&mut self, key: Key, since: Timestamp) {
+        let guard = unchanged(Span::point(key), since);
+        match &mut self.guards.sealed {
+            Some(sealed) => {
+                self.reads.add(guard.span.clone());
+                sealed.push(guard);
+            }
+            None => self.guards.lasting.push(guard),
+        }
+    }
+
     /// Guards a lock that has just been granted (RC4). The answer has moved the clock above the grant.
     pub(crate) fn guard_lock(&mut self, key: &Key) {
         self.guards.locks += 1;
@@ -160,7 +175,7 @@ impl Transaction {
 
     /// The commit begins. From now on the read set only says where the guards lie.
     pub(crate) fn seal_guards(&mut self) -> Result<(), Error> {
-        if !self.is_read_committed() && self.guards.is_empty() {
+        if self.guards.sealed.is_some() || !self.is_read_committed() && self.guards.is_empty() {
             return Ok(());
         }
         let mut all = Vec::new();

@@ -20,6 +20,7 @@ mod claim;
 mod clock_wait;
 pub mod commit;
 mod coordinator;
+mod deferred;
 mod error;
 mod export;
 mod guards;

@@ -18,6 +18,8 @@ pub(crate) struct Metrics {
     pub promises: Counter,
     pub recovered_committed: Counter,
     pub recovered_aborted: Counter,
+    pub deferred_updates: Counter,
+    pub deferred_locks: Counter,
     pub spills: Counter,
     pub cleanups_dropped: Counter,
     pub waits_by_round: Counter,
@@ -73,6 +75,16 @@ impl Metrics {
             ),
             recovered_committed: recovered("committed"),
             recovered_aborted: recovered("aborted"),
+            deferred_updates: registry.counter(
+                "txn_deferred_update_total",
+                &[],
+                "Updates of counters that were left to the commit, without a lock.",
+            ),
+            deferred_locks: registry.counter(
+                "txn_deferred_lock_total",
+                &[],
+                "Rows with deferred updates that were locked and read after all.",
+            ),
             spills: registry.counter("txn_spill_total", &[], "Write buffers written to a temporary file."),
             cleanups_dropped: registry.counter(
                 "txn_cleanup_dropped_total",

@@ -21,6 +21,8 @@ base::planted_bugs! {
     SavepointForgetsReads,
     /// Against T5: a transaction uses the id of an earlier one.
     ReuseTxnId,
+    /// Against G5: a read returns the provisional value of a row with deferred updates.
+    DeltaReadUnlocked,
     /// Against K1: a claimed key does not go into the read set.
     ClaimNotRead,
     /// Against T3: intents are resolved before the record says COMMITTED.

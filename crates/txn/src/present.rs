@@ -24,7 +24,10 @@ impl Transaction {
         let mut stored = Vec::with_capacity(keys.len());
         if !self.fixed && !self.stays && self.coordinator.settings.version.is_active(Version::RELEASE_0_3) {
             for key in keys {
-                if self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?.is_none() {
+                // A deferred update keeps the stored row, so this is no read of its value (G5).
+                if self.deferred.contains(key)
+                    || self.buffer.get(key, self.buffer.read_sequence(OwnWrites::All))?.is_none()
+                {
                     stored.push(key.clone());
                 }
             }

@@ -62,6 +62,9 @@ impl Transaction {
     /// As [`Transaction::get`].
     pub async fn get_with(&mut self, keys: &[Key], options: GetOptions) -> Result<Vec<Option<Bytes>>, Error> {
         let upto = self.buffer.read_sequence(options.own_writes);
+        if !self.deferred.is_empty() {
+            self.settle_keys(keys, upto).await?;
+        }
         let mut values: Vec<Option<Bytes>> = vec![None; keys.len()];
         let mut own = vec![false; keys.len()];
         let mut ask: Vec<usize> = Vec::with_capacity(keys.len());
@@ -106,7 +109,7 @@ impl Transaction {
     }
 
     /// Locks rows and reads their newest versions. The value is `None` for keys without a row.
-    async fn get_locked(
+    pub(crate) async fn get_locked(
         &mut self,
         keys: &[Key],
         mut ask: Vec<usize>,

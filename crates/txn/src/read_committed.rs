@@ -329,6 +329,7 @@ impl Transaction {
     pub fn restart_statement(&mut self, point: &RestartPoint) -> Result<(), Error> {
         self.end_check();
         self.buffer.rollback_to(point.savepoint);
+        self.undo_deferred(point.savepoint);
         self.buffer.resume_statement(point.sees);
         self.forget_guards_since(point.savepoint);
         self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);

@@ -128,6 +128,9 @@ impl ScanStream {
     /// As [`Transaction::get`].
     pub async fn next_page(&mut self, txn: &mut Transaction) -> Result<Option<Page>, Error> {
         let Some(span) = self.left.clone() else { return Ok(None) };
+        if !txn.deferred.is_empty() {
+            txn.settle_span(&span, self.upto).await?;
+        }
         let own = txn.buffer.touches(&span);
         let program = if own { None } else { self.options.program.clone() };
         let byte_limit = match self.options.byte_limit {

@@ -13,6 +13,7 @@ use crate::buffer::{OwnWrites, Savepoint, WriteBuffer};
 use crate::claim::Claims;
 use crate::commit::shell;
 use crate::coordinator::Coordinator;
+use crate::deferred::Deferred;
 use crate::error::Error;
 use crate::guards::Guards;
 use crate::leased::{CommitLease, LeasedKey};
@@ -77,6 +78,7 @@ pub struct Transaction {
     pub(crate) stays: bool,
     pub(crate) read_only: bool,
     pub(crate) buffer: WriteBuffer,
+    pub(crate) deferred: Deferred,
     pub(crate) reads: ReadSet,
     /// Spans that were read and that change only together with this key.
     leased: Option<(Arc<LeasedKey>, Vec<Span>)>,
@@ -123,6 +125,7 @@ impl Transaction {
             mode: ReadMode::default(),
             statements: None,
             guards: Guards::default(),
+            deferred: Deferred::default(),
             is_counted: false,
             locks: Locks::default(),
             paused_at: None,
@@ -227,6 +230,7 @@ impl Transaction {
     /// If memory and temporary files are exhausted, or the transaction is read-only.
     pub fn put(&mut self, key: Key, value: Bytes) -> Result<(), Error> {
         self.check_writable()?;
+        self.overwrite_deferred(&key);
         self.buffer.put(key, Some(value))
     }
 
@@ -236,6 +240,7 @@ impl Transaction {
     /// As [`Transaction::put`].
     pub fn delete(&mut self, key: Key) -> Result<(), Error> {
         self.check_writable()?;
+        self.overwrite_deferred(&key);
         self.buffer.put(key, None)
     }
 
@@ -260,6 +265,7 @@ impl Transaction {
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.end_check();
         self.buffer.rollback_to(savepoint);
+        self.undo_deferred(savepoint);
         self.forget_guards_since(savepoint);
         if planted::on(Bug::SavepointForgetsReads) {
             self.reads = ReadSet::new(self.coordinator.settings.read_set_spans_max);
@@ -338,7 +344,7 @@ impl Transaction {
     /// Whether COMMIT would write something. After a rollback to a savepoint it may return true although nothing is
     /// left.
     pub fn has_writes(&self) -> bool {
-        !self.buffer.is_empty()
+        !self.buffer.is_empty() || !self.deferred.is_empty()
     }
 
     /// Whether it may have written a key in the span.
@@ -357,11 +363,14 @@ impl Transaction {
     /// `Conflict`: nothing was written, run the transaction again. `Unknown`: the outcome cannot be known. After any
     /// other error nothing was written.
     pub async fn commit(mut self) -> Result<Committed, Error> {
-        if self.buffer.is_empty() {
+        if !self.has_writes() {
             self.commit_read_only();
             return Ok(Committed { commit_ts: None });
         }
         self.end_check();
+        if !self.deferred.is_empty() {
+            self.settle_undone().await?;
+        }
         self.seal_guards()?;
         shell::commit(self).await
     }

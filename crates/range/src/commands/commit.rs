@@ -2,7 +2,7 @@
 //! writes committed versions: no intents, no record.
 
 use admission::Cost;
-use base::{Span, TxnId};
+use base::{Span, Timestamp, TxnId};
 use proto::{CommitRequest, KvError, Response};
 use storage::mvcc::write;
 
@@ -49,37 +49,43 @@ impl Write for CommitRequest {
     }
 
     fn evaluate(&self, eval: &mut Evaluation<'_>) -> Result<Response, KvError> {
-        let txn = self.txn.id;
-        let Some(first) = self.writes.first() else {
-            return Err(KvError::Corrupt("a commit without writes".into()));
-        };
-        eval.core.update_clock(self.min_ts)?;
-        let look = eval.first_look(&first.key, &self.txn, self.start_ts, None)?;
-        eval.check_deadline(self.deadline)?;
-        eval.check_deadline_length(self.deadline)?;
-        let first = match look {
-            FirstLook::New { newest_ts, intent } => (newest_ts, intent),
-            FirstLook::Prepared(at) => return Err(KvError::Conflict { key: first.key.clone(), at }),
-        };
-        let keys = self.writes.iter().map(|write| &write.key);
-        let commit_ts = eval.write_ts(keys, first, txn, self.min_ts)?;
-        if self.exact && commit_ts != self.min_ts {
-            return Err(KvError::Conflict { key: self.writes[0].key.clone(), at: commit_ts.prev() });
-        }
-        if commit_ts > self.max_ts {
-            return Err(KvError::DeadlinePassed { deadline: self.max_ts });
-        }
-        eval.validate(txn, &self.reads, commit_ts)?;
+        let commit_ts = admit(self, eval)?;
         for change in &self.writes {
             write::put_version(
                 &mut eval.batch,
                 change.key.as_bytes(),
                 commit_ts,
-                txn,
+                self.txn.id,
                 change.value.as_deref(),
             );
         }
         eval.raise_bound(commit_ts)?;
         Ok(Response::Committed(commit_ts))
     }
+}
+
+/// All checks of a commit (T9, T1, T2). Returns the timestamp at which it may write.
+pub(super) fn admit(request: &CommitRequest, eval: &mut Evaluation<'_>) -> Result<Timestamp, KvError> {
+    let txn = request.txn.id;
+    let Some(first) = request.writes.first() else {
+        return Err(KvError::Corrupt("a commit without writes".into()));
+    };
+    eval.core.update_clock(request.min_ts)?;
+    let look = eval.first_look(&first.key, &request.txn, request.start_ts, None)?;
+    eval.check_deadline(request.deadline)?;
+    eval.check_deadline_length(request.deadline)?;
+    let first = match look {
+        FirstLook::New { newest_ts, intent } => (newest_ts, intent),
+        FirstLook::Prepared(at) => return Err(KvError::Conflict { key: first.key.clone(), at }),
+    };
+    let keys = request.writes.iter().map(|write| &write.key);
+    let commit_ts = eval.write_ts(keys, first, txn, request.min_ts)?;
+    if request.exact && commit_ts != request.min_ts {
+        return Err(KvError::Conflict { key: request.writes[0].key.clone(), at: commit_ts.prev() });
+    }
+    if commit_ts > request.max_ts {
+        return Err(KvError::DeadlinePassed { deadline: request.max_ts });
+    }
+    eval.validate(txn, &request.reads, commit_ts)?;
+    Ok(commit_ts)
 }

@@ -67,7 +67,7 @@ fn name(request: &Request) -> &'static str {
         Request::Lock(_) => "Lock",
         Request::Unlock(_) | Request::UnlockNumbers(_) => "Unlock",
         Request::Announce(_) => "Announce",
-        Request::Commit(_) => "Commit",
+        Request::Commit(_) | Request::DeferredCommit(_) => "Commit",
         Request::Update(_) => "Update",
         Request::Prepare(_) => "Prepare",
         Request::Record(_) => "Record",

@@ -35,7 +35,14 @@ fn calls_of_version_4_keep_their_bytes() {
 
     // These enums are parts of calls and answers that nodes of version 4 receive. A later variant is listed here once
     // its sender checks the cluster version.
-    recorded.has_variants::<proto::Request>(&["Merge", "UnlockNumbers", "Announce", "LockFree", "Export"]);
+    recorded.has_variants::<proto::Request>(&[
+        "Merge",
+        "UnlockNumbers",
+        "Announce",
+        "LockFree",
+        "Export",
+        "DeferredCommit",
+    ]);
     recorded.has_variants::<Response>(&[
         "Frozen",
         "Merged",

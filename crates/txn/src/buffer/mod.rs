@@ -257,6 +257,27 @@ impl WriteBuffer {
         if self.bytes > self.reservation.bytes() { self.make_room() } else { Ok(()) }
     }
 
+    /// Replaces all versions of a key that are not void by these, the oldest first. They have the same numbers, so they
+    /// hide those in temporary files.
+    ///
+    /// # Errors
+    /// As [`WriteBuffer::put`].
+    pub(crate) fn rewrite(&mut self, key: Key, mut versions: Vec<Version>) -> Result<(), Error> {
+        let added: u64 = versions.iter().map(version_bytes).sum();
+        let Some(top) = versions.pop() else { return Ok(()) };
+        versions.reverse();
+        let key_bytes = key.as_bytes().len() as u64;
+        match self.map.try_insert(key, Slot { top, older: versions }) {
+            None => self.bytes += key_bytes + KEY_BYTES + added,
+            Some((slot, new)) => {
+                let old = std::mem::replace(slot, new);
+                let freed: u64 = std::iter::once(&old.top).chain(&old.older).map(version_bytes).sum();
+                self.bytes = (self.bytes + added).saturating_sub(freed);
+            }
+        }
+        if self.bytes > self.reservation.bytes() { self.make_room() } else { Ok(()) }
+    }
+
     /// The write of this key that a reader at `upto` sees: `None` if there is none, `Some(None)` for a deletion.
     ///
     /// # Errors

@@ -1,5 +1,7 @@
 //! [`Machine`]: one commit, without I/O. See the [module](super) for the picture.
 
+mod anchored;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -144,8 +146,10 @@ impl AtMostOnce {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     New,
-    /// Validating reads elsewhere at c. Nothing else was sent.
+    /// Validating reads elsewhere at c. Nothing else was sent, unless the commit is anchored.
     Validating,
+    /// Locking the rows with deferred updates.
+    Locking,
     /// Sending the one-range command.
     Committing,
     /// Writing the open STAGING record.
@@ -237,7 +241,7 @@ impl Machine {
 
     /// The key whose range holds the record.
     pub fn anchor(&self) -> &Key {
-        &self.plan.parts[0].first
+        &self.plan.parts[self.anchored_part().unwrap_or(0)].first
     }
 
     /// The plan.
@@ -286,7 +290,8 @@ impl Machine {
                 self.send(Sent::Validate, Command::Validate { all: false, at: self.commit_ts });
             }
             Form::OneRange => self.send_commit(false),
-            Form::Staged => self.start_preparing(),
+            Form::Anchored { .. } if self.plan.parts.len() == 1 => self.approach_anchor(),
+            Form::Staged | Form::Anchored { .. } => self.start_preparing(),
             Form::Open => {
                 self.state = State::Opening;
                 let new = self.staging(self.stage, self.commit_ts);
@@ -311,6 +316,7 @@ impl Machine {
             (Sent::Commit, _) => self.on_committed(answer),
             (Sent::Prepare(part), _) => self.on_prepared(part, answer),
             (Sent::Record, _) => self.on_recorded(answer),
+            (Sent::Lock, _) => self.on_locked(answer),
         }
     }
 
@@ -326,7 +332,8 @@ impl Machine {
                     base::sometimes!("a commit became an open one after a long validation");
                     self.finish(Outcome::Replan(Replan::Open { fresh_id: false }));
                 }
-                (Form::OneRange, _) => self.send_commit(true),
+                (Form::OneRange, _) | (Form::Anchored { .. }, State::Validating) => self.send_commit(true),
+                (Form::Anchored { .. }, _) => self.approach_anchor(),
                 (Form::Staged, State::Validating) => self.start_preparing(),
                 (Form::Staged, _) => self.restage(),
                 (Form::Open, _) => self.fix(),
@@ -345,7 +352,7 @@ impl Machine {
     /// Whether a write at this timestamp has followed the last statement, and this commit has written nothing yet.
     fn may_precede(&self, write: Timestamp) -> bool {
         let is_unwritten = self.next_part == 0 && self.plan.form != Form::Open;
-        is_unwritten && self.setup.paused_at.is_some_and(|at| at < write)
+        is_unwritten && write != Timestamp::MAX && self.setup.paused_at.is_some_and(|at| at < write)
     }
 
     fn begin_earlier(&mut self, key: Key) {
@@ -363,8 +370,13 @@ impl Machine {
     fn on_committed(&mut self, answer: Result<Response, KvError>) {
         let error = match answer {
             Ok(Response::Committed(at)) | Err(KvError::AlreadyCommitted(at)) => {
+                if self.has_intents() {
+                    self.clean_up(Decision::Committed(at));
+                }
                 return self.finish(Outcome::Committed(at));
             }
+            // A recovery has decided an anchored commit. No send can change that.
+            Err(KvError::RecordMismatch(found @ Some(_))) => return self.on_record(found),
             Ok(_) => KvError::Unknown("unexpected response to a commit".into()),
             Err(error) => error,
         };
@@ -375,14 +387,18 @@ impl Machine {
             (Judgement::Unknown, error) => self.finish_unknown(why_unknown(&error)),
             (Judgement::Final, KvError::Intents(intents)) => self.push(Sent::Commit, intents),
             (Judgement::Final, KvError::RangeChanged { .. }) => {
-                self.finish(Outcome::Replan(Replan::Ranges { fresh_id: false }));
+                self.replan(|fresh_id| Replan::Ranges { fresh_id });
+            }
+            // Its intents go for a moment, since the holder of the lock may be waiting for them.
+            (Judgement::Final, KvError::LockNotAvailable { .. }) if self.has_intents() => {
+                self.replan(|fresh_id| Replan::Ranges { fresh_id });
             }
             // The commit took longer than the read lease that it depends on.
             (Judgement::Final, KvError::DeadlinePassed { .. }) if self.now <= self.deadline => {
-                self.finish(Outcome::Replan(Replan::Ranges { fresh_id: false }));
+                self.replan(|fresh_id| Replan::Ranges { fresh_id });
             }
             (Judgement::Final, KvError::DeadlinePassed { .. }) => {
-                self.finish(Outcome::Replan(Replan::Open { fresh_id: false }));
+                self.replan(|fresh_id| Replan::Open { fresh_id });
             }
             // Only with a planted bug: an unknown answer is never final.
             (Judgement::Final, KvError::Unknown(_)) => self.fail(self.conflict(None, None)),
@@ -405,6 +421,9 @@ impl Machine {
         }
         if !exact || at == Timestamp::MAX {
             return self.fail(self.conflict(Some(key), None));
+        }
+        if self.anchored_part().is_some() {
+            return self.move_anchor(key, at);
         }
         self.moves += 1;
         self.commit_ts = to;
@@ -435,6 +454,11 @@ impl Machine {
                 return;
             }
             self.next_part += 1;
+            if self.anchored_part() == Some(part) {
+                // It needs no prepare.
+                self.prepared.0 += 1;
+                continue;
+            }
             let anchors = part == 0 && self.plan.form == Form::Staged;
             let stage = anchors.then(|| StageRecord {
                 stage: self.stage,
@@ -521,6 +545,7 @@ impl Machine {
         let moved = highest > self.commit_ts && !planted::on(Bug::IgnorePrepareTs);
         match self.plan.form {
             Form::OneRange => {}
+            Form::Anchored { .. } => self.on_others_prepared(highest),
             Form::Staged if planted::on(Bug::StageUnvalidated) && !self.plan.elsewhere.is_empty() => {
                 self.state = State::Refreshing;
                 self.send(Sent::Validate, Command::Validate { all: true, at: highest });
@@ -745,6 +770,20 @@ impl Machine {
         }
     }
 
+    /// Whether a prepare was sent.
+    fn has_intents(&self) -> bool {
+        self.next_part > 0
+    }
+
+    /// Ends this plan. If intents may exist, ABORTED is written first, and the next plan needs a fresh id.
+    fn replan(&mut self, how: fn(bool) -> Replan) {
+        if self.has_intents() {
+            self.abort(Outcome::Replan(how(true)));
+        } else {
+            self.finish(Outcome::Replan(how(false)));
+        }
+    }
+
     fn conflict(&self, key: Option<Key>, blocker: Option<base::TxnId>) -> Error {
         let key = key.unwrap_or_else(|| self.anchor().clone());
         Error::Conflict { key, read_ts: self.setup.read_ts, blocker }
@@ -777,9 +816,9 @@ impl Machine {
     }
 
     fn clean_up(&mut self, decision: Decision) {
-        let sent = &self.plan.parts[..self.next_part];
+        let sent: Vec<&Part> = self.parts_with_intents(self.next_part).collect();
         let (mut spans, mut joined_bytes) = (Vec::<(Piece, Vec<Span>)>::new(), u64::MAX);
-        for part in sent {
+        for part in &sent {
             let is_wide = self.plan.form == Form::Open && part.listed.is_empty();
             joined_bytes = joined_bytes.saturating_add(part.bytes);
             match spans.last_mut() {
@@ -856,7 +895,7 @@ impl Machine {
         const SPANS_MAX: usize = 256;
         let parts = &self.plan.parts;
         if parts.len() <= SPANS_MAX {
-            return parts.iter().flat_map(Part::spans).collect();
+            return self.parts_with_intents(parts.len()).flat_map(Part::spans).collect();
         }
         let together = parts.len().div_ceil(SPANS_MAX);
         let hull = |parts: &[super::Part]| {

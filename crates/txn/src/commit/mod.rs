@@ -9,11 +9,14 @@
 //!                        conflict: ABORTED ─► answer ─► resolve                                   (T11)
 //!  open (very large)   STAGING(open) ─► Prepare 1..n, a window at a time ─► Validate all at c' ─► COMMITTED ─► answer
 //!                        a reader was promised a c above c': Validate all again, at a later c'     (A6)
+//!  anchored (counters) Prepare all but the anchor's part ─► (Lock ─► Validate(elsewhere))? ─► Commit with COMMITTED
+//!                        ─► answer ─► resolve                                                     (G6)
 //! ```
 //!
 //! T9 in short: a commit command may be sent again unchanged, any number of times. A negative answer counts only when
 //! no earlier send can still be evaluated. Only then has the transaction failed.
 
+mod deferred;
 pub mod machine;
 mod prepares;
 pub(crate) mod promises;
@@ -40,6 +43,11 @@ pub enum Form {
     /// Intents of more prepares than the evidence can list, or of a transaction with very many reads. Only the
     /// coordinator can commit them.
     Open,
+    /// Intents for all parts but the one with the deferred updates. Its one command then commits them too.
+    Anchored {
+        /// The index of that part.
+        part: usize,
+    },
 }
 
 /// Where the writes and reads of a transaction lie.
@@ -94,6 +102,8 @@ pub enum Sent {
     Prepare(usize),
     /// A change of the record.
     Record,
+    /// The lock on the rows with deferred updates.
+    Lock,
 }
 
 /// A request to send.
@@ -133,6 +143,8 @@ pub enum Command {
         /// The new record.
         new: TxnRecord,
     },
+    /// Lock the rows with deferred updates.
+    Lock,
 }
 
 /// An input of the machine.
@@ -210,6 +222,11 @@ pub enum Replan {
     },
     /// The commit is late, or its reads take too long to validate. [`Form::Open`] has a later deadline.
     Open {
+        /// As above.
+        fresh_id: bool,
+    },
+    /// The rows with deferred updates are read so often that no exact timestamp is left. They need intents.
+    Settled {
         /// As above.
         fresh_id: bool,
     },

@@ -17,6 +17,7 @@ use proto::{
 };
 use tokio::sync::oneshot;
 
+use super::deferred;
 use super::machine::{Setup, number};
 use super::prepares::{Division, ReadAhead};
 use super::{Action, Command, Event, Form, Machine, Outcome, Part, Plan, PushFailure, Replan, Sent};
@@ -92,6 +93,7 @@ async fn run(mut txn: Transaction, answer: Answer) {
     // the versions of all transactions that were before it in the queue of a lock.
     let start_ts = txn.paused_at.map_or(last, |at| at.prev());
     for attempt in 0..PLANS_MAX {
+        txn.deferred.must_settle |= attempt >= deferred::PLANS_MAX;
         let admission = &coordinator.settings.admission;
         let planned = admission.paced(pin!(plan(&coordinator, &mut txn, attempt > 0, openly))).await;
         let (plan, lease) = match planned {
@@ -108,13 +110,17 @@ async fn run(mut txn: Transaction, answer: Answer) {
         else {
             return;
         };
-        if let Replan::Open { fresh_id: true } | Replan::Ranges { fresh_id: true } = replan {
+        if let Replan::Open { fresh_id: true }
+        | Replan::Ranges { fresh_id: true }
+        | Replan::Settled { fresh_id: true } = replan
+        {
             // Locks are held under the old id. Validation protects the rows instead.
             txn.release_locks();
             txn.txn = coordinator.fresh_ref(txn.txn.age);
         }
         match replan {
             Replan::Open { .. } => openly = true,
+            Replan::Settled { .. } => txn.deferred.must_settle = true,
             Replan::Ranges { .. } => tokio::time::sleep(coordinator.pause(attempt)).await,
             Replan::Earlier { conflict } => {
                 // No commit goes before a change of the catalog: DDL and barriers count from when they were acknowledged.
@@ -150,7 +156,8 @@ async fn drive(
 ) -> Option<Replan> {
     let settings = &coordinator.settings;
     let form = plan.form;
-    let piece = plan.parts.first().map(|part| part.piece);
+    let home = if let Form::Anchored { part } = form { part } else { 0 };
+    let piece = plan.parts.get(home).map(|part| part.piece);
     // A transaction that only writes has no snapshot.
     let read_ts = txn.read_ts().unwrap_or(txn.start_ts);
     let setup = Setup {
@@ -247,12 +254,14 @@ async fn drive(
                     let form = machine.plan().form;
                     match form {
                         Form::OneRange => metrics.one_range.inc(),
-                        Form::Staged => metrics.several_ranges.inc(),
+                        Form::Anchored { .. } if machine.plan().parts.len() == 1 => metrics.one_range.inc(),
+                        Form::Staged | Form::Anchored { .. } => metrics.several_ranges.inc(),
                         Form::Open => metrics.open.inc(),
                     }
                     match form {
                         // The command has released the locks in its own range.
                         Form::OneRange => txn.release_locks_after_commit(piece, None),
+                        Form::Anchored { .. } => txn.release_locks_after_commit(piece, Some(at)),
                         Form::Staged | Form::Open => txn.release_locks_after_commit(None, Some(at)),
                     }
                     settle();
@@ -312,10 +321,13 @@ fn send(
     Box::pin(async move {
         if tries > 0 {
             tokio::time::sleep(coordinator.pause(tries - 1)).await;
-            if let Some(lease) = lease
-                && let Request::Commit(CommitRequest { max_ts, .. })
-                | Request::Prepare(PrepareRequest { max_ts, .. }) = &mut request
-            {
+            let max_ts = match &mut request {
+                Request::Commit(CommitRequest { max_ts, .. })
+                | Request::Prepare(PrepareRequest { max_ts, .. }) => Some(max_ts),
+                Request::DeferredCommit(deferred) => Some(&mut deferred.commit.max_ts),
+                _ => None,
+            };
+            if let (Some(lease), Some(max_ts)) = (lease, max_ts) {
                 lease.extend().await;
                 *max_ts = lease.max_ts();
             }
@@ -397,18 +409,12 @@ fn request(
             Request::Validate(ValidateRequest { txn: txn_ref, spans, read_ts, commit_ts: at, guards })
         }
         Command::Commit { at, exact, deadline } => {
-            let (reads, writes) = part(0)?;
-            Request::Commit(CommitRequest {
-                txn: txn_ref,
-                start_ts,
-                reads,
-                writes,
-                min_ts: at,
-                exact,
-                max_ts,
-                deadline,
-            })
+            let (reads, writes) = part(machine.anchored_part().unwrap_or(0))?;
+            let commit =
+                CommitRequest { txn: txn_ref, start_ts, reads, writes, min_ts: at, exact, max_ts, deadline };
+            deferred::commit_request(txn, machine, commit)
         }
+        Command::Lock => deferred::lock_request(txn),
         Command::Prepare { part: i, at, stage, deadline } => {
             let (reads, writes) = part(i)?;
             Request::Prepare(PrepareRequest {
@@ -488,12 +494,17 @@ async fn plan(
     } else {
         Form::Open
     };
+    let carrier = match txn.deferred.is_empty() {
+        true => None,
+        false => Box::pin(deferred::carrier(txn, &parts, form)).await?,
+    };
     let mut elsewhere = Vec::new();
     if planted::on(Bug::ForgetReads) {
         return Ok(Some((Plan { form, parts, elsewhere, reads: false }, None)));
     }
     // A lease that has expired once may expire again, and an open commit takes longer than any lease.
-    let lease = txn.commit_lease(fresh || form == Form::Open)?.map(Arc::new);
+    // But deferred updates would need a lock without it.
+    let lease = txn.commit_lease(fresh && carrier.is_none() || form == Form::Open)?.map(Arc::new);
     if form != Form::Open
         && let Err(error) =
             place_reads(coordinator, &txn.reads, &txn.guards.long, &mut parts, &mut elsewhere, fresh).await
@@ -501,7 +512,11 @@ async fn plan(
         lease.iter().for_each(|lease| lease.settle());
         return Err(error);
     }
-    Ok(Some((Plan { form, parts, elsewhere, reads: !txn.reads.is_empty() }, lease)))
+    let mut plan = Plan { form, parts, elsewhere, reads: !txn.reads.is_empty() };
+    if let Some(part) = carrier {
+        Box::pin(deferred::anchor(txn, &mut plan, part)).await;
+    }
+    Ok(Some((plan, lease)))
 }
 
 #[derive(Default)]

@@ -303,3 +303,77 @@ fn on_a_completely_full_disk_an_outcome_is_unknown_at_once() {
     let actions = m.step(at(13), Event::Answer(Sent::Record, Err(KvError::DiskFull)));
     assert!(matches!(answer(&actions), Some(Outcome::Failed(Error::Unknown { .. }))), "T11: {actions:?}");
 }
+
+/// An anchored commit of two parts that has sent its prepare at 10.
+fn anchored(elsewhere: Vec<Span>) -> Machine {
+    let (setup, plan) = inputs(Form::Anchored { part: 1 }, 2, 0);
+    let mut machine = Machine::new(setup, Plan { elsewhere, reads: true, ..plan });
+    assert_eq!(sent(&machine.step(at(10), Event::Start)), [Sent::Prepare(0)]);
+    machine
+}
+
+fn prepared(m: &mut Machine, prepare_ts: u64) -> Vec<Action> {
+    m.step(at(11), Event::Answer(Sent::Prepare(0), Ok(Response::Prepared(at(prepare_ts)))))
+}
+
+#[test]
+fn an_anchored_commit_writes_its_counters_last_and_resolves_only_the_others() {
+    let mut m = anchored(Vec::new());
+    let command = Command::Commit { at: at(10), exact: false, deadline: at(110) };
+    assert_eq!(prepared(&mut m, 10), [Action::Send { sent: Sent::Commit, command, tries: 0 }]);
+    let spans = vec![Span::point(Key::from(vec![0]))];
+    assert_eq!(m.anchor(), &Key::from(vec![1]));
+    assert_eq!(m.commit_record(), Some(proto::CommitRecord { spans: spans.clone(), birth: at(10) }));
+    let actions = m.step(at(13), Event::Answer(Sent::Commit, Ok(Response::Committed(at(12)))));
+    let decision = proto::Decision::Committed(at(12));
+    let cleanup = Cleanup { txn: TxnId(1), decision, spans: vec![(Piece(0), spans)], bytes: 10 };
+    assert_eq!(actions, [Action::Answer(Outcome::Committed(at(12))), Action::Clean(cleanup), Action::Done]);
+}
+
+#[test]
+fn an_anchored_commit_validates_again_if_an_intent_has_moved() {
+    let mut m = anchored(Vec::new());
+    let command = Command::Validate { all: true, at: at(20) };
+    assert_eq!(prepared(&mut m, 20), [Action::Send { sent: Sent::Validate, command, tries: 0 }]);
+    let command = Command::Commit { at: at(20), exact: false, deadline: at(110) };
+    let actions = m.step(at(21), Event::Answer(Sent::Validate, Ok(Response::Done)));
+    assert_eq!(actions, [Action::Send { sent: Sent::Commit, command, tries: 0 }]);
+}
+
+#[test]
+fn a_refused_anchor_fails_only_when_no_send_can_commit_and_aborted_is_durable() {
+    let refused = || Err(KvError::Conflict { key: Key::from(vec![1]), at: Timestamp::MAX });
+    let mut m = anchored(Vec::new());
+    prepared(&mut m, 10);
+    let actions = m.step(at(12), Event::Answer(Sent::Commit, refused()));
+    assert_eq!((sent(&actions), answer(&actions)), (vec![Sent::Record], None), "T11");
+    let actions = m.step(at(13), Event::Answer(Sent::Record, Ok(Response::Done)));
+    assert!(matches!(answer(&actions), Some(Outcome::Failed(Error::Conflict { .. }))));
+
+    let mut m = anchored(Vec::new());
+    prepared(&mut m, 10);
+    m.step(at(12), Event::Answer(Sent::Commit, Err(KvError::Unknown("lost".into()))));
+    assert_eq!(sent(&m.step(at(13), Event::Answer(Sent::Commit, refused()))), [Sent::Commit], "T9");
+    let aborted = KvError::RecordMismatch(Some(TxnRecord::Aborted { birth: at(10) }));
+    let actions = m.step(at(14), Event::Answer(Sent::Commit, Err(aborted)));
+    assert!(matches!(answer(&actions), Some(Outcome::Failed(Error::Conflict { .. }))));
+}
+
+#[test]
+fn an_anchored_commit_with_other_reads_locks_and_moves_a_few_times() {
+    let mut m = anchored(vec![Span::all()]);
+    assert_eq!(sent(&prepared(&mut m, 10)), [Sent::Lock]);
+    let mut actions = m.step(at(20), Event::Answer(Sent::Lock, Ok(Response::Done)));
+    for now in 20..25 {
+        let command = Command::Validate { all: false, at: at(now) };
+        assert_eq!(actions, [Action::Send { sent: Sent::Validate, command, tries: 0 }]);
+        let command = Command::Commit { at: at(now), exact: true, deadline: at(110) };
+        let validated = m.step(at(now), Event::Answer(Sent::Validate, Ok(Response::Done)));
+        assert_eq!(validated, [Action::Send { sent: Sent::Commit, command, tries: 0 }]);
+        let read = KvError::Conflict { key: Key::from(vec![1]), at: at(now) };
+        actions = m.step(at(now + 1), Event::Answer(Sent::Commit, Err(read)));
+    }
+    assert_eq!(sent(&actions), [Sent::Record]);
+    let actions = m.step(at(30), Event::Answer(Sent::Record, Ok(Response::Done)));
+    assert_eq!(answer(&actions), Some(&Outcome::Replan(Replan::Settled { fresh_id: true })));
+}
