@@ -57,6 +57,7 @@ fn describe(table: &SystemTable) -> TableDescriptor {
         missing: Datum::Null,
         hidden: false,
         owned_sequence: None,
+        commutative: false,
     });
     TableDescriptor {
         id: DescriptorId(table.oid),

@@ -24,6 +24,7 @@ pub fn table() -> TableDescriptor {
             missing: Datum::text("é"),
             hidden: false,
             owned_sequence: Some(DescriptorId(7)),
+            commutative: false,
         }],
         next_column_id: 2,
         indexes: vec![IndexDescriptor {

@@ -9,6 +9,7 @@ use sql::plan::{Plan, Query};
 use sql::statement::{Explain, ExplainFormat};
 use sql::{Statement, StatementKind};
 
+use crate::dml::commutative::Way;
 use crate::operators::Profile;
 
 /// A plan for the slow-statement log. It has no constants if its statement `is_secret`, or if the plan may contain a secret
@@ -26,7 +27,7 @@ pub(crate) fn for_log(query: &Query, is_secret: bool) -> String {
             statement: Statement::Nothing(""),
             kind: StatementKind::Select,
         };
-        render(&explain, query, None).unwrap_or_default()
+        render(&explain, query, None, None).unwrap_or_default()
     };
     let plan = (!is_secret).then(|| lines(true).join("\n"));
     plan.filter(|plan| !sql::is_sensitive(plan)).unwrap_or_else(|| {
@@ -43,6 +44,7 @@ pub(crate) fn render(
     explain: &Explain,
     query: &Query,
     measured: Option<(&HashMap<usize, Profile>, Duration, ReadCounts)>,
+    counters: Option<Way>,
 ) -> Result<Vec<String>> {
     let lookup = |plan: &Plan| {
         let profile = measured.as_ref()?.0.get(&crate::operators::node_id(plan))?;
@@ -54,5 +56,6 @@ pub(crate) fn render(
             reads: profile.reads,
         })
     };
-    sql::explain::render(query, explain, &lookup, measured.map(|(_, took, reads)| (took, reads)))
+    let whole = measured.map(|(_, took, reads)| (took, reads));
+    sql::explain::render_with(query, explain, &lookup, whole, counters.map(Way::shown))
 }

@@ -3,6 +3,7 @@
 //! All errors of the transaction layer become SQL errors here. A conflict is also kept, so that a retry can first wait
 //! for the other transaction.
 
+mod deferred;
 mod read_committed;
 
 use std::sync::Arc;
@@ -72,6 +73,10 @@ pub(crate) struct Txn {
     pub scan_locks: usize,
     /// It has read something that is not in the read set, so [`Txn::renew_if_unread`] does nothing.
     pub has_unlisted_reads: bool,
+    /// Increments of counters may be left to the commit, see [`Txn::defer_update`].
+    pub may_defer: bool,
+    /// How many were.
+    pub deferred_updates: u32,
 }
 
 impl Txn {
@@ -97,6 +102,8 @@ impl Txn {
             is_unlocking: false,
             scan_locks: 0,
             has_unlisted_reads: false,
+            may_defer: true,
+            deferred_updates: 0,
         }
     }
 

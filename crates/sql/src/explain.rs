@@ -71,7 +71,22 @@ pub fn render(
     actual: &dyn Fn(&Plan) -> Option<Actual>,
     whole: Option<(Duration, ReadCounts)>,
 ) -> Result<Vec<String>> {
-    let root = shape::query(query, explain.verbose);
+    render_with(query, explain, actual, whole, None)
+}
+
+/// [`render`] with one more property of the top node, which only the executor knows: its name and value.
+///
+/// # Errors
+/// None at present.
+pub fn render_with(
+    query: &Query,
+    explain: &Explain,
+    actual: &dyn Fn(&Plan) -> Option<Actual>,
+    whole: Option<(Duration, ReadCounts)>,
+    property: Option<(&'static str, String)>,
+) -> Result<Vec<String>> {
+    let mut root = shape::query(query, explain.verbose);
+    root.properties.extend(property.map(|(name, text)| (name, Value::Text(text))));
     let out = Output { explain, actual, analyzed: whole.is_some() };
     match explain.format {
         ExplainFormat::Text => {

@@ -142,6 +142,15 @@ fn class(ctx: &VirtualContext<'_>) -> Result<Batch> {
     Ok(rows.done())
 }
 
+/// `pg_attribute.attoptions`, from which pg_dump writes ALTER COLUMN … SET (…).
+fn column_options(snapshot: &catalog::Snapshot, table: catalog::DescriptorId, column: u32) -> Datum {
+    let mut columns = snapshot.table_by_id(table).into_iter().flat_map(|table| &table.columns);
+    match columns.any(|it| it.commutative && it.id == column) {
+        true => Datum::array(Type::Text, vec![text(format!("{}=true", catalog::COMMUTATIVE))]),
+        false => Datum::Null,
+    }
+}
+
 fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
     let mut rows = Rows::new(&PG_ATTRIBUTE);
     let mut push =
@@ -172,6 +181,7 @@ fn attribute(ctx: &VirtualContext<'_>) -> Result<Batch> {
                 ("attinhcount", Datum::Int4(parents)),
                 ("attcollation", Datum::Oid(ty.collation_oid())),
                 ("attacl", super::acl::of_column(&ctx.catalog.snapshot, id, number)),
+                ("attoptions", column_options(&ctx.catalog.snapshot, id, number)),
             ]);
         };
     let wanted = |id: catalog::DescriptorId| ctx.keys.admit_oid("attrelid", id.0);

@@ -127,6 +127,8 @@ pub struct ColumnDescriptor {
     pub hidden: bool,
     /// The sequence made for a serial or identity column. OWNED BY may have given it another owner since.
     pub owned_sequence: Option<DescriptorId>,
+    /// It has the option [`COMMUTATIVE`]: its increments may be left to the commit.
+    pub commutative: bool,
 }
 
 impl ColumnDescriptor {
@@ -142,6 +144,7 @@ impl ColumnDescriptor {
             missing: Datum::Null,
             hidden: true,
             owned_sequence: None,
+            commutative: false,
         }
     }
 
@@ -164,6 +167,9 @@ pub const ROWID: &str = "rowid";
 
 /// The storage parameter with the number of buckets of an index.
 pub const BUCKET_COUNT: &str = "bucket_count";
+
+/// The option of a column that is a counter.
+pub const COMMUTATIVE: &str = "commutative";
 
 /// The option of a view whose conditions must be checked before those of a query.
 pub const SECURITY_BARRIER: &str = "security_barrier";

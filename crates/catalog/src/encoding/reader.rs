@@ -223,6 +223,7 @@ impl<'a> Reader<'a> {
             missing: self.datum(ty.ty)?,
             hidden: self.flag()?,
             owned_sequence: self.option(|r| r.id())?,
+            commutative: false,
         })
     }
 

@@ -12,10 +12,12 @@ use super::reader::Reader;
 use super::table_sections::{EXCLUSION, INDEX_METHOD, MATERIALIZED};
 use super::writer::Writer;
 use crate::corrupt;
-use crate::descriptor::TableDescriptor;
+use crate::descriptor::{ColumnId, TableDescriptor};
 
 /// The options of row TTL, as names and values.
 const ROW_TTL: u8 = 50;
+/// The ids of the commutative columns.
+const COUNTERS: u8 = 55;
 
 impl Writer {
     /// Writes the sections that the table needs.
@@ -30,6 +32,11 @@ impl Writer {
             self.pairs(&table.ttl.options);
         }
         self.replica_identity(table.replica_identity);
+        let counters: Vec<ColumnId> = table.columns.iter().filter(|c| c.commutative).map(|c| c.id).collect();
+        if !counters.is_empty() {
+            self.byte(COUNTERS);
+            self.list(&counters, |w, id| w.uint(u64::from(*id)));
+        }
         Ok(())
     }
 }
@@ -48,9 +55,35 @@ impl Reader<'_> {
                 tag @ (NOT_VALID | DELETE_COLUMNS) => self.constraint_option(tag, &mut table)?,
                 ROW_TTL => table.ttl.options = self.pairs()?,
                 REPLICA_IDENTITY => table.replica_identity = self.replica_identity()?,
+                COUNTERS => {
+                    for id in self.list(|r| r.small())? {
+                        let column = table.columns.iter_mut().find(|column| column.id == id);
+                        column.ok_or_else(|| corrupt("descriptor has an unknown counter"))?.commutative =
+                            true;
+                    }
+                }
                 other => return Err(corrupt(format!("table descriptor has unknown section {other}"))),
             }
         }
         Ok(table)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::descriptor::Descriptor;
+    use crate::encoding::{decode, encode, unknown_to_second_release};
+    use crate::testing::table;
+
+    #[test]
+    fn a_counter_is_a_section_that_the_second_release_lacks() {
+        let mut table = table();
+        let plain = encode(&Descriptor::Table(table.clone().into())).unwrap();
+        table.columns[0].commutative = true;
+        let changed = Descriptor::Table(table.into());
+        let bytes = encode(&changed).unwrap();
+        assert_eq!(bytes, [&plain[..], &b"\x37\x01\x01"[..]].concat());
+        assert!(matches!(decode(&bytes).unwrap(), Descriptor::Table(table) if table.columns[0].commutative));
+        assert!(unknown_to_second_release(&changed).unwrap().is_some());
     }
 }

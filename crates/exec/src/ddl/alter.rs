@@ -44,6 +44,7 @@ impl Ddl<'_> {
             AlterAction::SetNotNull { name, not_null } => {
                 self.set_column_not_null(&old, name, *not_null).await
             }
+            AlterAction::SetCommutative { name, is_on } => self.set_commutative(&old, name, *is_on),
             AlterAction::SetType { name, ty, using } => {
                 self.set_column_type(&old, bound, name, *ty, using).await
             }

@@ -61,6 +61,7 @@ impl Ddl<'_> {
                 | A::SetType { .. }
                 | A::SetDefault { .. }
                 | A::SetNotNull { .. }
+                | A::SetCommutative { .. }
                 | A::DropExpression { .. }
                 | A::AddConstraint(_)
                 | A::DropConstraint { .. }

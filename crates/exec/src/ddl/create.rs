@@ -158,6 +158,7 @@ impl Ddl<'_> {
             missing: Datum::Null,
             hidden: false,
             owned_sequence,
+            commutative: spec.commutative,
         };
         table.next_column_id += 1;
         if let Some(comment) = &spec.comment {
@@ -557,6 +558,7 @@ impl Ddl<'_> {
                 missing: Datum::Null,
                 hidden: false,
                 owned_sequence: None,
+                commutative: false,
             });
         }
         table.next_column_id = table.columns.len() as ColumnId + 1;

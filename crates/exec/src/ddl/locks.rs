@@ -191,6 +191,7 @@ fn alter_mode(alter: &AlterTable) -> Mode {
     let mode = |action: &AlterAction| match action {
         AlterAction::SetOptions(_) if alter.table.kind != RelationKind::Table => AccessExclusive,
         AlterAction::SetOptions(_)
+        | AlterAction::SetCommutative { .. }
         | AlterAction::ValidateConstraint(_)
         | AlterAction::Inheritance(Attach(..) | AttachIndex { .. } | Detach { concurrently: true, .. })
         | AlterAction::Nothing => ShareUpdateExclusive,

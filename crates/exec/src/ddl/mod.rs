@@ -14,6 +14,7 @@ mod authorize;
 mod collations;
 mod column_names;
 mod comment;
+mod commutative;
 mod constraints;
 mod create;
 mod database;
@@ -254,6 +255,7 @@ impl Ddl<'_> {
         self.settle_collations(&mut table)?;
         inheritance::settle(&mut table)?;
         ttl::check_table(&table)?;
+        self.check_counters(&table)?;
         if table.indexes.iter().any(|index| index.buckets.is_some()) {
             self.node.require_version(Version::PLACEMENT, "USING HASH")?;
         }

@@ -116,7 +116,8 @@ impl Txn {
 
     /// Forgets the last conflict if a new snapshot settles it, and returns whether it does. A deadlock needs more.
     pub fn drop_conflict(&mut self) -> bool {
-        self.conflict.take_if(|conflict| matches!(conflict, txn::Error::Conflict { .. })).is_some()
+        !self.inner.has_refused_update()
+            && self.conflict.take_if(|conflict| matches!(conflict, txn::Error::Conflict { .. })).is_some()
     }
 
     pub fn restart_point(&mut self) -> RestartPoint {

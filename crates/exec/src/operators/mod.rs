@@ -149,7 +149,8 @@ pub(crate) fn build<'p>(plan: &'p Plan) -> BoxOperator<'p> {
             ))
         }
         PlanKind::Update { table, input, set, checks, returning } => {
-            Box::new(crate::dml::update::Update::new(table, input, set, checks, returning))
+            let ordinary = crate::dml::update::Update::new(table, input, set, checks, returning);
+            crate::dml::commutative::around(plan, Box::new(ordinary))
         }
         PlanKind::ByRow { write, plans } => Box::new(crate::dml::by_row::ByRow::new(write, plans)),
         PlanKind::Merge { table, input, steps, checks } => {

@@ -473,8 +473,18 @@ impl Mapper<'_> {
 
     /// The encoding of `missing` has no OID, like that of a row.
     fn column(&self, old: ColumnDescriptor, home: Home) -> ColumnDescriptor {
-        let ColumnDescriptor { id, name, ty, nullable, default, generated, missing, hidden, owned_sequence } =
-            old;
+        let ColumnDescriptor {
+            id,
+            name,
+            ty,
+            nullable,
+            default,
+            generated,
+            missing,
+            hidden,
+            owned_sequence,
+            commutative,
+        } = old;
         let generated = match generated {
             Generated::No => Generated::No,
             Generated::Identity { always, sequence } => {
@@ -484,7 +494,18 @@ impl Mapper<'_> {
         };
         let (ty, default) = (self.ids.column_type(ty), default.map(|text| self.expression(&text, home)));
         let owned_sequence = owned_sequence.and_then(|id| self.ids.get(id));
-        ColumnDescriptor { id, name, ty, nullable, default, generated, missing, hidden, owned_sequence }
+        ColumnDescriptor {
+            id,
+            name,
+            ty,
+            nullable,
+            default,
+            generated,
+            missing,
+            hidden,
+            owned_sequence,
+            commutative,
+        }
     }
 
     fn index(&self, old: IndexDescriptor, home: Home) -> IndexDescriptor {

@@ -331,6 +331,7 @@ impl Session {
                     tx.txn.forget_pause();
                 }
                 let past = tx.is_as_of.then(|| tx.txn.read_ts());
+                self.log.has_sent_counters |= tx.txn.deferred_updates > 0;
                 match tx.commit(&self.node).await {
                     Ok(commit_ts) => {
                         self.learn_from_commit(&seen, wrote);

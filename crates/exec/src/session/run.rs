@@ -529,6 +529,7 @@ impl Session {
             if let Some(tx) = &mut self.tx {
                 self.shared.set_txn(tx.txn.id());
                 tx.txn.follow(self.last.take());
+                tx.txn.may_defer = self.log.may_defer();
                 tx.txn.set_read_committed(self.shared.is_read_committed());
             }
         }

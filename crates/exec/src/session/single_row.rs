@@ -8,8 +8,8 @@ use base::{Key, Span};
 use catalog::streams::notes::may_write_or_emit;
 use catalog::{OnCommit, TableDescriptor};
 use datum::error::sqlstate;
-use datum::program::{OnRow, RowCheck};
-use datum::{Batch, Datum, Error, Expr, Result, RowLayout, RowUpdate, Type};
+use datum::program::OnRow;
+use datum::{Batch, Datum, Error, Expr, Result, RowUpdate};
 use sql::StatementKind;
 use sql::plan::{OnConflict, Plan, PlanKind, Query};
 use txn::UpdateOptions;
@@ -20,10 +20,10 @@ use super::{Block, Session};
 use crate::api::Completion;
 use crate::bounds::Preconditions;
 use crate::counters::{RowChange, ScanTarget};
+use crate::dml::row_update::{add_xmin, all_immutable, assignments, pushed_filter, row_checks};
 use crate::dml::{RowWriter, insert::make_rows, violation};
 use crate::error::from_txn;
 use crate::operators::Cx;
-use crate::pushdown::{can_send, fold};
 use crate::state::Tx;
 use crate::table_locks::WeakLocks;
 
@@ -201,23 +201,6 @@ impl Session {
     }
 }
 
-/// Makes a change read and write xmin, which is the last column of `layout`.
-fn add_xmin(update: &mut RowUpdate, layout: Arc<RowLayout>, xmin: u32) {
-    let width = std::mem::replace(&mut update.layout, layout).width;
-    if let OnRow::Update { filter, set } = &mut update.on_row {
-        if update.insert.is_some() {
-            // The proposed row follows the existing one, which is wider now.
-            for expr in set.iter_mut().map(|(_, value)| value).chain(filter) {
-                *expr = expr.remap_columns(&|at| at + u32::from(at >= width));
-            }
-        }
-        set.push((width, Expr::Const(Datum::Oid(xmin), Type::Xid)));
-    }
-    if let Some(row) = &mut update.insert {
-        row.push(Datum::Oid(xmin));
-    }
-}
-
 fn may_push(query: &Query) -> bool {
     if !query.ctes.is_empty() || query.registers > 0 {
         return false;
@@ -237,19 +220,6 @@ fn may_push(query: &Query) -> bool {
     }
 }
 
-fn all_immutable<'e>(exprs: impl IntoIterator<Item = &'e Expr>, cx: &Cx<'_>) -> Result<Option<Vec<Expr>>> {
-    let eval = cx.eval();
-    let mut out = Vec::new();
-    for expr in exprs {
-        let expr = fold(expr, &eval)?;
-        if !can_send(&expr, cx.node) {
-            return Ok(None);
-        }
-        out.push(expr);
-    }
-    Ok(Some(out))
-}
-
 /// `None` if there is no such key, or if it cannot be computed here. The operators then run the statement.
 fn key_of(table: &Arc<TableDescriptor>, eq: &[Expr], cx: &Cx<'_>) -> Result<Option<Key>> {
     let layout = cx.layout(table)?;
@@ -257,43 +227,6 @@ fn key_of(table: &Arc<TableDescriptor>, eq: &[Expr], cx: &Cx<'_>) -> Result<Opti
         .ok()
         .flatten();
     values.map(|values| layout.key_of(&values)).transpose()
-}
-
-fn assignments(set: &[(usize, Expr)], cx: &Cx<'_>) -> Result<Option<Vec<(u32, Expr)>>> {
-    let values = all_immutable(set.iter().map(|(_, expr)| expr), cx)?;
-    Ok(values.map(|values| set.iter().map(|(ordinal, _)| *ordinal as u32).zip(values).collect()))
-}
-
-/// A filter in a form that can be pushed down. The outer `None`: it cannot.
-fn pushed_filter(filter: Option<&Expr>, cx: &Cx<'_>) -> Result<Option<Option<Expr>>> {
-    Ok(all_immutable(filter, cx)?.map(|mut filter| filter.pop()))
-}
-
-/// The constraints that a changed row must satisfy. Their errors do not contain the row: after such an error the
-/// statement runs again at the gateway, whose error does.
-fn row_checks(
-    table: &TableDescriptor,
-    set: &[(u32, Expr)],
-    checks: &[(String, Expr)],
-    cx: &Cx<'_>,
-) -> Result<Option<Vec<RowCheck>>> {
-    let mut out = Vec::new();
-    for (ordinal, _) in set {
-        let column = &table.columns[*ordinal as usize];
-        if !column.nullable {
-            let value = Expr::Column(*ordinal, column.ty.ty);
-            let condition = Expr::Not(Box::new(Expr::is_null_value(value)));
-            let error = Error::new(sqlstate::NOT_NULL_VIOLATION, column.name.clone());
-            out.push(RowCheck { condition, error });
-        }
-    }
-    let Some(conditions) = all_immutable(checks.iter().map(|(_, condition)| condition), cx)? else {
-        return Ok(None);
-    };
-    for ((name, _), condition) in checks.iter().zip(conditions) {
-        out.push(RowCheck { condition, error: Error::new(sqlstate::CHECK_VIOLATION, name.clone()) });
-    }
-    Ok(Some(out))
 }
 
 /// Whether a statement that failed with this error at the leaseholder must run again at the gateway. There, error

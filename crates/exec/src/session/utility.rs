@@ -18,6 +18,7 @@ use super::portal_rows::{PortalRows, Tag};
 use super::run::Run;
 use super::{Block, Session};
 use crate::api::{Completion, Severity};
+use crate::dml::commutative::Way;
 use crate::operators::{Cx, Running};
 use crate::state::{deferred, read_only};
 
@@ -495,8 +496,12 @@ impl Session {
             Statement::CreateTableAs(_) => query,
             _ => self.plan_for(query, &Default::default(), &state)?,
         };
+        let way = match &mut self.tx {
+            Some(tx) => Way::of(&query, &Cx::new(tx, &mut state, &self.node))?,
+            None => None,
+        };
         if !explain.analyze {
-            return crate::explain::render(explain, &query, None);
+            return crate::explain::render(explain, &query, None, way);
         }
         let reads = self.read_counts();
         if matches!(explain.statement, Statement::CreateTableAs(_)) {
@@ -511,7 +516,7 @@ impl Session {
                 (ddl.state.profile.take().unwrap_or_default(), clock.monotonic().saturating_sub(before));
             drop(ddl);
             let reads = self.read_counts().since(reads);
-            return crate::explain::render(explain, &query, Some((&profile, took, reads)));
+            return crate::explain::render(explain, &query, Some((&profile, took, reads)), None);
         }
         state.profile = Some(Default::default());
         if let Some(tx) = &mut self.tx {
@@ -522,10 +527,12 @@ impl Session {
         let mut running = Running::new(query.clone(), &state.memory);
         let Some(tx) = &mut self.tx else { return Err(Error::internal("EXPLAIN without a transaction")) };
         let mut cx = Cx::new(tx, &mut state, &self.node);
+        let deferred = cx.txn.deferred_updates;
         while running.next(&mut cx).await?.is_some() {}
         let took = clock.monotonic().saturating_sub(before);
+        let way = way.map(|way| way.taken(cx.txn.deferred_updates > deferred));
         let profile = state.profile.take().unwrap_or_default();
-        crate::explain::render(explain, &query, Some((&profile, took, self.read_counts().since(reads))))
+        crate::explain::render(explain, &query, Some((&profile, took, self.read_counts().since(reads))), way)
     }
 
     /// The rows that the transaction has read so far, and the round trips of the session.

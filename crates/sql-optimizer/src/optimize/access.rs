@@ -240,7 +240,9 @@ fn path(
     if !primary && index.predicate.is_none() && ranges.used.is_empty() && sorted == 0 && !covering {
         return None;
     }
-    let per_row = match (primary, covering) {
+    // Only a search by key defers the update of a counter. So it must win against a scan of the smallest table.
+    let finds_counter = is_one_row && wanted.table.columns.iter().any(|column| column.commutative);
+    let per_row = match (primary, covering || finds_counter) {
         (true, _) => 1.0,
         (false, true) => NARROW,
         (false, false) => 1.0 + FETCH,

@@ -287,6 +287,8 @@ pub enum AlterAction {
     SetDefault(Name, Option<Expr>),
     /// SET/DROP NOT NULL
     SetNotNull(Name, bool),
+    /// SET (commutative = …) of a column, with the value as written; `false` for RESET
+    SetCommutative(Name, String),
     /// TYPE … USING
     SetType(Name, TypeName, Option<Expr>),
     /// ADD GENERATED

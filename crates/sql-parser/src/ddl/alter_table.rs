@@ -195,22 +195,26 @@ impl Parser<'_> {
                     self.col_label()?;
                     Ok(AlterAction::Nothing)
                 }
-                _ if self.is_punct(b'(') => {
-                    self.relation_options()?;
-                    Ok(AlterAction::Nothing)
-                }
+                _ if self.is_punct(b'(') => self.column_options(name, false),
                 _ => {
                     self.i -= 1;
                     let options = self.identity_options()?;
                     Ok(AlterAction::SetIdentity(name, options.0, options.1))
                 }
             },
-            K::RESET => {
-                self.relation_options()?;
-                Ok(AlterAction::Nothing)
-            }
+            K::RESET => self.column_options(name, true),
             _ => Err(self.error_at(t)),
         }
+    }
+
+    /// SET (…) or RESET (…) of a column. PostgreSQL's own options have no effect.
+    fn column_options(&mut self, name: Name, resets: bool) -> Result<AlterAction> {
+        let options = self.relation_options()?;
+        Ok(match options.into_iter().rfind(|(option, _)| option == catalog::COMMUTATIVE) {
+            Some(_) if resets => AlterAction::SetCommutative(name, "false".to_owned()),
+            Some((_, value)) => AlterAction::SetCommutative(name, value),
+            None => AlterAction::Nothing,
+        })
     }
 
     /// SET GENERATED …, SET INCREMENT …, RESTART, one after the other.

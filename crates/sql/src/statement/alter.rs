@@ -60,6 +60,13 @@ pub enum AlterAction {
         /// SET.
         not_null: bool,
     },
+    /// SET (commutative = …) and RESET (commutative) of a column.
+    SetCommutative {
+        /// Its name.
+        name: String,
+        /// It becomes a counter.
+        is_on: bool,
+    },
     /// ALTER COLUMN TYPE.
     SetType {
         /// Its name.

@@ -44,6 +44,8 @@ pub struct ColumnSpec {
     pub generated: GeneratedSpec,
     /// Comment (LIKE … INCLUDING COMMENTS).
     pub comment: Option<String>,
+    /// A counter, as in a parent, or after LIKE … INCLUDING STORAGE.
+    pub commutative: bool,
 }
 
 /// How a new column gets values.

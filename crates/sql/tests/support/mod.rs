@@ -263,6 +263,7 @@ fn column(id: ColumnId, name: &str, ty: datum::ColumnType) -> ColumnDescriptor {
         missing: Datum::Null,
         hidden: false,
         owned_sequence: None,
+        commutative: false,
     }
 }
 

@@ -146,6 +146,8 @@ pub(in crate::session) struct Log {
     pub runs: u32,
     pub since: Option<Instant>,
     pub escalation: Escalation,
+    /// An attempt with deferred updates has begun to commit.
+    pub has_sent_counters: bool,
     /// The data of the COPY FROM STDIN under way.
     pub copied: Vec<Bytes>,
     /// The held cursors at the start of the transaction.
@@ -175,6 +177,7 @@ impl Default for Log {
             lastval: None,
             contested: Vec::new(),
             runs: 0,
+            has_sent_counters: false,
             since: None,
             escalation: Escalation::default(),
             copied: Vec::new(),
@@ -188,6 +191,11 @@ impl Default for Log {
 }
 
 impl Log {
+    /// Whether the next attempt may leave its increments to the commit. After a failed commit it locks their rows (G4).
+    pub fn may_defer(&self) -> bool {
+        !self.has_sent_counters && self.runs < super::PESSIMISTIC_AFTER
+    }
+
     /// The transaction did something that cannot be replayed.
     pub fn bar(&mut self, why: &'static str) {
         self.barred.get_or_insert(why);

@@ -71,6 +71,7 @@ impl Binder<'_> {
                 self.set_default(table, name, default.as_ref(), known, state)?
             }
             Alter::SetNotNull(name, not_null) => set_not_null(table, name, *not_null, known, state)?,
+            Alter::SetCommutative(name, value) => set_commutative(table, name, value, known)?,
             Alter::SetType(name, ty, using) => {
                 self.set_type(table, name, ty, using.as_ref(), known, state)?
             }
@@ -363,6 +364,20 @@ fn set_not_null(
         }
     }
     Ok(AlterAction::SetNotNull { name: name.text.to_string(), not_null })
+}
+
+fn set_commutative(
+    table: &TableDescriptor,
+    name: &Name,
+    value: &str,
+    known: &Columns,
+) -> Result<AlterAction> {
+    find_column(table, known, name)?;
+    let is_on = catalog::option_flag(value).ok_or_else(|| {
+        let message = format!("invalid value for boolean option \"{}\": {value}", catalog::COMMUTATIVE);
+        Error::new(sqlstate::INVALID_PARAMETER_VALUE, message)
+    })?;
+    Ok(AlterAction::SetCommutative { name: name.text.to_string(), is_on })
 }
 
 fn drop_identity(

@@ -40,6 +40,7 @@ impl Binder<'_> {
             default: None,
             generated: if serial { GeneratedSpec::Serial } else { GeneratedSpec::No },
             comment: None,
+            commutative: false,
         };
         let mut constraints = Vec::new();
         let mut null_at = None;

@@ -160,6 +160,7 @@ impl Binder<'_> {
                 default: None,
                 generated: GeneratedSpec::No,
                 comment: None,
+                commutative: column.commutative && wanted("storage"),
             };
             if wanted("defaults")
                 && let Some(text) = &column.default
@@ -329,6 +330,7 @@ impl Binder<'_> {
                 default: None,
                 generated: GeneratedSpec::No,
                 comment: None,
+                commutative: false,
             });
         }
         if columns.len() > COLUMNS_MAX {

@@ -79,7 +79,15 @@ impl Binder<'_> {
             _ => GeneratedSpec::No,
         };
         let (name, not_null) = (column.name.clone(), !column.nullable);
-        Ok(ColumnSpec { name, ty: column.ty, not_null, default, generated, comment: None })
+        Ok(ColumnSpec {
+            name,
+            ty: column.ty,
+            not_null,
+            default,
+            generated,
+            comment: None,
+            commutative: column.commutative,
+        })
     }
 
     /// Puts the inherited columns before those of a new table, and binds its bound and its key.
@@ -227,6 +235,7 @@ impl ParentDefinitions {
             return Err(Error::new(sqlstate::DATATYPE_MISMATCH, message));
         }
         known.not_null |= column.not_null;
+        known.commutative |= column.commutative;
         match (&known.default, column.default) {
             (None, default) => known.default = default,
             (Some(first), Some(second)) if first.text != second.text => self.conflicts.push(column.name),
@@ -259,6 +268,7 @@ impl ParentDefinitions {
             }
         }
         known.not_null |= own.not_null;
+        known.commutative |= own.commutative;
         known.comment = own.comment;
         if own.default.is_none() && matches!(own.generated, GeneratedSpec::No) {
             return Ok(());
