@@ -192,6 +192,12 @@ const BUGS: &[(&str, &str, fn())] = &[
     ("late-unlock-frees", "--faults slow-disk --workloads claims", || {
         range(range::planted::Bug::LateUnlockFrees)
     }),
+    ("delta-skips-check", "--faults hand-over --workloads commutative", || {
+        range(range::planted::Bug::DeltaSkipsCheck)
+    }),
+    ("delta-read-unlocked", "--faults hand-over --workloads commutative", || {
+        txn(txn::planted::Bug::DeltaReadUnlocked)
+    }),
     ("skip-recheck", "--workloads levels", || exec(exec::planted::Bug::SkipRecheck)),
     ("ignore-lost-lock", "--faults isolation --workloads levels", || {
         range(range::planted::Bug::IgnoreLostLock)

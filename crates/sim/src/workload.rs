@@ -7,6 +7,7 @@ mod bank;
 mod bulk;
 mod causality;
 mod claims;
+mod commutative;
 mod count;
 mod counter;
 mod ddl;
@@ -109,8 +110,10 @@ const BACKUP: &str = "backup";
 
 /// Workloads that are not drawn either, so that each seed keeps those that it draws. Each runs beside them if its function
 /// accepts the seed.
-const BESIDE: &[(&str, fn(u64) -> bool, Make)] =
-    &[("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default()))];
+const BESIDE: &[(&str, fn(u64) -> bool, Make)] = &[
+    ("causality", |seed| seed % 19 % 5 == 2, || Box::new(causality::Causality::default())),
+    ("commutative", |seed| seed % 23 % 6 == 4, || Box::new(commutative::Commutative::default())),
+];
 
 /// The workloads of release 0.2.0, in their order then.
 const ORIGINAL: &[&str] = &["append", "bank", "counter", "ddl", "on-call", "register", "sequence", "set"];
