@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 
 import psycopg
 
-from . import backups, comparison, queries, scaling, schema_changes, streams
+from . import backups, comparison, counters, queries, scaling, schema_changes, streams
 from .report import Report
 from .servers import Failed, postgres_programs
 from .workloads import WORKLOADS
@@ -56,6 +56,7 @@ def parse() -> argparse.Namespace:
     add("binary", type=program)
     add("--workloads", type=some_of(WORKLOADS), metavar="A,B", help=f"of {', '.join(WORKLOADS)}; or all (select,aggregate)")
     add("--queries", action="store_true", help="instead of workloads: the time of queries that applications send, with one client")
+    add("--counters", action="store_true", help="instead of workloads: blocks that increment one commutative counter, with 64 clients")
     add("--backups", action="store_true", help="instead of workloads: backups and restores of --megabytes, and the cost of continuous backup")
     add("--schema-changes", type=some_of(schema_changes.PARTS), nargs="?", const="all", metavar="A,B",
         help=f"instead of workloads: online schema changes; of {', '.join(schema_changes.PARTS)} (all)")
@@ -78,6 +79,10 @@ def parse() -> argparse.Namespace:
     add("--ranges", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     add("--connections", type=two_numbers, default="10,1000", metavar="N,M", help="(%(default)s)")
     options = parser.parse_args()
+    if options.counters:
+        options.clients = options.clients or [64]
+        if any((options.backups, options.schema_changes, options.streams, options.queries, options.scaling, options.workloads, options.tls_cost)):
+            parser.error("--counters takes none of --backups, --schema-changes, --streams, --queries, --scaling, --workloads and --tls-cost")
     options.clients = options.clients or ([16] if options.scaling or options.streams else [1, 16, 64])
     options.rows = options.rows or (10_000_000 if options.schema_changes else 1_000_000)
     if options.follower and options.nodes == 1:
@@ -126,7 +131,9 @@ def main() -> int:
             return int(report.failed)
         for dimension in options.scaling or []:
             scaling.run(dimension, options, report)
-        if not options.scaling:
+        if options.counters:
+            counters.run(options, report)
+        elif not options.scaling:
             comparison.run(options, report)
     except (Failed, psycopg.Error) as error:
         print(*report.notes, f"FAILED: {error}", sep="\n", file=sys.stderr)

@@ -36,6 +36,11 @@ def test_a_comparison_of_two_sizes():
         ["transfer", "2", "4 ranges", "2 ranges"]]
 
 
+def test_counters():
+    assert [row[:4] for row in bench("--counters --clients 4")] == [
+        [name, "4", "Holdfast", "PostgreSQL"] for name in ("counter", "counter-two-ranges", "counter-reads-elsewhere")]
+
+
 def test_schema_changes():
     idle, index, _, small, large = bench("--schema-changes index,postgres --rows 10000")
     assert (idle[0], index[0], small[0], large[0]) == ("none", "`CREATE INDEX ON accounts (balance)`", "100", "1,000")
